@@ -41,6 +41,8 @@ func admissionOf(c *metapb.Command) admission {
 		*metapb.Command_Expire, *metapb.Command_ExpireDue, *metapb.Command_ReleaseParts, *metapb.Command_CollectRuns,
 		*metapb.Command_PruneCompleted, *metapb.Command_DropUnnamed:
 		return admitted
+	case *metapb.Command_ClaimWorker, *metapb.Command_AdvanceWorker, *metapb.Command_MoveStaged: // a move shrinks the metadata
+		return admitted
 	case *metapb.Command_SetLock, *metapb.Command_SetBucketLock, *metapb.Command_SetVersioning, *metapb.Command_SetQuota,
 		*metapb.Command_CountUsage, *metapb.Command_Reseal:
 		return admitted

@@ -1127,6 +1127,7 @@ type ObjectRow struct {
 	// of it: what that clock said, and how much longer the retention is if it was right; level 10.
 	LockClockMs   int64 `protobuf:"varint,30,opt,name=lock_clock_ms,json=lockClockMs,proto3" json:"lock_clock_ms,omitempty"`
 	LockAheadMs   int64 `protobuf:"varint,31,opt,name=lock_ahead_ms,json=lockAheadMs,proto3" json:"lock_ahead_ms,omitempty"`
+	Staged        bool  `protobuf:"varint,19,opt,name=staged,proto3" json:"staged,omitempty"` // with inline: the bytes wait to be moved to volumes, see StagedRow; level 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1327,6 +1328,13 @@ func (x *ObjectRow) GetLockAheadMs() int64 {
 		return x.LockAheadMs
 	}
 	return 0
+}
+
+func (x *ObjectRow) GetStaged() bool {
+	if x != nil {
+		return x.Staged
+	}
+	return false
 }
 
 // DueRow is an object that goes at a time of its own. It may be another one by then.
@@ -1753,6 +1761,222 @@ func (x *InlineRow) GetCipher() *Cipher {
 	return nil
 }
 
+// StagedRow names the object whose InlineRow waits to be moved to volumes.
+type StagedRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Version       []byte                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"` // of the object, if a rename has made it differ from that of the InlineRow
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StagedRow) Reset() {
+	*x = StagedRow{}
+	mi := &file_meta_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StagedRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StagedRow) ProtoMessage() {}
+
+func (x *StagedRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StagedRow.ProtoReflect.Descriptor instead.
+func (*StagedRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *StagedRow) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *StagedRow) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *StagedRow) GetVersion() []byte {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+// MovedRow says where one MoveStaged has put the bytes of InlineRows, for readers that found an
+// object's row before that. It is removed through the deletion queue.
+type MovedRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Versions      [][]byte               `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"` // of the InlineRows, ascending
+	Runs          []*Run                 `protobuf:"bytes,2,rep,name=runs,proto3" json:"runs,omitempty"`         // in the same order
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MovedRow) Reset() {
+	*x = MovedRow{}
+	mi := &file_meta_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MovedRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MovedRow) ProtoMessage() {}
+
+func (x *MovedRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MovedRow.ProtoReflect.Descriptor instead.
+func (*MovedRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *MovedRow) GetVersions() [][]byte {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *MovedRow) GetRuns() []*Run {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+// WorkerRow is a background task that one gateway at a time carries out.
+type WorkerRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // empty: the task belongs to the whole store
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`                             // of the gateway that holds it; empty: none does
+	Turn          uint64                 `protobuf:"varint,4,opt,name=turn,proto3" json:"turn,omitempty"`                            // index of the entry with the last ClaimWorker
+	Beat          uint64                 `protobuf:"varint,5,opt,name=beat,proto3" json:"beat,omitempty"`                            // index of the entry that last changed this row
+	Position      []byte                 `protobuf:"bytes,6,opt,name=position,proto3" json:"position,omitempty"`                     // everything up to it is done; it never falls in byte order
+	Error         string                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`                           // why the holder makes no progress; empty: it does
+	ErrorKind     uint32                 `protobuf:"varint,8,opt,name=error_kind,json=errorKind,proto3" json:"error_kind,omitempty"` // of internal/errs
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerRow) Reset() {
+	*x = WorkerRow{}
+	mi := &file_meta_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerRow) ProtoMessage() {}
+
+func (x *WorkerRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
+func (*WorkerRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *WorkerRow) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *WorkerRow) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *WorkerRow) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *WorkerRow) GetTurn() uint64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
+func (x *WorkerRow) GetBeat() uint64 {
+	if x != nil {
+		return x.Beat
+	}
+	return 0
+}
+
+func (x *WorkerRow) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *WorkerRow) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *WorkerRow) GetErrorKind() uint32 {
+	if x != nil {
+		return x.ErrorKind
+	}
+	return 0
+}
+
 // BodyRow counts the object rows that point to a body of parts. Its id is the upload's or the
 // write's id.
 type BodyRow struct {
@@ -1766,7 +1990,7 @@ type BodyRow struct {
 
 func (x *BodyRow) Reset() {
 	*x = BodyRow{}
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +2002,7 @@ func (x *BodyRow) String() string {
 func (*BodyRow) ProtoMessage() {}
 
 func (x *BodyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +2015,7 @@ func (x *BodyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BodyRow.ProtoReflect.Descriptor instead.
 func (*BodyRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{21}
+	return file_meta_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *BodyRow) GetReferences() uint64 {
@@ -1839,7 +2063,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +2075,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +2088,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{22}
+	return file_meta_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UploadRow) GetId() []byte {
@@ -1983,7 +2207,7 @@ type Principal struct {
 
 func (x *Principal) Reset() {
 	*x = Principal{}
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1995,7 +2219,7 @@ func (x *Principal) String() string {
 func (*Principal) ProtoMessage() {}
 
 func (x *Principal) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2008,7 +2232,7 @@ func (x *Principal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Principal.ProtoReflect.Descriptor instead.
 func (*Principal) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{23}
+	return file_meta_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Principal) GetId() string {
@@ -2041,7 +2265,7 @@ type PartRow struct {
 
 func (x *PartRow) Reset() {
 	*x = PartRow{}
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2277,7 @@ func (x *PartRow) String() string {
 func (*PartRow) ProtoMessage() {}
 
 func (x *PartRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2290,7 @@ func (x *PartRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartRow.ProtoReflect.Descriptor instead.
 func (*PartRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{24}
+	return file_meta_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PartRow) GetNumber() uint32 {
@@ -2140,7 +2364,7 @@ type CompletedRow struct {
 
 func (x *CompletedRow) Reset() {
 	*x = CompletedRow{}
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2376,7 @@ func (x *CompletedRow) String() string {
 func (*CompletedRow) ProtoMessage() {}
 
 func (x *CompletedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2389,7 @@ func (x *CompletedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompletedRow.ProtoReflect.Descriptor instead.
 func (*CompletedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{25}
+	return file_meta_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CompletedRow) GetBucketId() []byte {
@@ -2243,7 +2467,7 @@ type IdentityRow struct {
 
 func (x *IdentityRow) Reset() {
 	*x = IdentityRow{}
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2479,7 @@ func (x *IdentityRow) String() string {
 func (*IdentityRow) ProtoMessage() {}
 
 func (x *IdentityRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2492,7 @@ func (x *IdentityRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentityRow.ProtoReflect.Descriptor instead.
 func (*IdentityRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{26}
+	return file_meta_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *IdentityRow) GetId() string {
@@ -2443,7 +2667,7 @@ type PolicyVersion struct {
 
 func (x *PolicyVersion) Reset() {
 	*x = PolicyVersion{}
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2455,7 +2679,7 @@ func (x *PolicyVersion) String() string {
 func (*PolicyVersion) ProtoMessage() {}
 
 func (x *PolicyVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2468,7 +2692,7 @@ func (x *PolicyVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersion.ProtoReflect.Descriptor instead.
 func (*PolicyVersion) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{27}
+	return file_meta_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PolicyVersion) GetNumber() uint32 {
@@ -2513,7 +2737,7 @@ type AccessKeyRow struct {
 
 func (x *AccessKeyRow) Reset() {
 	*x = AccessKeyRow{}
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2749,7 @@ func (x *AccessKeyRow) String() string {
 func (*AccessKeyRow) ProtoMessage() {}
 
 func (x *AccessKeyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2762,7 @@ func (x *AccessKeyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKeyRow.ProtoReflect.Descriptor instead.
 func (*AccessKeyRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{28}
+	return file_meta_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AccessKeyRow) GetAccessKey() string {
@@ -2636,7 +2860,7 @@ type ChangedRow struct {
 
 func (x *ChangedRow) Reset() {
 	*x = ChangedRow{}
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2648,7 +2872,7 @@ func (x *ChangedRow) String() string {
 func (*ChangedRow) ProtoMessage() {}
 
 func (x *ChangedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2661,7 +2885,7 @@ func (x *ChangedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedRow.ProtoReflect.Descriptor instead.
 func (*ChangedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{29}
+	return file_meta_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ChangedRow) GetRules() uint64 {
@@ -2696,7 +2920,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +2932,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +2945,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{30}
+	return file_meta_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UsageRow) GetObjects() uint64 {
@@ -2786,7 +3010,7 @@ type RingRow struct {
 
 func (x *RingRow) Reset() {
 	*x = RingRow{}
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2798,7 +3022,7 @@ func (x *RingRow) String() string {
 func (*RingRow) ProtoMessage() {}
 
 func (x *RingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2811,7 +3035,7 @@ func (x *RingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingRow.ProtoReflect.Descriptor instead.
 func (*RingRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{31}
+	return file_meta_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RingRow) GetNumber() uint32 {
@@ -2853,7 +3077,7 @@ type RingSlot struct {
 
 func (x *RingSlot) Reset() {
 	*x = RingSlot{}
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +3089,7 @@ func (x *RingSlot) String() string {
 func (*RingSlot) ProtoMessage() {}
 
 func (x *RingSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +3102,7 @@ func (x *RingSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingSlot.ProtoReflect.Descriptor instead.
 func (*RingSlot) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{32}
+	return file_meta_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RingSlot) GetKind() uint32 {
@@ -2917,7 +3141,7 @@ type DataKeyRow struct {
 
 func (x *DataKeyRow) Reset() {
 	*x = DataKeyRow{}
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2929,7 +3153,7 @@ func (x *DataKeyRow) String() string {
 func (*DataKeyRow) ProtoMessage() {}
 
 func (x *DataKeyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2942,7 +3166,7 @@ func (x *DataKeyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyRow.ProtoReflect.Descriptor instead.
 func (*DataKeyRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{33}
+	return file_meta_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DataKeyRow) GetId() []byte {
@@ -2992,7 +3216,7 @@ type RunRow struct {
 
 func (x *RunRow) Reset() {
 	*x = RunRow{}
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3228,7 @@ func (x *RunRow) String() string {
 func (*RunRow) ProtoMessage() {}
 
 func (x *RunRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3241,7 @@ func (x *RunRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunRow.ProtoReflect.Descriptor instead.
 func (*RunRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{34}
+	return file_meta_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RunRow) GetEpoch() uint64 {
@@ -3050,13 +3274,14 @@ type QueueRow struct {
 	BodyId        []byte                 `protobuf:"bytes,3,opt,name=body_id,json=bodyId,proto3" json:"body_id,omitempty"`       // when set: release the parts of this body; those that complete left out have a body id of their own
 	BucketId      []byte                 `protobuf:"bytes,6,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // when set: abort the uploads of this deleted bucket
 	Inline        []byte                 `protobuf:"bytes,7,opt,name=inline,proto3" json:"inline,omitempty"`                     // when set: drop the InlineRow of this version
+	Moved         []byte                 `protobuf:"bytes,8,opt,name=moved,proto3" json:"moved,omitempty"`                       // when set: drop the MovedRow with this key; level 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *QueueRow) Reset() {
 	*x = QueueRow{}
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3068,7 +3293,7 @@ func (x *QueueRow) String() string {
 func (*QueueRow) ProtoMessage() {}
 
 func (x *QueueRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3081,7 +3306,7 @@ func (x *QueueRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueRow.ProtoReflect.Descriptor instead.
 func (*QueueRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{35}
+	return file_meta_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *QueueRow) GetQueuedMs() int64 {
@@ -3119,6 +3344,13 @@ func (x *QueueRow) GetInline() []byte {
 	return nil
 }
 
+func (x *QueueRow) GetMoved() []byte {
+	if x != nil {
+		return x.Moved
+	}
+	return nil
+}
+
 type ShardRow struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Shard   uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -3135,7 +3367,7 @@ type ShardRow struct {
 
 func (x *ShardRow) Reset() {
 	*x = ShardRow{}
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3147,7 +3379,7 @@ func (x *ShardRow) String() string {
 func (*ShardRow) ProtoMessage() {}
 
 func (x *ShardRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3160,7 +3392,7 @@ func (x *ShardRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardRow.ProtoReflect.Descriptor instead.
 func (*ShardRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{36}
+	return file_meta_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ShardRow) GetShard() uint32 {
@@ -3219,7 +3451,7 @@ type MissingRow struct {
 
 func (x *MissingRow) Reset() {
 	*x = MissingRow{}
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3463,7 @@ func (x *MissingRow) String() string {
 func (*MissingRow) ProtoMessage() {}
 
 func (x *MissingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3476,7 @@ func (x *MissingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingRow.ProtoReflect.Descriptor instead.
 func (*MissingRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{37}
+	return file_meta_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MissingRow) GetBlob() []byte {
@@ -3294,7 +3526,7 @@ type PoolRow struct {
 
 func (x *PoolRow) Reset() {
 	*x = PoolRow{}
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3306,7 +3538,7 @@ func (x *PoolRow) String() string {
 func (*PoolRow) ProtoMessage() {}
 
 func (x *PoolRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3319,7 +3551,7 @@ func (x *PoolRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolRow.ProtoReflect.Descriptor instead.
 func (*PoolRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{38}
+	return file_meta_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PoolRow) GetPool() uint32 {
@@ -3368,7 +3600,7 @@ type VolumeRow struct {
 
 func (x *VolumeRow) Reset() {
 	*x = VolumeRow{}
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3380,7 +3612,7 @@ func (x *VolumeRow) String() string {
 func (*VolumeRow) ProtoMessage() {}
 
 func (x *VolumeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3393,7 +3625,7 @@ func (x *VolumeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRow.ProtoReflect.Descriptor instead.
 func (*VolumeRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{39}
+	return file_meta_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *VolumeRow) GetNumber() uint32 {
@@ -3472,7 +3704,7 @@ type RebalanceRow struct {
 
 func (x *RebalanceRow) Reset() {
 	*x = RebalanceRow{}
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3484,7 +3716,7 @@ func (x *RebalanceRow) String() string {
 func (*RebalanceRow) ProtoMessage() {}
 
 func (x *RebalanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3497,7 +3729,7 @@ func (x *RebalanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRow.ProtoReflect.Descriptor instead.
 func (*RebalanceRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{40}
+	return file_meta_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RebalanceRow) GetRunning() bool {
@@ -3538,7 +3770,7 @@ type MissingCountRow struct {
 
 func (x *MissingCountRow) Reset() {
 	*x = MissingCountRow{}
-	mi := &file_meta_proto_msgTypes[41]
+	mi := &file_meta_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3550,7 +3782,7 @@ func (x *MissingCountRow) String() string {
 func (*MissingCountRow) ProtoMessage() {}
 
 func (x *MissingCountRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[41]
+	mi := &file_meta_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3563,7 +3795,7 @@ func (x *MissingCountRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountRow.ProtoReflect.Descriptor instead.
 func (*MissingCountRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{41}
+	return file_meta_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MissingCountRow) GetCount() uint64 {
@@ -3591,15 +3823,16 @@ type ClusterRow struct {
 	// (meta/lock.go). 0: none is known.
 	SureMs int64 `protobuf:"varint,13,opt,name=sure_ms,json=sureMs,proto3" json:"sure_ms,omitempty"`
 	// Since a restore, until the operator ends it: no volume drops bytes that no row names.
-	Keep          bool  `protobuf:"varint,14,opt,name=keep,proto3" json:"keep,omitempty"`
-	AcceptedMs    int64 `protobuf:"varint,20,opt,name=accepted_ms,json=acceptedMs,proto3" json:"accepted_ms,omitempty"` // the time of the last AcceptClock; 0: there was none
+	Keep          bool   `protobuf:"varint,14,opt,name=keep,proto3" json:"keep,omitempty"`
+	AcceptedMs    int64  `protobuf:"varint,20,opt,name=accepted_ms,json=acceptedMs,proto3" json:"accepted_ms,omitempty"`       // the time of the last AcceptClock; 0: there was none
+	CreatedLevel  uint32 `protobuf:"varint,21,opt,name=created_level,json=createdLevel,proto3" json:"created_level,omitempty"` // the level at which the store was created, if that was 11 or higher
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_meta_proto_msgTypes[42]
+	mi := &file_meta_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3611,7 +3844,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[42]
+	mi := &file_meta_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3624,7 +3857,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{42}
+	return file_meta_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ClusterRow) GetId() []byte {
@@ -3732,6 +3965,13 @@ func (x *ClusterRow) GetAcceptedMs() int64 {
 	return 0
 }
 
+func (x *ClusterRow) GetCreatedLevel() uint32 {
+	if x != nil {
+		return x.CreatedLevel
+	}
+	return 0
+}
+
 type SessionRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RenewedEpoch  uint64                 `protobuf:"varint,1,opt,name=renewed_epoch,json=renewedEpoch,proto3" json:"renewed_epoch,omitempty"`
@@ -3743,7 +3983,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_meta_proto_msgTypes[43]
+	mi := &file_meta_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3755,7 +3995,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[43]
+	mi := &file_meta_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3768,7 +4008,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{43}
+	return file_meta_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SessionRow) GetRenewedEpoch() uint64 {
@@ -3803,7 +4043,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_meta_proto_msgTypes[44]
+	mi := &file_meta_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3815,7 +4055,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[44]
+	mi := &file_meta_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3828,7 +4068,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{44}
+	return file_meta_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Entry) GetLevel() uint32 {
@@ -3904,6 +4144,9 @@ type Command struct {
 	//	*Command_RaiseLevel
 	//	*Command_ReportMissing
 	//	*Command_AcceptClock
+	//	*Command_ClaimWorker
+	//	*Command_AdvanceWorker
+	//	*Command_MoveStaged
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3911,7 +4154,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_meta_proto_msgTypes[45]
+	mi := &file_meta_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3923,7 +4166,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[45]
+	mi := &file_meta_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3936,7 +4179,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{45}
+	return file_meta_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Command) GetLevel() uint32 {
@@ -4425,6 +4668,33 @@ func (x *Command) GetAcceptClock() *AcceptClock {
 	return nil
 }
 
+func (x *Command) GetClaimWorker() *ClaimWorker {
+	if x != nil {
+		if x, ok := x.Op.(*Command_ClaimWorker); ok {
+			return x.ClaimWorker
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAdvanceWorker() *AdvanceWorker {
+	if x != nil {
+		if x, ok := x.Op.(*Command_AdvanceWorker); ok {
+			return x.AdvanceWorker
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetMoveStaged() *MoveStaged {
+	if x != nil {
+		if x, ok := x.Op.(*Command_MoveStaged); ok {
+			return x.MoveStaged
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -4617,6 +4887,18 @@ type Command_AcceptClock struct {
 	AcceptClock *AcceptClock `protobuf:"bytes,90,opt,name=accept_clock,json=acceptClock,proto3,oneof"`
 }
 
+type Command_ClaimWorker struct {
+	ClaimWorker *ClaimWorker `protobuf:"bytes,120,opt,name=claim_worker,json=claimWorker,proto3,oneof"`
+}
+
+type Command_AdvanceWorker struct {
+	AdvanceWorker *AdvanceWorker `protobuf:"bytes,121,opt,name=advance_worker,json=advanceWorker,proto3,oneof"`
+}
+
+type Command_MoveStaged struct {
+	MoveStaged *MoveStaged `protobuf:"bytes,122,opt,name=move_staged,json=moveStaged,proto3,oneof"`
+}
+
 func (*Command_OpenSession) isCommand_Op() {}
 
 func (*Command_RenewSession) isCommand_Op() {}
@@ -4711,6 +4993,12 @@ func (*Command_ReportMissing) isCommand_Op() {}
 
 func (*Command_AcceptClock) isCommand_Op() {}
 
+func (*Command_ClaimWorker) isCommand_Op() {}
+
+func (*Command_AdvanceWorker) isCommand_Op() {}
+
+func (*Command_MoveStaged) isCommand_Op() {}
+
 // CallerRef is for whom a request is made, if rows say what that caller may do.
 type CallerRef struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -4725,7 +5013,7 @@ type CallerRef struct {
 
 func (x *CallerRef) Reset() {
 	*x = CallerRef{}
-	mi := &file_meta_proto_msgTypes[46]
+	mi := &file_meta_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4737,7 +5025,7 @@ func (x *CallerRef) String() string {
 func (*CallerRef) ProtoMessage() {}
 
 func (x *CallerRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[46]
+	mi := &file_meta_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4750,7 +5038,7 @@ func (x *CallerRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerRef.ProtoReflect.Descriptor instead.
 func (*CallerRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{46}
+	return file_meta_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CallerRef) GetId() string {
@@ -4789,7 +5077,7 @@ type ChangeIdentity struct {
 
 func (x *ChangeIdentity) Reset() {
 	*x = ChangeIdentity{}
-	mi := &file_meta_proto_msgTypes[47]
+	mi := &file_meta_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4801,7 +5089,7 @@ func (x *ChangeIdentity) String() string {
 func (*ChangeIdentity) ProtoMessage() {}
 
 func (x *ChangeIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[47]
+	mi := &file_meta_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4814,7 +5102,7 @@ func (x *ChangeIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIdentity.ProtoReflect.Descriptor instead.
 func (*ChangeIdentity) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{47}
+	return file_meta_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ChangeIdentity) GetAccount() string {
@@ -4871,7 +5159,7 @@ type Reseal struct {
 
 func (x *Reseal) Reset() {
 	*x = Reseal{}
-	mi := &file_meta_proto_msgTypes[48]
+	mi := &file_meta_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +5171,7 @@ func (x *Reseal) String() string {
 func (*Reseal) ProtoMessage() {}
 
 func (x *Reseal) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[48]
+	mi := &file_meta_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +5184,7 @@ func (x *Reseal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reseal.ProtoReflect.Descriptor instead.
 func (*Reseal) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{48}
+	return file_meta_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Reseal) GetKeys() []*Resealed {
@@ -4925,7 +5213,7 @@ type ResealedDataKey struct {
 
 func (x *ResealedDataKey) Reset() {
 	*x = ResealedDataKey{}
-	mi := &file_meta_proto_msgTypes[49]
+	mi := &file_meta_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4937,7 +5225,7 @@ func (x *ResealedDataKey) String() string {
 func (*ResealedDataKey) ProtoMessage() {}
 
 func (x *ResealedDataKey) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[49]
+	mi := &file_meta_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4950,7 +5238,7 @@ func (x *ResealedDataKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResealedDataKey.ProtoReflect.Descriptor instead.
 func (*ResealedDataKey) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{49}
+	return file_meta_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ResealedDataKey) GetId() []byte {
@@ -4995,7 +5283,7 @@ type PutDataKey struct {
 
 func (x *PutDataKey) Reset() {
 	*x = PutDataKey{}
-	mi := &file_meta_proto_msgTypes[50]
+	mi := &file_meta_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5007,7 +5295,7 @@ func (x *PutDataKey) String() string {
 func (*PutDataKey) ProtoMessage() {}
 
 func (x *PutDataKey) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[50]
+	mi := &file_meta_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5020,7 +5308,7 @@ func (x *PutDataKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDataKey.ProtoReflect.Descriptor instead.
 func (*PutDataKey) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{50}
+	return file_meta_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PutDataKey) GetId() []byte {
@@ -5069,7 +5357,7 @@ type Resealed struct {
 
 func (x *Resealed) Reset() {
 	*x = Resealed{}
-	mi := &file_meta_proto_msgTypes[51]
+	mi := &file_meta_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5081,7 +5369,7 @@ func (x *Resealed) String() string {
 func (*Resealed) ProtoMessage() {}
 
 func (x *Resealed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[51]
+	mi := &file_meta_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5094,7 +5382,7 @@ func (x *Resealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resealed.ProtoReflect.Descriptor instead.
 func (*Resealed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{51}
+	return file_meta_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Resealed) GetAccessKey() string {
@@ -5130,7 +5418,7 @@ type SetRing struct {
 
 func (x *SetRing) Reset() {
 	*x = SetRing{}
-	mi := &file_meta_proto_msgTypes[52]
+	mi := &file_meta_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5142,7 +5430,7 @@ func (x *SetRing) String() string {
 func (*SetRing) ProtoMessage() {}
 
 func (x *SetRing) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[52]
+	mi := &file_meta_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5155,7 +5443,7 @@ func (x *SetRing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRing.ProtoReflect.Descriptor instead.
 func (*SetRing) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{52}
+	return file_meta_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SetRing) GetNumber() uint32 {
@@ -5191,7 +5479,7 @@ type CountUsage struct {
 
 func (x *CountUsage) Reset() {
 	*x = CountUsage{}
-	mi := &file_meta_proto_msgTypes[53]
+	mi := &file_meta_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5203,7 +5491,7 @@ func (x *CountUsage) String() string {
 func (*CountUsage) ProtoMessage() {}
 
 func (x *CountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[53]
+	mi := &file_meta_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5216,7 +5504,7 @@ func (x *CountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountUsage.ProtoReflect.Descriptor instead.
 func (*CountUsage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{53}
+	return file_meta_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CountUsage) GetBucket() string {
@@ -5253,7 +5541,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_meta_proto_msgTypes[54]
+	mi := &file_meta_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5265,7 +5553,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[54]
+	mi := &file_meta_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5278,7 +5566,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{54}
+	return file_meta_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetQuota) GetBucket() *BucketRef {
@@ -5320,7 +5608,7 @@ type SetVersioning struct {
 
 func (x *SetVersioning) Reset() {
 	*x = SetVersioning{}
-	mi := &file_meta_proto_msgTypes[55]
+	mi := &file_meta_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5332,7 +5620,7 @@ func (x *SetVersioning) String() string {
 func (*SetVersioning) ProtoMessage() {}
 
 func (x *SetVersioning) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[55]
+	mi := &file_meta_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5345,7 +5633,7 @@ func (x *SetVersioning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVersioning.ProtoReflect.Descriptor instead.
 func (*SetVersioning) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{55}
+	return file_meta_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SetVersioning) GetBucket() *BucketRef {
@@ -5374,7 +5662,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_meta_proto_msgTypes[56]
+	mi := &file_meta_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5386,7 +5674,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[56]
+	mi := &file_meta_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5399,7 +5687,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{56}
+	return file_meta_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Expire) GetBucket() *BucketRef {
@@ -5438,7 +5726,7 @@ type ExpireItem struct {
 
 func (x *ExpireItem) Reset() {
 	*x = ExpireItem{}
-	mi := &file_meta_proto_msgTypes[57]
+	mi := &file_meta_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5450,7 +5738,7 @@ func (x *ExpireItem) String() string {
 func (*ExpireItem) ProtoMessage() {}
 
 func (x *ExpireItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[57]
+	mi := &file_meta_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5463,7 +5751,7 @@ func (x *ExpireItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireItem.ProtoReflect.Descriptor instead.
 func (*ExpireItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{57}
+	return file_meta_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ExpireItem) GetWhat() uint32 {
@@ -5519,7 +5807,7 @@ type ExpireDue struct {
 
 func (x *ExpireDue) Reset() {
 	*x = ExpireDue{}
-	mi := &file_meta_proto_msgTypes[58]
+	mi := &file_meta_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5531,7 +5819,7 @@ func (x *ExpireDue) String() string {
 func (*ExpireDue) ProtoMessage() {}
 
 func (x *ExpireDue) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[58]
+	mi := &file_meta_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5544,7 +5832,7 @@ func (x *ExpireDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireDue.ProtoReflect.Descriptor instead.
 func (*ExpireDue) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{58}
+	return file_meta_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ExpireDue) GetBeforeMs() int64 {
@@ -5573,7 +5861,7 @@ type SetBucketLock struct {
 
 func (x *SetBucketLock) Reset() {
 	*x = SetBucketLock{}
-	mi := &file_meta_proto_msgTypes[59]
+	mi := &file_meta_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5585,7 +5873,7 @@ func (x *SetBucketLock) String() string {
 func (*SetBucketLock) ProtoMessage() {}
 
 func (x *SetBucketLock) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[59]
+	mi := &file_meta_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5598,7 +5886,7 @@ func (x *SetBucketLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBucketLock.ProtoReflect.Descriptor instead.
 func (*SetBucketLock) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{59}
+	return file_meta_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SetBucketLock) GetBucket() *BucketRef {
@@ -5629,7 +5917,7 @@ type SetLock struct {
 
 func (x *SetLock) Reset() {
 	*x = SetLock{}
-	mi := &file_meta_proto_msgTypes[60]
+	mi := &file_meta_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5641,7 +5929,7 @@ func (x *SetLock) String() string {
 func (*SetLock) ProtoMessage() {}
 
 func (x *SetLock) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[60]
+	mi := &file_meta_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5654,7 +5942,7 @@ func (x *SetLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLock.ProtoReflect.Descriptor instead.
 func (*SetLock) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{60}
+	return file_meta_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SetLock) GetBucket() *BucketRef {
@@ -5701,7 +5989,7 @@ type DropUnnamed struct {
 
 func (x *DropUnnamed) Reset() {
 	*x = DropUnnamed{}
-	mi := &file_meta_proto_msgTypes[61]
+	mi := &file_meta_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5713,7 +6001,7 @@ func (x *DropUnnamed) String() string {
 func (*DropUnnamed) ProtoMessage() {}
 
 func (x *DropUnnamed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[61]
+	mi := &file_meta_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5726,7 +6014,7 @@ func (x *DropUnnamed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropUnnamed.ProtoReflect.Descriptor instead.
 func (*DropUnnamed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{61}
+	return file_meta_proto_rawDescGZIP(), []int{64}
 }
 
 // BucketRef is a bucket as it was authorized.
@@ -5742,7 +6030,7 @@ type BucketRef struct {
 
 func (x *BucketRef) Reset() {
 	*x = BucketRef{}
-	mi := &file_meta_proto_msgTypes[62]
+	mi := &file_meta_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5754,7 +6042,7 @@ func (x *BucketRef) String() string {
 func (*BucketRef) ProtoMessage() {}
 
 func (x *BucketRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[62]
+	mi := &file_meta_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5767,7 +6055,7 @@ func (x *BucketRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketRef.ProtoReflect.Descriptor instead.
 func (*BucketRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{62}
+	return file_meta_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *BucketRef) GetName() string {
@@ -5797,14 +6085,15 @@ type Written struct {
 	Run           *Run                   `protobuf:"bytes,1,opt,name=run,proto3" json:"run,omitempty"`
 	Shards        []*ShardWrite          `protobuf:"bytes,2,rep,name=shards,proto3" json:"shards,omitempty"`
 	LowestEpoch   uint64                 `protobuf:"varint,3,opt,name=lowest_epoch,json=lowestEpoch,proto3" json:"lowest_epoch,omitempty"`
-	Inline        *InlineRow             `protobuf:"bytes,4,opt,name=inline,proto3" json:"inline,omitempty"` // and nothing else: small bytes that go into no volume
+	Inline        *InlineRow             `protobuf:"bytes,4,opt,name=inline,proto3" json:"inline,omitempty"`  // and nothing else: small bytes that go into no volume
+	Staged        bool                   `protobuf:"varint,5,opt,name=staged,proto3" json:"staged,omitempty"` // with inline: they are to be moved to volumes later
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Written) Reset() {
 	*x = Written{}
-	mi := &file_meta_proto_msgTypes[63]
+	mi := &file_meta_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5816,7 +6105,7 @@ func (x *Written) String() string {
 func (*Written) ProtoMessage() {}
 
 func (x *Written) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[63]
+	mi := &file_meta_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5829,7 +6118,7 @@ func (x *Written) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Written.ProtoReflect.Descriptor instead.
 func (*Written) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{63}
+	return file_meta_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Written) GetRun() *Run {
@@ -5860,6 +6149,13 @@ func (x *Written) GetInline() *InlineRow {
 	return nil
 }
 
+func (x *Written) GetStaged() bool {
+	if x != nil {
+		return x.Staged
+	}
+	return false
+}
+
 type ShardWrite struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -5871,7 +6167,7 @@ type ShardWrite struct {
 
 func (x *ShardWrite) Reset() {
 	*x = ShardWrite{}
-	mi := &file_meta_proto_msgTypes[64]
+	mi := &file_meta_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5883,7 +6179,7 @@ func (x *ShardWrite) String() string {
 func (*ShardWrite) ProtoMessage() {}
 
 func (x *ShardWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[64]
+	mi := &file_meta_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5896,7 +6192,7 @@ func (x *ShardWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardWrite.ProtoReflect.Descriptor instead.
 func (*ShardWrite) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{64}
+	return file_meta_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ShardWrite) GetShard() uint32 {
@@ -5931,7 +6227,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_meta_proto_msgTypes[65]
+	mi := &file_meta_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5943,7 +6239,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[65]
+	mi := &file_meta_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5956,7 +6252,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{65}
+	return file_meta_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Confirmation) GetVolumes() []uint32 {
@@ -5990,7 +6286,7 @@ type Conditions struct {
 
 func (x *Conditions) Reset() {
 	*x = Conditions{}
-	mi := &file_meta_proto_msgTypes[66]
+	mi := &file_meta_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6002,7 +6298,7 @@ func (x *Conditions) String() string {
 func (*Conditions) ProtoMessage() {}
 
 func (x *Conditions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[66]
+	mi := &file_meta_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6015,7 +6311,7 @@ func (x *Conditions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conditions.ProtoReflect.Descriptor instead.
 func (*Conditions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{66}
+	return file_meta_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Conditions) GetIfNoneMatchAny() bool {
@@ -6083,7 +6379,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_meta_proto_msgTypes[67]
+	mi := &file_meta_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6095,7 +6391,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[67]
+	mi := &file_meta_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6108,7 +6404,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{67}
+	return file_meta_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *OpenSession) GetId() []byte {
@@ -6126,7 +6422,7 @@ type RenewSession struct {
 
 func (x *RenewSession) Reset() {
 	*x = RenewSession{}
-	mi := &file_meta_proto_msgTypes[68]
+	mi := &file_meta_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6138,7 +6434,7 @@ func (x *RenewSession) String() string {
 func (*RenewSession) ProtoMessage() {}
 
 func (x *RenewSession) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[68]
+	mi := &file_meta_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6151,7 +6447,7 @@ func (x *RenewSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
 func (*RenewSession) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{68}
+	return file_meta_proto_rawDescGZIP(), []int{71}
 }
 
 type CreateCluster struct {
@@ -6167,7 +6463,7 @@ type CreateCluster struct {
 
 func (x *CreateCluster) Reset() {
 	*x = CreateCluster{}
-	mi := &file_meta_proto_msgTypes[69]
+	mi := &file_meta_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6179,7 +6475,7 @@ func (x *CreateCluster) String() string {
 func (*CreateCluster) ProtoMessage() {}
 
 func (x *CreateCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[69]
+	mi := &file_meta_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6192,7 +6488,7 @@ func (x *CreateCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateCluster.ProtoReflect.Descriptor instead.
 func (*CreateCluster) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{69}
+	return file_meta_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CreateCluster) GetId() []byte {
@@ -6243,7 +6539,7 @@ type TickEpoch struct {
 
 func (x *TickEpoch) Reset() {
 	*x = TickEpoch{}
-	mi := &file_meta_proto_msgTypes[70]
+	mi := &file_meta_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6255,7 +6551,7 @@ func (x *TickEpoch) String() string {
 func (*TickEpoch) ProtoMessage() {}
 
 func (x *TickEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[70]
+	mi := &file_meta_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6268,7 +6564,7 @@ func (x *TickEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TickEpoch.ProtoReflect.Descriptor instead.
 func (*TickEpoch) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{70}
+	return file_meta_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *TickEpoch) GetFrom() uint64 {
@@ -6309,7 +6605,7 @@ type AcceptClock struct {
 
 func (x *AcceptClock) Reset() {
 	*x = AcceptClock{}
-	mi := &file_meta_proto_msgTypes[71]
+	mi := &file_meta_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6321,7 +6617,7 @@ func (x *AcceptClock) String() string {
 func (*AcceptClock) ProtoMessage() {}
 
 func (x *AcceptClock) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[71]
+	mi := &file_meta_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6334,7 +6630,7 @@ func (x *AcceptClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptClock.ProtoReflect.Descriptor instead.
 func (*AcceptClock) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{71}
+	return file_meta_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AcceptClock) GetTimeMs() int64 {
@@ -6360,7 +6656,7 @@ type CreateBucket struct {
 
 func (x *CreateBucket) Reset() {
 	*x = CreateBucket{}
-	mi := &file_meta_proto_msgTypes[72]
+	mi := &file_meta_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6372,7 +6668,7 @@ func (x *CreateBucket) String() string {
 func (*CreateBucket) ProtoMessage() {}
 
 func (x *CreateBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[72]
+	mi := &file_meta_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6385,7 +6681,7 @@ func (x *CreateBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBucket.ProtoReflect.Descriptor instead.
 func (*CreateBucket) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{72}
+	return file_meta_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CreateBucket) GetName() string {
@@ -6456,7 +6752,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_meta_proto_msgTypes[73]
+	mi := &file_meta_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6468,7 +6764,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[73]
+	mi := &file_meta_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6481,7 +6777,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{73}
+	return file_meta_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Document) GetName() string {
@@ -6521,7 +6817,7 @@ type SetBucketConfig struct {
 
 func (x *SetBucketConfig) Reset() {
 	*x = SetBucketConfig{}
-	mi := &file_meta_proto_msgTypes[74]
+	mi := &file_meta_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6533,7 +6829,7 @@ func (x *SetBucketConfig) String() string {
 func (*SetBucketConfig) ProtoMessage() {}
 
 func (x *SetBucketConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[74]
+	mi := &file_meta_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6546,7 +6842,7 @@ func (x *SetBucketConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBucketConfig.ProtoReflect.Descriptor instead.
 func (*SetBucketConfig) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{74}
+	return file_meta_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SetBucketConfig) GetBucket() *BucketRef {
@@ -6600,7 +6896,7 @@ type DeleteBucket struct {
 
 func (x *DeleteBucket) Reset() {
 	*x = DeleteBucket{}
-	mi := &file_meta_proto_msgTypes[75]
+	mi := &file_meta_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6612,7 +6908,7 @@ func (x *DeleteBucket) String() string {
 func (*DeleteBucket) ProtoMessage() {}
 
 func (x *DeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[75]
+	mi := &file_meta_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6625,7 +6921,7 @@ func (x *DeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBucket.ProtoReflect.Descriptor instead.
 func (*DeleteBucket) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{75}
+	return file_meta_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *DeleteBucket) GetBucket() *BucketRef {
@@ -6654,7 +6950,7 @@ type NewObject struct {
 
 func (x *NewObject) Reset() {
 	*x = NewObject{}
-	mi := &file_meta_proto_msgTypes[76]
+	mi := &file_meta_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6666,7 +6962,7 @@ func (x *NewObject) String() string {
 func (*NewObject) ProtoMessage() {}
 
 func (x *NewObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[76]
+	mi := &file_meta_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6679,7 +6975,7 @@ func (x *NewObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewObject.ProtoReflect.Descriptor instead.
 func (*NewObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{76}
+	return file_meta_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *NewObject) GetSize() uint64 {
@@ -6766,7 +7062,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_meta_proto_msgTypes[77]
+	mi := &file_meta_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6778,7 +7074,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[77]
+	mi := &file_meta_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6791,7 +7087,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{77}
+	return file_meta_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PutObject) GetBucket() *BucketRef {
@@ -6848,7 +7144,7 @@ type Brought struct {
 
 func (x *Brought) Reset() {
 	*x = Brought{}
-	mi := &file_meta_proto_msgTypes[78]
+	mi := &file_meta_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6860,7 +7156,7 @@ func (x *Brought) String() string {
 func (*Brought) ProtoMessage() {}
 
 func (x *Brought) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[78]
+	mi := &file_meta_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6873,7 +7169,7 @@ func (x *Brought) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Brought.ProtoReflect.Descriptor instead.
 func (*Brought) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{78}
+	return file_meta_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Brought) GetOrigin() uint64 {
@@ -6900,7 +7196,7 @@ type DeleteObjects struct {
 
 func (x *DeleteObjects) Reset() {
 	*x = DeleteObjects{}
-	mi := &file_meta_proto_msgTypes[79]
+	mi := &file_meta_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6912,7 +7208,7 @@ func (x *DeleteObjects) String() string {
 func (*DeleteObjects) ProtoMessage() {}
 
 func (x *DeleteObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[79]
+	mi := &file_meta_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6925,7 +7221,7 @@ func (x *DeleteObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObjects.ProtoReflect.Descriptor instead.
 func (*DeleteObjects) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{79}
+	return file_meta_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DeleteObjects) GetBucket() *BucketRef {
@@ -6955,7 +7251,7 @@ type DeleteKey struct {
 
 func (x *DeleteKey) Reset() {
 	*x = DeleteKey{}
-	mi := &file_meta_proto_msgTypes[80]
+	mi := &file_meta_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6967,7 +7263,7 @@ func (x *DeleteKey) String() string {
 func (*DeleteKey) ProtoMessage() {}
 
 func (x *DeleteKey) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[80]
+	mi := &file_meta_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6980,7 +7276,7 @@ func (x *DeleteKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKey.ProtoReflect.Descriptor instead.
 func (*DeleteKey) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{80}
+	return file_meta_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DeleteKey) GetKey() string {
@@ -7035,7 +7331,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_meta_proto_msgTypes[81]
+	mi := &file_meta_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7047,7 +7343,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[81]
+	mi := &file_meta_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7060,7 +7356,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{81}
+	return file_meta_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Source) GetBucket() *BucketRef {
@@ -7130,7 +7426,7 @@ type CopyObject struct {
 
 func (x *CopyObject) Reset() {
 	*x = CopyObject{}
-	mi := &file_meta_proto_msgTypes[82]
+	mi := &file_meta_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7142,7 +7438,7 @@ func (x *CopyObject) String() string {
 func (*CopyObject) ProtoMessage() {}
 
 func (x *CopyObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[82]
+	mi := &file_meta_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7155,7 +7451,7 @@ func (x *CopyObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyObject.ProtoReflect.Descriptor instead.
 func (*CopyObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{82}
+	return file_meta_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *CopyObject) GetSource() *Source {
@@ -7275,7 +7571,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_meta_proto_msgTypes[83]
+	mi := &file_meta_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7287,7 +7583,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[83]
+	mi := &file_meta_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7300,7 +7596,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{83}
+	return file_meta_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Move) GetSource() string {
@@ -7339,7 +7635,7 @@ type RenameObject struct {
 
 func (x *RenameObject) Reset() {
 	*x = RenameObject{}
-	mi := &file_meta_proto_msgTypes[84]
+	mi := &file_meta_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7351,7 +7647,7 @@ func (x *RenameObject) String() string {
 func (*RenameObject) ProtoMessage() {}
 
 func (x *RenameObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[84]
+	mi := &file_meta_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7364,7 +7660,7 @@ func (x *RenameObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameObject.ProtoReflect.Descriptor instead.
 func (*RenameObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{84}
+	return file_meta_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RenameObject) GetBucket() *BucketRef {
@@ -7423,7 +7719,7 @@ type PutTags struct {
 
 func (x *PutTags) Reset() {
 	*x = PutTags{}
-	mi := &file_meta_proto_msgTypes[85]
+	mi := &file_meta_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7435,7 +7731,7 @@ func (x *PutTags) String() string {
 func (*PutTags) ProtoMessage() {}
 
 func (x *PutTags) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[85]
+	mi := &file_meta_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7448,7 +7744,7 @@ func (x *PutTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTags.ProtoReflect.Descriptor instead.
 func (*PutTags) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{85}
+	return file_meta_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PutTags) GetBucket() *BucketRef {
@@ -7501,7 +7797,7 @@ type PutAcl struct {
 
 func (x *PutAcl) Reset() {
 	*x = PutAcl{}
-	mi := &file_meta_proto_msgTypes[86]
+	mi := &file_meta_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7513,7 +7809,7 @@ func (x *PutAcl) String() string {
 func (*PutAcl) ProtoMessage() {}
 
 func (x *PutAcl) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[86]
+	mi := &file_meta_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7526,7 +7822,7 @@ func (x *PutAcl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAcl.ProtoReflect.Descriptor instead.
 func (*PutAcl) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{86}
+	return file_meta_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PutAcl) GetBucket() *BucketRef {
@@ -7591,7 +7887,7 @@ type CreateUpload struct {
 
 func (x *CreateUpload) Reset() {
 	*x = CreateUpload{}
-	mi := &file_meta_proto_msgTypes[87]
+	mi := &file_meta_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7603,7 +7899,7 @@ func (x *CreateUpload) String() string {
 func (*CreateUpload) ProtoMessage() {}
 
 func (x *CreateUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[87]
+	mi := &file_meta_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7616,7 +7912,7 @@ func (x *CreateUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUpload.ProtoReflect.Descriptor instead.
 func (*CreateUpload) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{87}
+	return file_meta_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CreateUpload) GetBucket() *BucketRef {
@@ -7714,7 +8010,7 @@ type UploadRef struct {
 
 func (x *UploadRef) Reset() {
 	*x = UploadRef{}
-	mi := &file_meta_proto_msgTypes[88]
+	mi := &file_meta_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7726,7 +8022,7 @@ func (x *UploadRef) String() string {
 func (*UploadRef) ProtoMessage() {}
 
 func (x *UploadRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[88]
+	mi := &file_meta_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7739,7 +8035,7 @@ func (x *UploadRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRef.ProtoReflect.Descriptor instead.
 func (*UploadRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{88}
+	return file_meta_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *UploadRef) GetBucket() *BucketRef {
@@ -7777,7 +8073,7 @@ type PutPart struct {
 
 func (x *PutPart) Reset() {
 	*x = PutPart{}
-	mi := &file_meta_proto_msgTypes[89]
+	mi := &file_meta_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7789,7 +8085,7 @@ func (x *PutPart) String() string {
 func (*PutPart) ProtoMessage() {}
 
 func (x *PutPart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[89]
+	mi := &file_meta_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7802,7 +8098,7 @@ func (x *PutPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPart.ProtoReflect.Descriptor instead.
 func (*PutPart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{89}
+	return file_meta_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PutPart) GetUpload() *UploadRef {
@@ -7865,7 +8161,7 @@ type CopyPart struct {
 
 func (x *CopyPart) Reset() {
 	*x = CopyPart{}
-	mi := &file_meta_proto_msgTypes[90]
+	mi := &file_meta_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7877,7 +8173,7 @@ func (x *CopyPart) String() string {
 func (*CopyPart) ProtoMessage() {}
 
 func (x *CopyPart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[90]
+	mi := &file_meta_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7890,7 +8186,7 @@ func (x *CopyPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPart.ProtoReflect.Descriptor instead.
 func (*CopyPart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{90}
+	return file_meta_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CopyPart) GetUpload() *UploadRef {
@@ -7960,7 +8256,7 @@ type CompletePart struct {
 
 func (x *CompletePart) Reset() {
 	*x = CompletePart{}
-	mi := &file_meta_proto_msgTypes[91]
+	mi := &file_meta_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7972,7 +8268,7 @@ func (x *CompletePart) String() string {
 func (*CompletePart) ProtoMessage() {}
 
 func (x *CompletePart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[91]
+	mi := &file_meta_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7985,7 +8281,7 @@ func (x *CompletePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompletePart.ProtoReflect.Descriptor instead.
 func (*CompletePart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{91}
+	return file_meta_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CompletePart) GetNumber() uint32 {
@@ -8024,7 +8320,7 @@ type CompleteUpload struct {
 
 func (x *CompleteUpload) Reset() {
 	*x = CompleteUpload{}
-	mi := &file_meta_proto_msgTypes[92]
+	mi := &file_meta_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8036,7 +8332,7 @@ func (x *CompleteUpload) String() string {
 func (*CompleteUpload) ProtoMessage() {}
 
 func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[92]
+	mi := &file_meta_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8049,7 +8345,7 @@ func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteUpload.ProtoReflect.Descriptor instead.
 func (*CompleteUpload) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{92}
+	return file_meta_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CompleteUpload) GetUpload() *UploadRef {
@@ -8110,7 +8406,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_meta_proto_msgTypes[93]
+	mi := &file_meta_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8122,7 +8418,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[93]
+	mi := &file_meta_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8135,7 +8431,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{93}
+	return file_meta_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *AbortUpload) GetUpload() *UploadRef {
@@ -8156,7 +8452,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_meta_proto_msgTypes[94]
+	mi := &file_meta_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8168,7 +8464,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[94]
+	mi := &file_meta_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8181,7 +8477,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{94}
+	return file_meta_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Batch) GetBucket() *BucketRef {
@@ -8216,7 +8512,7 @@ type BatchOp struct {
 
 func (x *BatchOp) Reset() {
 	*x = BatchOp{}
-	mi := &file_meta_proto_msgTypes[95]
+	mi := &file_meta_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8228,7 +8524,7 @@ func (x *BatchOp) String() string {
 func (*BatchOp) ProtoMessage() {}
 
 func (x *BatchOp) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[95]
+	mi := &file_meta_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8241,7 +8537,7 @@ func (x *BatchOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOp.ProtoReflect.Descriptor instead.
 func (*BatchOp) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{95}
+	return file_meta_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *BatchOp) GetKey() string {
@@ -8346,7 +8642,7 @@ type BatchPut struct {
 
 func (x *BatchPut) Reset() {
 	*x = BatchPut{}
-	mi := &file_meta_proto_msgTypes[96]
+	mi := &file_meta_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8358,7 +8654,7 @@ func (x *BatchPut) String() string {
 func (*BatchPut) ProtoMessage() {}
 
 func (x *BatchPut) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[96]
+	mi := &file_meta_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8371,7 +8667,7 @@ func (x *BatchPut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchPut.ProtoReflect.Descriptor instead.
 func (*BatchPut) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{96}
+	return file_meta_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *BatchPut) GetObject() *NewObject {
@@ -8399,7 +8695,7 @@ type ReleaseParts struct {
 
 func (x *ReleaseParts) Reset() {
 	*x = ReleaseParts{}
-	mi := &file_meta_proto_msgTypes[97]
+	mi := &file_meta_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8411,7 +8707,7 @@ func (x *ReleaseParts) String() string {
 func (*ReleaseParts) ProtoMessage() {}
 
 func (x *ReleaseParts) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[97]
+	mi := &file_meta_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8424,7 +8720,7 @@ func (x *ReleaseParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseParts.ProtoReflect.Descriptor instead.
 func (*ReleaseParts) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{97}
+	return file_meta_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ReleaseParts) GetQueueKey() []byte {
@@ -8451,7 +8747,7 @@ type CollectRuns struct {
 
 func (x *CollectRuns) Reset() {
 	*x = CollectRuns{}
-	mi := &file_meta_proto_msgTypes[98]
+	mi := &file_meta_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8463,7 +8759,7 @@ func (x *CollectRuns) String() string {
 func (*CollectRuns) ProtoMessage() {}
 
 func (x *CollectRuns) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[98]
+	mi := &file_meta_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8476,7 +8772,7 @@ func (x *CollectRuns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectRuns.ProtoReflect.Descriptor instead.
 func (*CollectRuns) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{98}
+	return file_meta_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *CollectRuns) GetQueueKeys() [][]byte {
@@ -8495,7 +8791,7 @@ type ClearMissing struct {
 
 func (x *ClearMissing) Reset() {
 	*x = ClearMissing{}
-	mi := &file_meta_proto_msgTypes[99]
+	mi := &file_meta_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8507,7 +8803,7 @@ func (x *ClearMissing) String() string {
 func (*ClearMissing) ProtoMessage() {}
 
 func (x *ClearMissing) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[99]
+	mi := &file_meta_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8520,7 +8816,7 @@ func (x *ClearMissing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearMissing.ProtoReflect.Descriptor instead.
 func (*ClearMissing) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{99}
+	return file_meta_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ClearMissing) GetRows() []*MissingRow {
@@ -8542,7 +8838,7 @@ type ReportMissing struct {
 
 func (x *ReportMissing) Reset() {
 	*x = ReportMissing{}
-	mi := &file_meta_proto_msgTypes[100]
+	mi := &file_meta_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8554,7 +8850,7 @@ func (x *ReportMissing) String() string {
 func (*ReportMissing) ProtoMessage() {}
 
 func (x *ReportMissing) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[100]
+	mi := &file_meta_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8567,7 +8863,7 @@ func (x *ReportMissing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMissing.ProtoReflect.Descriptor instead.
 func (*ReportMissing) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{100}
+	return file_meta_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ReportMissing) GetRows() []*MissingRow {
@@ -8587,7 +8883,7 @@ type PruneCompleted struct {
 
 func (x *PruneCompleted) Reset() {
 	*x = PruneCompleted{}
-	mi := &file_meta_proto_msgTypes[101]
+	mi := &file_meta_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8599,7 +8895,7 @@ func (x *PruneCompleted) String() string {
 func (*PruneCompleted) ProtoMessage() {}
 
 func (x *PruneCompleted) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[101]
+	mi := &file_meta_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8612,7 +8908,7 @@ func (x *PruneCompleted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneCompleted.ProtoReflect.Descriptor instead.
 func (*PruneCompleted) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{101}
+	return file_meta_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *PruneCompleted) GetBeforeMs() int64 {
@@ -8644,7 +8940,7 @@ type RegisterVolume struct {
 
 func (x *RegisterVolume) Reset() {
 	*x = RegisterVolume{}
-	mi := &file_meta_proto_msgTypes[102]
+	mi := &file_meta_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8656,7 +8952,7 @@ func (x *RegisterVolume) String() string {
 func (*RegisterVolume) ProtoMessage() {}
 
 func (x *RegisterVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[102]
+	mi := &file_meta_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8669,7 +8965,7 @@ func (x *RegisterVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterVolume.ProtoReflect.Descriptor instead.
 func (*RegisterVolume) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{102}
+	return file_meta_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RegisterVolume) GetId() []byte {
@@ -8728,7 +9024,7 @@ type SetVolumeState struct {
 
 func (x *SetVolumeState) Reset() {
 	*x = SetVolumeState{}
-	mi := &file_meta_proto_msgTypes[103]
+	mi := &file_meta_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8740,7 +9036,7 @@ func (x *SetVolumeState) String() string {
 func (*SetVolumeState) ProtoMessage() {}
 
 func (x *SetVolumeState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[103]
+	mi := &file_meta_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8753,7 +9049,7 @@ func (x *SetVolumeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeState.ProtoReflect.Descriptor instead.
 func (*SetVolumeState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{103}
+	return file_meta_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *SetVolumeState) GetNumber() uint32 {
@@ -8804,7 +9100,7 @@ type JoinShard struct {
 
 func (x *JoinShard) Reset() {
 	*x = JoinShard{}
-	mi := &file_meta_proto_msgTypes[104]
+	mi := &file_meta_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8816,7 +9112,7 @@ func (x *JoinShard) String() string {
 func (*JoinShard) ProtoMessage() {}
 
 func (x *JoinShard) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[104]
+	mi := &file_meta_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8829,7 +9125,7 @@ func (x *JoinShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinShard.ProtoReflect.Descriptor instead.
 func (*JoinShard) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{104}
+	return file_meta_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *JoinShard) GetShard() uint32 {
@@ -8871,7 +9167,7 @@ type FlipShard struct {
 
 func (x *FlipShard) Reset() {
 	*x = FlipShard{}
-	mi := &file_meta_proto_msgTypes[105]
+	mi := &file_meta_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8883,7 +9179,7 @@ func (x *FlipShard) String() string {
 func (*FlipShard) ProtoMessage() {}
 
 func (x *FlipShard) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[105]
+	mi := &file_meta_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8896,7 +9192,7 @@ func (x *FlipShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlipShard.ProtoReflect.Descriptor instead.
 func (*FlipShard) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{105}
+	return file_meta_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *FlipShard) GetShard() uint32 {
@@ -8924,7 +9220,7 @@ type CancelJoin struct {
 
 func (x *CancelJoin) Reset() {
 	*x = CancelJoin{}
-	mi := &file_meta_proto_msgTypes[106]
+	mi := &file_meta_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8936,7 +9232,7 @@ func (x *CancelJoin) String() string {
 func (*CancelJoin) ProtoMessage() {}
 
 func (x *CancelJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[106]
+	mi := &file_meta_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8949,7 +9245,7 @@ func (x *CancelJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJoin.ProtoReflect.Descriptor instead.
 func (*CancelJoin) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{106}
+	return file_meta_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *CancelJoin) GetShard() uint32 {
@@ -8978,7 +9274,7 @@ type ReleaseShard struct {
 
 func (x *ReleaseShard) Reset() {
 	*x = ReleaseShard{}
-	mi := &file_meta_proto_msgTypes[107]
+	mi := &file_meta_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8990,7 +9286,7 @@ func (x *ReleaseShard) String() string {
 func (*ReleaseShard) ProtoMessage() {}
 
 func (x *ReleaseShard) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[107]
+	mi := &file_meta_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9003,7 +9299,7 @@ func (x *ReleaseShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseShard.ProtoReflect.Descriptor instead.
 func (*ReleaseShard) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{107}
+	return file_meta_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ReleaseShard) GetShard() uint32 {
@@ -9039,7 +9335,7 @@ type SetRebalance struct {
 
 func (x *SetRebalance) Reset() {
 	*x = SetRebalance{}
-	mi := &file_meta_proto_msgTypes[108]
+	mi := &file_meta_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9051,7 +9347,7 @@ func (x *SetRebalance) String() string {
 func (*SetRebalance) ProtoMessage() {}
 
 func (x *SetRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[108]
+	mi := &file_meta_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9064,7 +9360,7 @@ func (x *SetRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRebalance.ProtoReflect.Descriptor instead.
 func (*SetRebalance) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{108}
+	return file_meta_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SetRebalance) GetRunning() bool {
@@ -9101,7 +9397,7 @@ type SetReplication struct {
 
 func (x *SetReplication) Reset() {
 	*x = SetReplication{}
-	mi := &file_meta_proto_msgTypes[109]
+	mi := &file_meta_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9113,7 +9409,7 @@ func (x *SetReplication) String() string {
 func (*SetReplication) ProtoMessage() {}
 
 func (x *SetReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[109]
+	mi := &file_meta_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9126,7 +9422,7 @@ func (x *SetReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplication.ProtoReflect.Descriptor instead.
 func (*SetReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{109}
+	return file_meta_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SetReplication) GetPool() uint32 {
@@ -9161,7 +9457,7 @@ type SetVolumeWeight struct {
 
 func (x *SetVolumeWeight) Reset() {
 	*x = SetVolumeWeight{}
-	mi := &file_meta_proto_msgTypes[110]
+	mi := &file_meta_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9173,7 +9469,7 @@ func (x *SetVolumeWeight) String() string {
 func (*SetVolumeWeight) ProtoMessage() {}
 
 func (x *SetVolumeWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[110]
+	mi := &file_meta_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9186,7 +9482,7 @@ func (x *SetVolumeWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeWeight.ProtoReflect.Descriptor instead.
 func (*SetVolumeWeight) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{110}
+	return file_meta_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SetVolumeWeight) GetNumber() uint32 {
@@ -9213,7 +9509,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_meta_proto_msgTypes[111]
+	mi := &file_meta_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9225,7 +9521,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[111]
+	mi := &file_meta_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9238,7 +9534,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{111}
+	return file_meta_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -9246,6 +9542,274 @@ func (x *RaiseLevel) GetLevel() uint32 {
 		return x.Level
 	}
 	return 0
+}
+
+// ClaimWorker gives a worker to a gateway and begins a new turn. It gives the worker's row.
+type ClaimWorker struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Beat          uint64                 `protobuf:"varint,4,opt,name=beat,proto3" json:"beat,omitempty"` // of the row that the caller saw, 0: none; another: Conflict
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClaimWorker) Reset() {
+	*x = ClaimWorker{}
+	mi := &file_meta_proto_msgTypes[115]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClaimWorker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClaimWorker) ProtoMessage() {}
+
+func (x *ClaimWorker) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[115]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClaimWorker.ProtoReflect.Descriptor instead.
+func (*ClaimWorker) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{115}
+}
+
+func (x *ClaimWorker) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *ClaimWorker) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ClaimWorker) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ClaimWorker) GetBeat() uint64 {
+	if x != nil {
+		return x.Beat
+	}
+	return 0
+}
+
+// AdvanceWorker records the progress of a worker's holder. It gives the worker's row.
+type AdvanceWorker struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Turn          uint64                 `protobuf:"varint,3,opt,name=turn,proto3" json:"turn,omitempty"`        // another one by now: Conflict
+	Position      []byte                 `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"` // empty: as it was
+	Error         string                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	ErrorKind     uint32                 `protobuf:"varint,6,opt,name=error_kind,json=errorKind,proto3" json:"error_kind,omitempty"`
+	Release       bool                   `protobuf:"varint,7,opt,name=release,proto3" json:"release,omitempty"` // the holder stops, and any gateway may claim the worker
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdvanceWorker) Reset() {
+	*x = AdvanceWorker{}
+	mi := &file_meta_proto_msgTypes[116]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdvanceWorker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdvanceWorker) ProtoMessage() {}
+
+func (x *AdvanceWorker) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[116]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdvanceWorker.ProtoReflect.Descriptor instead.
+func (*AdvanceWorker) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{116}
+}
+
+func (x *AdvanceWorker) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *AdvanceWorker) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AdvanceWorker) GetTurn() uint64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
+func (x *AdvanceWorker) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *AdvanceWorker) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *AdvanceWorker) GetErrorKind() uint32 {
+	if x != nil {
+		return x.ErrorKind
+	}
+	return 0
+}
+
+func (x *AdvanceWorker) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
+}
+
+// MoveStaged makes staged objects point to copies of their bytes on volumes. Nothing that a client
+// can see of them changes.
+type MoveStaged struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Advance       *AdvanceWorker         `protobuf:"bytes,1,opt,name=advance,proto3" json:"advance,omitempty"`
+	Items         []*MoveItem            `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"` // by ascending version
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveStaged) Reset() {
+	*x = MoveStaged{}
+	mi := &file_meta_proto_msgTypes[117]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveStaged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveStaged) ProtoMessage() {}
+
+func (x *MoveStaged) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[117]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveStaged.ProtoReflect.Descriptor instead.
+func (*MoveStaged) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{117}
+}
+
+func (x *MoveStaged) GetAdvance() *AdvanceWorker {
+	if x != nil {
+		return x.Advance
+	}
+	return nil
+}
+
+func (x *MoveStaged) GetItems() []*MoveItem {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+type MoveItem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       []byte                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"` // of the InlineRow
+	Written       *Written               `protobuf:"bytes,2,opt,name=written,proto3" json:"written,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveItem) Reset() {
+	*x = MoveItem{}
+	mi := &file_meta_proto_msgTypes[118]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveItem) ProtoMessage() {}
+
+func (x *MoveItem) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[118]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveItem.ProtoReflect.Descriptor instead.
+func (*MoveItem) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{118}
+}
+
+func (x *MoveItem) GetVersion() []byte {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *MoveItem) GetWritten() *Written {
+	if x != nil {
+		return x.Written
+	}
+	return nil
 }
 
 // Result of a command. kind is an internal/errs kind; 0 with an empty message is
@@ -9257,7 +9821,8 @@ type Result struct {
 	Failed  bool                   `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`
 	Index   uint64                 `protobuf:"varint,4,opt,name=index,proto3" json:"index,omitempty"` // commit index
 	// For a failed Batch: which operation refused. Otherwise 0.
-	FailedOp uint32 `protobuf:"varint,5,opt,name=failed_op,json=failedOp,proto3" json:"failed_op,omitempty"`
+	FailedOp    uint32 `protobuf:"varint,5,opt,name=failed_op,json=failedOp,proto3" json:"failed_op,omitempty"`
+	StagedBytes uint64 `protobuf:"varint,6,opt,name=staged_bytes,json=stagedBytes,proto3" json:"staged_bytes,omitempty"` // of a command that staged objects: the bytes of all that are staged
 	// Types that are valid to be assigned to Value:
 	//
 	//	*Result_Bucket
@@ -9274,6 +9839,8 @@ type Result struct {
 	//	*Result_Shard
 	//	*Result_Rebalance
 	//	*Result_Pool
+	//	*Result_Worker
+	//	*Result_Moved
 	Value         isResult_Value `protobuf_oneof:"value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9281,7 +9848,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_meta_proto_msgTypes[112]
+	mi := &file_meta_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9293,7 +9860,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[112]
+	mi := &file_meta_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9306,7 +9873,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{112}
+	return file_meta_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Result) GetKind() uint32 {
@@ -9340,6 +9907,13 @@ func (x *Result) GetIndex() uint64 {
 func (x *Result) GetFailedOp() uint32 {
 	if x != nil {
 		return x.FailedOp
+	}
+	return 0
+}
+
+func (x *Result) GetStagedBytes() uint64 {
+	if x != nil {
+		return x.StagedBytes
 	}
 	return 0
 }
@@ -9477,6 +10051,24 @@ func (x *Result) GetPool() *PoolRow {
 	return nil
 }
 
+func (x *Result) GetWorker() *WorkerRow {
+	if x != nil {
+		if x, ok := x.Value.(*Result_Worker); ok {
+			return x.Worker
+		}
+	}
+	return nil
+}
+
+func (x *Result) GetMoved() *MoveResult {
+	if x != nil {
+		if x, ok := x.Value.(*Result_Moved); ok {
+			return x.Moved
+		}
+	}
+	return nil
+}
+
 type isResult_Value interface {
 	isResult_Value()
 }
@@ -9537,6 +10129,14 @@ type Result_Pool struct {
 	Pool *PoolRow `protobuf:"bytes,33,opt,name=pool,proto3,oneof"`
 }
 
+type Result_Worker struct {
+	Worker *WorkerRow `protobuf:"bytes,120,opt,name=worker,proto3,oneof"`
+}
+
+type Result_Moved struct {
+	Moved *MoveResult `protobuf:"bytes,121,opt,name=moved,proto3,oneof"`
+}
+
 func (*Result_Bucket) isResult_Value() {}
 
 func (*Result_Put) isResult_Value() {}
@@ -9565,6 +10165,54 @@ func (*Result_Rebalance) isResult_Value() {}
 
 func (*Result_Pool) isResult_Value() {}
 
+func (*Result_Worker) isResult_Value() {}
+
+func (*Result_Moved) isResult_Value() {}
+
+type MoveResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Skipped       []uint32               `protobuf:"varint,1,rep,packed,name=skipped,proto3" json:"skipped,omitempty"` // indexes of items that are no longer staged: nothing names their runs
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveResult) Reset() {
+	*x = MoveResult{}
+	mi := &file_meta_proto_msgTypes[120]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveResult) ProtoMessage() {}
+
+func (x *MoveResult) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[120]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
+func (*MoveResult) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{120}
+}
+
+func (x *MoveResult) GetSkipped() []uint32 {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
 type PutResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       []byte                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
@@ -9584,7 +10232,7 @@ type PutResult struct {
 
 func (x *PutResult) Reset() {
 	*x = PutResult{}
-	mi := &file_meta_proto_msgTypes[113]
+	mi := &file_meta_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9596,7 +10244,7 @@ func (x *PutResult) String() string {
 func (*PutResult) ProtoMessage() {}
 
 func (x *PutResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[113]
+	mi := &file_meta_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9609,7 +10257,7 @@ func (x *PutResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutResult.ProtoReflect.Descriptor instead.
 func (*PutResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{113}
+	return file_meta_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *PutResult) GetVersion() []byte {
@@ -9703,7 +10351,7 @@ type DeleteResult struct {
 
 func (x *DeleteResult) Reset() {
 	*x = DeleteResult{}
-	mi := &file_meta_proto_msgTypes[114]
+	mi := &file_meta_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9715,7 +10363,7 @@ func (x *DeleteResult) String() string {
 func (*DeleteResult) ProtoMessage() {}
 
 func (x *DeleteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[114]
+	mi := &file_meta_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9728,7 +10376,7 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{114}
+	return file_meta_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *DeleteResult) GetKind() uint32 {
@@ -9783,7 +10431,7 @@ type DeleteResults struct {
 
 func (x *DeleteResults) Reset() {
 	*x = DeleteResults{}
-	mi := &file_meta_proto_msgTypes[115]
+	mi := &file_meta_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9795,7 +10443,7 @@ func (x *DeleteResults) String() string {
 func (*DeleteResults) ProtoMessage() {}
 
 func (x *DeleteResults) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[115]
+	mi := &file_meta_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9808,7 +10456,7 @@ func (x *DeleteResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResults.ProtoReflect.Descriptor instead.
 func (*DeleteResults) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{115}
+	return file_meta_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *DeleteResults) GetResults() []*DeleteResult {
@@ -9836,7 +10484,7 @@ type BatchOpResult struct {
 
 func (x *BatchOpResult) Reset() {
 	*x = BatchOpResult{}
-	mi := &file_meta_proto_msgTypes[116]
+	mi := &file_meta_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9848,7 +10496,7 @@ func (x *BatchOpResult) String() string {
 func (*BatchOpResult) ProtoMessage() {}
 
 func (x *BatchOpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[116]
+	mi := &file_meta_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9861,7 +10509,7 @@ func (x *BatchOpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOpResult.ProtoReflect.Descriptor instead.
 func (*BatchOpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{116}
+	return file_meta_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *BatchOpResult) GetFound() bool {
@@ -9894,7 +10542,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_meta_proto_msgTypes[117]
+	mi := &file_meta_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9906,7 +10554,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[117]
+	mi := &file_meta_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9919,7 +10567,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{117}
+	return file_meta_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *BatchResult) GetResults() []*BatchOpResult {
@@ -9939,7 +10587,7 @@ type ReleaseResult struct {
 
 func (x *ReleaseResult) Reset() {
 	*x = ReleaseResult{}
-	mi := &file_meta_proto_msgTypes[118]
+	mi := &file_meta_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9951,7 +10599,7 @@ func (x *ReleaseResult) String() string {
 func (*ReleaseResult) ProtoMessage() {}
 
 func (x *ReleaseResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[118]
+	mi := &file_meta_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9964,7 +10612,7 @@ func (x *ReleaseResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResult.ProtoReflect.Descriptor instead.
 func (*ReleaseResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{118}
+	return file_meta_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ReleaseResult) GetReleased() uint32 {
@@ -10009,6 +10657,10 @@ type Query struct {
 	//	*Query_Usage
 	//	*Query_ListVersions
 	//	*Query_DataKeys
+	//	*Query_Workers
+	//	*Query_Staged
+	//	*Query_Inlines
+	//	*Query_GetObjects
 	Q             isQuery_Q `protobuf_oneof:"q"`
 	Asker         *Asker    `protobuf:"bytes,100,opt,name=asker,proto3" json:"asker,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -10017,7 +10669,7 @@ type Query struct {
 
 func (x *Query) Reset() {
 	*x = Query{}
-	mi := &file_meta_proto_msgTypes[119]
+	mi := &file_meta_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10029,7 +10681,7 @@ func (x *Query) String() string {
 func (*Query) ProtoMessage() {}
 
 func (x *Query) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[119]
+	mi := &file_meta_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10042,7 +10694,7 @@ func (x *Query) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Query.ProtoReflect.Descriptor instead.
 func (*Query) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{119}
+	return file_meta_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Query) GetQ() isQuery_Q {
@@ -10268,6 +10920,42 @@ func (x *Query) GetDataKeys() *DataKeysQuery {
 	return nil
 }
 
+func (x *Query) GetWorkers() *WorkersQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Workers); ok {
+			return x.Workers
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetStaged() *StagedQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Staged); ok {
+			return x.Staged
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetInlines() *InlinesQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Inlines); ok {
+			return x.Inlines
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetGetObjects() *Batch {
+	if x != nil {
+		if x, ok := x.Q.(*Query_GetObjects); ok {
+			return x.GetObjects
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetAsker() *Asker {
 	if x != nil {
 		return x.Asker
@@ -10375,6 +11063,22 @@ type Query_DataKeys struct {
 	DataKeys *DataKeysQuery `protobuf:"bytes,49,opt,name=data_keys,json=dataKeys,proto3,oneof"`
 }
 
+type Query_Workers struct {
+	Workers *WorkersQuery `protobuf:"bytes,120,opt,name=workers,proto3,oneof"`
+}
+
+type Query_Staged struct {
+	Staged *StagedQuery `protobuf:"bytes,121,opt,name=staged,proto3,oneof"`
+}
+
+type Query_Inlines struct {
+	Inlines *InlinesQuery `protobuf:"bytes,122,opt,name=inlines,proto3,oneof"`
+}
+
+type Query_GetObjects struct {
+	GetObjects *Batch `protobuf:"bytes,123,opt,name=get_objects,json=getObjects,proto3,oneof"` // only gets; the bucket by its name alone
+}
+
 func (*Query_GetBucket) isQuery_Q() {}
 
 func (*Query_ListBuckets) isQuery_Q() {}
@@ -10423,6 +11127,14 @@ func (*Query_ListVersions) isQuery_Q() {}
 
 func (*Query_DataKeys) isQuery_Q() {}
 
+func (*Query_Workers) isQuery_Q() {}
+
+func (*Query_Staged) isQuery_Q() {}
+
+func (*Query_Inlines) isQuery_Q() {}
+
+func (*Query_GetObjects) isQuery_Q() {}
+
 // Asker is what a gateway says of itself with each query. One that says nothing is of before there
 // were documents: it would not heed them, so it reads nothing of a bucket that has had any.
 type Asker struct {
@@ -10435,7 +11147,7 @@ type Asker struct {
 
 func (x *Asker) Reset() {
 	*x = Asker{}
-	mi := &file_meta_proto_msgTypes[120]
+	mi := &file_meta_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10447,7 +11159,7 @@ func (x *Asker) String() string {
 func (*Asker) ProtoMessage() {}
 
 func (x *Asker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[120]
+	mi := &file_meta_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10460,7 +11172,7 @@ func (x *Asker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Asker.ProtoReflect.Descriptor instead.
 func (*Asker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{120}
+	return file_meta_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Asker) GetLevel() uint32 {
@@ -10507,6 +11219,10 @@ type Answer struct {
 	//	*Answer_Usage
 	//	*Answer_ListVersions
 	//	*Answer_DataKeys
+	//	*Answer_Workers
+	//	*Answer_Staged
+	//	*Answer_Inlines
+	//	*Answer_GetObjects
 	A             isAnswer_A `protobuf_oneof:"a"`
 	Stale         bool       `protobuf:"varint,100,opt,name=stale,proto3" json:"stale,omitempty"` // what the asker knows of its caller is older than the state: read that anew, then decide
 	unknownFields protoimpl.UnknownFields
@@ -10515,7 +11231,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_meta_proto_msgTypes[121]
+	mi := &file_meta_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10527,7 +11243,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[121]
+	mi := &file_meta_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10540,7 +11256,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{121}
+	return file_meta_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Answer) GetIndex() uint64 {
@@ -10773,6 +11489,42 @@ func (x *Answer) GetDataKeys() *DataKeysAnswer {
 	return nil
 }
 
+func (x *Answer) GetWorkers() *WorkersAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Workers); ok {
+			return x.Workers
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetStaged() *StagedAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Staged); ok {
+			return x.Staged
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetInlines() *InlinesAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Inlines); ok {
+			return x.Inlines
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetGetObjects() *GetObjectsAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_GetObjects); ok {
+			return x.GetObjects
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetStale() bool {
 	if x != nil {
 		return x.Stale
@@ -10880,6 +11632,22 @@ type Answer_DataKeys struct {
 	DataKeys *DataKeysAnswer `protobuf:"bytes,49,opt,name=data_keys,json=dataKeys,proto3,oneof"`
 }
 
+type Answer_Workers struct {
+	Workers *WorkersAnswer `protobuf:"bytes,120,opt,name=workers,proto3,oneof"`
+}
+
+type Answer_Staged struct {
+	Staged *StagedAnswer `protobuf:"bytes,121,opt,name=staged,proto3,oneof"`
+}
+
+type Answer_Inlines struct {
+	Inlines *InlinesAnswer `protobuf:"bytes,122,opt,name=inlines,proto3,oneof"`
+}
+
+type Answer_GetObjects struct {
+	GetObjects *GetObjectsAnswer `protobuf:"bytes,123,opt,name=get_objects,json=getObjects,proto3,oneof"`
+}
+
 func (*Answer_Bucket) isAnswer_A() {}
 
 func (*Answer_ListBuckets) isAnswer_A() {}
@@ -10928,6 +11696,14 @@ func (*Answer_ListVersions) isAnswer_A() {}
 
 func (*Answer_DataKeys) isAnswer_A() {}
 
+func (*Answer_Workers) isAnswer_A() {}
+
+func (*Answer_Staged) isAnswer_A() {}
+
+func (*Answer_Inlines) isAnswer_A() {}
+
+func (*Answer_GetObjects) isAnswer_A() {}
+
 type GetBucketQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -10937,7 +11713,7 @@ type GetBucketQuery struct {
 
 func (x *GetBucketQuery) Reset() {
 	*x = GetBucketQuery{}
-	mi := &file_meta_proto_msgTypes[122]
+	mi := &file_meta_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10949,7 +11725,7 @@ func (x *GetBucketQuery) String() string {
 func (*GetBucketQuery) ProtoMessage() {}
 
 func (x *GetBucketQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[122]
+	mi := &file_meta_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10962,7 +11738,7 @@ func (x *GetBucketQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBucketQuery.ProtoReflect.Descriptor instead.
 func (*GetBucketQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{122}
+	return file_meta_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *GetBucketQuery) GetName() string {
@@ -10983,7 +11759,7 @@ type GetConfigQuery struct {
 
 func (x *GetConfigQuery) Reset() {
 	*x = GetConfigQuery{}
-	mi := &file_meta_proto_msgTypes[123]
+	mi := &file_meta_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10995,7 +11771,7 @@ func (x *GetConfigQuery) String() string {
 func (*GetConfigQuery) ProtoMessage() {}
 
 func (x *GetConfigQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[123]
+	mi := &file_meta_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11008,7 +11784,7 @@ func (x *GetConfigQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigQuery.ProtoReflect.Descriptor instead.
 func (*GetConfigQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{123}
+	return file_meta_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *GetConfigQuery) GetBucket() string {
@@ -11036,7 +11812,7 @@ type GetConfigAnswer struct {
 
 func (x *GetConfigAnswer) Reset() {
 	*x = GetConfigAnswer{}
-	mi := &file_meta_proto_msgTypes[124]
+	mi := &file_meta_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11048,7 +11824,7 @@ func (x *GetConfigAnswer) String() string {
 func (*GetConfigAnswer) ProtoMessage() {}
 
 func (x *GetConfigAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[124]
+	mi := &file_meta_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11061,7 +11837,7 @@ func (x *GetConfigAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigAnswer.ProtoReflect.Descriptor instead.
 func (*GetConfigAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{124}
+	return file_meta_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *GetConfigAnswer) GetBucket() *BucketRow {
@@ -11089,7 +11865,7 @@ type CallerQuery struct {
 
 func (x *CallerQuery) Reset() {
 	*x = CallerQuery{}
-	mi := &file_meta_proto_msgTypes[125]
+	mi := &file_meta_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11101,7 +11877,7 @@ func (x *CallerQuery) String() string {
 func (*CallerQuery) ProtoMessage() {}
 
 func (x *CallerQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[125]
+	mi := &file_meta_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11114,7 +11890,7 @@ func (x *CallerQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerQuery.ProtoReflect.Descriptor instead.
 func (*CallerQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{125}
+	return file_meta_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *CallerQuery) GetAccessKey() string {
@@ -11144,7 +11920,7 @@ type CallerAnswer struct {
 
 func (x *CallerAnswer) Reset() {
 	*x = CallerAnswer{}
-	mi := &file_meta_proto_msgTypes[126]
+	mi := &file_meta_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11156,7 +11932,7 @@ func (x *CallerAnswer) String() string {
 func (*CallerAnswer) ProtoMessage() {}
 
 func (x *CallerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[126]
+	mi := &file_meta_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11169,7 +11945,7 @@ func (x *CallerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerAnswer.ProtoReflect.Descriptor instead.
 func (*CallerAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{126}
+	return file_meta_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *CallerAnswer) GetKey() *AccessKeyRow {
@@ -11224,7 +12000,7 @@ type IdentitiesQuery struct {
 
 func (x *IdentitiesQuery) Reset() {
 	*x = IdentitiesQuery{}
-	mi := &file_meta_proto_msgTypes[127]
+	mi := &file_meta_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11236,7 +12012,7 @@ func (x *IdentitiesQuery) String() string {
 func (*IdentitiesQuery) ProtoMessage() {}
 
 func (x *IdentitiesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[127]
+	mi := &file_meta_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11249,7 +12025,7 @@ func (x *IdentitiesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentitiesQuery.ProtoReflect.Descriptor instead.
 func (*IdentitiesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{127}
+	return file_meta_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *IdentitiesQuery) GetAccount() string {
@@ -11321,7 +12097,7 @@ type IdentitiesAnswer struct {
 
 func (x *IdentitiesAnswer) Reset() {
 	*x = IdentitiesAnswer{}
-	mi := &file_meta_proto_msgTypes[128]
+	mi := &file_meta_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11333,7 +12109,7 @@ func (x *IdentitiesAnswer) String() string {
 func (*IdentitiesAnswer) ProtoMessage() {}
 
 func (x *IdentitiesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[128]
+	mi := &file_meta_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11346,7 +12122,7 @@ func (x *IdentitiesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentitiesAnswer.ProtoReflect.Descriptor instead.
 func (*IdentitiesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{128}
+	return file_meta_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *IdentitiesAnswer) GetAny() uint64 {
@@ -11397,7 +12173,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_meta_proto_msgTypes[129]
+	mi := &file_meta_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11409,7 +12185,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[129]
+	mi := &file_meta_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11422,7 +12198,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{129}
+	return file_meta_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *UsageQuery) GetAccount() string {
@@ -11464,7 +12240,7 @@ type UsageAnswer struct {
 
 func (x *UsageAnswer) Reset() {
 	*x = UsageAnswer{}
-	mi := &file_meta_proto_msgTypes[130]
+	mi := &file_meta_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11476,7 +12252,7 @@ func (x *UsageAnswer) String() string {
 func (*UsageAnswer) ProtoMessage() {}
 
 func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[130]
+	mi := &file_meta_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11489,7 +12265,7 @@ func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageAnswer.ProtoReflect.Descriptor instead.
 func (*UsageAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{130}
+	return file_meta_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *UsageAnswer) GetBuckets() []*BucketUsage {
@@ -11523,7 +12299,7 @@ type BucketUsage struct {
 
 func (x *BucketUsage) Reset() {
 	*x = BucketUsage{}
-	mi := &file_meta_proto_msgTypes[131]
+	mi := &file_meta_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11535,7 +12311,7 @@ func (x *BucketUsage) String() string {
 func (*BucketUsage) ProtoMessage() {}
 
 func (x *BucketUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[131]
+	mi := &file_meta_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11548,7 +12324,7 @@ func (x *BucketUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUsage.ProtoReflect.Descriptor instead.
 func (*BucketUsage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{131}
+	return file_meta_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *BucketUsage) GetBucket() *BucketRow {
@@ -11576,7 +12352,7 @@ type RingQuery struct {
 
 func (x *RingQuery) Reset() {
 	*x = RingQuery{}
-	mi := &file_meta_proto_msgTypes[132]
+	mi := &file_meta_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11588,7 +12364,7 @@ func (x *RingQuery) String() string {
 func (*RingQuery) ProtoMessage() {}
 
 func (x *RingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[132]
+	mi := &file_meta_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11601,7 +12377,7 @@ func (x *RingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingQuery.ProtoReflect.Descriptor instead.
 func (*RingQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{132}
+	return file_meta_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *RingQuery) GetAfter() string {
@@ -11629,7 +12405,7 @@ type RingAnswer struct {
 
 func (x *RingAnswer) Reset() {
 	*x = RingAnswer{}
-	mi := &file_meta_proto_msgTypes[133]
+	mi := &file_meta_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11641,7 +12417,7 @@ func (x *RingAnswer) String() string {
 func (*RingAnswer) ProtoMessage() {}
 
 func (x *RingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[133]
+	mi := &file_meta_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11654,7 +12430,7 @@ func (x *RingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingAnswer.ProtoReflect.Descriptor instead.
 func (*RingAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{133}
+	return file_meta_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *RingAnswer) GetKeys() []*RingRow {
@@ -11692,7 +12468,7 @@ type DataKeysQuery struct {
 
 func (x *DataKeysQuery) Reset() {
 	*x = DataKeysQuery{}
-	mi := &file_meta_proto_msgTypes[134]
+	mi := &file_meta_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11704,7 +12480,7 @@ func (x *DataKeysQuery) String() string {
 func (*DataKeysQuery) ProtoMessage() {}
 
 func (x *DataKeysQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[134]
+	mi := &file_meta_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11717,7 +12493,7 @@ func (x *DataKeysQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeysQuery.ProtoReflect.Descriptor instead.
 func (*DataKeysQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{134}
+	return file_meta_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *DataKeysQuery) GetIds() [][]byte {
@@ -11765,7 +12541,7 @@ type DataKeysAnswer struct {
 
 func (x *DataKeysAnswer) Reset() {
 	*x = DataKeysAnswer{}
-	mi := &file_meta_proto_msgTypes[135]
+	mi := &file_meta_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11777,7 +12553,7 @@ func (x *DataKeysAnswer) String() string {
 func (*DataKeysAnswer) ProtoMessage() {}
 
 func (x *DataKeysAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[135]
+	mi := &file_meta_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11790,7 +12566,7 @@ func (x *DataKeysAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeysAnswer.ProtoReflect.Descriptor instead.
 func (*DataKeysAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{135}
+	return file_meta_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DataKeysAnswer) GetKeys() []*DataKeyRow {
@@ -11819,7 +12595,7 @@ type ListBucketsQuery struct {
 
 func (x *ListBucketsQuery) Reset() {
 	*x = ListBucketsQuery{}
-	mi := &file_meta_proto_msgTypes[136]
+	mi := &file_meta_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11831,7 +12607,7 @@ func (x *ListBucketsQuery) String() string {
 func (*ListBucketsQuery) ProtoMessage() {}
 
 func (x *ListBucketsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[136]
+	mi := &file_meta_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11844,7 +12620,7 @@ func (x *ListBucketsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBucketsQuery.ProtoReflect.Descriptor instead.
 func (*ListBucketsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{136}
+	return file_meta_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListBucketsQuery) GetOwner() string {
@@ -11885,7 +12661,7 @@ type ListBucketsAnswer struct {
 
 func (x *ListBucketsAnswer) Reset() {
 	*x = ListBucketsAnswer{}
-	mi := &file_meta_proto_msgTypes[137]
+	mi := &file_meta_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11897,7 +12673,7 @@ func (x *ListBucketsAnswer) String() string {
 func (*ListBucketsAnswer) ProtoMessage() {}
 
 func (x *ListBucketsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[137]
+	mi := &file_meta_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11910,7 +12686,7 @@ func (x *ListBucketsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBucketsAnswer.ProtoReflect.Descriptor instead.
 func (*ListBucketsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{137}
+	return file_meta_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListBucketsAnswer) GetBuckets() []*BucketRow {
@@ -11946,7 +12722,7 @@ type GetObjectQuery struct {
 
 func (x *GetObjectQuery) Reset() {
 	*x = GetObjectQuery{}
-	mi := &file_meta_proto_msgTypes[138]
+	mi := &file_meta_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11958,7 +12734,7 @@ func (x *GetObjectQuery) String() string {
 func (*GetObjectQuery) ProtoMessage() {}
 
 func (x *GetObjectQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[138]
+	mi := &file_meta_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11971,7 +12747,7 @@ func (x *GetObjectQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectQuery.ProtoReflect.Descriptor instead.
 func (*GetObjectQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{138}
+	return file_meta_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *GetObjectQuery) GetBucket() string {
@@ -12053,7 +12829,7 @@ type GetObjectAnswer struct {
 
 func (x *GetObjectAnswer) Reset() {
 	*x = GetObjectAnswer{}
-	mi := &file_meta_proto_msgTypes[139]
+	mi := &file_meta_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12065,7 +12841,7 @@ func (x *GetObjectAnswer) String() string {
 func (*GetObjectAnswer) ProtoMessage() {}
 
 func (x *GetObjectAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[139]
+	mi := &file_meta_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12078,7 +12854,7 @@ func (x *GetObjectAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectAnswer.ProtoReflect.Descriptor instead.
 func (*GetObjectAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{139}
+	return file_meta_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *GetObjectAnswer) GetBucket() *BucketRow {
@@ -12133,7 +12909,7 @@ type InlineQuery struct {
 
 func (x *InlineQuery) Reset() {
 	*x = InlineQuery{}
-	mi := &file_meta_proto_msgTypes[140]
+	mi := &file_meta_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12145,7 +12921,7 @@ func (x *InlineQuery) String() string {
 func (*InlineQuery) ProtoMessage() {}
 
 func (x *InlineQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[140]
+	mi := &file_meta_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12158,12 +12934,521 @@ func (x *InlineQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlineQuery.ProtoReflect.Descriptor instead.
 func (*InlineQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{140}
+	return file_meta_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *InlineQuery) GetVersion() []byte {
 	if x != nil {
 		return x.Version
+	}
+	return nil
+}
+
+// InlinesQuery reads the bytes of several versions that are inline, or were when their rows were
+// read.
+type InlinesQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Versions      [][]byte               `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InlinesQuery) Reset() {
+	*x = InlinesQuery{}
+	mi := &file_meta_proto_msgTypes[149]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InlinesQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InlinesQuery) ProtoMessage() {}
+
+func (x *InlinesQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[149]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InlinesQuery.ProtoReflect.Descriptor instead.
+func (*InlinesQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{149}
+}
+
+func (x *InlinesQuery) GetVersions() [][]byte {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+type InlinesAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Found         []*InlineBytes         `protobuf:"bytes,1,rep,name=found,proto3" json:"found,omitempty"` // in the order of the versions; fewer if the answer is full
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InlinesAnswer) Reset() {
+	*x = InlinesAnswer{}
+	mi := &file_meta_proto_msgTypes[150]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InlinesAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InlinesAnswer) ProtoMessage() {}
+
+func (x *InlinesAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[150]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InlinesAnswer.ProtoReflect.Descriptor instead.
+func (*InlinesAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{150}
+}
+
+func (x *InlinesAnswer) GetFound() []*InlineBytes {
+	if x != nil {
+		return x.Found
+	}
+	return nil
+}
+
+// InlineBytes is the bytes of a version or where they are now; neither: they are gone.
+type InlineBytes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Row           *InlineRow             `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`
+	Moved         *Run                   `protobuf:"bytes,2,opt,name=moved,proto3" json:"moved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InlineBytes) Reset() {
+	*x = InlineBytes{}
+	mi := &file_meta_proto_msgTypes[151]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InlineBytes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InlineBytes) ProtoMessage() {}
+
+func (x *InlineBytes) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[151]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InlineBytes.ProtoReflect.Descriptor instead.
+func (*InlineBytes) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{151}
+}
+
+func (x *InlineBytes) GetRow() *InlineRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *InlineBytes) GetMoved() *Run {
+	if x != nil {
+		return x.Moved
+	}
+	return nil
+}
+
+// GetObjectsAnswer is what a batch of only gets finds, all in one state.
+type GetObjectsAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        *BucketRow             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Objects       []*FoundObject         `protobuf:"bytes,2,rep,name=objects,proto3" json:"objects,omitempty"` // one for each operation
+	Refused       *Result                `protobuf:"bytes,3,opt,name=refused,proto3" json:"refused,omitempty"` // instead: why the batch fails
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetObjectsAnswer) Reset() {
+	*x = GetObjectsAnswer{}
+	mi := &file_meta_proto_msgTypes[152]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetObjectsAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetObjectsAnswer) ProtoMessage() {}
+
+func (x *GetObjectsAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[152]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetObjectsAnswer.ProtoReflect.Descriptor instead.
+func (*GetObjectsAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{152}
+}
+
+func (x *GetObjectsAnswer) GetBucket() *BucketRow {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *GetObjectsAnswer) GetObjects() []*FoundObject {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *GetObjectsAnswer) GetRefused() *Result {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+type FoundObject struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Row           *ObjectRow             `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`       // unset: there is none
+	Inline        *InlineRow             `protobuf:"bytes,2,opt,name=inline,proto3" json:"inline,omitempty"` // its bytes, as far as there is room in the answer
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FoundObject) Reset() {
+	*x = FoundObject{}
+	mi := &file_meta_proto_msgTypes[153]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FoundObject) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FoundObject) ProtoMessage() {}
+
+func (x *FoundObject) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[153]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FoundObject.ProtoReflect.Descriptor instead.
+func (*FoundObject) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{153}
+}
+
+func (x *FoundObject) GetRow() *ObjectRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *FoundObject) GetInline() *InlineRow {
+	if x != nil {
+		return x.Inline
+	}
+	return nil
+}
+
+type WorkersQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkersQuery) Reset() {
+	*x = WorkersQuery{}
+	mi := &file_meta_proto_msgTypes[154]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkersQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkersQuery) ProtoMessage() {}
+
+func (x *WorkersQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[154]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkersQuery.ProtoReflect.Descriptor instead.
+func (*WorkersQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{154}
+}
+
+type WorkersAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workers       []*WorkerRow           `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"`
+	StagedObjects uint64                 `protobuf:"varint,2,opt,name=staged_objects,json=stagedObjects,proto3" json:"staged_objects,omitempty"`
+	StagedBytes   uint64                 `protobuf:"varint,3,opt,name=staged_bytes,json=stagedBytes,proto3" json:"staged_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkersAnswer) Reset() {
+	*x = WorkersAnswer{}
+	mi := &file_meta_proto_msgTypes[155]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkersAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkersAnswer) ProtoMessage() {}
+
+func (x *WorkersAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[155]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkersAnswer.ProtoReflect.Descriptor instead.
+func (*WorkersAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{155}
+}
+
+func (x *WorkersAnswer) GetWorkers() []*WorkerRow {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+func (x *WorkersAnswer) GetStagedObjects() uint64 {
+	if x != nil {
+		return x.StagedObjects
+	}
+	return 0
+}
+
+func (x *WorkersAnswer) GetStagedBytes() uint64 {
+	if x != nil {
+		return x.StagedBytes
+	}
+	return 0
+}
+
+// StagedQuery pages through the staged objects, oldest first.
+type StagedQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         []byte                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"` // version, exclusive
+	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StagedQuery) Reset() {
+	*x = StagedQuery{}
+	mi := &file_meta_proto_msgTypes[156]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StagedQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StagedQuery) ProtoMessage() {}
+
+func (x *StagedQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[156]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StagedQuery.ProtoReflect.Descriptor instead.
+func (*StagedQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{156}
+}
+
+func (x *StagedQuery) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *StagedQuery) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type StagedAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Objects       []*StagedObject        `protobuf:"bytes,1,rep,name=objects,proto3" json:"objects,omitempty"`
+	Truncated     bool                   `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StagedAnswer) Reset() {
+	*x = StagedAnswer{}
+	mi := &file_meta_proto_msgTypes[157]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StagedAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StagedAnswer) ProtoMessage() {}
+
+func (x *StagedAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[157]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StagedAnswer.ProtoReflect.Descriptor instead.
+func (*StagedAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{157}
+}
+
+func (x *StagedAnswer) GetObjects() []*StagedObject {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *StagedAnswer) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+type StagedObject struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       []byte                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"` // of the InlineRow
+	Inline        *InlineRow             `protobuf:"bytes,2,opt,name=inline,proto3" json:"inline,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StagedObject) Reset() {
+	*x = StagedObject{}
+	mi := &file_meta_proto_msgTypes[158]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StagedObject) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StagedObject) ProtoMessage() {}
+
+func (x *StagedObject) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[158]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StagedObject.ProtoReflect.Descriptor instead.
+func (*StagedObject) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{158}
+}
+
+func (x *StagedObject) GetVersion() []byte {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *StagedObject) GetInline() *InlineRow {
+	if x != nil {
+		return x.Inline
 	}
 	return nil
 }
@@ -12186,7 +13471,7 @@ type ListObjectsQuery struct {
 
 func (x *ListObjectsQuery) Reset() {
 	*x = ListObjectsQuery{}
-	mi := &file_meta_proto_msgTypes[141]
+	mi := &file_meta_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12198,7 +13483,7 @@ func (x *ListObjectsQuery) String() string {
 func (*ListObjectsQuery) ProtoMessage() {}
 
 func (x *ListObjectsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[141]
+	mi := &file_meta_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12211,7 +13496,7 @@ func (x *ListObjectsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsQuery.ProtoReflect.Descriptor instead.
 func (*ListObjectsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{141}
+	return file_meta_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ListObjectsQuery) GetBucket() string {
@@ -12296,7 +13581,7 @@ type ListObjectsAnswer struct {
 
 func (x *ListObjectsAnswer) Reset() {
 	*x = ListObjectsAnswer{}
-	mi := &file_meta_proto_msgTypes[142]
+	mi := &file_meta_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12308,7 +13593,7 @@ func (x *ListObjectsAnswer) String() string {
 func (*ListObjectsAnswer) ProtoMessage() {}
 
 func (x *ListObjectsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[142]
+	mi := &file_meta_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12321,7 +13606,7 @@ func (x *ListObjectsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsAnswer.ProtoReflect.Descriptor instead.
 func (*ListObjectsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{142}
+	return file_meta_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ListObjectsAnswer) GetBucket() *BucketRow {
@@ -12364,7 +13649,7 @@ type Gone struct {
 
 func (x *Gone) Reset() {
 	*x = Gone{}
-	mi := &file_meta_proto_msgTypes[143]
+	mi := &file_meta_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12376,7 +13661,7 @@ func (x *Gone) String() string {
 func (*Gone) ProtoMessage() {}
 
 func (x *Gone) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[143]
+	mi := &file_meta_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12389,7 +13674,7 @@ func (x *Gone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gone.ProtoReflect.Descriptor instead.
 func (*Gone) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{143}
+	return file_meta_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Gone) GetKeys() []string {
@@ -12418,7 +13703,7 @@ type ListEntry struct {
 
 func (x *ListEntry) Reset() {
 	*x = ListEntry{}
-	mi := &file_meta_proto_msgTypes[144]
+	mi := &file_meta_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12430,7 +13715,7 @@ func (x *ListEntry) String() string {
 func (*ListEntry) ProtoMessage() {}
 
 func (x *ListEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[144]
+	mi := &file_meta_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12443,7 +13728,7 @@ func (x *ListEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEntry.ProtoReflect.Descriptor instead.
 func (*ListEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{144}
+	return file_meta_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListEntry) GetKey() string {
@@ -12483,7 +13768,7 @@ type ListVersionsQuery struct {
 
 func (x *ListVersionsQuery) Reset() {
 	*x = ListVersionsQuery{}
-	mi := &file_meta_proto_msgTypes[145]
+	mi := &file_meta_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12495,7 +13780,7 @@ func (x *ListVersionsQuery) String() string {
 func (*ListVersionsQuery) ProtoMessage() {}
 
 func (x *ListVersionsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[145]
+	mi := &file_meta_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12508,7 +13793,7 @@ func (x *ListVersionsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsQuery.ProtoReflect.Descriptor instead.
 func (*ListVersionsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{145}
+	return file_meta_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ListVersionsQuery) GetBucket() string {
@@ -12572,7 +13857,7 @@ type ListVersionsAnswer struct {
 
 func (x *ListVersionsAnswer) Reset() {
 	*x = ListVersionsAnswer{}
-	mi := &file_meta_proto_msgTypes[146]
+	mi := &file_meta_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12584,7 +13869,7 @@ func (x *ListVersionsAnswer) String() string {
 func (*ListVersionsAnswer) ProtoMessage() {}
 
 func (x *ListVersionsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[146]
+	mi := &file_meta_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12597,7 +13882,7 @@ func (x *ListVersionsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsAnswer.ProtoReflect.Descriptor instead.
 func (*ListVersionsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{146}
+	return file_meta_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ListVersionsAnswer) GetBucket() *BucketRow {
@@ -12640,7 +13925,7 @@ type VersionEntry struct {
 
 func (x *VersionEntry) Reset() {
 	*x = VersionEntry{}
-	mi := &file_meta_proto_msgTypes[147]
+	mi := &file_meta_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12652,7 +13937,7 @@ func (x *VersionEntry) String() string {
 func (*VersionEntry) ProtoMessage() {}
 
 func (x *VersionEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[147]
+	mi := &file_meta_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12665,7 +13950,7 @@ func (x *VersionEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionEntry.ProtoReflect.Descriptor instead.
 func (*VersionEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{147}
+	return file_meta_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *VersionEntry) GetKey() string {
@@ -12700,7 +13985,7 @@ type GetUploadQuery struct {
 
 func (x *GetUploadQuery) Reset() {
 	*x = GetUploadQuery{}
-	mi := &file_meta_proto_msgTypes[148]
+	mi := &file_meta_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12712,7 +13997,7 @@ func (x *GetUploadQuery) String() string {
 func (*GetUploadQuery) ProtoMessage() {}
 
 func (x *GetUploadQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[148]
+	mi := &file_meta_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12725,7 +14010,7 @@ func (x *GetUploadQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUploadQuery.ProtoReflect.Descriptor instead.
 func (*GetUploadQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{148}
+	return file_meta_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *GetUploadQuery) GetBucket() string {
@@ -12760,7 +14045,7 @@ type GetUploadAnswer struct {
 
 func (x *GetUploadAnswer) Reset() {
 	*x = GetUploadAnswer{}
-	mi := &file_meta_proto_msgTypes[149]
+	mi := &file_meta_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12772,7 +14057,7 @@ func (x *GetUploadAnswer) String() string {
 func (*GetUploadAnswer) ProtoMessage() {}
 
 func (x *GetUploadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[149]
+	mi := &file_meta_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12785,7 +14070,7 @@ func (x *GetUploadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUploadAnswer.ProtoReflect.Descriptor instead.
 func (*GetUploadAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{149}
+	return file_meta_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *GetUploadAnswer) GetBucket() *BucketRow {
@@ -12822,7 +14107,7 @@ type ListPartsQuery struct {
 
 func (x *ListPartsQuery) Reset() {
 	*x = ListPartsQuery{}
-	mi := &file_meta_proto_msgTypes[150]
+	mi := &file_meta_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12834,7 +14119,7 @@ func (x *ListPartsQuery) String() string {
 func (*ListPartsQuery) ProtoMessage() {}
 
 func (x *ListPartsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[150]
+	mi := &file_meta_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12847,7 +14132,7 @@ func (x *ListPartsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPartsQuery.ProtoReflect.Descriptor instead.
 func (*ListPartsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{150}
+	return file_meta_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ListPartsQuery) GetBucket() string {
@@ -12897,7 +14182,7 @@ type ListPartsAnswer struct {
 
 func (x *ListPartsAnswer) Reset() {
 	*x = ListPartsAnswer{}
-	mi := &file_meta_proto_msgTypes[151]
+	mi := &file_meta_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12909,7 +14194,7 @@ func (x *ListPartsAnswer) String() string {
 func (*ListPartsAnswer) ProtoMessage() {}
 
 func (x *ListPartsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[151]
+	mi := &file_meta_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12922,7 +14207,7 @@ func (x *ListPartsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPartsAnswer.ProtoReflect.Descriptor instead.
 func (*ListPartsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{151}
+	return file_meta_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ListPartsAnswer) GetBucket() *BucketRow {
@@ -12967,7 +14252,7 @@ type ListUploadsQuery struct {
 
 func (x *ListUploadsQuery) Reset() {
 	*x = ListUploadsQuery{}
-	mi := &file_meta_proto_msgTypes[152]
+	mi := &file_meta_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12979,7 +14264,7 @@ func (x *ListUploadsQuery) String() string {
 func (*ListUploadsQuery) ProtoMessage() {}
 
 func (x *ListUploadsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[152]
+	mi := &file_meta_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12992,7 +14277,7 @@ func (x *ListUploadsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploadsQuery.ProtoReflect.Descriptor instead.
 func (*ListUploadsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{152}
+	return file_meta_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ListUploadsQuery) GetBucket() string {
@@ -13048,7 +14333,7 @@ type ListUploadsAnswer struct {
 
 func (x *ListUploadsAnswer) Reset() {
 	*x = ListUploadsAnswer{}
-	mi := &file_meta_proto_msgTypes[153]
+	mi := &file_meta_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13060,7 +14345,7 @@ func (x *ListUploadsAnswer) String() string {
 func (*ListUploadsAnswer) ProtoMessage() {}
 
 func (x *ListUploadsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[153]
+	mi := &file_meta_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13073,7 +14358,7 @@ func (x *ListUploadsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploadsAnswer.ProtoReflect.Descriptor instead.
 func (*ListUploadsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{153}
+	return file_meta_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ListUploadsAnswer) GetBucket() *BucketRow {
@@ -13107,7 +14392,7 @@ type UploadEntry struct {
 
 func (x *UploadEntry) Reset() {
 	*x = UploadEntry{}
-	mi := &file_meta_proto_msgTypes[154]
+	mi := &file_meta_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13119,7 +14404,7 @@ func (x *UploadEntry) String() string {
 func (*UploadEntry) ProtoMessage() {}
 
 func (x *UploadEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[154]
+	mi := &file_meta_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13132,7 +14417,7 @@ func (x *UploadEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadEntry.ProtoReflect.Descriptor instead.
 func (*UploadEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{154}
+	return file_meta_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *UploadEntry) GetCommonPrefix() string {
@@ -13161,7 +14446,7 @@ type BodyPartsQuery struct {
 
 func (x *BodyPartsQuery) Reset() {
 	*x = BodyPartsQuery{}
-	mi := &file_meta_proto_msgTypes[155]
+	mi := &file_meta_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13173,7 +14458,7 @@ func (x *BodyPartsQuery) String() string {
 func (*BodyPartsQuery) ProtoMessage() {}
 
 func (x *BodyPartsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[155]
+	mi := &file_meta_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13186,7 +14471,7 @@ func (x *BodyPartsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BodyPartsQuery.ProtoReflect.Descriptor instead.
 func (*BodyPartsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{155}
+	return file_meta_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *BodyPartsQuery) GetBodyId() []byte {
@@ -13228,7 +14513,7 @@ type BodyPartsAnswer struct {
 
 func (x *BodyPartsAnswer) Reset() {
 	*x = BodyPartsAnswer{}
-	mi := &file_meta_proto_msgTypes[156]
+	mi := &file_meta_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13240,7 +14525,7 @@ func (x *BodyPartsAnswer) String() string {
 func (*BodyPartsAnswer) ProtoMessage() {}
 
 func (x *BodyPartsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[156]
+	mi := &file_meta_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13253,7 +14538,7 @@ func (x *BodyPartsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BodyPartsAnswer.ProtoReflect.Descriptor instead.
 func (*BodyPartsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{156}
+	return file_meta_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *BodyPartsAnswer) GetBody() *BodyRow {
@@ -13286,7 +14571,7 @@ type RunStatesQuery struct {
 
 func (x *RunStatesQuery) Reset() {
 	*x = RunStatesQuery{}
-	mi := &file_meta_proto_msgTypes[157]
+	mi := &file_meta_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13298,7 +14583,7 @@ func (x *RunStatesQuery) String() string {
 func (*RunStatesQuery) ProtoMessage() {}
 
 func (x *RunStatesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[157]
+	mi := &file_meta_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13311,7 +14596,7 @@ func (x *RunStatesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunStatesQuery.ProtoReflect.Descriptor instead.
 func (*RunStatesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{157}
+	return file_meta_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *RunStatesQuery) GetBases() [][]byte {
@@ -13333,7 +14618,7 @@ type RunState struct {
 
 func (x *RunState) Reset() {
 	*x = RunState{}
-	mi := &file_meta_proto_msgTypes[158]
+	mi := &file_meta_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13345,7 +14630,7 @@ func (x *RunState) String() string {
 func (*RunState) ProtoMessage() {}
 
 func (x *RunState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[158]
+	mi := &file_meta_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13358,7 +14643,7 @@ func (x *RunState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunState.ProtoReflect.Descriptor instead.
 func (*RunState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{158}
+	return file_meta_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *RunState) GetState() uint32 {
@@ -13400,7 +14685,7 @@ type RunStatesAnswer struct {
 
 func (x *RunStatesAnswer) Reset() {
 	*x = RunStatesAnswer{}
-	mi := &file_meta_proto_msgTypes[159]
+	mi := &file_meta_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13412,7 +14697,7 @@ func (x *RunStatesAnswer) String() string {
 func (*RunStatesAnswer) ProtoMessage() {}
 
 func (x *RunStatesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[159]
+	mi := &file_meta_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13425,7 +14710,7 @@ func (x *RunStatesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunStatesAnswer.ProtoReflect.Descriptor instead.
 func (*RunStatesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{159}
+	return file_meta_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RunStatesAnswer) GetStates() []*RunState {
@@ -13457,7 +14742,7 @@ type LayoutQuery struct {
 
 func (x *LayoutQuery) Reset() {
 	*x = LayoutQuery{}
-	mi := &file_meta_proto_msgTypes[160]
+	mi := &file_meta_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13469,7 +14754,7 @@ func (x *LayoutQuery) String() string {
 func (*LayoutQuery) ProtoMessage() {}
 
 func (x *LayoutQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[160]
+	mi := &file_meta_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13482,7 +14767,7 @@ func (x *LayoutQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutQuery.ProtoReflect.Descriptor instead.
 func (*LayoutQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{160}
+	return file_meta_proto_rawDescGZIP(), []int{178}
 }
 
 // Layout is what a gateway needs to place blobs.
@@ -13499,7 +14784,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_meta_proto_msgTypes[161]
+	mi := &file_meta_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13511,7 +14796,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[161]
+	mi := &file_meta_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13524,7 +14809,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{161}
+	return file_meta_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *Layout) GetCluster() *ClusterRow {
@@ -13573,7 +14858,7 @@ type QueueQuery struct {
 
 func (x *QueueQuery) Reset() {
 	*x = QueueQuery{}
-	mi := &file_meta_proto_msgTypes[162]
+	mi := &file_meta_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13585,7 +14870,7 @@ func (x *QueueQuery) String() string {
 func (*QueueQuery) ProtoMessage() {}
 
 func (x *QueueQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[162]
+	mi := &file_meta_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13598,7 +14883,7 @@ func (x *QueueQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueQuery.ProtoReflect.Descriptor instead.
 func (*QueueQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{162}
+	return file_meta_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *QueueQuery) GetAfter() []byte {
@@ -13625,7 +14910,7 @@ type QueueEntry struct {
 
 func (x *QueueEntry) Reset() {
 	*x = QueueEntry{}
-	mi := &file_meta_proto_msgTypes[163]
+	mi := &file_meta_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13637,7 +14922,7 @@ func (x *QueueEntry) String() string {
 func (*QueueEntry) ProtoMessage() {}
 
 func (x *QueueEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[163]
+	mi := &file_meta_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13650,7 +14935,7 @@ func (x *QueueEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueEntry.ProtoReflect.Descriptor instead.
 func (*QueueEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{163}
+	return file_meta_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *QueueEntry) GetKey() []byte {
@@ -13676,7 +14961,7 @@ type QueueAnswer struct {
 
 func (x *QueueAnswer) Reset() {
 	*x = QueueAnswer{}
-	mi := &file_meta_proto_msgTypes[164]
+	mi := &file_meta_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13688,7 +14973,7 @@ func (x *QueueAnswer) String() string {
 func (*QueueAnswer) ProtoMessage() {}
 
 func (x *QueueAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[164]
+	mi := &file_meta_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13701,7 +14986,7 @@ func (x *QueueAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueAnswer.ProtoReflect.Descriptor instead.
 func (*QueueAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{164}
+	return file_meta_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *QueueAnswer) GetEntries() []*QueueEntry {
@@ -13719,7 +15004,7 @@ type StatsQuery struct {
 
 func (x *StatsQuery) Reset() {
 	*x = StatsQuery{}
-	mi := &file_meta_proto_msgTypes[165]
+	mi := &file_meta_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13731,7 +15016,7 @@ func (x *StatsQuery) String() string {
 func (*StatsQuery) ProtoMessage() {}
 
 func (x *StatsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[165]
+	mi := &file_meta_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13744,7 +15029,7 @@ func (x *StatsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsQuery.ProtoReflect.Descriptor instead.
 func (*StatsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{165}
+	return file_meta_proto_rawDescGZIP(), []int{183}
 }
 
 type StatsAnswer struct {
@@ -13758,15 +15043,17 @@ type StatsAnswer struct {
 	Sessions      uint64                 `protobuf:"varint,7,opt,name=sessions,proto3" json:"sessions,omitempty"`
 	InlineObjects uint64                 `protobuf:"varint,8,opt,name=inline_objects,json=inlineObjects,proto3" json:"inline_objects,omitempty"` // of the objects: their bytes are rows
 	InlineBytes   uint64                 `protobuf:"varint,9,opt,name=inline_bytes,json=inlineBytes,proto3" json:"inline_bytes,omitempty"`
-	Walk          *WalkRow               `protobuf:"bytes,10,opt,name=walk,proto3" json:"walk,omitempty"`                               // only in answers
-	NextDueMs     int64                  `protobuf:"varint,11,opt,name=next_due_ms,json=nextDueMs,proto3" json:"next_due_ms,omitempty"` // only in answers: when the next object goes at a time of its own; 0: none does
+	Walk          *WalkRow               `protobuf:"bytes,10,opt,name=walk,proto3" json:"walk,omitempty"`                                         // only in answers
+	NextDueMs     int64                  `protobuf:"varint,11,opt,name=next_due_ms,json=nextDueMs,proto3" json:"next_due_ms,omitempty"`           // only in answers: when the next object goes at a time of its own; 0: none does
+	StagedObjects uint64                 `protobuf:"varint,12,opt,name=staged_objects,json=stagedObjects,proto3" json:"staged_objects,omitempty"` // of the inline objects: they wait to be moved to volumes
+	StagedBytes   uint64                 `protobuf:"varint,13,opt,name=staged_bytes,json=stagedBytes,proto3" json:"staged_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatsAnswer) Reset() {
 	*x = StatsAnswer{}
-	mi := &file_meta_proto_msgTypes[166]
+	mi := &file_meta_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13778,7 +15065,7 @@ func (x *StatsAnswer) String() string {
 func (*StatsAnswer) ProtoMessage() {}
 
 func (x *StatsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[166]
+	mi := &file_meta_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13791,7 +15078,7 @@ func (x *StatsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsAnswer.ProtoReflect.Descriptor instead.
 func (*StatsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{166}
+	return file_meta_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *StatsAnswer) GetBuckets() uint64 {
@@ -13871,6 +15158,20 @@ func (x *StatsAnswer) GetNextDueMs() int64 {
 	return 0
 }
 
+func (x *StatsAnswer) GetStagedObjects() uint64 {
+	if x != nil {
+		return x.StagedObjects
+	}
+	return 0
+}
+
+func (x *StatsAnswer) GetStagedBytes() uint64 {
+	if x != nil {
+		return x.StagedBytes
+	}
+	return 0
+}
+
 // MissingQuery pages through the replicas that lack a blob, in the order of blob ids.
 type MissingQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -13883,7 +15184,7 @@ type MissingQuery struct {
 
 func (x *MissingQuery) Reset() {
 	*x = MissingQuery{}
-	mi := &file_meta_proto_msgTypes[167]
+	mi := &file_meta_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13895,7 +15196,7 @@ func (x *MissingQuery) String() string {
 func (*MissingQuery) ProtoMessage() {}
 
 func (x *MissingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[167]
+	mi := &file_meta_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13908,7 +15209,7 @@ func (x *MissingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingQuery.ProtoReflect.Descriptor instead.
 func (*MissingQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{167}
+	return file_meta_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *MissingQuery) GetAfter() *MissingRow {
@@ -13943,7 +15244,7 @@ type MissingAnswer struct {
 
 func (x *MissingAnswer) Reset() {
 	*x = MissingAnswer{}
-	mi := &file_meta_proto_msgTypes[168]
+	mi := &file_meta_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13955,7 +15256,7 @@ func (x *MissingAnswer) String() string {
 func (*MissingAnswer) ProtoMessage() {}
 
 func (x *MissingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[168]
+	mi := &file_meta_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13968,7 +15269,7 @@ func (x *MissingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingAnswer.ProtoReflect.Descriptor instead.
 func (*MissingAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{168}
+	return file_meta_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *MissingAnswer) GetRows() []*MissingRow {
@@ -14005,7 +15306,7 @@ type RunsQuery struct {
 
 func (x *RunsQuery) Reset() {
 	*x = RunsQuery{}
-	mi := &file_meta_proto_msgTypes[169]
+	mi := &file_meta_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14017,7 +15318,7 @@ func (x *RunsQuery) String() string {
 func (*RunsQuery) ProtoMessage() {}
 
 func (x *RunsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[169]
+	mi := &file_meta_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14030,7 +15331,7 @@ func (x *RunsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsQuery.ProtoReflect.Descriptor instead.
 func (*RunsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{169}
+	return file_meta_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RunsQuery) GetAfter() []byte {
@@ -14071,7 +15372,7 @@ type RunsAnswer struct {
 
 func (x *RunsAnswer) Reset() {
 	*x = RunsAnswer{}
-	mi := &file_meta_proto_msgTypes[170]
+	mi := &file_meta_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14083,7 +15384,7 @@ func (x *RunsAnswer) String() string {
 func (*RunsAnswer) ProtoMessage() {}
 
 func (x *RunsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[170]
+	mi := &file_meta_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14096,7 +15397,7 @@ func (x *RunsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsAnswer.ProtoReflect.Descriptor instead.
 func (*RunsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{170}
+	return file_meta_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *RunsAnswer) GetRuns() []*Run {
@@ -14122,7 +15423,7 @@ type MissingCountsQuery struct {
 
 func (x *MissingCountsQuery) Reset() {
 	*x = MissingCountsQuery{}
-	mi := &file_meta_proto_msgTypes[171]
+	mi := &file_meta_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14134,7 +15435,7 @@ func (x *MissingCountsQuery) String() string {
 func (*MissingCountsQuery) ProtoMessage() {}
 
 func (x *MissingCountsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[171]
+	mi := &file_meta_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14147,7 +15448,7 @@ func (x *MissingCountsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountsQuery.ProtoReflect.Descriptor instead.
 func (*MissingCountsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{171}
+	return file_meta_proto_rawDescGZIP(), []int{189}
 }
 
 type MissingCount struct {
@@ -14162,7 +15463,7 @@ type MissingCount struct {
 
 func (x *MissingCount) Reset() {
 	*x = MissingCount{}
-	mi := &file_meta_proto_msgTypes[172]
+	mi := &file_meta_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14174,7 +15475,7 @@ func (x *MissingCount) String() string {
 func (*MissingCount) ProtoMessage() {}
 
 func (x *MissingCount) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[172]
+	mi := &file_meta_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14187,7 +15488,7 @@ func (x *MissingCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCount.ProtoReflect.Descriptor instead.
 func (*MissingCount) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{172}
+	return file_meta_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *MissingCount) GetPool() uint32 {
@@ -14227,7 +15528,7 @@ type MissingCountsAnswer struct {
 
 func (x *MissingCountsAnswer) Reset() {
 	*x = MissingCountsAnswer{}
-	mi := &file_meta_proto_msgTypes[173]
+	mi := &file_meta_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14239,7 +15540,7 @@ func (x *MissingCountsAnswer) String() string {
 func (*MissingCountsAnswer) ProtoMessage() {}
 
 func (x *MissingCountsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[173]
+	mi := &file_meta_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14252,7 +15553,7 @@ func (x *MissingCountsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountsAnswer.ProtoReflect.Descriptor instead.
 func (*MissingCountsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{173}
+	return file_meta_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *MissingCountsAnswer) GetCounts() []*MissingCount {
@@ -14274,7 +15575,7 @@ type AuditQuery struct {
 
 func (x *AuditQuery) Reset() {
 	*x = AuditQuery{}
-	mi := &file_meta_proto_msgTypes[174]
+	mi := &file_meta_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14286,7 +15587,7 @@ func (x *AuditQuery) String() string {
 func (*AuditQuery) ProtoMessage() {}
 
 func (x *AuditQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[174]
+	mi := &file_meta_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14299,7 +15600,7 @@ func (x *AuditQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditQuery.ProtoReflect.Descriptor instead.
 func (*AuditQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{174}
+	return file_meta_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *AuditQuery) GetAfter() []byte {
@@ -14336,7 +15637,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_meta_proto_msgTypes[175]
+	mi := &file_meta_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14348,7 +15649,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[175]
+	mi := &file_meta_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14361,7 +15662,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{175}
+	return file_meta_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *AuditAnswer) GetObjects() uint64 {
@@ -14410,7 +15711,7 @@ type Dangling struct {
 
 func (x *Dangling) Reset() {
 	*x = Dangling{}
-	mi := &file_meta_proto_msgTypes[176]
+	mi := &file_meta_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14422,7 +15723,7 @@ func (x *Dangling) String() string {
 func (*Dangling) ProtoMessage() {}
 
 func (x *Dangling) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[176]
+	mi := &file_meta_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14435,7 +15736,7 @@ func (x *Dangling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dangling.ProtoReflect.Descriptor instead.
 func (*Dangling) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{176}
+	return file_meta_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *Dangling) GetRow() string {
@@ -14464,7 +15765,7 @@ type WholeSum struct {
 
 func (x *WholeSum) Reset() {
 	*x = WholeSum{}
-	mi := &file_meta_proto_msgTypes[177]
+	mi := &file_meta_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14476,7 +15777,7 @@ func (x *WholeSum) String() string {
 func (*WholeSum) ProtoMessage() {}
 
 func (x *WholeSum) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[177]
+	mi := &file_meta_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14489,7 +15790,7 @@ func (x *WholeSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WholeSum.ProtoReflect.Descriptor instead.
 func (*WholeSum) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{177}
+	return file_meta_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *WholeSum) GetRow() string {
@@ -14635,7 +15936,7 @@ const file_meta_proto_rawDesc = "" +
 	"\tConfigRow\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12*\n" +
-	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\"\xc2\x06\n" +
+	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\"\xda\x06\n" +
 	"\tObjectRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\fR\aversion\x12!\n" +
 	"\fnull_version\x18\x02 \x01(\bR\vnullVersion\x12#\n" +
@@ -14667,7 +15968,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x04seal\x18\x16 \x01(\v2\x14.minikv.meta.v1.SealR\x04seal\x12+\n" +
 	"\x06sealed\x18\x17 \x01(\v2\x13.minikv.meta.v1.RunR\x06sealed\x12\"\n" +
 	"\rlock_clock_ms\x18\x1e \x01(\x03R\vlockClockMs\x12\"\n" +
-	"\rlock_ahead_ms\x18\x1f \x01(\x03R\vlockAheadMs\"O\n" +
+	"\rlock_ahead_ms\x18\x1f \x01(\x03R\vlockAheadMs\x12\x16\n" +
+	"\x06staged\x18\x13 \x01(\bR\x06staged\"O\n" +
 	"\x06DueRow\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x1b\n" +
 	"\tbucket_id\x18\x02 \x01(\fR\bbucketId\x12\x10\n" +
@@ -14699,7 +16001,24 @@ const file_meta_proto_rawDesc = "" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x10\n" +
 	"\x03crc\x18\x02 \x01(\aR\x03crc\x12\x1c\n" +
 	"\x06sealed\x18\x03 \x01(\fB\x04\x88\xb5\x18\tR\x06sealed\x124\n" +
-	"\x06cipher\x18\x04 \x01(\v2\x16.minikv.meta.v1.CipherB\x04\x88\xb5\x18\tR\x06cipher\"S\n" +
+	"\x06cipher\x18\x04 \x01(\v2\x16.minikv.meta.v1.CipherB\x04\x88\xb5\x18\tR\x06cipher\"T\n" +
+	"\tStagedRow\x12\x1b\n" +
+	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\fR\aversion\"O\n" +
+	"\bMovedRow\x12\x1a\n" +
+	"\bversions\x18\x01 \x03(\fR\bversions\x12'\n" +
+	"\x04runs\x18\x02 \x03(\v2\x13.minikv.meta.v1.RunR\x04runs\"\xc9\x01\n" +
+	"\tWorkerRow\x12\x1b\n" +
+	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x12\n" +
+	"\x04turn\x18\x04 \x01(\x04R\x04turn\x12\x12\n" +
+	"\x04beat\x18\x05 \x01(\x04R\x04beat\x12\x1a\n" +
+	"\bposition\x18\x06 \x01(\fR\bposition\x12\x14\n" +
+	"\x05error\x18\a \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"error_kind\x18\b \x01(\rR\terrorKind\"S\n" +
 	"\aBodyRow\x12\x1e\n" +
 	"\n" +
 	"references\x18\x01 \x01(\x04R\n" +
@@ -14836,13 +16155,14 @@ const file_meta_proto_rawDesc = "" +
 	"\x03run\x18\x02 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x12\x1e\n" +
 	"\n" +
 	"references\x18\x03 \x01(\x04R\n" +
-	"references\"\xc4\x01\n" +
+	"references\"\xda\x01\n" +
 	"\bQueueRow\x12\x1b\n" +
 	"\tqueued_ms\x18\x01 \x01(\x03R\bqueuedMs\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x12\x17\n" +
 	"\abody_id\x18\x03 \x01(\fR\x06bodyId\x12\x1b\n" +
 	"\tbucket_id\x18\x06 \x01(\fR\bbucketId\x12\x16\n" +
-	"\x06inline\x18\a \x01(\fR\x06inlineJ\x04\b\x04\x10\x05J\x04\b\x05\x10\x06R\vunused_onlyR\rsource_upload\"\xa9\x01\n" +
+	"\x06inline\x18\a \x01(\fR\x06inline\x12\x14\n" +
+	"\x05moved\x18\b \x01(\fR\x05movedJ\x04\b\x04\x10\x05J\x04\b\x05\x10\x06R\vunused_onlyR\rsource_upload\"\xa9\x01\n" +
 	"\bShardRow\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
@@ -14881,7 +16201,7 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"started_ms\x18\x04 \x01(\x03R\tstartedMs\"'\n" +
 	"\x0fMissingCountRow\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\x04R\x05count\"\xbf\x03\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\"\xe4\x03\n" +
 	"\n" +
 	"ClusterRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1d\n" +
@@ -14902,7 +16222,8 @@ const file_meta_proto_rawDesc = "" +
 	"\asure_ms\x18\r \x01(\x03R\x06sureMs\x12\x12\n" +
 	"\x04keep\x18\x0e \x01(\bR\x04keep\x12\x1f\n" +
 	"\vaccepted_ms\x18\x14 \x01(\x03R\n" +
-	"acceptedMs\"l\n" +
+	"acceptedMs\x12#\n" +
+	"\rcreated_level\x18\x15 \x01(\rR\fcreatedLevel\"l\n" +
 	"\n" +
 	"SessionRow\x12#\n" +
 	"\rrenewed_epoch\x18\x01 \x01(\x04R\frenewedEpoch\x12\x16\n" +
@@ -14910,7 +16231,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xf8\x1a\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xd3\x1c\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -14977,7 +16298,11 @@ const file_meta_proto_rawDesc = "" +
 	"raiseLevel\x12F\n" +
 	"\x0ereport_missing\x18P \x01(\v2\x1d.minikv.meta.v1.ReportMissingH\x00R\rreportMissing\x12F\n" +
 	"\faccept_clock\x18Z \x01(\v2\x1b.minikv.meta.v1.AcceptClockB\x04\x88\xb5\x18\n" +
-	"H\x00R\vacceptClockB\x04\n" +
+	"H\x00R\vacceptClock\x12F\n" +
+	"\fclaim_worker\x18x \x01(\v2\x1b.minikv.meta.v1.ClaimWorkerB\x04\x88\xb5\x18\vH\x00R\vclaimWorker\x12L\n" +
+	"\x0eadvance_worker\x18y \x01(\v2\x1d.minikv.meta.v1.AdvanceWorkerB\x04\x88\xb5\x18\vH\x00R\radvanceWorker\x12C\n" +
+	"\vmove_staged\x18z \x01(\v2\x1a.minikv.meta.v1.MoveStagedB\x04\x88\xb5\x18\vH\x00R\n" +
+	"moveStagedB\x04\n" +
 	"\x02op\"[\n" +
 	"\tCallerRef\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\bR\x02id\x12\x1e\n" +
@@ -15057,12 +16382,13 @@ const file_meta_proto_rawDesc = "" +
 	"\tBucketRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12 \n" +
-	"\brevision\x18\x03 \x01(\x04B\x04\x88\xb5\x18\x04R\brevision\"\xc0\x01\n" +
+	"\brevision\x18\x03 \x01(\x04B\x04\x88\xb5\x18\x04R\brevision\"\xde\x01\n" +
 	"\aWritten\x12%\n" +
 	"\x03run\x18\x01 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x122\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1a.minikv.meta.v1.ShardWriteR\x06shards\x12!\n" +
 	"\flowest_epoch\x18\x03 \x01(\x04R\vlowestEpoch\x127\n" +
-	"\x06inline\x18\x04 \x01(\v2\x19.minikv.meta.v1.InlineRowB\x04\x88\xb5\x18\x03R\x06inline\"|\n" +
+	"\x06inline\x18\x04 \x01(\v2\x19.minikv.meta.v1.InlineRowB\x04\x88\xb5\x18\x03R\x06inline\x12\x1c\n" +
+	"\x06staged\x18\x05 \x01(\bB\x04\x88\xb5\x18\vR\x06staged\"|\n" +
 	"\n" +
 	"ShardWrite\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
@@ -15363,13 +16689,35 @@ const file_meta_proto_rawDesc = "" +
 	"\a_weight\"\"\n" +
 	"\n" +
 	"RaiseLevel\x12\x14\n" +
-	"\x05level\x18\x01 \x01(\rR\x05level\"\xf5\x06\n" +
+	"\x05level\x18\x01 \x01(\rR\x05level\"~\n" +
+	"\vClaimWorker\x12!\n" +
+	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\vR\bbucketId\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x18\n" +
+	"\x04node\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\x04node\x12\x18\n" +
+	"\x04beat\x18\x04 \x01(\x04B\x04\x88\xb5\x18\vR\x04beat\"\xe9\x01\n" +
+	"\rAdvanceWorker\x12!\n" +
+	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\vR\bbucketId\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x18\n" +
+	"\x04turn\x18\x03 \x01(\x04B\x04\x88\xb5\x18\vR\x04turn\x12 \n" +
+	"\bposition\x18\x04 \x01(\fB\x04\x88\xb5\x18\vR\bposition\x12\x1a\n" +
+	"\x05error\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x05error\x12#\n" +
+	"\n" +
+	"error_kind\x18\x06 \x01(\rB\x04\x88\xb5\x18\vR\terrorKind\x12\x1e\n" +
+	"\arelease\x18\a \x01(\bB\x04\x88\xb5\x18\vR\arelease\"\x81\x01\n" +
+	"\n" +
+	"MoveStaged\x12=\n" +
+	"\aadvance\x18\x01 \x01(\v2\x1d.minikv.meta.v1.AdvanceWorkerB\x04\x88\xb5\x18\vR\aadvance\x124\n" +
+	"\x05items\x18\x02 \x03(\v2\x18.minikv.meta.v1.MoveItemB\x04\x88\xb5\x18\vR\x05items\"c\n" +
+	"\bMoveItem\x12\x1e\n" +
+	"\aversion\x18\x01 \x01(\fB\x04\x88\xb5\x18\vR\aversion\x127\n" +
+	"\awritten\x18\x02 \x01(\v2\x17.minikv.meta.v1.WrittenB\x04\x88\xb5\x18\vR\awritten\"\x81\b\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
 	"\x06failed\x18\x03 \x01(\bR\x06failed\x12\x14\n" +
 	"\x05index\x18\x04 \x01(\x04R\x05index\x12\x1b\n" +
-	"\tfailed_op\x18\x05 \x01(\rR\bfailedOp\x123\n" +
+	"\tfailed_op\x18\x05 \x01(\rR\bfailedOp\x12!\n" +
+	"\fstaged_bytes\x18\x06 \x01(\x04R\vstagedBytes\x123\n" +
 	"\x06bucket\x18\n" +
 	" \x01(\v2\x19.minikv.meta.v1.BucketRowH\x00R\x06bucket\x12-\n" +
 	"\x03put\x18\v \x01(\v2\x19.minikv.meta.v1.PutResultH\x00R\x03put\x129\n" +
@@ -15384,8 +16732,13 @@ const file_meta_proto_rawDesc = "" +
 	"\x06volume\x18\x1e \x01(\v2\x19.minikv.meta.v1.VolumeRowH\x00R\x06volume\x120\n" +
 	"\x05shard\x18\x1f \x01(\v2\x18.minikv.meta.v1.ShardRowH\x00R\x05shard\x12<\n" +
 	"\trebalance\x18  \x01(\v2\x1c.minikv.meta.v1.RebalanceRowH\x00R\trebalance\x12-\n" +
-	"\x04pool\x18! \x01(\v2\x17.minikv.meta.v1.PoolRowH\x00R\x04poolB\a\n" +
-	"\x05value\"\x94\x03\n" +
+	"\x04pool\x18! \x01(\v2\x17.minikv.meta.v1.PoolRowH\x00R\x04pool\x123\n" +
+	"\x06worker\x18x \x01(\v2\x19.minikv.meta.v1.WorkerRowH\x00R\x06worker\x122\n" +
+	"\x05moved\x18y \x01(\v2\x1a.minikv.meta.v1.MoveResultH\x00R\x05movedB\a\n" +
+	"\x05value\"&\n" +
+	"\n" +
+	"MoveResult\x12\x18\n" +
+	"\askipped\x18\x01 \x03(\rR\askipped\"\x94\x03\n" +
 	"\tPutResult\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\fR\aversion\x12!\n" +
 	"\fnull_version\x18\x02 \x01(\bR\vnullVersion\x12\x12\n" +
@@ -15424,7 +16777,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2\x1d.minikv.meta.v1.BatchOpResultR\aresults\"?\n" +
 	"\rReleaseResult\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\rR\breleased\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\"\xfe\v\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\"\xe3\r\n" +
 	"\x05Query\x12?\n" +
 	"\n" +
 	"get_bucket\x18\x01 \x01(\v2\x1e.minikv.meta.v1.GetBucketQueryH\x00R\tgetBucket\x12E\n" +
@@ -15459,12 +16812,17 @@ const file_meta_proto_rawDesc = "" +
 	"\x04ring\x18. \x01(\v2\x19.minikv.meta.v1.RingQueryH\x00R\x04ring\x122\n" +
 	"\x05usage\x18/ \x01(\v2\x1a.minikv.meta.v1.UsageQueryH\x00R\x05usage\x12H\n" +
 	"\rlist_versions\x180 \x01(\v2!.minikv.meta.v1.ListVersionsQueryH\x00R\flistVersions\x12<\n" +
-	"\tdata_keys\x181 \x01(\v2\x1d.minikv.meta.v1.DataKeysQueryH\x00R\bdataKeys\x12+\n" +
+	"\tdata_keys\x181 \x01(\v2\x1d.minikv.meta.v1.DataKeysQueryH\x00R\bdataKeys\x128\n" +
+	"\aworkers\x18x \x01(\v2\x1c.minikv.meta.v1.WorkersQueryH\x00R\aworkers\x125\n" +
+	"\x06staged\x18y \x01(\v2\x1b.minikv.meta.v1.StagedQueryH\x00R\x06staged\x128\n" +
+	"\ainlines\x18z \x01(\v2\x1c.minikv.meta.v1.InlinesQueryH\x00R\ainlines\x128\n" +
+	"\vget_objects\x18{ \x01(\v2\x15.minikv.meta.v1.BatchH\x00R\n" +
+	"getObjects\x12+\n" +
 	"\x05asker\x18d \x01(\v2\x15.minikv.meta.v1.AskerR\x05askerB\x03\n" +
 	"\x01q\"P\n" +
 	"\x05Asker\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x121\n" +
-	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\x80\f\n" +
+	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\xf3\r\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x123\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRowH\x00R\x06bucket\x12F\n" +
@@ -15499,7 +16857,12 @@ const file_meta_proto_rawDesc = "" +
 	"\x04ring\x18. \x01(\v2\x1a.minikv.meta.v1.RingAnswerH\x00R\x04ring\x123\n" +
 	"\x05usage\x18/ \x01(\v2\x1b.minikv.meta.v1.UsageAnswerH\x00R\x05usage\x12I\n" +
 	"\rlist_versions\x180 \x01(\v2\".minikv.meta.v1.ListVersionsAnswerH\x00R\flistVersions\x12=\n" +
-	"\tdata_keys\x181 \x01(\v2\x1e.minikv.meta.v1.DataKeysAnswerH\x00R\bdataKeys\x12\x14\n" +
+	"\tdata_keys\x181 \x01(\v2\x1e.minikv.meta.v1.DataKeysAnswerH\x00R\bdataKeys\x129\n" +
+	"\aworkers\x18x \x01(\v2\x1d.minikv.meta.v1.WorkersAnswerH\x00R\aworkers\x126\n" +
+	"\x06staged\x18y \x01(\v2\x1c.minikv.meta.v1.StagedAnswerH\x00R\x06staged\x129\n" +
+	"\ainlines\x18z \x01(\v2\x1d.minikv.meta.v1.InlinesAnswerH\x00R\ainlines\x12C\n" +
+	"\vget_objects\x18{ \x01(\v2 .minikv.meta.v1.GetObjectsAnswerH\x00R\n" +
+	"getObjects\x12\x14\n" +
 	"\x05stale\x18d \x01(\bR\x05staleB\x03\n" +
 	"\x01a\"$\n" +
 	"\x0eGetBucketQuery\x12\x12\n" +
@@ -15600,7 +16963,35 @@ const file_meta_proto_rawDesc = "" +
 	"\x05known\x18\n" +
 	" \x01(\bR\x05known\"'\n" +
 	"\vInlineQuery\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\fR\aversion\"\x8c\x02\n" +
+	"\aversion\x18\x01 \x01(\fR\aversion\"*\n" +
+	"\fInlinesQuery\x12\x1a\n" +
+	"\bversions\x18\x01 \x03(\fR\bversions\"B\n" +
+	"\rInlinesAnswer\x121\n" +
+	"\x05found\x18\x01 \x03(\v2\x1b.minikv.meta.v1.InlineBytesR\x05found\"e\n" +
+	"\vInlineBytes\x12+\n" +
+	"\x03row\x18\x01 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x03row\x12)\n" +
+	"\x05moved\x18\x02 \x01(\v2\x13.minikv.meta.v1.RunR\x05moved\"\xae\x01\n" +
+	"\x10GetObjectsAnswer\x121\n" +
+	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x125\n" +
+	"\aobjects\x18\x02 \x03(\v2\x1b.minikv.meta.v1.FoundObjectR\aobjects\x120\n" +
+	"\arefused\x18\x03 \x01(\v2\x16.minikv.meta.v1.ResultR\arefused\"m\n" +
+	"\vFoundObject\x12+\n" +
+	"\x03row\x18\x01 \x01(\v2\x19.minikv.meta.v1.ObjectRowR\x03row\x121\n" +
+	"\x06inline\x18\x02 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x06inline\"\x0e\n" +
+	"\fWorkersQuery\"\x8e\x01\n" +
+	"\rWorkersAnswer\x123\n" +
+	"\aworkers\x18\x01 \x03(\v2\x19.minikv.meta.v1.WorkerRowR\aworkers\x12%\n" +
+	"\x0estaged_objects\x18\x02 \x01(\x04R\rstagedObjects\x12!\n" +
+	"\fstaged_bytes\x18\x03 \x01(\x04R\vstagedBytes\"9\n" +
+	"\vStagedQuery\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\fR\x05after\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"d\n" +
+	"\fStagedAnswer\x126\n" +
+	"\aobjects\x18\x01 \x03(\v2\x1c.minikv.meta.v1.StagedObjectR\aobjects\x12\x1c\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\"[\n" +
+	"\fStagedObject\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\fR\aversion\x121\n" +
+	"\x06inline\x18\x02 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x06inline\"\x8c\x02\n" +
 	"\x10ListObjectsQuery\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1c\n" +
@@ -15716,7 +17107,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vQueueAnswer\x124\n" +
 	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"\f\n" +
 	"\n" +
-	"StatsQuery\"\xd6\x02\n" +
+	"StatsQuery\"\xa0\x03\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +
@@ -15729,7 +17120,9 @@ const file_meta_proto_rawDesc = "" +
 	"\finline_bytes\x18\t \x01(\x04R\vinlineBytes\x12+\n" +
 	"\x04walk\x18\n" +
 	" \x01(\v2\x17.minikv.meta.v1.WalkRowR\x04walk\x12\x1e\n" +
-	"\vnext_due_ms\x18\v \x01(\x03R\tnextDueMs\"j\n" +
+	"\vnext_due_ms\x18\v \x01(\x03R\tnextDueMs\x12%\n" +
+	"\x0estaged_objects\x18\f \x01(\x04R\rstagedObjects\x12!\n" +
+	"\fstaged_bytes\x18\r \x01(\x04R\vstagedBytes\"j\n" +
 	"\fMissingQuery\x120\n" +
 	"\x05after\x18\x01 \x01(\v2\x1a.minikv.meta.v1.MissingRowR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
@@ -15795,7 +17188,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 178)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 196)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(*CounterRange)(nil),              // 1: minikv.meta.v1.CounterRange
@@ -15819,164 +17212,182 @@ var file_meta_proto_goTypes = []any{
 	(*Expired)(nil),                   // 19: minikv.meta.v1.Expired
 	(*StackRow)(nil),                  // 20: minikv.meta.v1.StackRow
 	(*InlineRow)(nil),                 // 21: minikv.meta.v1.InlineRow
-	(*BodyRow)(nil),                   // 22: minikv.meta.v1.BodyRow
-	(*UploadRow)(nil),                 // 23: minikv.meta.v1.UploadRow
-	(*Principal)(nil),                 // 24: minikv.meta.v1.Principal
-	(*PartRow)(nil),                   // 25: minikv.meta.v1.PartRow
-	(*CompletedRow)(nil),              // 26: minikv.meta.v1.CompletedRow
-	(*IdentityRow)(nil),               // 27: minikv.meta.v1.IdentityRow
-	(*PolicyVersion)(nil),             // 28: minikv.meta.v1.PolicyVersion
-	(*AccessKeyRow)(nil),              // 29: minikv.meta.v1.AccessKeyRow
-	(*ChangedRow)(nil),                // 30: minikv.meta.v1.ChangedRow
-	(*UsageRow)(nil),                  // 31: minikv.meta.v1.UsageRow
-	(*RingRow)(nil),                   // 32: minikv.meta.v1.RingRow
-	(*RingSlot)(nil),                  // 33: minikv.meta.v1.RingSlot
-	(*DataKeyRow)(nil),                // 34: minikv.meta.v1.DataKeyRow
-	(*RunRow)(nil),                    // 35: minikv.meta.v1.RunRow
-	(*QueueRow)(nil),                  // 36: minikv.meta.v1.QueueRow
-	(*ShardRow)(nil),                  // 37: minikv.meta.v1.ShardRow
-	(*MissingRow)(nil),                // 38: minikv.meta.v1.MissingRow
-	(*PoolRow)(nil),                   // 39: minikv.meta.v1.PoolRow
-	(*VolumeRow)(nil),                 // 40: minikv.meta.v1.VolumeRow
-	(*RebalanceRow)(nil),              // 41: minikv.meta.v1.RebalanceRow
-	(*MissingCountRow)(nil),           // 42: minikv.meta.v1.MissingCountRow
-	(*ClusterRow)(nil),                // 43: minikv.meta.v1.ClusterRow
-	(*SessionRow)(nil),                // 44: minikv.meta.v1.SessionRow
-	(*Entry)(nil),                     // 45: minikv.meta.v1.Entry
-	(*Command)(nil),                   // 46: minikv.meta.v1.Command
-	(*CallerRef)(nil),                 // 47: minikv.meta.v1.CallerRef
-	(*ChangeIdentity)(nil),            // 48: minikv.meta.v1.ChangeIdentity
-	(*Reseal)(nil),                    // 49: minikv.meta.v1.Reseal
-	(*ResealedDataKey)(nil),           // 50: minikv.meta.v1.ResealedDataKey
-	(*PutDataKey)(nil),                // 51: minikv.meta.v1.PutDataKey
-	(*Resealed)(nil),                  // 52: minikv.meta.v1.Resealed
-	(*SetRing)(nil),                   // 53: minikv.meta.v1.SetRing
-	(*CountUsage)(nil),                // 54: minikv.meta.v1.CountUsage
-	(*SetQuota)(nil),                  // 55: minikv.meta.v1.SetQuota
-	(*SetVersioning)(nil),             // 56: minikv.meta.v1.SetVersioning
-	(*Expire)(nil),                    // 57: minikv.meta.v1.Expire
-	(*ExpireItem)(nil),                // 58: minikv.meta.v1.ExpireItem
-	(*ExpireDue)(nil),                 // 59: minikv.meta.v1.ExpireDue
-	(*SetBucketLock)(nil),             // 60: minikv.meta.v1.SetBucketLock
-	(*SetLock)(nil),                   // 61: minikv.meta.v1.SetLock
-	(*DropUnnamed)(nil),               // 62: minikv.meta.v1.DropUnnamed
-	(*BucketRef)(nil),                 // 63: minikv.meta.v1.BucketRef
-	(*Written)(nil),                   // 64: minikv.meta.v1.Written
-	(*ShardWrite)(nil),                // 65: minikv.meta.v1.ShardWrite
-	(*Confirmation)(nil),              // 66: minikv.meta.v1.Confirmation
-	(*Conditions)(nil),                // 67: minikv.meta.v1.Conditions
-	(*OpenSession)(nil),               // 68: minikv.meta.v1.OpenSession
-	(*RenewSession)(nil),              // 69: minikv.meta.v1.RenewSession
-	(*CreateCluster)(nil),             // 70: minikv.meta.v1.CreateCluster
-	(*TickEpoch)(nil),                 // 71: minikv.meta.v1.TickEpoch
-	(*AcceptClock)(nil),               // 72: minikv.meta.v1.AcceptClock
-	(*CreateBucket)(nil),              // 73: minikv.meta.v1.CreateBucket
-	(*Document)(nil),                  // 74: minikv.meta.v1.Document
-	(*SetBucketConfig)(nil),           // 75: minikv.meta.v1.SetBucketConfig
-	(*DeleteBucket)(nil),              // 76: minikv.meta.v1.DeleteBucket
-	(*NewObject)(nil),                 // 77: minikv.meta.v1.NewObject
-	(*PutObject)(nil),                 // 78: minikv.meta.v1.PutObject
-	(*Brought)(nil),                   // 79: minikv.meta.v1.Brought
-	(*DeleteObjects)(nil),             // 80: minikv.meta.v1.DeleteObjects
-	(*DeleteKey)(nil),                 // 81: minikv.meta.v1.DeleteKey
-	(*Source)(nil),                    // 82: minikv.meta.v1.Source
-	(*CopyObject)(nil),                // 83: minikv.meta.v1.CopyObject
-	(*Move)(nil),                      // 84: minikv.meta.v1.Move
-	(*RenameObject)(nil),              // 85: minikv.meta.v1.RenameObject
-	(*PutTags)(nil),                   // 86: minikv.meta.v1.PutTags
-	(*PutAcl)(nil),                    // 87: minikv.meta.v1.PutAcl
-	(*CreateUpload)(nil),              // 88: minikv.meta.v1.CreateUpload
-	(*UploadRef)(nil),                 // 89: minikv.meta.v1.UploadRef
-	(*PutPart)(nil),                   // 90: minikv.meta.v1.PutPart
-	(*CopyPart)(nil),                  // 91: minikv.meta.v1.CopyPart
-	(*CompletePart)(nil),              // 92: minikv.meta.v1.CompletePart
-	(*CompleteUpload)(nil),            // 93: minikv.meta.v1.CompleteUpload
-	(*AbortUpload)(nil),               // 94: minikv.meta.v1.AbortUpload
-	(*Batch)(nil),                     // 95: minikv.meta.v1.Batch
-	(*BatchOp)(nil),                   // 96: minikv.meta.v1.BatchOp
-	(*BatchPut)(nil),                  // 97: minikv.meta.v1.BatchPut
-	(*ReleaseParts)(nil),              // 98: minikv.meta.v1.ReleaseParts
-	(*CollectRuns)(nil),               // 99: minikv.meta.v1.CollectRuns
-	(*ClearMissing)(nil),              // 100: minikv.meta.v1.ClearMissing
-	(*ReportMissing)(nil),             // 101: minikv.meta.v1.ReportMissing
-	(*PruneCompleted)(nil),            // 102: minikv.meta.v1.PruneCompleted
-	(*RegisterVolume)(nil),            // 103: minikv.meta.v1.RegisterVolume
-	(*SetVolumeState)(nil),            // 104: minikv.meta.v1.SetVolumeState
-	(*JoinShard)(nil),                 // 105: minikv.meta.v1.JoinShard
-	(*FlipShard)(nil),                 // 106: minikv.meta.v1.FlipShard
-	(*CancelJoin)(nil),                // 107: minikv.meta.v1.CancelJoin
-	(*ReleaseShard)(nil),              // 108: minikv.meta.v1.ReleaseShard
-	(*SetRebalance)(nil),              // 109: minikv.meta.v1.SetRebalance
-	(*SetReplication)(nil),            // 110: minikv.meta.v1.SetReplication
-	(*SetVolumeWeight)(nil),           // 111: minikv.meta.v1.SetVolumeWeight
-	(*RaiseLevel)(nil),                // 112: minikv.meta.v1.RaiseLevel
-	(*Result)(nil),                    // 113: minikv.meta.v1.Result
-	(*PutResult)(nil),                 // 114: minikv.meta.v1.PutResult
-	(*DeleteResult)(nil),              // 115: minikv.meta.v1.DeleteResult
-	(*DeleteResults)(nil),             // 116: minikv.meta.v1.DeleteResults
-	(*BatchOpResult)(nil),             // 117: minikv.meta.v1.BatchOpResult
-	(*BatchResult)(nil),               // 118: minikv.meta.v1.BatchResult
-	(*ReleaseResult)(nil),             // 119: minikv.meta.v1.ReleaseResult
-	(*Query)(nil),                     // 120: minikv.meta.v1.Query
-	(*Asker)(nil),                     // 121: minikv.meta.v1.Asker
-	(*Answer)(nil),                    // 122: minikv.meta.v1.Answer
-	(*GetBucketQuery)(nil),            // 123: minikv.meta.v1.GetBucketQuery
-	(*GetConfigQuery)(nil),            // 124: minikv.meta.v1.GetConfigQuery
-	(*GetConfigAnswer)(nil),           // 125: minikv.meta.v1.GetConfigAnswer
-	(*CallerQuery)(nil),               // 126: minikv.meta.v1.CallerQuery
-	(*CallerAnswer)(nil),              // 127: minikv.meta.v1.CallerAnswer
-	(*IdentitiesQuery)(nil),           // 128: minikv.meta.v1.IdentitiesQuery
-	(*IdentitiesAnswer)(nil),          // 129: minikv.meta.v1.IdentitiesAnswer
-	(*UsageQuery)(nil),                // 130: minikv.meta.v1.UsageQuery
-	(*UsageAnswer)(nil),               // 131: minikv.meta.v1.UsageAnswer
-	(*BucketUsage)(nil),               // 132: minikv.meta.v1.BucketUsage
-	(*RingQuery)(nil),                 // 133: minikv.meta.v1.RingQuery
-	(*RingAnswer)(nil),                // 134: minikv.meta.v1.RingAnswer
-	(*DataKeysQuery)(nil),             // 135: minikv.meta.v1.DataKeysQuery
-	(*DataKeysAnswer)(nil),            // 136: minikv.meta.v1.DataKeysAnswer
-	(*ListBucketsQuery)(nil),          // 137: minikv.meta.v1.ListBucketsQuery
-	(*ListBucketsAnswer)(nil),         // 138: minikv.meta.v1.ListBucketsAnswer
-	(*GetObjectQuery)(nil),            // 139: minikv.meta.v1.GetObjectQuery
-	(*GetObjectAnswer)(nil),           // 140: minikv.meta.v1.GetObjectAnswer
-	(*InlineQuery)(nil),               // 141: minikv.meta.v1.InlineQuery
-	(*ListObjectsQuery)(nil),          // 142: minikv.meta.v1.ListObjectsQuery
-	(*ListObjectsAnswer)(nil),         // 143: minikv.meta.v1.ListObjectsAnswer
-	(*Gone)(nil),                      // 144: minikv.meta.v1.Gone
-	(*ListEntry)(nil),                 // 145: minikv.meta.v1.ListEntry
-	(*ListVersionsQuery)(nil),         // 146: minikv.meta.v1.ListVersionsQuery
-	(*ListVersionsAnswer)(nil),        // 147: minikv.meta.v1.ListVersionsAnswer
-	(*VersionEntry)(nil),              // 148: minikv.meta.v1.VersionEntry
-	(*GetUploadQuery)(nil),            // 149: minikv.meta.v1.GetUploadQuery
-	(*GetUploadAnswer)(nil),           // 150: minikv.meta.v1.GetUploadAnswer
-	(*ListPartsQuery)(nil),            // 151: minikv.meta.v1.ListPartsQuery
-	(*ListPartsAnswer)(nil),           // 152: minikv.meta.v1.ListPartsAnswer
-	(*ListUploadsQuery)(nil),          // 153: minikv.meta.v1.ListUploadsQuery
-	(*ListUploadsAnswer)(nil),         // 154: minikv.meta.v1.ListUploadsAnswer
-	(*UploadEntry)(nil),               // 155: minikv.meta.v1.UploadEntry
-	(*BodyPartsQuery)(nil),            // 156: minikv.meta.v1.BodyPartsQuery
-	(*BodyPartsAnswer)(nil),           // 157: minikv.meta.v1.BodyPartsAnswer
-	(*RunStatesQuery)(nil),            // 158: minikv.meta.v1.RunStatesQuery
-	(*RunState)(nil),                  // 159: minikv.meta.v1.RunState
-	(*RunStatesAnswer)(nil),           // 160: minikv.meta.v1.RunStatesAnswer
-	(*LayoutQuery)(nil),               // 161: minikv.meta.v1.LayoutQuery
-	(*Layout)(nil),                    // 162: minikv.meta.v1.Layout
-	(*QueueQuery)(nil),                // 163: minikv.meta.v1.QueueQuery
-	(*QueueEntry)(nil),                // 164: minikv.meta.v1.QueueEntry
-	(*QueueAnswer)(nil),               // 165: minikv.meta.v1.QueueAnswer
-	(*StatsQuery)(nil),                // 166: minikv.meta.v1.StatsQuery
-	(*StatsAnswer)(nil),               // 167: minikv.meta.v1.StatsAnswer
-	(*MissingQuery)(nil),              // 168: minikv.meta.v1.MissingQuery
-	(*MissingAnswer)(nil),             // 169: minikv.meta.v1.MissingAnswer
-	(*RunsQuery)(nil),                 // 170: minikv.meta.v1.RunsQuery
-	(*RunsAnswer)(nil),                // 171: minikv.meta.v1.RunsAnswer
-	(*MissingCountsQuery)(nil),        // 172: minikv.meta.v1.MissingCountsQuery
-	(*MissingCount)(nil),              // 173: minikv.meta.v1.MissingCount
-	(*MissingCountsAnswer)(nil),       // 174: minikv.meta.v1.MissingCountsAnswer
-	(*AuditQuery)(nil),                // 175: minikv.meta.v1.AuditQuery
-	(*AuditAnswer)(nil),               // 176: minikv.meta.v1.AuditAnswer
-	(*Dangling)(nil),                  // 177: minikv.meta.v1.Dangling
-	(*WholeSum)(nil),                  // 178: minikv.meta.v1.WholeSum
-	(*descriptorpb.FieldOptions)(nil), // 179: google.protobuf.FieldOptions
+	(*StagedRow)(nil),                 // 22: minikv.meta.v1.StagedRow
+	(*MovedRow)(nil),                  // 23: minikv.meta.v1.MovedRow
+	(*WorkerRow)(nil),                 // 24: minikv.meta.v1.WorkerRow
+	(*BodyRow)(nil),                   // 25: minikv.meta.v1.BodyRow
+	(*UploadRow)(nil),                 // 26: minikv.meta.v1.UploadRow
+	(*Principal)(nil),                 // 27: minikv.meta.v1.Principal
+	(*PartRow)(nil),                   // 28: minikv.meta.v1.PartRow
+	(*CompletedRow)(nil),              // 29: minikv.meta.v1.CompletedRow
+	(*IdentityRow)(nil),               // 30: minikv.meta.v1.IdentityRow
+	(*PolicyVersion)(nil),             // 31: minikv.meta.v1.PolicyVersion
+	(*AccessKeyRow)(nil),              // 32: minikv.meta.v1.AccessKeyRow
+	(*ChangedRow)(nil),                // 33: minikv.meta.v1.ChangedRow
+	(*UsageRow)(nil),                  // 34: minikv.meta.v1.UsageRow
+	(*RingRow)(nil),                   // 35: minikv.meta.v1.RingRow
+	(*RingSlot)(nil),                  // 36: minikv.meta.v1.RingSlot
+	(*DataKeyRow)(nil),                // 37: minikv.meta.v1.DataKeyRow
+	(*RunRow)(nil),                    // 38: minikv.meta.v1.RunRow
+	(*QueueRow)(nil),                  // 39: minikv.meta.v1.QueueRow
+	(*ShardRow)(nil),                  // 40: minikv.meta.v1.ShardRow
+	(*MissingRow)(nil),                // 41: minikv.meta.v1.MissingRow
+	(*PoolRow)(nil),                   // 42: minikv.meta.v1.PoolRow
+	(*VolumeRow)(nil),                 // 43: minikv.meta.v1.VolumeRow
+	(*RebalanceRow)(nil),              // 44: minikv.meta.v1.RebalanceRow
+	(*MissingCountRow)(nil),           // 45: minikv.meta.v1.MissingCountRow
+	(*ClusterRow)(nil),                // 46: minikv.meta.v1.ClusterRow
+	(*SessionRow)(nil),                // 47: minikv.meta.v1.SessionRow
+	(*Entry)(nil),                     // 48: minikv.meta.v1.Entry
+	(*Command)(nil),                   // 49: minikv.meta.v1.Command
+	(*CallerRef)(nil),                 // 50: minikv.meta.v1.CallerRef
+	(*ChangeIdentity)(nil),            // 51: minikv.meta.v1.ChangeIdentity
+	(*Reseal)(nil),                    // 52: minikv.meta.v1.Reseal
+	(*ResealedDataKey)(nil),           // 53: minikv.meta.v1.ResealedDataKey
+	(*PutDataKey)(nil),                // 54: minikv.meta.v1.PutDataKey
+	(*Resealed)(nil),                  // 55: minikv.meta.v1.Resealed
+	(*SetRing)(nil),                   // 56: minikv.meta.v1.SetRing
+	(*CountUsage)(nil),                // 57: minikv.meta.v1.CountUsage
+	(*SetQuota)(nil),                  // 58: minikv.meta.v1.SetQuota
+	(*SetVersioning)(nil),             // 59: minikv.meta.v1.SetVersioning
+	(*Expire)(nil),                    // 60: minikv.meta.v1.Expire
+	(*ExpireItem)(nil),                // 61: minikv.meta.v1.ExpireItem
+	(*ExpireDue)(nil),                 // 62: minikv.meta.v1.ExpireDue
+	(*SetBucketLock)(nil),             // 63: minikv.meta.v1.SetBucketLock
+	(*SetLock)(nil),                   // 64: minikv.meta.v1.SetLock
+	(*DropUnnamed)(nil),               // 65: minikv.meta.v1.DropUnnamed
+	(*BucketRef)(nil),                 // 66: minikv.meta.v1.BucketRef
+	(*Written)(nil),                   // 67: minikv.meta.v1.Written
+	(*ShardWrite)(nil),                // 68: minikv.meta.v1.ShardWrite
+	(*Confirmation)(nil),              // 69: minikv.meta.v1.Confirmation
+	(*Conditions)(nil),                // 70: minikv.meta.v1.Conditions
+	(*OpenSession)(nil),               // 71: minikv.meta.v1.OpenSession
+	(*RenewSession)(nil),              // 72: minikv.meta.v1.RenewSession
+	(*CreateCluster)(nil),             // 73: minikv.meta.v1.CreateCluster
+	(*TickEpoch)(nil),                 // 74: minikv.meta.v1.TickEpoch
+	(*AcceptClock)(nil),               // 75: minikv.meta.v1.AcceptClock
+	(*CreateBucket)(nil),              // 76: minikv.meta.v1.CreateBucket
+	(*Document)(nil),                  // 77: minikv.meta.v1.Document
+	(*SetBucketConfig)(nil),           // 78: minikv.meta.v1.SetBucketConfig
+	(*DeleteBucket)(nil),              // 79: minikv.meta.v1.DeleteBucket
+	(*NewObject)(nil),                 // 80: minikv.meta.v1.NewObject
+	(*PutObject)(nil),                 // 81: minikv.meta.v1.PutObject
+	(*Brought)(nil),                   // 82: minikv.meta.v1.Brought
+	(*DeleteObjects)(nil),             // 83: minikv.meta.v1.DeleteObjects
+	(*DeleteKey)(nil),                 // 84: minikv.meta.v1.DeleteKey
+	(*Source)(nil),                    // 85: minikv.meta.v1.Source
+	(*CopyObject)(nil),                // 86: minikv.meta.v1.CopyObject
+	(*Move)(nil),                      // 87: minikv.meta.v1.Move
+	(*RenameObject)(nil),              // 88: minikv.meta.v1.RenameObject
+	(*PutTags)(nil),                   // 89: minikv.meta.v1.PutTags
+	(*PutAcl)(nil),                    // 90: minikv.meta.v1.PutAcl
+	(*CreateUpload)(nil),              // 91: minikv.meta.v1.CreateUpload
+	(*UploadRef)(nil),                 // 92: minikv.meta.v1.UploadRef
+	(*PutPart)(nil),                   // 93: minikv.meta.v1.PutPart
+	(*CopyPart)(nil),                  // 94: minikv.meta.v1.CopyPart
+	(*CompletePart)(nil),              // 95: minikv.meta.v1.CompletePart
+	(*CompleteUpload)(nil),            // 96: minikv.meta.v1.CompleteUpload
+	(*AbortUpload)(nil),               // 97: minikv.meta.v1.AbortUpload
+	(*Batch)(nil),                     // 98: minikv.meta.v1.Batch
+	(*BatchOp)(nil),                   // 99: minikv.meta.v1.BatchOp
+	(*BatchPut)(nil),                  // 100: minikv.meta.v1.BatchPut
+	(*ReleaseParts)(nil),              // 101: minikv.meta.v1.ReleaseParts
+	(*CollectRuns)(nil),               // 102: minikv.meta.v1.CollectRuns
+	(*ClearMissing)(nil),              // 103: minikv.meta.v1.ClearMissing
+	(*ReportMissing)(nil),             // 104: minikv.meta.v1.ReportMissing
+	(*PruneCompleted)(nil),            // 105: minikv.meta.v1.PruneCompleted
+	(*RegisterVolume)(nil),            // 106: minikv.meta.v1.RegisterVolume
+	(*SetVolumeState)(nil),            // 107: minikv.meta.v1.SetVolumeState
+	(*JoinShard)(nil),                 // 108: minikv.meta.v1.JoinShard
+	(*FlipShard)(nil),                 // 109: minikv.meta.v1.FlipShard
+	(*CancelJoin)(nil),                // 110: minikv.meta.v1.CancelJoin
+	(*ReleaseShard)(nil),              // 111: minikv.meta.v1.ReleaseShard
+	(*SetRebalance)(nil),              // 112: minikv.meta.v1.SetRebalance
+	(*SetReplication)(nil),            // 113: minikv.meta.v1.SetReplication
+	(*SetVolumeWeight)(nil),           // 114: minikv.meta.v1.SetVolumeWeight
+	(*RaiseLevel)(nil),                // 115: minikv.meta.v1.RaiseLevel
+	(*ClaimWorker)(nil),               // 116: minikv.meta.v1.ClaimWorker
+	(*AdvanceWorker)(nil),             // 117: minikv.meta.v1.AdvanceWorker
+	(*MoveStaged)(nil),                // 118: minikv.meta.v1.MoveStaged
+	(*MoveItem)(nil),                  // 119: minikv.meta.v1.MoveItem
+	(*Result)(nil),                    // 120: minikv.meta.v1.Result
+	(*MoveResult)(nil),                // 121: minikv.meta.v1.MoveResult
+	(*PutResult)(nil),                 // 122: minikv.meta.v1.PutResult
+	(*DeleteResult)(nil),              // 123: minikv.meta.v1.DeleteResult
+	(*DeleteResults)(nil),             // 124: minikv.meta.v1.DeleteResults
+	(*BatchOpResult)(nil),             // 125: minikv.meta.v1.BatchOpResult
+	(*BatchResult)(nil),               // 126: minikv.meta.v1.BatchResult
+	(*ReleaseResult)(nil),             // 127: minikv.meta.v1.ReleaseResult
+	(*Query)(nil),                     // 128: minikv.meta.v1.Query
+	(*Asker)(nil),                     // 129: minikv.meta.v1.Asker
+	(*Answer)(nil),                    // 130: minikv.meta.v1.Answer
+	(*GetBucketQuery)(nil),            // 131: minikv.meta.v1.GetBucketQuery
+	(*GetConfigQuery)(nil),            // 132: minikv.meta.v1.GetConfigQuery
+	(*GetConfigAnswer)(nil),           // 133: minikv.meta.v1.GetConfigAnswer
+	(*CallerQuery)(nil),               // 134: minikv.meta.v1.CallerQuery
+	(*CallerAnswer)(nil),              // 135: minikv.meta.v1.CallerAnswer
+	(*IdentitiesQuery)(nil),           // 136: minikv.meta.v1.IdentitiesQuery
+	(*IdentitiesAnswer)(nil),          // 137: minikv.meta.v1.IdentitiesAnswer
+	(*UsageQuery)(nil),                // 138: minikv.meta.v1.UsageQuery
+	(*UsageAnswer)(nil),               // 139: minikv.meta.v1.UsageAnswer
+	(*BucketUsage)(nil),               // 140: minikv.meta.v1.BucketUsage
+	(*RingQuery)(nil),                 // 141: minikv.meta.v1.RingQuery
+	(*RingAnswer)(nil),                // 142: minikv.meta.v1.RingAnswer
+	(*DataKeysQuery)(nil),             // 143: minikv.meta.v1.DataKeysQuery
+	(*DataKeysAnswer)(nil),            // 144: minikv.meta.v1.DataKeysAnswer
+	(*ListBucketsQuery)(nil),          // 145: minikv.meta.v1.ListBucketsQuery
+	(*ListBucketsAnswer)(nil),         // 146: minikv.meta.v1.ListBucketsAnswer
+	(*GetObjectQuery)(nil),            // 147: minikv.meta.v1.GetObjectQuery
+	(*GetObjectAnswer)(nil),           // 148: minikv.meta.v1.GetObjectAnswer
+	(*InlineQuery)(nil),               // 149: minikv.meta.v1.InlineQuery
+	(*InlinesQuery)(nil),              // 150: minikv.meta.v1.InlinesQuery
+	(*InlinesAnswer)(nil),             // 151: minikv.meta.v1.InlinesAnswer
+	(*InlineBytes)(nil),               // 152: minikv.meta.v1.InlineBytes
+	(*GetObjectsAnswer)(nil),          // 153: minikv.meta.v1.GetObjectsAnswer
+	(*FoundObject)(nil),               // 154: minikv.meta.v1.FoundObject
+	(*WorkersQuery)(nil),              // 155: minikv.meta.v1.WorkersQuery
+	(*WorkersAnswer)(nil),             // 156: minikv.meta.v1.WorkersAnswer
+	(*StagedQuery)(nil),               // 157: minikv.meta.v1.StagedQuery
+	(*StagedAnswer)(nil),              // 158: minikv.meta.v1.StagedAnswer
+	(*StagedObject)(nil),              // 159: minikv.meta.v1.StagedObject
+	(*ListObjectsQuery)(nil),          // 160: minikv.meta.v1.ListObjectsQuery
+	(*ListObjectsAnswer)(nil),         // 161: minikv.meta.v1.ListObjectsAnswer
+	(*Gone)(nil),                      // 162: minikv.meta.v1.Gone
+	(*ListEntry)(nil),                 // 163: minikv.meta.v1.ListEntry
+	(*ListVersionsQuery)(nil),         // 164: minikv.meta.v1.ListVersionsQuery
+	(*ListVersionsAnswer)(nil),        // 165: minikv.meta.v1.ListVersionsAnswer
+	(*VersionEntry)(nil),              // 166: minikv.meta.v1.VersionEntry
+	(*GetUploadQuery)(nil),            // 167: minikv.meta.v1.GetUploadQuery
+	(*GetUploadAnswer)(nil),           // 168: minikv.meta.v1.GetUploadAnswer
+	(*ListPartsQuery)(nil),            // 169: minikv.meta.v1.ListPartsQuery
+	(*ListPartsAnswer)(nil),           // 170: minikv.meta.v1.ListPartsAnswer
+	(*ListUploadsQuery)(nil),          // 171: minikv.meta.v1.ListUploadsQuery
+	(*ListUploadsAnswer)(nil),         // 172: minikv.meta.v1.ListUploadsAnswer
+	(*UploadEntry)(nil),               // 173: minikv.meta.v1.UploadEntry
+	(*BodyPartsQuery)(nil),            // 174: minikv.meta.v1.BodyPartsQuery
+	(*BodyPartsAnswer)(nil),           // 175: minikv.meta.v1.BodyPartsAnswer
+	(*RunStatesQuery)(nil),            // 176: minikv.meta.v1.RunStatesQuery
+	(*RunState)(nil),                  // 177: minikv.meta.v1.RunState
+	(*RunStatesAnswer)(nil),           // 178: minikv.meta.v1.RunStatesAnswer
+	(*LayoutQuery)(nil),               // 179: minikv.meta.v1.LayoutQuery
+	(*Layout)(nil),                    // 180: minikv.meta.v1.Layout
+	(*QueueQuery)(nil),                // 181: minikv.meta.v1.QueueQuery
+	(*QueueEntry)(nil),                // 182: minikv.meta.v1.QueueEntry
+	(*QueueAnswer)(nil),               // 183: minikv.meta.v1.QueueAnswer
+	(*StatsQuery)(nil),                // 184: minikv.meta.v1.StatsQuery
+	(*StatsAnswer)(nil),               // 185: minikv.meta.v1.StatsAnswer
+	(*MissingQuery)(nil),              // 186: minikv.meta.v1.MissingQuery
+	(*MissingAnswer)(nil),             // 187: minikv.meta.v1.MissingAnswer
+	(*RunsQuery)(nil),                 // 188: minikv.meta.v1.RunsQuery
+	(*RunsAnswer)(nil),                // 189: minikv.meta.v1.RunsAnswer
+	(*MissingCountsQuery)(nil),        // 190: minikv.meta.v1.MissingCountsQuery
+	(*MissingCount)(nil),              // 191: minikv.meta.v1.MissingCount
+	(*MissingCountsAnswer)(nil),       // 192: minikv.meta.v1.MissingCountsAnswer
+	(*AuditQuery)(nil),                // 193: minikv.meta.v1.AuditQuery
+	(*AuditAnswer)(nil),               // 194: minikv.meta.v1.AuditAnswer
+	(*Dangling)(nil),                  // 195: minikv.meta.v1.Dangling
+	(*WholeSum)(nil),                  // 196: minikv.meta.v1.WholeSum
+	(*descriptorpb.FieldOptions)(nil), // 197: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	1,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
@@ -16001,302 +17412,330 @@ var file_meta_proto_depIdxs = []int32{
 	19,  // 19: minikv.meta.v1.WalkRow.all:type_name -> minikv.meta.v1.Expired
 	15,  // 20: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
 	3,   // 21: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
-	8,   // 22: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 23: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 24: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 25: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 26: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
-	24,  // 27: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
-	7,   // 28: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
-	4,   // 29: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
-	114, // 30: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
-	6,   // 31: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
-	6,   // 32: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
-	28,  // 33: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
-	6,   // 34: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
-	33,  // 35: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
-	2,   // 36: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	2,   // 37: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	46,  // 38: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
-	47,  // 39: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	68,  // 40: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	69,  // 41: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	70,  // 42: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	71,  // 43: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	73,  // 44: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	76,  // 45: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	78,  // 46: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	80,  // 47: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	83,  // 48: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	86,  // 49: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	88,  // 50: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	90,  // 51: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	91,  // 52: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	93,  // 53: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	94,  // 54: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	95,  // 55: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	98,  // 56: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	99,  // 57: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	100, // 58: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	102, // 59: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	75,  // 60: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	85,  // 61: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	87,  // 62: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
-	48,  // 63: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
-	53,  // 64: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
-	54,  // 65: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
-	55,  // 66: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
-	56,  // 67: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
-	49,  // 68: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
-	57,  // 69: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
-	59,  // 70: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
-	60,  // 71: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
-	61,  // 72: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
-	62,  // 73: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	51,  // 74: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	103, // 75: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	104, // 76: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	105, // 77: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	106, // 78: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	107, // 79: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	108, // 80: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	109, // 81: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	110, // 82: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	111, // 83: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	112, // 84: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	101, // 85: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	72,  // 86: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	27,  // 87: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	29,  // 88: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	52,  // 89: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	50,  // 90: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	33,  // 91: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	63,  // 92: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	63,  // 93: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 94: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	63,  // 95: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	58,  // 96: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	18,  // 97: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	63,  // 98: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 99: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	63,  // 100: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 101: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	2,   // 102: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	65,  // 103: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	21,  // 104: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	66,  // 105: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	39,  // 106: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	40,  // 107: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	37,  // 108: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	74,  // 109: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	6,   // 110: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	63,  // 111: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	6,   // 112: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	63,  // 113: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 114: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	8,   // 115: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 116: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 117: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 118: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 119: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	63,  // 120: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	67,  // 121: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	77,  // 122: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	64,  // 123: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	79,  // 124: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	63,  // 125: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	81,  // 126: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	67,  // 127: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	63,  // 128: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	67,  // 129: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	82,  // 130: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	63,  // 131: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	67,  // 132: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	8,   // 133: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 134: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	7,   // 135: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 136: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 137: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 138: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	64,  // 139: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	67,  // 140: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	63,  // 141: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	67,  // 142: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	84,  // 143: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	63,  // 144: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	6,   // 145: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	63,  // 146: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 147: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	9,   // 148: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	63,  // 149: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	8,   // 150: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 151: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 152: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 153: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 154: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	24,  // 155: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	63,  // 156: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	89,  // 157: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	7,   // 158: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	64,  // 159: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	89,  // 160: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	82,  // 161: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	7,   // 162: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	64,  // 163: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	7,   // 164: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	89,  // 165: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	92,  // 166: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	67,  // 167: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	7,   // 168: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	79,  // 169: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	89,  // 170: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	63,  // 171: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	96,  // 172: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	67,  // 173: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	97,  // 174: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	84,  // 175: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	77,  // 176: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	64,  // 177: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	38,  // 178: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	38,  // 179: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	13,  // 180: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	114, // 181: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	116, // 182: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	23,  // 183: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	118, // 184: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	119, // 185: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	30,  // 186: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	32,  // 187: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	31,  // 188: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	43,  // 189: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	40,  // 190: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	37,  // 191: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	41,  // 192: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	39,  // 193: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	7,   // 194: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 195: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	5,   // 196: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	115, // 197: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 198: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 199: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	114, // 200: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	117, // 201: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	123, // 202: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	137, // 203: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	139, // 204: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	142, // 205: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	149, // 206: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	151, // 207: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	153, // 208: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	156, // 209: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	158, // 210: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	161, // 211: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	163, // 212: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	166, // 213: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	168, // 214: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	172, // 215: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	170, // 216: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	175, // 217: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	141, // 218: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	124, // 219: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	126, // 220: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	128, // 221: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	133, // 222: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	130, // 223: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	146, // 224: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	135, // 225: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	121, // 226: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	47,  // 227: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	13,  // 228: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	138, // 229: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	140, // 230: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	143, // 231: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	150, // 232: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	152, // 233: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	154, // 234: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	157, // 235: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	160, // 236: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	162, // 237: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	165, // 238: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	167, // 239: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	169, // 240: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	174, // 241: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	171, // 242: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	176, // 243: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	21,  // 244: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	125, // 245: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	127, // 246: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	129, // 247: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	134, // 248: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	131, // 249: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	147, // 250: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	136, // 251: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	13,  // 252: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	74,  // 253: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	29,  // 254: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	27,  // 255: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	27,  // 256: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	27,  // 257: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	27,  // 258: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	27,  // 259: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	29,  // 260: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	132, // 261: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	31,  // 262: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	13,  // 263: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	31,  // 264: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	32,  // 265: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	29,  // 266: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	34,  // 267: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	13,  // 268: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	13,  // 269: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	15,  // 270: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	25,  // 271: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	21,  // 272: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	13,  // 273: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	145, // 274: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	144, // 275: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	21,  // 276: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	13,  // 277: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	148, // 278: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	144, // 279: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	15,  // 280: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	13,  // 281: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	23,  // 282: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	26,  // 283: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	13,  // 284: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	23,  // 285: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	25,  // 286: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	13,  // 287: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	155, // 288: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	23,  // 289: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	22,  // 290: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	25,  // 291: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	1,   // 292: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	159, // 293: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	43,  // 294: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	39,  // 295: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	37,  // 296: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	40,  // 297: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	41,  // 298: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	36,  // 299: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	164, // 300: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	17,  // 301: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	38,  // 302: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	38,  // 303: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	38,  // 304: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	2,   // 305: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	173, // 306: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	177, // 307: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	178, // 308: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	2,   // 309: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	7,   // 310: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	179, // 311: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	179, // 312: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	313, // [313:313] is the sub-list for method output_type
-	313, // [313:313] is the sub-list for method input_type
-	313, // [313:313] is the sub-list for extension type_name
-	311, // [311:313] is the sub-list for extension extendee
-	0,   // [0:311] is the sub-list for field type_name
+	2,   // 22: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
+	8,   // 23: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 24: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
+	9,   // 25: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 26: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 27: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
+	27,  // 28: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
+	7,   // 29: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
+	4,   // 30: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
+	122, // 31: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
+	6,   // 32: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
+	6,   // 33: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
+	31,  // 34: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
+	6,   // 35: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
+	36,  // 36: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
+	2,   // 37: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
+	2,   // 38: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
+	49,  // 39: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
+	50,  // 40: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
+	71,  // 41: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	72,  // 42: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	73,  // 43: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	74,  // 44: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	76,  // 45: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	79,  // 46: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	81,  // 47: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	83,  // 48: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	86,  // 49: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	89,  // 50: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	91,  // 51: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	93,  // 52: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	94,  // 53: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	96,  // 54: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	97,  // 55: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	98,  // 56: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	101, // 57: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	102, // 58: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	103, // 59: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	105, // 60: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	78,  // 61: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	88,  // 62: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	90,  // 63: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	51,  // 64: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
+	56,  // 65: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
+	57,  // 66: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
+	58,  // 67: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
+	59,  // 68: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
+	52,  // 69: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
+	60,  // 70: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
+	62,  // 71: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
+	63,  // 72: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
+	64,  // 73: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
+	65,  // 74: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
+	54,  // 75: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	106, // 76: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	107, // 77: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	108, // 78: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	109, // 79: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	110, // 80: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	111, // 81: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	112, // 82: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	113, // 83: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	114, // 84: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	115, // 85: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	104, // 86: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	75,  // 87: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	116, // 88: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	117, // 89: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	118, // 90: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	30,  // 91: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	32,  // 92: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	55,  // 93: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	53,  // 94: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	36,  // 95: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	66,  // 96: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	66,  // 97: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 98: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	66,  // 99: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	61,  // 100: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	18,  // 101: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	66,  // 102: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 103: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	66,  // 104: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 105: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	2,   // 106: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	68,  // 107: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	21,  // 108: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	69,  // 109: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	42,  // 110: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	43,  // 111: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	40,  // 112: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	77,  // 113: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	6,   // 114: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	66,  // 115: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	6,   // 116: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	66,  // 117: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,   // 118: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	8,   // 119: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 120: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	9,   // 121: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 122: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 123: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	66,  // 124: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 125: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	80,  // 126: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	67,  // 127: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	82,  // 128: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	66,  // 129: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	84,  // 130: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	70,  // 131: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	66,  // 132: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 133: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	85,  // 134: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	66,  // 135: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 136: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	8,   // 137: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 138: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	7,   // 139: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 140: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 141: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 142: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	67,  // 143: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	70,  // 144: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	66,  // 145: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 146: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	87,  // 147: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	66,  // 148: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	6,   // 149: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	66,  // 150: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 151: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	9,   // 152: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	66,  // 153: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	8,   // 154: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 155: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	9,   // 156: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 157: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 158: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	27,  // 159: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	66,  // 160: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	92,  // 161: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	7,   // 162: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	67,  // 163: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	92,  // 164: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	85,  // 165: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	7,   // 166: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	67,  // 167: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	7,   // 168: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	92,  // 169: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	95,  // 170: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	70,  // 171: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	7,   // 172: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	82,  // 173: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	92,  // 174: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	66,  // 175: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	99,  // 176: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	70,  // 177: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	100, // 178: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	87,  // 179: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	80,  // 180: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	67,  // 181: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	41,  // 182: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	41,  // 183: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	117, // 184: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	119, // 185: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	67,  // 186: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	13,  // 187: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	122, // 188: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	124, // 189: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	26,  // 190: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	126, // 191: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	127, // 192: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	33,  // 193: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	35,  // 194: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	34,  // 195: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	46,  // 196: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	43,  // 197: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	40,  // 198: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	44,  // 199: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	42,  // 200: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	24,  // 201: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	121, // 202: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	7,   // 203: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 204: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	5,   // 205: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	123, // 206: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 207: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 208: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	122, // 209: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	125, // 210: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	131, // 211: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	145, // 212: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	147, // 213: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	160, // 214: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	167, // 215: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	169, // 216: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	171, // 217: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	174, // 218: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	176, // 219: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	179, // 220: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	181, // 221: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	184, // 222: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	186, // 223: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	190, // 224: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	188, // 225: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	193, // 226: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	149, // 227: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	132, // 228: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	134, // 229: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	136, // 230: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	141, // 231: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	138, // 232: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	164, // 233: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	143, // 234: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	155, // 235: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	157, // 236: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	150, // 237: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	98,  // 238: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	129, // 239: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	50,  // 240: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	13,  // 241: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	146, // 242: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	148, // 243: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	161, // 244: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	168, // 245: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	170, // 246: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	172, // 247: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	175, // 248: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	178, // 249: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	180, // 250: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	183, // 251: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	185, // 252: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	187, // 253: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	192, // 254: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	189, // 255: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	194, // 256: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	21,  // 257: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	133, // 258: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	135, // 259: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	137, // 260: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	142, // 261: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	139, // 262: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	165, // 263: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	144, // 264: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	156, // 265: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	158, // 266: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	151, // 267: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	153, // 268: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	13,  // 269: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	77,  // 270: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	32,  // 271: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	30,  // 272: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 273: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 274: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 275: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 276: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	32,  // 277: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	140, // 278: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	34,  // 279: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	13,  // 280: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	34,  // 281: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	35,  // 282: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	32,  // 283: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	37,  // 284: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	13,  // 285: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	13,  // 286: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	15,  // 287: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	28,  // 288: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	21,  // 289: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	152, // 290: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	21,  // 291: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	2,   // 292: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	13,  // 293: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	154, // 294: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	120, // 295: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	15,  // 296: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	21,  // 297: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	24,  // 298: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	159, // 299: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	21,  // 300: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	13,  // 301: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	163, // 302: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	162, // 303: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	21,  // 304: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	13,  // 305: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	166, // 306: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	162, // 307: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	15,  // 308: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	13,  // 309: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	26,  // 310: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	29,  // 311: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	13,  // 312: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	26,  // 313: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 314: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	13,  // 315: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	173, // 316: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	26,  // 317: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	25,  // 318: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	28,  // 319: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	1,   // 320: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	177, // 321: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	46,  // 322: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	42,  // 323: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	40,  // 324: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	43,  // 325: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	44,  // 326: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	39,  // 327: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	182, // 328: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	17,  // 329: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	41,  // 330: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	41,  // 331: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	41,  // 332: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	2,   // 333: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	191, // 334: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	195, // 335: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	196, // 336: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	2,   // 337: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	7,   // 338: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	197, // 339: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	197, // 340: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	341, // [341:341] is the sub-list for method output_type
+	341, // [341:341] is the sub-list for method input_type
+	341, // [341:341] is the sub-list for extension type_name
+	339, // [339:341] is the sub-list for extension extendee
+	0,   // [0:339] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -16304,9 +17743,9 @@ func file_meta_proto_init() {
 	if File_meta_proto != nil {
 		return
 	}
-	file_meta_proto_msgTypes[22].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[39].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[45].OneofWrappers = []any{
+	file_meta_proto_msgTypes[25].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[42].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[48].OneofWrappers = []any{
 		(*Command_OpenSession)(nil),
 		(*Command_RenewSession)(nil),
 		(*Command_CreateCluster)(nil),
@@ -16354,19 +17793,22 @@ func file_meta_proto_init() {
 		(*Command_RaiseLevel)(nil),
 		(*Command_ReportMissing)(nil),
 		(*Command_AcceptClock)(nil),
+		(*Command_ClaimWorker)(nil),
+		(*Command_AdvanceWorker)(nil),
+		(*Command_MoveStaged)(nil),
 	}
-	file_meta_proto_msgTypes[66].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[92].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[95].OneofWrappers = []any{
+	file_meta_proto_msgTypes[69].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[95].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[98].OneofWrappers = []any{
 		(*BatchOp_Put)(nil),
 		(*BatchOp_Delete)(nil),
 		(*BatchOp_Get)(nil),
 		(*BatchOp_Move)(nil),
 	}
-	file_meta_proto_msgTypes[102].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[108].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[110].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[112].OneofWrappers = []any{
+	file_meta_proto_msgTypes[105].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[111].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[113].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[119].OneofWrappers = []any{
 		(*Result_Bucket)(nil),
 		(*Result_Put)(nil),
 		(*Result_Deletes)(nil),
@@ -16381,8 +17823,10 @@ func file_meta_proto_init() {
 		(*Result_Shard)(nil),
 		(*Result_Rebalance)(nil),
 		(*Result_Pool)(nil),
+		(*Result_Worker)(nil),
+		(*Result_Moved)(nil),
 	}
-	file_meta_proto_msgTypes[119].OneofWrappers = []any{
+	file_meta_proto_msgTypes[127].OneofWrappers = []any{
 		(*Query_GetBucket)(nil),
 		(*Query_ListBuckets)(nil),
 		(*Query_GetObject)(nil),
@@ -16407,8 +17851,12 @@ func file_meta_proto_init() {
 		(*Query_Usage)(nil),
 		(*Query_ListVersions)(nil),
 		(*Query_DataKeys)(nil),
+		(*Query_Workers)(nil),
+		(*Query_Staged)(nil),
+		(*Query_Inlines)(nil),
+		(*Query_GetObjects)(nil),
 	}
-	file_meta_proto_msgTypes[121].OneofWrappers = []any{
+	file_meta_proto_msgTypes[129].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
 		(*Answer_ListBuckets)(nil),
 		(*Answer_GetObject)(nil),
@@ -16433,15 +17881,19 @@ func file_meta_proto_init() {
 		(*Answer_Usage)(nil),
 		(*Answer_ListVersions)(nil),
 		(*Answer_DataKeys)(nil),
+		(*Answer_Workers)(nil),
+		(*Answer_Staged)(nil),
+		(*Answer_Inlines)(nil),
+		(*Answer_GetObjects)(nil),
 	}
-	file_meta_proto_msgTypes[127].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[135].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   178,
+			NumMessages:   196,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

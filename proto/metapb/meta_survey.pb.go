@@ -138,6 +138,15 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_AcceptClock:
 		s.needs(10)
 		s.inAcceptClock(o.AcceptClock)
+	case *Command_ClaimWorker:
+		s.needs(11)
+		s.inClaimWorker(o.ClaimWorker)
+	case *Command_AdvanceWorker:
+		s.needs(11)
+		s.inAdvanceWorker(o.AdvanceWorker)
+	case *Command_MoveStaged:
+		s.needs(11)
+		s.inMoveStaged(o.MoveStaged)
 	}
 }
 
@@ -851,6 +860,70 @@ func (s *Survey) inAcceptClock(x *AcceptClock) {
 	}
 }
 
+func (s *Survey) inClaimWorker(x *ClaimWorker) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.BucketId) > 0 {
+		s.needs(11)
+	}
+	if len(x.Name) > 0 {
+		s.needs(11)
+	}
+	if len(x.Node) > 0 {
+		s.needs(11)
+	}
+	if x.Beat != 0 {
+		s.needs(11)
+	}
+}
+
+func (s *Survey) inAdvanceWorker(x *AdvanceWorker) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.BucketId) > 0 {
+		s.needs(11)
+	}
+	if len(x.Name) > 0 {
+		s.needs(11)
+	}
+	if x.Turn != 0 {
+		s.needs(11)
+	}
+	if len(x.Position) > 0 {
+		s.needs(11)
+	}
+	if len(x.Error) > 0 {
+		s.needs(11)
+	}
+	if x.ErrorKind != 0 {
+		s.needs(11)
+	}
+	if x.Release {
+		s.needs(11)
+	}
+}
+
+func (s *Survey) inMoveStaged(x *MoveStaged) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Advance != nil {
+		s.needs(11)
+		s.inAdvanceWorker(x.Advance)
+	}
+	if len(x.Items) > 0 {
+		s.needs(11)
+		for _, e := range x.Items {
+			s.inMoveItem(e)
+		}
+	}
+}
+
 func (s *Survey) inPoolRow(x *PoolRow) {
 	if x == nil {
 		return
@@ -954,6 +1027,9 @@ func (s *Survey) inWritten(x *Written) {
 	if x.Inline != nil {
 		s.needs(3)
 		s.inInlineRow(x.Inline)
+	}
+	if x.Staged {
+		s.needs(11)
 	}
 }
 
@@ -1392,6 +1468,20 @@ func (s *Survey) inLockDefault(x *LockDefault) {
 	}
 	if x.Years != 0 {
 		s.needs(8)
+	}
+}
+
+func (s *Survey) inMoveItem(x *MoveItem) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Version) > 0 {
+		s.needs(11)
+	}
+	if x.Written != nil {
+		s.needs(11)
+		s.inWritten(x.Written)
 	}
 }
 
