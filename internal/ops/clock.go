@@ -4,7 +4,7 @@ import "time"
 
 // The trusted time, by which objects expire and locks end.
 var (
-	ClockShow   = newOp[None, ClockAnswer](Spec{Name: "clock/show", Kind: Ask})
+	ClockShow   = newOp[None, ClockAnswer](Spec{Name: "clock/show", Kind: Ask, Right: RightServerInfo})
 	ClockAccept = newOp[ClockAcceptRequest, ClockAnswer](Spec{Name: "clock/accept", Kind: Do})
 )
 

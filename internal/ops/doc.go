@@ -11,7 +11,8 @@
 // On the wire it is POST /admin/v1/topic/x with the request as JSON (GET as well, when it is an Ask
 // without a request). An Ask or a Do answers one JSON value; a Job answers lines of JSON, {"event":
 // ...} as it goes and at last {"result": ...} or {"error": ...}; Bytes answers the bytes
-// themselves, which carry their own end. Only root may call.
+// themselves, which carry their own end. Root may call all of them, and users of root's
+// account those whose Right their policies allow.
 //
 //	A1 An operation with Place Leader runs only on the coordinator that leads, wherever it was asked; one that loses the lead meanwhile
 //	   fails. What surely did not begin is asked again at the new leader; an Ask that gave nothing yet, too; nothing else is.

@@ -4,7 +4,7 @@ import "minikv/internal/errs"
 
 // Nodes and what their volumes hold.
 var (
-	NodeList   = newOp[None, NodeListAnswer](Spec{Name: "node/list", Kind: Ask})
+	NodeList   = newOp[None, NodeListAnswer](Spec{Name: "node/list", Kind: Ask, Right: RightServerInfo})
 	NodeAdd    = newOp[NodeRequest, NodeListAnswer](Spec{Name: "node/add", Kind: Do})
 	NodeDrain  = newOp[NodeRequest, NodeListAnswer](Spec{Name: "node/drain", Kind: Do})
 	NodeRemove = newOp[NodeRequest, NodeListAnswer](Spec{Name: "node/remove", Kind: Do})

@@ -51,6 +51,8 @@ type Spec struct {
 	Kind    Kind
 	Place   Place
 	Timeout time.Duration // 0: TimeoutDefault
+	Stream  bool          // a Job that reports live events until its client leaves
+	Right   string        // the policy action that lets users of root's account call it; "": root only
 }
 
 // Repeatable says that doing it twice is doing it once.
@@ -68,6 +70,9 @@ var all = []Spec{
 	ClockShow.Spec, ClockAccept.Spec,
 	FormatRaise.Spec,
 	OriginList.Spec, OriginSet.Spec, OriginCopy.Spec, OriginEnd.Spec, OriginRecord.Spec,
+	JobStart.Spec, JobList.Spec, JobCancel.Spec,
+	MetricsHistory.Spec, Settings.Spec,
+	Trace.Spec, Top.Spec, Log.Spec, LogLevel.Spec, LogLevels.Spec,
 }
 
 // Find finds an operation by its name.

@@ -5,7 +5,7 @@ import "minikv/internal/errs"
 // Origins: other stores whose objects buckets show until all of them are here. The node that is
 // asked needs a gateway: it calls the origin, and the bytes pass through it.
 var (
-	OriginList = newOp[None, OriginListAnswer](Spec{Name: "origin/list", Kind: Ask, Place: Here})
+	OriginList = newOp[None, OriginListAnswer](Spec{Name: "origin/list", Kind: Ask, Place: Here, Right: RightServerInfo})
 	OriginSet  = newOp[OriginRequest, None](Spec{Name: "origin/set", Kind: Do, Place: Here})
 	OriginCopy = newOp[OriginCopyRequest, OriginCopied](Spec{Name: "origin/copy", Kind: Job, Place: Here, Timeout: JobMax})
 	OriginEnd  = newOp[OriginEndRequest, OriginEnded](Spec{Name: "origin/end", Kind: Do, Place: Here, Timeout: JobMax})

@@ -4,7 +4,7 @@ import "minikv/internal/errs"
 
 // Pools and how many replicas their blobs have.
 var (
-	PoolList           = newOp[None, PoolListAnswer](Spec{Name: "pool/list", Kind: Ask})
+	PoolList           = newOp[None, PoolListAnswer](Spec{Name: "pool/list", Kind: Ask, Right: RightServerInfo})
 	PoolSetReplication = newOp[PoolReplicationRequest, PoolListAnswer](Spec{Name: "pool/set-replication", Kind: Do})
 )
 

@@ -4,7 +4,7 @@ import "minikv/internal/errs"
 
 // The Raft group. Changes answer when the new configuration is committed.
 var (
-	RaftList     = newOp[None, RaftMembers](Spec{Name: "raft/list", Kind: Ask})
+	RaftList     = newOp[None, RaftMembers](Spec{Name: "raft/list", Kind: Ask, Right: RightServerInfo})
 	RaftAdd      = newOp[RaftAddRequest, RaftMembers](Spec{Name: "raft/add", Kind: Do})
 	RaftRemove   = newOp[RaftRemoveRequest, RaftMembers](Spec{Name: "raft/remove", Kind: Do})
 	RaftTransfer = newOp[RaftTransferRequest, RaftTransferAnswer](Spec{Name: "raft/transfer", Kind: Do})

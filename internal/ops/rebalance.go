@@ -8,7 +8,7 @@ var (
 	RebalancePause  = newOp[None, RebalanceAnswer](Spec{Name: "rebalance/pause", Kind: Do})
 	RebalanceResume = newOp[None, RebalanceAnswer](Spec{Name: "rebalance/resume", Kind: Do})
 	RebalanceLimit  = newOp[RebalanceLimitRequest, RebalanceAnswer](Spec{Name: "rebalance/limit", Kind: Do})
-	RebalanceStatus = newOp[None, RebalanceAnswer](Spec{Name: "rebalance/status", Kind: Ask})
+	RebalanceStatus = newOp[None, RebalanceAnswer](Spec{Name: "rebalance/status", Kind: Ask, Right: RightServerInfo})
 )
 
 // RebalanceLimitRequest bounds how fast moves copy.

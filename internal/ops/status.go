@@ -4,7 +4,7 @@ import "time"
 
 // Status asks the node for the state of the whole store, as it sees it. It answers
 // without a leader too.
-var Status = newOp[None, StatusAnswer](Spec{Name: "status", Kind: Ask, Place: Here, Timeout: 10 * time.Second})
+var Status = newOp[None, StatusAnswer](Spec{Name: "status", Kind: Ask, Place: Here, Timeout: 10 * time.Second, Right: RightServerInfo})
 
 // Health is a verdict.
 type Health string

@@ -44,9 +44,10 @@ const storeTitle = "Store and cluster operations"
 
 func storeSection(p *page, s *schema) {
 	p.heading(2, storeTitle)
-	p.text("These operations require root credentials. Any node accepts them, and forwards them to the " +
+	p.text("These operations require root credentials, unless they name a policy action that allows them to " +
+		"users of root's account. Any node accepts them, and forwards them to the " +
 		"Raft leader if necessary. Unknown request fields are an error. A node runs up to 32 operations " +
-		"at once and answers further ones with 503. After a 503 `IndeterminateResult`, check whether the " +
+		"and 16 live streams at once and answers further ones with 503. After a 503 `IndeterminateResult`, check whether the " +
 		"operation took effect before you repeat it.\n\n" +
 		"A long-running operation streams lines of JSON: `{\"event\": ...}` for progress, empty lines as " +
 		"keepalives, and finally `{\"result\": ...}` with the response or `{\"error\": ...}`. A stream " +
@@ -64,6 +65,9 @@ func storeSection(p *page, s *schema) {
 		}
 		if op.Kind == ops.Ask || op.Kind == ops.Bytes {
 			text += " Also available as `GET`."
+		}
+		if op.Right != "" {
+			text += " Policy action: " + code(op.Right) + "."
 		}
 		p.text(text)
 		if request := s.fields(sig.request); len(request) > 0 {

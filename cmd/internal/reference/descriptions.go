@@ -42,6 +42,18 @@ var storeOperations = map[string]string{
 	"origin/copy":   "Copies the remaining objects from a bucket's origin.",
 	"origin/end": "Stops reading through to a bucket's origin. It is refused while objects exist only there, or " +
 		"while a lost property is not accepted.",
+	"job/start": "Starts an operation as a background job, which continues without the request. It is refused " +
+		"while a job with the same operation and request runs on the same node.",
+	"job/list":   "Lists the running and recent background jobs of all nodes.",
+	"job/cancel": "Stops a background job and waits until it has ended.",
+	"metrics/history": "Returns request rates, latency, space and resource use over time, from the samples that " +
+		"each node keeps.",
+	"settings":   "Returns the value and source of each setting on each node, without secrets.",
+	"trace":      "Streams the requests of all gateways as they end.",
+	"top":        "Streams request rates and latency by operation, bucket, caller and gateway.",
+	"log":        "Streams the log lines of all nodes.",
+	"log/level":  "Sets the log level of all nodes, or of one, for a limited time.",
+	"log/levels": "Returns the log level of each node.",
 }
 
 // jobEvents names the type in package ops of the events that each long-running operation streams.
@@ -51,6 +63,9 @@ var jobEvents = map[string]string{
 	"repair":          "RepairEvent",
 	"compact":         "CompactVolume",
 	"origin/copy":     "OriginCopied",
+	"trace":           "TraceEvent",
+	"top":             "TopEvent",
+	"log":             "LogEvent",
 }
 
 // verb is an operation of package identity.

@@ -56,6 +56,9 @@ func pointee(t types.Type) types.Type {
 }
 
 func (s *schema) typeName(t types.Type) string {
+	if t.String() == "encoding/json.RawMessage" {
+		return "object"
+	}
 	if named, ok := t.(*types.Named); ok {
 		_, isStruct := named.Underlying().(*types.Struct)
 		switch name := named.Obj().Name(); {

@@ -1,0 +1,97 @@
+package ops
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+
+	"minikv/internal/errs"
+)
+
+// Background jobs are long-running operations that continue without a request. A job runs where its
+// operation does: at the leader, or on the gateway that was asked. That node keeps its record.
+var (
+	JobStart  = newOp[JobStartRequest, JobInfo](Spec{Name: "job/start", Kind: Do})
+	JobList   = newOp[JobListRequest, JobListAnswer](Spec{Name: "job/list", Kind: Ask, Place: Here, Right: RightServerInfo})
+	JobCancel = newOp[JobCancelRequest, JobInfo](Spec{Name: "job/cancel", Kind: Do, Place: Here})
+)
+
+// backgroundOps are the operations that job/start accepts, with a constructor of each one's request.
+var backgroundOps = []struct {
+	name    string
+	request func() any
+}{
+	{Verify.Name, func() any { return new(VerifyRequest) }},
+	{VerifyContents.Name, func() any { return new(ContentsRequest) }},
+	{Repair.Name, func() any { return new(RepairRequest) }},
+	{Compact.Name, func() any { return new(CompactRequest) }},
+	{OriginCopy.Name, func() any { return new(OriginCopyRequest) }},
+}
+
+// The states of a job.
+const (
+	JobRunning     = "running"
+	JobFinished    = "finished"    // it ran to its end; it may have found problems
+	JobFailed      = "failed"      // its operation returned an error
+	JobCanceled    = "canceled"    // by job/cancel
+	JobInterrupted = "interrupted" // by a change of leader, a shutdown or a crash
+)
+
+// JobStartRequest names an operation and its request.
+type JobStartRequest struct {
+	Operation string          `json:"operation"`         // verify, verify/contents, repair, compact or origin/copy
+	Request   json.RawMessage `json:"request,omitempty"` // the request of that operation
+}
+
+// Check refuses an unknown operation, and a request that the operation would refuse.
+func (r *JobStartRequest) Check() error {
+	var names []string
+	for _, op := range backgroundOps {
+		if op.name == r.Operation {
+			return decode(op.name, r.Request, op.request())
+		}
+		names = append(names, op.name)
+	}
+	return errs.E(JobStart.Name, errs.Invalid, "operation is %.64q; allowed: %s", r.Operation, strings.Join(names, ", "))
+}
+
+// JobInfo is the record of a background job.
+type JobInfo struct {
+	ID           string            `json:"id"`                 // unique ID of the job
+	Operation    string            `json:"operation"`          // name of the operation
+	Request      json.RawMessage   `json:"request"`            // the request of the operation
+	Node         string            `json:"node"`               // name of the node that runs or ran it
+	State        string            `json:"state"`              // running, finished, failed, canceled or interrupted
+	Started      time.Time         `json:"started"`            // when it started
+	Ended        *time.Time        `json:"ended,omitempty"`    // when it ended; absent while it runs and after a crash
+	Progress     json.RawMessage   `json:"progress,omitempty"` // the latest totals, in the form of the operation's response
+	Result       json.RawMessage   `json:"result,omitempty"`   // the operation's response; only if the state is finished
+	Problems     bool              `json:"problems,omitempty"` // whether the result reports damage or work that could not be done
+	Error        string            `json:"error,omitempty"`    // why it failed or was interrupted
+	FindingCount int64             `json:"finding_count"`      // number of problems that it reported
+	Findings     []json.RawMessage `json:"findings,omitempty"` // the first 200 of them; only for root, and if the request names the job
+}
+
+// JobListRequest selects jobs.
+type JobListRequest struct {
+	ID string `json:"id,omitempty"` // return only this job, with its findings
+}
+
+// JobListAnswer has the jobs of all nodes.
+type JobListAnswer struct {
+	Jobs    []JobInfo     `json:"jobs"`    // running and recent jobs, newest first
+	Missing []MissingNode `json:"missing"` // nodes whose jobs are not listed
+}
+
+// JobCancelRequest names a job.
+type JobCancelRequest struct {
+	ID string `json:"id"` // ID of the job
+}
+
+// Check refuses a request without an ID.
+func (r *JobCancelRequest) Check() error {
+	if r.ID == "" {
+		return errs.E(JobCancel.Name, errs.Invalid, "id is missing")
+	}
+	return nil
+}
