@@ -50,7 +50,7 @@ func admissionOf(c *metapb.Command) admission {
 		*metapb.Command_TickEpoch, *metapb.Command_AcceptClock, *metapb.Command_ClearMissing, *metapb.Command_ReportMissing,
 		*metapb.Command_RegisterVolume, *metapb.Command_SetVolumeState, *metapb.Command_SetVolumeWeight,
 		*metapb.Command_JoinShard, *metapb.Command_FlipShard, *metapb.Command_CancelJoin, *metapb.Command_ReleaseShard,
-		*metapb.Command_SetRebalance, *metapb.Command_SetReplication:
+		*metapb.Command_SetRebalance, *metapb.Command_SetReplication, *metapb.Command_SetLoadSteps:
 		return admitted
 
 	case *metapb.Command_ChangeIdentity, *metapb.Command_SetBucketConfig, *metapb.Command_PutAcl, *metapb.Command_SetRing:

@@ -313,6 +313,8 @@ func (m *Machine) runMembership(t *txn, res *metapb.Result) error {
 		return t.setReplication(op.SetReplication, res)
 	case *metapb.Command_SetVolumeWeight:
 		return t.setVolumeWeight(op.SetVolumeWeight, res)
+	case *metapb.Command_SetLoadSteps:
+		return t.setLoadSteps(op.SetLoadSteps, res)
 	case *metapb.Command_RaiseLevel:
 		return t.announceLevel()
 	}

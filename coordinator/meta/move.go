@@ -14,7 +14,8 @@ import (
 //
 //	join    epoch+1: a write needs a majority of the members and of those that will be members
 //	flip    epoch+1: what will be members are members; refused while one of them lacks a blob
-//	release the volumes that left may drop their blobs, once the horizon has passed the flip and no member lacks a blob
+//	release the volumes that left may drop their blobs, once the horizon has passed the flip and no member lacks a blob;
+//	        an early release, for a volume that is short of space, does not wait for the horizon
 //	cancel  epoch+1: instead of flip; members had a quorum of every write all along
 
 // movePool is the pool whose shards move; there is one.
@@ -141,7 +142,7 @@ func (t *txn) releaseShard(op *metapb.ReleaseShard, res *metapb.Result) error {
 		gone = gone && (r == nil || r.State == VolumeRemoved)
 	}
 	if !gone {
-		if t.m.cluster.Horizon <= row.FlippedEpoch {
+		if t.m.cluster.Horizon <= row.FlippedEpoch && !op.Early {
 			return refuse(errs.Unavailable, "the horizon is %d and must pass %d", t.m.cluster.Horizon, row.FlippedEpoch)
 		}
 		if err := t.whole(movePool, op.Shard, row.Members); err != nil {

@@ -109,6 +109,23 @@ func (t *txn) setVolumeState(op *metapb.SetVolumeState, res *metapb.Result) erro
 	return t.storeVolume(row)
 }
 
+// LoadStepsMax is the most tenths by which the share of an overloaded volume is reduced.
+const LoadStepsMax = 5
+
+func (t *txn) setLoadSteps(op *metapb.SetLoadSteps, res *metapb.Result) error {
+	old := t.m.volumes[op.Number]
+	switch {
+	case old == nil:
+		return refuse(errs.Invalid, "there is no volume %d", op.Number)
+	case op.Steps > LoadStepsMax:
+		return refuse(errs.Invalid, "a volume has at most %d load steps, not %d", LoadStepsMax, op.Steps)
+	}
+	row := proto.CloneOf(old)
+	row.LoadSteps, row.LoadChangedMs = op.Steps, t.c.TimeMs
+	res.Value = &metapb.Result_Volume{Volume: row}
+	return t.storeVolume(row)
+}
+
 // removable refuses to remove a volume that shards count on: any, or with force those without a
 // quorum of other members that are neither out nor removed.
 func (t *txn) removable(number uint32, force bool) error {

@@ -86,9 +86,21 @@ var clusterSettings = []*setting{
 	{key: "repair.rate", typ: "size", def: "64MiB", group: groupCluster, allowed: "a size from 0 to 1TiB",
 		usage: "cluster-wide bandwidth limit for repairing replicas, in bytes per second; 0 means no limit",
 		set:   to(func(c *Config) *int64 { return &c.RepairRate }, sizeIn(0, 1<<40, false))},
-	{key: "rebalance.auto", typ: "bool", def: "false", group: groupCluster, allowed: allowedBool,
-		usage: "rebalance automatically when volumes, weights or zones change, without minikv rebalance start; set it on coordinators",
+	{key: "rebalance.auto", typ: "bool", def: "true", group: groupCluster, allowed: allowedBool,
+		usage: "move shards automatically so that all volumes are about equally full; set it on coordinators",
 		set:   to(func(c *Config) *bool { return &c.RebalanceAuto }, parseBool)},
+	{key: "rebalance.delay", typ: "duration", def: "10m", group: groupCluster, allowed: "a duration from 1s to 720h",
+		usage: "how long volumes must be unevenly full before shards move; a twentieth of it after volumes, weights or zones have changed, or when a disk is over 90% full",
+		set:   to(func(c *Config) *time.Duration { return &c.RebalanceDelay }, durationIn(time.Second, 720*time.Hour))},
+	{key: "rebalance.slow-window", typ: "duration", def: "1m", group: groupCluster, allowed: "a duration from 1s to 1h",
+		usage: "how long a volume must be much slower than the others before requests avoid it; they avoid it for five times as long",
+		set:   to(func(c *Config) *time.Duration { return &c.RebalanceSlowWindow }, durationIn(time.Second, time.Hour))},
+	{key: "rebalance.load", typ: "bool", def: "false", group: groupCluster, allowed: allowedBool,
+		usage: "move shards off volumes that stay overloaded; requires rebalance.auto; set it on coordinators",
+		set:   to(func(c *Config) *bool { return &c.RebalanceLoad }, parseBool)},
+	{key: "rebalance.load-window", typ: "duration", def: "1h", group: groupCluster, allowed: "a duration from 1s to 24h",
+		usage: "with rebalance.load, a volume that is overloaded for three quarters of this time loses a tenth of its share, at most once in 24 such windows",
+		set:   to(func(c *Config) *time.Duration { return &c.RebalanceLoadWindow }, durationIn(time.Second, 24*time.Hour))},
 	{key: "compare.interval", typ: "duration", def: "1h", group: groupCluster, allowed: "a duration from 1s to 720h",
 		usage: "time between anti-entropy rounds, which compare the contents of all replicas",
 		set:   to(func(c *Config) *time.Duration { return &c.CompareInterval }, durationIn(time.Second, 720*time.Hour))},
@@ -131,6 +143,9 @@ func (c *Config) Founding() (Peer, bool) {
 }
 
 func (c *Config) validateCluster() error {
+	if c.RebalanceLoad && !c.RebalanceAuto {
+		return errors.New("rebalance.load: requires rebalance.auto, which is false; allowed: only with automatic rebalancing")
+	}
 	if !c.Clustered() {
 		for _, s := range []struct {
 			key string

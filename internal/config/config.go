@@ -82,6 +82,12 @@ type Config struct {
 	RepairRate       int64 // bytes per second; 0: no bound
 	RebalanceAuto    bool  // shards are spread without being asked
 
+	RebalanceLoad       bool // overloaded volumes give up shards
+	RebalanceDelay      time.Duration
+	RebalanceSlowWindow time.Duration
+	RebalanceLoadWindow time.Duration
+
+
 	LogLevel          string
 	LogFormat         string // console, json
 	AuditFile         string // empty: none

@@ -222,6 +222,20 @@ var (
 		"Shard moves in progress."+leaderOnly)
 	MovesPlanned = clusterMetrics.add(Gauge, "minikv_moves_planned",
 		"Shard moves that are planned and have not started."+leaderOnly)
+	MovesBlocked = clusterMetrics.add(Gauge, "minikv_moves_blocked",
+		"Shard moves that are needed and cannot start, because volumes are down, full or too few."+leaderOnly)
+	MovesRemainingBytes = clusterMetrics.add(Gauge, "minikv_moves_remaining_bytes",
+		"Estimated bytes that running, planned and blocked shard moves have yet to copy."+leaderOnly)
+	MovesRemainingSeconds = clusterMetrics.add(Gauge, "minikv_moves_remaining_seconds",
+		"Estimated time in seconds until the shard moves have finished; 0 if there are none or it is unknown."+leaderOnly)
+	RebalanceDiskUsedRatio = clusterMetrics.add(Gauge, "minikv_rebalance_disk_used_ratio",
+		"Used share of a volume's file system, from 0 to 1. No move fills it above 0.9."+leaderOnly, "volume")
+	RebalanceSlow = clusterMetrics.add(Gauge, "minikv_rebalance_volume_slow",
+		"1 while requests avoid a volume because it is much slower than the others."+leaderOnly, "volume")
+	RebalanceBusyRatio = clusterMetrics.add(Gauge, "minikv_rebalance_volume_busy_ratio",
+		"Share of the time, from 0 to 1, in which a volume was recently reading or writing."+leaderOnly, "volume")
+	RebalanceShareRatio = clusterMetrics.add(Gauge, "minikv_rebalance_volume_share_ratio",
+		"Part of its normal share of the data that a volume holds: 1, or down to 0.5 if it was overloaded."+leaderOnly, "volume")
 	Moves = clusterMetrics.add(Counter, "minikv_moves_total",
 		"Shard moves finished since this coordinator became the leader."+leaderOnly)
 	MovedBytes = clusterMetrics.add(Counter, "minikv_moved_bytes_total",

@@ -800,8 +800,10 @@ type NodeVolume struct {
 	Blobs         uint64                 `protobuf:"varint,7,opt,name=blobs,proto3" json:"blobs,omitempty"`
 	Full          bool                   `protobuf:"varint,8,opt,name=full,proto3" json:"full,omitempty"`
 	Failed        bool                   `protobuf:"varint,9,opt,name=failed,proto3" json:"failed,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,10,opt,name=epoch,proto3" json:"epoch,omitempty"`         // shard table that the volume acts by
-	Weight        *uint64                `protobuf:"varint,11,opt,name=weight,proto3,oneof" json:"weight,omitempty"` // share of the shards that it asks for when it becomes known; unset: its capacity
+	Epoch         uint64                 `protobuf:"varint,10,opt,name=epoch,proto3" json:"epoch,omitempty"`                        // shard table that the volume acts by
+	Weight        *uint64                `protobuf:"varint,11,opt,name=weight,proto3,oneof" json:"weight,omitempty"`                // share of the shards that it asks for when it becomes known; unset: its capacity
+	DiskUsed      uint64                 `protobuf:"varint,140,opt,name=disk_used,json=diskUsed,proto3" json:"disk_used,omitempty"` // bytes of all files on its file system; 0: not reported
+	Reserve       *uint64                `protobuf:"varint,141,opt,name=reserve,proto3,oneof" json:"reserve,omitempty"`             // free bytes below which it refuses writes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -909,6 +911,20 @@ func (x *NodeVolume) GetEpoch() uint64 {
 func (x *NodeVolume) GetWeight() uint64 {
 	if x != nil && x.Weight != nil {
 		return *x.Weight
+	}
+	return 0
+}
+
+func (x *NodeVolume) GetDiskUsed() uint64 {
+	if x != nil {
+		return x.DiskUsed
+	}
+	return 0
+}
+
+func (x *NodeVolume) GetReserve() uint64 {
+	if x != nil && x.Reserve != nil {
+		return *x.Reserve
 	}
 	return 0
 }
@@ -1691,6 +1707,7 @@ type JoinReply struct {
 	End           bool                   `protobuf:"varint,71,opt,name=end,proto3" json:"end,omitempty"`                                   // of copied: that one surely lives, and this process must end
 	AheadMs       int64                  `protobuf:"varint,72,opt,name=ahead_ms,json=aheadMs,proto3" json:"ahead_ms,omitempty"`            // of the node's wall clock, beside most others
 	Astray        bool                   `protobuf:"varint,73,opt,name=astray,proto3" json:"astray,omitempty"`                             // most others' clocks differ from it by more than signatures may
+	Slow          []uint32               `protobuf:"varint,140,rep,packed,name=slow,proto3" json:"slow,omitempty"`                         // volumes that gateways read from last and do not wait for
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1821,6 +1838,13 @@ func (x *JoinReply) GetAstray() bool {
 		return x.Astray
 	}
 	return false
+}
+
+func (x *JoinReply) GetSlow() []uint32 {
+	if x != nil {
+		return x.Slow
+	}
+	return nil
 }
 
 // Reader is a node that may still read what was deleted, as the leader last heard of it.
@@ -2401,7 +2425,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x0eConfirmRequest\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"\x0e\n" +
-	"\fConfirmReply\"\xb0\x02\n" +
+	"\fConfirmReply\"\xfa\x02\n" +
 	"\n" +
 	"NodeVolume\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\fR\vincarnation\x12\x16\n" +
@@ -2416,8 +2440,12 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06failed\x18\t \x01(\bR\x06failed\x12\x14\n" +
 	"\x05epoch\x18\n" +
 	" \x01(\x04R\x05epoch\x12\x1b\n" +
-	"\x06weight\x18\v \x01(\x04H\x00R\x06weight\x88\x01\x01B\t\n" +
-	"\a_weight\"\xc8\x02\n" +
+	"\x06weight\x18\v \x01(\x04H\x00R\x06weight\x88\x01\x01\x12\x1c\n" +
+	"\tdisk_used\x18\x8c\x01 \x01(\x04R\bdiskUsed\x12\x1e\n" +
+	"\areserve\x18\x8d\x01 \x01(\x04H\x01R\areserve\x88\x01\x01B\t\n" +
+	"\a_weightB\n" +
+	"\n" +
+	"\b_reserve\"\xc8\x02\n" +
 	"\vJoinRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x18\n" +
@@ -2483,7 +2511,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\bahead_ms\x18F \x01(\x03R\aaheadMs\"6\n" +
 	"\x06Copies\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\tR\x05first\x12\x16\n" +
-	"\x06second\x18\x02 \x01(\tR\x06second\"\xff\x03\n" +
+	"\x06second\x18\x02 \x01(\tR\x06second\"\x94\x04\n" +
 	"\tJoinReply\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12;\n" +
 	"\avolumes\x18\x02 \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12!\n" +
@@ -2498,7 +2526,8 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06copied\x18F \x01(\tR\x06copied\x12\x10\n" +
 	"\x03end\x18G \x01(\bR\x03end\x12\x19\n" +
 	"\bahead_ms\x18H \x01(\x03R\aaheadMs\x12\x16\n" +
-	"\x06astray\x18I \x01(\bR\x06astray\"a\n" +
+	"\x06astray\x18I \x01(\bR\x06astray\x12\x13\n" +
+	"\x04slow\x18\x8c\x01 \x03(\rR\x04slow\"a\n" +
 	"\x06Reader\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +

@@ -3592,8 +3592,11 @@ type VolumeRow struct {
 	State    uint32                 `protobuf:"varint,6,opt,name=state,proto3" json:"state,omitempty"`       // 0 in, 1 draining, 2 out, 3 removed
 	Address  string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`    // host:port of its node's RPC; empty: in the coordinator's process
 	// Share of the shards, in the unit of capacity; unset: its capacity; 0: it gets none.
-	Weight        *uint64 `protobuf:"varint,8,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
-	Silent        bool    `protobuf:"varint,9,opt,name=silent,proto3" json:"silent,omitempty"` // out because it was not heard of; it is in again when it is
+	Weight *uint64 `protobuf:"varint,8,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
+	Silent bool    `protobuf:"varint,9,opt,name=silent,proto3" json:"silent,omitempty"` // out because it was not heard of; it is in again when it is
+	// Tenths by which its share of the data is reduced because it was overloaded; 0 to 5.
+	LoadSteps     uint32 `protobuf:"varint,10,opt,name=load_steps,json=loadSteps,proto3" json:"load_steps,omitempty"`
+	LoadChangedMs int64  `protobuf:"varint,11,opt,name=load_changed_ms,json=loadChangedMs,proto3" json:"load_changed_ms,omitempty"` // when load_steps last changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3689,6 +3692,20 @@ func (x *VolumeRow) GetSilent() bool {
 		return x.Silent
 	}
 	return false
+}
+
+func (x *VolumeRow) GetLoadSteps() uint32 {
+	if x != nil {
+		return x.LoadSteps
+	}
+	return 0
+}
+
+func (x *VolumeRow) GetLoadChangedMs() int64 {
+	if x != nil {
+		return x.LoadChangedMs
+	}
+	return 0
 }
 
 // RebalanceRow is what operators ask of shard moves.
@@ -4141,6 +4158,7 @@ type Command struct {
 	//	*Command_SetRebalance
 	//	*Command_SetReplication
 	//	*Command_SetVolumeWeight
+	//	*Command_SetLoadSteps
 	//	*Command_RaiseLevel
 	//	*Command_ReportMissing
 	//	*Command_AcceptClock
@@ -4641,6 +4659,15 @@ func (x *Command) GetSetVolumeWeight() *SetVolumeWeight {
 	return nil
 }
 
+func (x *Command) GetSetLoadSteps() *SetLoadSteps {
+	if x != nil {
+		if x, ok := x.Op.(*Command_SetLoadSteps); ok {
+			return x.SetLoadSteps
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRaiseLevel() *RaiseLevel {
 	if x != nil {
 		if x, ok := x.Op.(*Command_RaiseLevel); ok {
@@ -4875,6 +4902,10 @@ type Command_SetVolumeWeight struct {
 	SetVolumeWeight *SetVolumeWeight `protobuf:"bytes,68,opt,name=set_volume_weight,json=setVolumeWeight,proto3,oneof"`
 }
 
+type Command_SetLoadSteps struct {
+	SetLoadSteps *SetLoadSteps `protobuf:"bytes,140,opt,name=set_load_steps,json=setLoadSteps,proto3,oneof"`
+}
+
 type Command_RaiseLevel struct {
 	RaiseLevel *RaiseLevel `protobuf:"bytes,69,opt,name=raise_level,json=raiseLevel,proto3,oneof"` // the level that it names
 }
@@ -4986,6 +5017,8 @@ func (*Command_SetRebalance) isCommand_Op() {}
 func (*Command_SetReplication) isCommand_Op() {}
 
 func (*Command_SetVolumeWeight) isCommand_Op() {}
+
+func (*Command_SetLoadSteps) isCommand_Op() {}
 
 func (*Command_RaiseLevel) isCommand_Op() {}
 
@@ -9264,10 +9297,12 @@ func (x *CancelJoin) GetEpoch() uint64 {
 
 // ReleaseShard lets volumes that were members drop their blobs.
 type ReleaseShard struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Volumes       []uint32               `protobuf:"varint,3,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Shard   uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Epoch   uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Volumes []uint32               `protobuf:"varint,3,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	// The volumes are short of space, and do not wait for the horizon.
+	Early         bool `protobuf:"varint,4,opt,name=early,proto3" json:"early,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9323,6 +9358,66 @@ func (x *ReleaseShard) GetVolumes() []uint32 {
 	return nil
 }
 
+func (x *ReleaseShard) GetEarly() bool {
+	if x != nil {
+		return x.Early
+	}
+	return false
+}
+
+// SetLoadSteps reduces or restores the share of an overloaded volume; see VolumeRow.
+type SetLoadSteps struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Steps         uint32                 `protobuf:"varint,2,opt,name=steps,proto3" json:"steps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLoadSteps) Reset() {
+	*x = SetLoadSteps{}
+	mi := &file_meta_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLoadSteps) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLoadSteps) ProtoMessage() {}
+
+func (x *SetLoadSteps) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLoadSteps.ProtoReflect.Descriptor instead.
+func (*SetLoadSteps) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *SetLoadSteps) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *SetLoadSteps) GetSteps() uint32 {
+	if x != nil {
+		return x.Steps
+	}
+	return 0
+}
+
 // SetRebalance changes what is asked of moves; what is not set stays.
 type SetRebalance struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -9335,7 +9430,7 @@ type SetRebalance struct {
 
 func (x *SetRebalance) Reset() {
 	*x = SetRebalance{}
-	mi := &file_meta_proto_msgTypes[111]
+	mi := &file_meta_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9347,7 +9442,7 @@ func (x *SetRebalance) String() string {
 func (*SetRebalance) ProtoMessage() {}
 
 func (x *SetRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[111]
+	mi := &file_meta_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9360,7 +9455,7 @@ func (x *SetRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRebalance.ProtoReflect.Descriptor instead.
 func (*SetRebalance) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{111}
+	return file_meta_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SetRebalance) GetRunning() bool {
@@ -9397,7 +9492,7 @@ type SetReplication struct {
 
 func (x *SetReplication) Reset() {
 	*x = SetReplication{}
-	mi := &file_meta_proto_msgTypes[112]
+	mi := &file_meta_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9409,7 +9504,7 @@ func (x *SetReplication) String() string {
 func (*SetReplication) ProtoMessage() {}
 
 func (x *SetReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[112]
+	mi := &file_meta_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9422,7 +9517,7 @@ func (x *SetReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplication.ProtoReflect.Descriptor instead.
 func (*SetReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{112}
+	return file_meta_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SetReplication) GetPool() uint32 {
@@ -9457,7 +9552,7 @@ type SetVolumeWeight struct {
 
 func (x *SetVolumeWeight) Reset() {
 	*x = SetVolumeWeight{}
-	mi := &file_meta_proto_msgTypes[113]
+	mi := &file_meta_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9469,7 +9564,7 @@ func (x *SetVolumeWeight) String() string {
 func (*SetVolumeWeight) ProtoMessage() {}
 
 func (x *SetVolumeWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[113]
+	mi := &file_meta_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9482,7 +9577,7 @@ func (x *SetVolumeWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeWeight.ProtoReflect.Descriptor instead.
 func (*SetVolumeWeight) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{113}
+	return file_meta_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SetVolumeWeight) GetNumber() uint32 {
@@ -9509,7 +9604,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_meta_proto_msgTypes[114]
+	mi := &file_meta_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9521,7 +9616,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[114]
+	mi := &file_meta_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9534,7 +9629,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{114}
+	return file_meta_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -9557,7 +9652,7 @@ type ClaimWorker struct {
 
 func (x *ClaimWorker) Reset() {
 	*x = ClaimWorker{}
-	mi := &file_meta_proto_msgTypes[115]
+	mi := &file_meta_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9569,7 +9664,7 @@ func (x *ClaimWorker) String() string {
 func (*ClaimWorker) ProtoMessage() {}
 
 func (x *ClaimWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[115]
+	mi := &file_meta_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9582,7 +9677,7 @@ func (x *ClaimWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimWorker.ProtoReflect.Descriptor instead.
 func (*ClaimWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{115}
+	return file_meta_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ClaimWorker) GetBucketId() []byte {
@@ -9629,7 +9724,7 @@ type AdvanceWorker struct {
 
 func (x *AdvanceWorker) Reset() {
 	*x = AdvanceWorker{}
-	mi := &file_meta_proto_msgTypes[116]
+	mi := &file_meta_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9641,7 +9736,7 @@ func (x *AdvanceWorker) String() string {
 func (*AdvanceWorker) ProtoMessage() {}
 
 func (x *AdvanceWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[116]
+	mi := &file_meta_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9654,7 +9749,7 @@ func (x *AdvanceWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceWorker.ProtoReflect.Descriptor instead.
 func (*AdvanceWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{116}
+	return file_meta_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *AdvanceWorker) GetBucketId() []byte {
@@ -9718,7 +9813,7 @@ type MoveStaged struct {
 
 func (x *MoveStaged) Reset() {
 	*x = MoveStaged{}
-	mi := &file_meta_proto_msgTypes[117]
+	mi := &file_meta_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9730,7 +9825,7 @@ func (x *MoveStaged) String() string {
 func (*MoveStaged) ProtoMessage() {}
 
 func (x *MoveStaged) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[117]
+	mi := &file_meta_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9743,7 +9838,7 @@ func (x *MoveStaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveStaged.ProtoReflect.Descriptor instead.
 func (*MoveStaged) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{117}
+	return file_meta_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *MoveStaged) GetAdvance() *AdvanceWorker {
@@ -9770,7 +9865,7 @@ type MoveItem struct {
 
 func (x *MoveItem) Reset() {
 	*x = MoveItem{}
-	mi := &file_meta_proto_msgTypes[118]
+	mi := &file_meta_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9782,7 +9877,7 @@ func (x *MoveItem) String() string {
 func (*MoveItem) ProtoMessage() {}
 
 func (x *MoveItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[118]
+	mi := &file_meta_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9795,7 +9890,7 @@ func (x *MoveItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveItem.ProtoReflect.Descriptor instead.
 func (*MoveItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{118}
+	return file_meta_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *MoveItem) GetVersion() []byte {
@@ -9848,7 +9943,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_meta_proto_msgTypes[119]
+	mi := &file_meta_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9860,7 +9955,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[119]
+	mi := &file_meta_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9873,7 +9968,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{119}
+	return file_meta_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Result) GetKind() uint32 {
@@ -10178,7 +10273,7 @@ type MoveResult struct {
 
 func (x *MoveResult) Reset() {
 	*x = MoveResult{}
-	mi := &file_meta_proto_msgTypes[120]
+	mi := &file_meta_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10190,7 +10285,7 @@ func (x *MoveResult) String() string {
 func (*MoveResult) ProtoMessage() {}
 
 func (x *MoveResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[120]
+	mi := &file_meta_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10203,7 +10298,7 @@ func (x *MoveResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResult.ProtoReflect.Descriptor instead.
 func (*MoveResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{120}
+	return file_meta_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *MoveResult) GetSkipped() []uint32 {
@@ -10232,7 +10327,7 @@ type PutResult struct {
 
 func (x *PutResult) Reset() {
 	*x = PutResult{}
-	mi := &file_meta_proto_msgTypes[121]
+	mi := &file_meta_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10244,7 +10339,7 @@ func (x *PutResult) String() string {
 func (*PutResult) ProtoMessage() {}
 
 func (x *PutResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[121]
+	mi := &file_meta_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10257,7 +10352,7 @@ func (x *PutResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutResult.ProtoReflect.Descriptor instead.
 func (*PutResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{121}
+	return file_meta_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *PutResult) GetVersion() []byte {
@@ -10351,7 +10446,7 @@ type DeleteResult struct {
 
 func (x *DeleteResult) Reset() {
 	*x = DeleteResult{}
-	mi := &file_meta_proto_msgTypes[122]
+	mi := &file_meta_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10363,7 +10458,7 @@ func (x *DeleteResult) String() string {
 func (*DeleteResult) ProtoMessage() {}
 
 func (x *DeleteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[122]
+	mi := &file_meta_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10376,7 +10471,7 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{122}
+	return file_meta_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *DeleteResult) GetKind() uint32 {
@@ -10431,7 +10526,7 @@ type DeleteResults struct {
 
 func (x *DeleteResults) Reset() {
 	*x = DeleteResults{}
-	mi := &file_meta_proto_msgTypes[123]
+	mi := &file_meta_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10443,7 +10538,7 @@ func (x *DeleteResults) String() string {
 func (*DeleteResults) ProtoMessage() {}
 
 func (x *DeleteResults) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[123]
+	mi := &file_meta_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10456,7 +10551,7 @@ func (x *DeleteResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResults.ProtoReflect.Descriptor instead.
 func (*DeleteResults) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{123}
+	return file_meta_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DeleteResults) GetResults() []*DeleteResult {
@@ -10484,7 +10579,7 @@ type BatchOpResult struct {
 
 func (x *BatchOpResult) Reset() {
 	*x = BatchOpResult{}
-	mi := &file_meta_proto_msgTypes[124]
+	mi := &file_meta_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10496,7 +10591,7 @@ func (x *BatchOpResult) String() string {
 func (*BatchOpResult) ProtoMessage() {}
 
 func (x *BatchOpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[124]
+	mi := &file_meta_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10509,7 +10604,7 @@ func (x *BatchOpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchOpResult.ProtoReflect.Descriptor instead.
 func (*BatchOpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{124}
+	return file_meta_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *BatchOpResult) GetFound() bool {
@@ -10542,7 +10637,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_meta_proto_msgTypes[125]
+	mi := &file_meta_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10554,7 +10649,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[125]
+	mi := &file_meta_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10567,7 +10662,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{125}
+	return file_meta_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *BatchResult) GetResults() []*BatchOpResult {
@@ -10587,7 +10682,7 @@ type ReleaseResult struct {
 
 func (x *ReleaseResult) Reset() {
 	*x = ReleaseResult{}
-	mi := &file_meta_proto_msgTypes[126]
+	mi := &file_meta_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10599,7 +10694,7 @@ func (x *ReleaseResult) String() string {
 func (*ReleaseResult) ProtoMessage() {}
 
 func (x *ReleaseResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[126]
+	mi := &file_meta_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10612,7 +10707,7 @@ func (x *ReleaseResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResult.ProtoReflect.Descriptor instead.
 func (*ReleaseResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{126}
+	return file_meta_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ReleaseResult) GetReleased() uint32 {
@@ -10669,7 +10764,7 @@ type Query struct {
 
 func (x *Query) Reset() {
 	*x = Query{}
-	mi := &file_meta_proto_msgTypes[127]
+	mi := &file_meta_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10681,7 +10776,7 @@ func (x *Query) String() string {
 func (*Query) ProtoMessage() {}
 
 func (x *Query) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[127]
+	mi := &file_meta_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10694,7 +10789,7 @@ func (x *Query) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Query.ProtoReflect.Descriptor instead.
 func (*Query) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{127}
+	return file_meta_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Query) GetQ() isQuery_Q {
@@ -11147,7 +11242,7 @@ type Asker struct {
 
 func (x *Asker) Reset() {
 	*x = Asker{}
-	mi := &file_meta_proto_msgTypes[128]
+	mi := &file_meta_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11159,7 +11254,7 @@ func (x *Asker) String() string {
 func (*Asker) ProtoMessage() {}
 
 func (x *Asker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[128]
+	mi := &file_meta_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11172,7 +11267,7 @@ func (x *Asker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Asker.ProtoReflect.Descriptor instead.
 func (*Asker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{128}
+	return file_meta_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Asker) GetLevel() uint32 {
@@ -11231,7 +11326,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_meta_proto_msgTypes[129]
+	mi := &file_meta_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11243,7 +11338,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[129]
+	mi := &file_meta_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11256,7 +11351,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{129}
+	return file_meta_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Answer) GetIndex() uint64 {
@@ -11713,7 +11808,7 @@ type GetBucketQuery struct {
 
 func (x *GetBucketQuery) Reset() {
 	*x = GetBucketQuery{}
-	mi := &file_meta_proto_msgTypes[130]
+	mi := &file_meta_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11725,7 +11820,7 @@ func (x *GetBucketQuery) String() string {
 func (*GetBucketQuery) ProtoMessage() {}
 
 func (x *GetBucketQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[130]
+	mi := &file_meta_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11738,7 +11833,7 @@ func (x *GetBucketQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBucketQuery.ProtoReflect.Descriptor instead.
 func (*GetBucketQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{130}
+	return file_meta_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *GetBucketQuery) GetName() string {
@@ -11759,7 +11854,7 @@ type GetConfigQuery struct {
 
 func (x *GetConfigQuery) Reset() {
 	*x = GetConfigQuery{}
-	mi := &file_meta_proto_msgTypes[131]
+	mi := &file_meta_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11771,7 +11866,7 @@ func (x *GetConfigQuery) String() string {
 func (*GetConfigQuery) ProtoMessage() {}
 
 func (x *GetConfigQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[131]
+	mi := &file_meta_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11784,7 +11879,7 @@ func (x *GetConfigQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigQuery.ProtoReflect.Descriptor instead.
 func (*GetConfigQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{131}
+	return file_meta_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *GetConfigQuery) GetBucket() string {
@@ -11812,7 +11907,7 @@ type GetConfigAnswer struct {
 
 func (x *GetConfigAnswer) Reset() {
 	*x = GetConfigAnswer{}
-	mi := &file_meta_proto_msgTypes[132]
+	mi := &file_meta_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11824,7 +11919,7 @@ func (x *GetConfigAnswer) String() string {
 func (*GetConfigAnswer) ProtoMessage() {}
 
 func (x *GetConfigAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[132]
+	mi := &file_meta_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11837,7 +11932,7 @@ func (x *GetConfigAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfigAnswer.ProtoReflect.Descriptor instead.
 func (*GetConfigAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{132}
+	return file_meta_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *GetConfigAnswer) GetBucket() *BucketRow {
@@ -11865,7 +11960,7 @@ type CallerQuery struct {
 
 func (x *CallerQuery) Reset() {
 	*x = CallerQuery{}
-	mi := &file_meta_proto_msgTypes[133]
+	mi := &file_meta_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11877,7 +11972,7 @@ func (x *CallerQuery) String() string {
 func (*CallerQuery) ProtoMessage() {}
 
 func (x *CallerQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[133]
+	mi := &file_meta_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11890,7 +11985,7 @@ func (x *CallerQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerQuery.ProtoReflect.Descriptor instead.
 func (*CallerQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{133}
+	return file_meta_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *CallerQuery) GetAccessKey() string {
@@ -11920,7 +12015,7 @@ type CallerAnswer struct {
 
 func (x *CallerAnswer) Reset() {
 	*x = CallerAnswer{}
-	mi := &file_meta_proto_msgTypes[134]
+	mi := &file_meta_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11932,7 +12027,7 @@ func (x *CallerAnswer) String() string {
 func (*CallerAnswer) ProtoMessage() {}
 
 func (x *CallerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[134]
+	mi := &file_meta_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11945,7 +12040,7 @@ func (x *CallerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerAnswer.ProtoReflect.Descriptor instead.
 func (*CallerAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{134}
+	return file_meta_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *CallerAnswer) GetKey() *AccessKeyRow {
@@ -12000,7 +12095,7 @@ type IdentitiesQuery struct {
 
 func (x *IdentitiesQuery) Reset() {
 	*x = IdentitiesQuery{}
-	mi := &file_meta_proto_msgTypes[135]
+	mi := &file_meta_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12012,7 +12107,7 @@ func (x *IdentitiesQuery) String() string {
 func (*IdentitiesQuery) ProtoMessage() {}
 
 func (x *IdentitiesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[135]
+	mi := &file_meta_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12025,7 +12120,7 @@ func (x *IdentitiesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentitiesQuery.ProtoReflect.Descriptor instead.
 func (*IdentitiesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{135}
+	return file_meta_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *IdentitiesQuery) GetAccount() string {
@@ -12097,7 +12192,7 @@ type IdentitiesAnswer struct {
 
 func (x *IdentitiesAnswer) Reset() {
 	*x = IdentitiesAnswer{}
-	mi := &file_meta_proto_msgTypes[136]
+	mi := &file_meta_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12109,7 +12204,7 @@ func (x *IdentitiesAnswer) String() string {
 func (*IdentitiesAnswer) ProtoMessage() {}
 
 func (x *IdentitiesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[136]
+	mi := &file_meta_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12122,7 +12217,7 @@ func (x *IdentitiesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentitiesAnswer.ProtoReflect.Descriptor instead.
 func (*IdentitiesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{136}
+	return file_meta_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *IdentitiesAnswer) GetAny() uint64 {
@@ -12173,7 +12268,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_meta_proto_msgTypes[137]
+	mi := &file_meta_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12185,7 +12280,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[137]
+	mi := &file_meta_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12198,7 +12293,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{137}
+	return file_meta_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *UsageQuery) GetAccount() string {
@@ -12240,7 +12335,7 @@ type UsageAnswer struct {
 
 func (x *UsageAnswer) Reset() {
 	*x = UsageAnswer{}
-	mi := &file_meta_proto_msgTypes[138]
+	mi := &file_meta_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12252,7 +12347,7 @@ func (x *UsageAnswer) String() string {
 func (*UsageAnswer) ProtoMessage() {}
 
 func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[138]
+	mi := &file_meta_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12265,7 +12360,7 @@ func (x *UsageAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageAnswer.ProtoReflect.Descriptor instead.
 func (*UsageAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{138}
+	return file_meta_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *UsageAnswer) GetBuckets() []*BucketUsage {
@@ -12299,7 +12394,7 @@ type BucketUsage struct {
 
 func (x *BucketUsage) Reset() {
 	*x = BucketUsage{}
-	mi := &file_meta_proto_msgTypes[139]
+	mi := &file_meta_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12311,7 +12406,7 @@ func (x *BucketUsage) String() string {
 func (*BucketUsage) ProtoMessage() {}
 
 func (x *BucketUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[139]
+	mi := &file_meta_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12324,7 +12419,7 @@ func (x *BucketUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketUsage.ProtoReflect.Descriptor instead.
 func (*BucketUsage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{139}
+	return file_meta_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *BucketUsage) GetBucket() *BucketRow {
@@ -12352,7 +12447,7 @@ type RingQuery struct {
 
 func (x *RingQuery) Reset() {
 	*x = RingQuery{}
-	mi := &file_meta_proto_msgTypes[140]
+	mi := &file_meta_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12364,7 +12459,7 @@ func (x *RingQuery) String() string {
 func (*RingQuery) ProtoMessage() {}
 
 func (x *RingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[140]
+	mi := &file_meta_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12377,7 +12472,7 @@ func (x *RingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingQuery.ProtoReflect.Descriptor instead.
 func (*RingQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{140}
+	return file_meta_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *RingQuery) GetAfter() string {
@@ -12405,7 +12500,7 @@ type RingAnswer struct {
 
 func (x *RingAnswer) Reset() {
 	*x = RingAnswer{}
-	mi := &file_meta_proto_msgTypes[141]
+	mi := &file_meta_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12417,7 +12512,7 @@ func (x *RingAnswer) String() string {
 func (*RingAnswer) ProtoMessage() {}
 
 func (x *RingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[141]
+	mi := &file_meta_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12430,7 +12525,7 @@ func (x *RingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingAnswer.ProtoReflect.Descriptor instead.
 func (*RingAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{141}
+	return file_meta_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *RingAnswer) GetKeys() []*RingRow {
@@ -12468,7 +12563,7 @@ type DataKeysQuery struct {
 
 func (x *DataKeysQuery) Reset() {
 	*x = DataKeysQuery{}
-	mi := &file_meta_proto_msgTypes[142]
+	mi := &file_meta_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12480,7 +12575,7 @@ func (x *DataKeysQuery) String() string {
 func (*DataKeysQuery) ProtoMessage() {}
 
 func (x *DataKeysQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[142]
+	mi := &file_meta_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12493,7 +12588,7 @@ func (x *DataKeysQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeysQuery.ProtoReflect.Descriptor instead.
 func (*DataKeysQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{142}
+	return file_meta_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DataKeysQuery) GetIds() [][]byte {
@@ -12541,7 +12636,7 @@ type DataKeysAnswer struct {
 
 func (x *DataKeysAnswer) Reset() {
 	*x = DataKeysAnswer{}
-	mi := &file_meta_proto_msgTypes[143]
+	mi := &file_meta_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12553,7 +12648,7 @@ func (x *DataKeysAnswer) String() string {
 func (*DataKeysAnswer) ProtoMessage() {}
 
 func (x *DataKeysAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[143]
+	mi := &file_meta_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12566,7 +12661,7 @@ func (x *DataKeysAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeysAnswer.ProtoReflect.Descriptor instead.
 func (*DataKeysAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{143}
+	return file_meta_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *DataKeysAnswer) GetKeys() []*DataKeyRow {
@@ -12595,7 +12690,7 @@ type ListBucketsQuery struct {
 
 func (x *ListBucketsQuery) Reset() {
 	*x = ListBucketsQuery{}
-	mi := &file_meta_proto_msgTypes[144]
+	mi := &file_meta_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12607,7 +12702,7 @@ func (x *ListBucketsQuery) String() string {
 func (*ListBucketsQuery) ProtoMessage() {}
 
 func (x *ListBucketsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[144]
+	mi := &file_meta_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12620,7 +12715,7 @@ func (x *ListBucketsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBucketsQuery.ProtoReflect.Descriptor instead.
 func (*ListBucketsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{144}
+	return file_meta_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListBucketsQuery) GetOwner() string {
@@ -12661,7 +12756,7 @@ type ListBucketsAnswer struct {
 
 func (x *ListBucketsAnswer) Reset() {
 	*x = ListBucketsAnswer{}
-	mi := &file_meta_proto_msgTypes[145]
+	mi := &file_meta_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12673,7 +12768,7 @@ func (x *ListBucketsAnswer) String() string {
 func (*ListBucketsAnswer) ProtoMessage() {}
 
 func (x *ListBucketsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[145]
+	mi := &file_meta_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12686,7 +12781,7 @@ func (x *ListBucketsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBucketsAnswer.ProtoReflect.Descriptor instead.
 func (*ListBucketsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{145}
+	return file_meta_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListBucketsAnswer) GetBuckets() []*BucketRow {
@@ -12722,7 +12817,7 @@ type GetObjectQuery struct {
 
 func (x *GetObjectQuery) Reset() {
 	*x = GetObjectQuery{}
-	mi := &file_meta_proto_msgTypes[146]
+	mi := &file_meta_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12734,7 +12829,7 @@ func (x *GetObjectQuery) String() string {
 func (*GetObjectQuery) ProtoMessage() {}
 
 func (x *GetObjectQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[146]
+	mi := &file_meta_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12747,7 +12842,7 @@ func (x *GetObjectQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectQuery.ProtoReflect.Descriptor instead.
 func (*GetObjectQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{146}
+	return file_meta_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *GetObjectQuery) GetBucket() string {
@@ -12829,7 +12924,7 @@ type GetObjectAnswer struct {
 
 func (x *GetObjectAnswer) Reset() {
 	*x = GetObjectAnswer{}
-	mi := &file_meta_proto_msgTypes[147]
+	mi := &file_meta_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12841,7 +12936,7 @@ func (x *GetObjectAnswer) String() string {
 func (*GetObjectAnswer) ProtoMessage() {}
 
 func (x *GetObjectAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[147]
+	mi := &file_meta_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12854,7 +12949,7 @@ func (x *GetObjectAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectAnswer.ProtoReflect.Descriptor instead.
 func (*GetObjectAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{147}
+	return file_meta_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *GetObjectAnswer) GetBucket() *BucketRow {
@@ -12909,7 +13004,7 @@ type InlineQuery struct {
 
 func (x *InlineQuery) Reset() {
 	*x = InlineQuery{}
-	mi := &file_meta_proto_msgTypes[148]
+	mi := &file_meta_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12921,7 +13016,7 @@ func (x *InlineQuery) String() string {
 func (*InlineQuery) ProtoMessage() {}
 
 func (x *InlineQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[148]
+	mi := &file_meta_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12934,7 +13029,7 @@ func (x *InlineQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlineQuery.ProtoReflect.Descriptor instead.
 func (*InlineQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{148}
+	return file_meta_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *InlineQuery) GetVersion() []byte {
@@ -12955,7 +13050,7 @@ type InlinesQuery struct {
 
 func (x *InlinesQuery) Reset() {
 	*x = InlinesQuery{}
-	mi := &file_meta_proto_msgTypes[149]
+	mi := &file_meta_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12967,7 +13062,7 @@ func (x *InlinesQuery) String() string {
 func (*InlinesQuery) ProtoMessage() {}
 
 func (x *InlinesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[149]
+	mi := &file_meta_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12980,7 +13075,7 @@ func (x *InlinesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinesQuery.ProtoReflect.Descriptor instead.
 func (*InlinesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{149}
+	return file_meta_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *InlinesQuery) GetVersions() [][]byte {
@@ -12999,7 +13094,7 @@ type InlinesAnswer struct {
 
 func (x *InlinesAnswer) Reset() {
 	*x = InlinesAnswer{}
-	mi := &file_meta_proto_msgTypes[150]
+	mi := &file_meta_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13011,7 +13106,7 @@ func (x *InlinesAnswer) String() string {
 func (*InlinesAnswer) ProtoMessage() {}
 
 func (x *InlinesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[150]
+	mi := &file_meta_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13024,7 +13119,7 @@ func (x *InlinesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinesAnswer.ProtoReflect.Descriptor instead.
 func (*InlinesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{150}
+	return file_meta_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *InlinesAnswer) GetFound() []*InlineBytes {
@@ -13045,7 +13140,7 @@ type InlineBytes struct {
 
 func (x *InlineBytes) Reset() {
 	*x = InlineBytes{}
-	mi := &file_meta_proto_msgTypes[151]
+	mi := &file_meta_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13057,7 +13152,7 @@ func (x *InlineBytes) String() string {
 func (*InlineBytes) ProtoMessage() {}
 
 func (x *InlineBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[151]
+	mi := &file_meta_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13070,7 +13165,7 @@ func (x *InlineBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlineBytes.ProtoReflect.Descriptor instead.
 func (*InlineBytes) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{151}
+	return file_meta_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *InlineBytes) GetRow() *InlineRow {
@@ -13099,7 +13194,7 @@ type GetObjectsAnswer struct {
 
 func (x *GetObjectsAnswer) Reset() {
 	*x = GetObjectsAnswer{}
-	mi := &file_meta_proto_msgTypes[152]
+	mi := &file_meta_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13111,7 +13206,7 @@ func (x *GetObjectsAnswer) String() string {
 func (*GetObjectsAnswer) ProtoMessage() {}
 
 func (x *GetObjectsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[152]
+	mi := &file_meta_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13124,7 +13219,7 @@ func (x *GetObjectsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetObjectsAnswer.ProtoReflect.Descriptor instead.
 func (*GetObjectsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{152}
+	return file_meta_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *GetObjectsAnswer) GetBucket() *BucketRow {
@@ -13158,7 +13253,7 @@ type FoundObject struct {
 
 func (x *FoundObject) Reset() {
 	*x = FoundObject{}
-	mi := &file_meta_proto_msgTypes[153]
+	mi := &file_meta_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13170,7 +13265,7 @@ func (x *FoundObject) String() string {
 func (*FoundObject) ProtoMessage() {}
 
 func (x *FoundObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[153]
+	mi := &file_meta_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13183,7 +13278,7 @@ func (x *FoundObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundObject.ProtoReflect.Descriptor instead.
 func (*FoundObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{153}
+	return file_meta_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *FoundObject) GetRow() *ObjectRow {
@@ -13208,7 +13303,7 @@ type WorkersQuery struct {
 
 func (x *WorkersQuery) Reset() {
 	*x = WorkersQuery{}
-	mi := &file_meta_proto_msgTypes[154]
+	mi := &file_meta_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13220,7 +13315,7 @@ func (x *WorkersQuery) String() string {
 func (*WorkersQuery) ProtoMessage() {}
 
 func (x *WorkersQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[154]
+	mi := &file_meta_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13233,7 +13328,7 @@ func (x *WorkersQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersQuery.ProtoReflect.Descriptor instead.
 func (*WorkersQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{154}
+	return file_meta_proto_rawDescGZIP(), []int{155}
 }
 
 type WorkersAnswer struct {
@@ -13247,7 +13342,7 @@ type WorkersAnswer struct {
 
 func (x *WorkersAnswer) Reset() {
 	*x = WorkersAnswer{}
-	mi := &file_meta_proto_msgTypes[155]
+	mi := &file_meta_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13259,7 +13354,7 @@ func (x *WorkersAnswer) String() string {
 func (*WorkersAnswer) ProtoMessage() {}
 
 func (x *WorkersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[155]
+	mi := &file_meta_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13272,7 +13367,7 @@ func (x *WorkersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersAnswer.ProtoReflect.Descriptor instead.
 func (*WorkersAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{155}
+	return file_meta_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *WorkersAnswer) GetWorkers() []*WorkerRow {
@@ -13307,7 +13402,7 @@ type StagedQuery struct {
 
 func (x *StagedQuery) Reset() {
 	*x = StagedQuery{}
-	mi := &file_meta_proto_msgTypes[156]
+	mi := &file_meta_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13319,7 +13414,7 @@ func (x *StagedQuery) String() string {
 func (*StagedQuery) ProtoMessage() {}
 
 func (x *StagedQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[156]
+	mi := &file_meta_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13332,7 +13427,7 @@ func (x *StagedQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedQuery.ProtoReflect.Descriptor instead.
 func (*StagedQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{156}
+	return file_meta_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *StagedQuery) GetAfter() []byte {
@@ -13359,7 +13454,7 @@ type StagedAnswer struct {
 
 func (x *StagedAnswer) Reset() {
 	*x = StagedAnswer{}
-	mi := &file_meta_proto_msgTypes[157]
+	mi := &file_meta_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13371,7 +13466,7 @@ func (x *StagedAnswer) String() string {
 func (*StagedAnswer) ProtoMessage() {}
 
 func (x *StagedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[157]
+	mi := &file_meta_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13384,7 +13479,7 @@ func (x *StagedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedAnswer.ProtoReflect.Descriptor instead.
 func (*StagedAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{157}
+	return file_meta_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *StagedAnswer) GetObjects() []*StagedObject {
@@ -13411,7 +13506,7 @@ type StagedObject struct {
 
 func (x *StagedObject) Reset() {
 	*x = StagedObject{}
-	mi := &file_meta_proto_msgTypes[158]
+	mi := &file_meta_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13423,7 +13518,7 @@ func (x *StagedObject) String() string {
 func (*StagedObject) ProtoMessage() {}
 
 func (x *StagedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[158]
+	mi := &file_meta_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13436,7 +13531,7 @@ func (x *StagedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedObject.ProtoReflect.Descriptor instead.
 func (*StagedObject) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{158}
+	return file_meta_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *StagedObject) GetVersion() []byte {
@@ -13471,7 +13566,7 @@ type ListObjectsQuery struct {
 
 func (x *ListObjectsQuery) Reset() {
 	*x = ListObjectsQuery{}
-	mi := &file_meta_proto_msgTypes[159]
+	mi := &file_meta_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13483,7 +13578,7 @@ func (x *ListObjectsQuery) String() string {
 func (*ListObjectsQuery) ProtoMessage() {}
 
 func (x *ListObjectsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[159]
+	mi := &file_meta_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13496,7 +13591,7 @@ func (x *ListObjectsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsQuery.ProtoReflect.Descriptor instead.
 func (*ListObjectsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{159}
+	return file_meta_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ListObjectsQuery) GetBucket() string {
@@ -13581,7 +13676,7 @@ type ListObjectsAnswer struct {
 
 func (x *ListObjectsAnswer) Reset() {
 	*x = ListObjectsAnswer{}
-	mi := &file_meta_proto_msgTypes[160]
+	mi := &file_meta_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13593,7 +13688,7 @@ func (x *ListObjectsAnswer) String() string {
 func (*ListObjectsAnswer) ProtoMessage() {}
 
 func (x *ListObjectsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[160]
+	mi := &file_meta_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13606,7 +13701,7 @@ func (x *ListObjectsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsAnswer.ProtoReflect.Descriptor instead.
 func (*ListObjectsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{160}
+	return file_meta_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ListObjectsAnswer) GetBucket() *BucketRow {
@@ -13649,7 +13744,7 @@ type Gone struct {
 
 func (x *Gone) Reset() {
 	*x = Gone{}
-	mi := &file_meta_proto_msgTypes[161]
+	mi := &file_meta_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13661,7 +13756,7 @@ func (x *Gone) String() string {
 func (*Gone) ProtoMessage() {}
 
 func (x *Gone) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[161]
+	mi := &file_meta_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13674,7 +13769,7 @@ func (x *Gone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gone.ProtoReflect.Descriptor instead.
 func (*Gone) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{161}
+	return file_meta_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Gone) GetKeys() []string {
@@ -13703,7 +13798,7 @@ type ListEntry struct {
 
 func (x *ListEntry) Reset() {
 	*x = ListEntry{}
-	mi := &file_meta_proto_msgTypes[162]
+	mi := &file_meta_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13715,7 +13810,7 @@ func (x *ListEntry) String() string {
 func (*ListEntry) ProtoMessage() {}
 
 func (x *ListEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[162]
+	mi := &file_meta_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13728,7 +13823,7 @@ func (x *ListEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEntry.ProtoReflect.Descriptor instead.
 func (*ListEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{162}
+	return file_meta_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ListEntry) GetKey() string {
@@ -13768,7 +13863,7 @@ type ListVersionsQuery struct {
 
 func (x *ListVersionsQuery) Reset() {
 	*x = ListVersionsQuery{}
-	mi := &file_meta_proto_msgTypes[163]
+	mi := &file_meta_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13780,7 +13875,7 @@ func (x *ListVersionsQuery) String() string {
 func (*ListVersionsQuery) ProtoMessage() {}
 
 func (x *ListVersionsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[163]
+	mi := &file_meta_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13793,7 +13888,7 @@ func (x *ListVersionsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsQuery.ProtoReflect.Descriptor instead.
 func (*ListVersionsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{163}
+	return file_meta_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ListVersionsQuery) GetBucket() string {
@@ -13857,7 +13952,7 @@ type ListVersionsAnswer struct {
 
 func (x *ListVersionsAnswer) Reset() {
 	*x = ListVersionsAnswer{}
-	mi := &file_meta_proto_msgTypes[164]
+	mi := &file_meta_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13869,7 +13964,7 @@ func (x *ListVersionsAnswer) String() string {
 func (*ListVersionsAnswer) ProtoMessage() {}
 
 func (x *ListVersionsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[164]
+	mi := &file_meta_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13882,7 +13977,7 @@ func (x *ListVersionsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsAnswer.ProtoReflect.Descriptor instead.
 func (*ListVersionsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{164}
+	return file_meta_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ListVersionsAnswer) GetBucket() *BucketRow {
@@ -13925,7 +14020,7 @@ type VersionEntry struct {
 
 func (x *VersionEntry) Reset() {
 	*x = VersionEntry{}
-	mi := &file_meta_proto_msgTypes[165]
+	mi := &file_meta_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13937,7 +14032,7 @@ func (x *VersionEntry) String() string {
 func (*VersionEntry) ProtoMessage() {}
 
 func (x *VersionEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[165]
+	mi := &file_meta_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13950,7 +14045,7 @@ func (x *VersionEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionEntry.ProtoReflect.Descriptor instead.
 func (*VersionEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{165}
+	return file_meta_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *VersionEntry) GetKey() string {
@@ -13985,7 +14080,7 @@ type GetUploadQuery struct {
 
 func (x *GetUploadQuery) Reset() {
 	*x = GetUploadQuery{}
-	mi := &file_meta_proto_msgTypes[166]
+	mi := &file_meta_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13997,7 +14092,7 @@ func (x *GetUploadQuery) String() string {
 func (*GetUploadQuery) ProtoMessage() {}
 
 func (x *GetUploadQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[166]
+	mi := &file_meta_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14010,7 +14105,7 @@ func (x *GetUploadQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUploadQuery.ProtoReflect.Descriptor instead.
 func (*GetUploadQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{166}
+	return file_meta_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *GetUploadQuery) GetBucket() string {
@@ -14045,7 +14140,7 @@ type GetUploadAnswer struct {
 
 func (x *GetUploadAnswer) Reset() {
 	*x = GetUploadAnswer{}
-	mi := &file_meta_proto_msgTypes[167]
+	mi := &file_meta_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14057,7 +14152,7 @@ func (x *GetUploadAnswer) String() string {
 func (*GetUploadAnswer) ProtoMessage() {}
 
 func (x *GetUploadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[167]
+	mi := &file_meta_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14070,7 +14165,7 @@ func (x *GetUploadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUploadAnswer.ProtoReflect.Descriptor instead.
 func (*GetUploadAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{167}
+	return file_meta_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *GetUploadAnswer) GetBucket() *BucketRow {
@@ -14107,7 +14202,7 @@ type ListPartsQuery struct {
 
 func (x *ListPartsQuery) Reset() {
 	*x = ListPartsQuery{}
-	mi := &file_meta_proto_msgTypes[168]
+	mi := &file_meta_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14119,7 +14214,7 @@ func (x *ListPartsQuery) String() string {
 func (*ListPartsQuery) ProtoMessage() {}
 
 func (x *ListPartsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[168]
+	mi := &file_meta_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14132,7 +14227,7 @@ func (x *ListPartsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPartsQuery.ProtoReflect.Descriptor instead.
 func (*ListPartsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{168}
+	return file_meta_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ListPartsQuery) GetBucket() string {
@@ -14182,7 +14277,7 @@ type ListPartsAnswer struct {
 
 func (x *ListPartsAnswer) Reset() {
 	*x = ListPartsAnswer{}
-	mi := &file_meta_proto_msgTypes[169]
+	mi := &file_meta_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14194,7 +14289,7 @@ func (x *ListPartsAnswer) String() string {
 func (*ListPartsAnswer) ProtoMessage() {}
 
 func (x *ListPartsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[169]
+	mi := &file_meta_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14207,7 +14302,7 @@ func (x *ListPartsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPartsAnswer.ProtoReflect.Descriptor instead.
 func (*ListPartsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{169}
+	return file_meta_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ListPartsAnswer) GetBucket() *BucketRow {
@@ -14252,7 +14347,7 @@ type ListUploadsQuery struct {
 
 func (x *ListUploadsQuery) Reset() {
 	*x = ListUploadsQuery{}
-	mi := &file_meta_proto_msgTypes[170]
+	mi := &file_meta_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14264,7 +14359,7 @@ func (x *ListUploadsQuery) String() string {
 func (*ListUploadsQuery) ProtoMessage() {}
 
 func (x *ListUploadsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[170]
+	mi := &file_meta_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14277,7 +14372,7 @@ func (x *ListUploadsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploadsQuery.ProtoReflect.Descriptor instead.
 func (*ListUploadsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{170}
+	return file_meta_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ListUploadsQuery) GetBucket() string {
@@ -14333,7 +14428,7 @@ type ListUploadsAnswer struct {
 
 func (x *ListUploadsAnswer) Reset() {
 	*x = ListUploadsAnswer{}
-	mi := &file_meta_proto_msgTypes[171]
+	mi := &file_meta_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14345,7 +14440,7 @@ func (x *ListUploadsAnswer) String() string {
 func (*ListUploadsAnswer) ProtoMessage() {}
 
 func (x *ListUploadsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[171]
+	mi := &file_meta_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14358,7 +14453,7 @@ func (x *ListUploadsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploadsAnswer.ProtoReflect.Descriptor instead.
 func (*ListUploadsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{171}
+	return file_meta_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ListUploadsAnswer) GetBucket() *BucketRow {
@@ -14392,7 +14487,7 @@ type UploadEntry struct {
 
 func (x *UploadEntry) Reset() {
 	*x = UploadEntry{}
-	mi := &file_meta_proto_msgTypes[172]
+	mi := &file_meta_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14404,7 +14499,7 @@ func (x *UploadEntry) String() string {
 func (*UploadEntry) ProtoMessage() {}
 
 func (x *UploadEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[172]
+	mi := &file_meta_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14417,7 +14512,7 @@ func (x *UploadEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadEntry.ProtoReflect.Descriptor instead.
 func (*UploadEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{172}
+	return file_meta_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *UploadEntry) GetCommonPrefix() string {
@@ -14446,7 +14541,7 @@ type BodyPartsQuery struct {
 
 func (x *BodyPartsQuery) Reset() {
 	*x = BodyPartsQuery{}
-	mi := &file_meta_proto_msgTypes[173]
+	mi := &file_meta_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14458,7 +14553,7 @@ func (x *BodyPartsQuery) String() string {
 func (*BodyPartsQuery) ProtoMessage() {}
 
 func (x *BodyPartsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[173]
+	mi := &file_meta_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14471,7 +14566,7 @@ func (x *BodyPartsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BodyPartsQuery.ProtoReflect.Descriptor instead.
 func (*BodyPartsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{173}
+	return file_meta_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *BodyPartsQuery) GetBodyId() []byte {
@@ -14513,7 +14608,7 @@ type BodyPartsAnswer struct {
 
 func (x *BodyPartsAnswer) Reset() {
 	*x = BodyPartsAnswer{}
-	mi := &file_meta_proto_msgTypes[174]
+	mi := &file_meta_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14525,7 +14620,7 @@ func (x *BodyPartsAnswer) String() string {
 func (*BodyPartsAnswer) ProtoMessage() {}
 
 func (x *BodyPartsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[174]
+	mi := &file_meta_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14538,7 +14633,7 @@ func (x *BodyPartsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BodyPartsAnswer.ProtoReflect.Descriptor instead.
 func (*BodyPartsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{174}
+	return file_meta_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *BodyPartsAnswer) GetBody() *BodyRow {
@@ -14571,7 +14666,7 @@ type RunStatesQuery struct {
 
 func (x *RunStatesQuery) Reset() {
 	*x = RunStatesQuery{}
-	mi := &file_meta_proto_msgTypes[175]
+	mi := &file_meta_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14583,7 +14678,7 @@ func (x *RunStatesQuery) String() string {
 func (*RunStatesQuery) ProtoMessage() {}
 
 func (x *RunStatesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[175]
+	mi := &file_meta_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14596,7 +14691,7 @@ func (x *RunStatesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunStatesQuery.ProtoReflect.Descriptor instead.
 func (*RunStatesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{175}
+	return file_meta_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *RunStatesQuery) GetBases() [][]byte {
@@ -14618,7 +14713,7 @@ type RunState struct {
 
 func (x *RunState) Reset() {
 	*x = RunState{}
-	mi := &file_meta_proto_msgTypes[176]
+	mi := &file_meta_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14630,7 +14725,7 @@ func (x *RunState) String() string {
 func (*RunState) ProtoMessage() {}
 
 func (x *RunState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[176]
+	mi := &file_meta_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14643,7 +14738,7 @@ func (x *RunState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunState.ProtoReflect.Descriptor instead.
 func (*RunState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{176}
+	return file_meta_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RunState) GetState() uint32 {
@@ -14685,7 +14780,7 @@ type RunStatesAnswer struct {
 
 func (x *RunStatesAnswer) Reset() {
 	*x = RunStatesAnswer{}
-	mi := &file_meta_proto_msgTypes[177]
+	mi := &file_meta_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14697,7 +14792,7 @@ func (x *RunStatesAnswer) String() string {
 func (*RunStatesAnswer) ProtoMessage() {}
 
 func (x *RunStatesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[177]
+	mi := &file_meta_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14710,7 +14805,7 @@ func (x *RunStatesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunStatesAnswer.ProtoReflect.Descriptor instead.
 func (*RunStatesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{177}
+	return file_meta_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RunStatesAnswer) GetStates() []*RunState {
@@ -14742,7 +14837,7 @@ type LayoutQuery struct {
 
 func (x *LayoutQuery) Reset() {
 	*x = LayoutQuery{}
-	mi := &file_meta_proto_msgTypes[178]
+	mi := &file_meta_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14754,7 +14849,7 @@ func (x *LayoutQuery) String() string {
 func (*LayoutQuery) ProtoMessage() {}
 
 func (x *LayoutQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[178]
+	mi := &file_meta_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14767,7 +14862,7 @@ func (x *LayoutQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutQuery.ProtoReflect.Descriptor instead.
 func (*LayoutQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{178}
+	return file_meta_proto_rawDescGZIP(), []int{179}
 }
 
 // Layout is what a gateway needs to place blobs.
@@ -14784,7 +14879,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_meta_proto_msgTypes[179]
+	mi := &file_meta_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14796,7 +14891,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[179]
+	mi := &file_meta_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14809,7 +14904,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{179}
+	return file_meta_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *Layout) GetCluster() *ClusterRow {
@@ -14858,7 +14953,7 @@ type QueueQuery struct {
 
 func (x *QueueQuery) Reset() {
 	*x = QueueQuery{}
-	mi := &file_meta_proto_msgTypes[180]
+	mi := &file_meta_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14870,7 +14965,7 @@ func (x *QueueQuery) String() string {
 func (*QueueQuery) ProtoMessage() {}
 
 func (x *QueueQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[180]
+	mi := &file_meta_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14883,7 +14978,7 @@ func (x *QueueQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueQuery.ProtoReflect.Descriptor instead.
 func (*QueueQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{180}
+	return file_meta_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *QueueQuery) GetAfter() []byte {
@@ -14910,7 +15005,7 @@ type QueueEntry struct {
 
 func (x *QueueEntry) Reset() {
 	*x = QueueEntry{}
-	mi := &file_meta_proto_msgTypes[181]
+	mi := &file_meta_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14922,7 +15017,7 @@ func (x *QueueEntry) String() string {
 func (*QueueEntry) ProtoMessage() {}
 
 func (x *QueueEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[181]
+	mi := &file_meta_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14935,7 +15030,7 @@ func (x *QueueEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueEntry.ProtoReflect.Descriptor instead.
 func (*QueueEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{181}
+	return file_meta_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *QueueEntry) GetKey() []byte {
@@ -14961,7 +15056,7 @@ type QueueAnswer struct {
 
 func (x *QueueAnswer) Reset() {
 	*x = QueueAnswer{}
-	mi := &file_meta_proto_msgTypes[182]
+	mi := &file_meta_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14973,7 +15068,7 @@ func (x *QueueAnswer) String() string {
 func (*QueueAnswer) ProtoMessage() {}
 
 func (x *QueueAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[182]
+	mi := &file_meta_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14986,7 +15081,7 @@ func (x *QueueAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueAnswer.ProtoReflect.Descriptor instead.
 func (*QueueAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{182}
+	return file_meta_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *QueueAnswer) GetEntries() []*QueueEntry {
@@ -15004,7 +15099,7 @@ type StatsQuery struct {
 
 func (x *StatsQuery) Reset() {
 	*x = StatsQuery{}
-	mi := &file_meta_proto_msgTypes[183]
+	mi := &file_meta_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15016,7 +15111,7 @@ func (x *StatsQuery) String() string {
 func (*StatsQuery) ProtoMessage() {}
 
 func (x *StatsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[183]
+	mi := &file_meta_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15029,7 +15124,7 @@ func (x *StatsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsQuery.ProtoReflect.Descriptor instead.
 func (*StatsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{183}
+	return file_meta_proto_rawDescGZIP(), []int{184}
 }
 
 type StatsAnswer struct {
@@ -15053,7 +15148,7 @@ type StatsAnswer struct {
 
 func (x *StatsAnswer) Reset() {
 	*x = StatsAnswer{}
-	mi := &file_meta_proto_msgTypes[184]
+	mi := &file_meta_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15065,7 +15160,7 @@ func (x *StatsAnswer) String() string {
 func (*StatsAnswer) ProtoMessage() {}
 
 func (x *StatsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[184]
+	mi := &file_meta_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15078,7 +15173,7 @@ func (x *StatsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsAnswer.ProtoReflect.Descriptor instead.
 func (*StatsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{184}
+	return file_meta_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *StatsAnswer) GetBuckets() uint64 {
@@ -15184,7 +15279,7 @@ type MissingQuery struct {
 
 func (x *MissingQuery) Reset() {
 	*x = MissingQuery{}
-	mi := &file_meta_proto_msgTypes[185]
+	mi := &file_meta_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15196,7 +15291,7 @@ func (x *MissingQuery) String() string {
 func (*MissingQuery) ProtoMessage() {}
 
 func (x *MissingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[185]
+	mi := &file_meta_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15209,7 +15304,7 @@ func (x *MissingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingQuery.ProtoReflect.Descriptor instead.
 func (*MissingQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{185}
+	return file_meta_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *MissingQuery) GetAfter() *MissingRow {
@@ -15244,7 +15339,7 @@ type MissingAnswer struct {
 
 func (x *MissingAnswer) Reset() {
 	*x = MissingAnswer{}
-	mi := &file_meta_proto_msgTypes[186]
+	mi := &file_meta_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15256,7 +15351,7 @@ func (x *MissingAnswer) String() string {
 func (*MissingAnswer) ProtoMessage() {}
 
 func (x *MissingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[186]
+	mi := &file_meta_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15269,7 +15364,7 @@ func (x *MissingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingAnswer.ProtoReflect.Descriptor instead.
 func (*MissingAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{186}
+	return file_meta_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *MissingAnswer) GetRows() []*MissingRow {
@@ -15306,7 +15401,7 @@ type RunsQuery struct {
 
 func (x *RunsQuery) Reset() {
 	*x = RunsQuery{}
-	mi := &file_meta_proto_msgTypes[187]
+	mi := &file_meta_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15318,7 +15413,7 @@ func (x *RunsQuery) String() string {
 func (*RunsQuery) ProtoMessage() {}
 
 func (x *RunsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[187]
+	mi := &file_meta_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15331,7 +15426,7 @@ func (x *RunsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsQuery.ProtoReflect.Descriptor instead.
 func (*RunsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{187}
+	return file_meta_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *RunsQuery) GetAfter() []byte {
@@ -15372,7 +15467,7 @@ type RunsAnswer struct {
 
 func (x *RunsAnswer) Reset() {
 	*x = RunsAnswer{}
-	mi := &file_meta_proto_msgTypes[188]
+	mi := &file_meta_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15384,7 +15479,7 @@ func (x *RunsAnswer) String() string {
 func (*RunsAnswer) ProtoMessage() {}
 
 func (x *RunsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[188]
+	mi := &file_meta_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15397,7 +15492,7 @@ func (x *RunsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsAnswer.ProtoReflect.Descriptor instead.
 func (*RunsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{188}
+	return file_meta_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *RunsAnswer) GetRuns() []*Run {
@@ -15423,7 +15518,7 @@ type MissingCountsQuery struct {
 
 func (x *MissingCountsQuery) Reset() {
 	*x = MissingCountsQuery{}
-	mi := &file_meta_proto_msgTypes[189]
+	mi := &file_meta_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15435,7 +15530,7 @@ func (x *MissingCountsQuery) String() string {
 func (*MissingCountsQuery) ProtoMessage() {}
 
 func (x *MissingCountsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[189]
+	mi := &file_meta_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15448,7 +15543,7 @@ func (x *MissingCountsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountsQuery.ProtoReflect.Descriptor instead.
 func (*MissingCountsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{189}
+	return file_meta_proto_rawDescGZIP(), []int{190}
 }
 
 type MissingCount struct {
@@ -15463,7 +15558,7 @@ type MissingCount struct {
 
 func (x *MissingCount) Reset() {
 	*x = MissingCount{}
-	mi := &file_meta_proto_msgTypes[190]
+	mi := &file_meta_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15475,7 +15570,7 @@ func (x *MissingCount) String() string {
 func (*MissingCount) ProtoMessage() {}
 
 func (x *MissingCount) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[190]
+	mi := &file_meta_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15488,7 +15583,7 @@ func (x *MissingCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCount.ProtoReflect.Descriptor instead.
 func (*MissingCount) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{190}
+	return file_meta_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *MissingCount) GetPool() uint32 {
@@ -15528,7 +15623,7 @@ type MissingCountsAnswer struct {
 
 func (x *MissingCountsAnswer) Reset() {
 	*x = MissingCountsAnswer{}
-	mi := &file_meta_proto_msgTypes[191]
+	mi := &file_meta_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15540,7 +15635,7 @@ func (x *MissingCountsAnswer) String() string {
 func (*MissingCountsAnswer) ProtoMessage() {}
 
 func (x *MissingCountsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[191]
+	mi := &file_meta_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15553,7 +15648,7 @@ func (x *MissingCountsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountsAnswer.ProtoReflect.Descriptor instead.
 func (*MissingCountsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{191}
+	return file_meta_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *MissingCountsAnswer) GetCounts() []*MissingCount {
@@ -15575,7 +15670,7 @@ type AuditQuery struct {
 
 func (x *AuditQuery) Reset() {
 	*x = AuditQuery{}
-	mi := &file_meta_proto_msgTypes[192]
+	mi := &file_meta_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15587,7 +15682,7 @@ func (x *AuditQuery) String() string {
 func (*AuditQuery) ProtoMessage() {}
 
 func (x *AuditQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[192]
+	mi := &file_meta_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15600,7 +15695,7 @@ func (x *AuditQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditQuery.ProtoReflect.Descriptor instead.
 func (*AuditQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{192}
+	return file_meta_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *AuditQuery) GetAfter() []byte {
@@ -15637,7 +15732,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_meta_proto_msgTypes[193]
+	mi := &file_meta_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15649,7 +15744,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[193]
+	mi := &file_meta_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15662,7 +15757,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{193}
+	return file_meta_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *AuditAnswer) GetObjects() uint64 {
@@ -15711,7 +15806,7 @@ type Dangling struct {
 
 func (x *Dangling) Reset() {
 	*x = Dangling{}
-	mi := &file_meta_proto_msgTypes[194]
+	mi := &file_meta_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15723,7 +15818,7 @@ func (x *Dangling) String() string {
 func (*Dangling) ProtoMessage() {}
 
 func (x *Dangling) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[194]
+	mi := &file_meta_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15736,7 +15831,7 @@ func (x *Dangling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dangling.ProtoReflect.Descriptor instead.
 func (*Dangling) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{194}
+	return file_meta_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *Dangling) GetRow() string {
@@ -15765,7 +15860,7 @@ type WholeSum struct {
 
 func (x *WholeSum) Reset() {
 	*x = WholeSum{}
-	mi := &file_meta_proto_msgTypes[195]
+	mi := &file_meta_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15777,7 +15872,7 @@ func (x *WholeSum) String() string {
 func (*WholeSum) ProtoMessage() {}
 
 func (x *WholeSum) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[195]
+	mi := &file_meta_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15790,7 +15885,7 @@ func (x *WholeSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WholeSum.ProtoReflect.Descriptor instead.
 func (*WholeSum) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{195}
+	return file_meta_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *WholeSum) GetRow() string {
@@ -16182,7 +16277,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x04pool\x18\x01 \x01(\rR\x04pool\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\rR\x06shards\x12 \n" +
 	"\vreplication\x18\x03 \x01(\rR\vreplication\x12\x1b\n" +
-	"\tblob_size\x18\x04 \x01(\rR\bblobSize\"\xed\x01\n" +
+	"\tblob_size\x18\x04 \x01(\rR\bblobSize\"\xc0\x02\n" +
 	"\tVolumeRow\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -16192,7 +16287,11 @@ const file_meta_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\rR\x05state\x12\x18\n" +
 	"\aaddress\x18\a \x01(\tR\aaddress\x12!\n" +
 	"\x06weight\x18\b \x01(\x04B\x04\x88\xb5\x18\x02H\x00R\x06weight\x88\x01\x01\x12\x16\n" +
-	"\x06silent\x18\t \x01(\bR\x06silentB\t\n" +
+	"\x06silent\x18\t \x01(\bR\x06silent\x12#\n" +
+	"\n" +
+	"load_steps\x18\n" +
+	" \x01(\rB\x04\x88\xb5\x18\vR\tloadSteps\x12,\n" +
+	"\x0fload_changed_ms\x18\v \x01(\x03B\x04\x88\xb5\x18\vR\rloadChangedMsB\t\n" +
 	"\a_weight\"\x89\x01\n" +
 	"\fRebalanceRow\x12\x18\n" +
 	"\arunning\x18\x01 \x01(\bR\arunning\x12\x16\n" +
@@ -16231,7 +16330,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xd3\x1c\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xa0\x1d\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -16293,7 +16392,8 @@ const file_meta_proto_rawDesc = "" +
 	"\rrelease_shard\x18A \x01(\v2\x1c.minikv.meta.v1.ReleaseShardH\x00R\freleaseShard\x12C\n" +
 	"\rset_rebalance\x18B \x01(\v2\x1c.minikv.meta.v1.SetRebalanceH\x00R\fsetRebalance\x12O\n" +
 	"\x0fset_replication\x18C \x01(\v2\x1e.minikv.meta.v1.SetReplicationB\x04\x88\xb5\x18\x02H\x00R\x0esetReplication\x12S\n" +
-	"\x11set_volume_weight\x18D \x01(\v2\x1f.minikv.meta.v1.SetVolumeWeightB\x04\x88\xb5\x18\x02H\x00R\x0fsetVolumeWeight\x12=\n" +
+	"\x11set_volume_weight\x18D \x01(\v2\x1f.minikv.meta.v1.SetVolumeWeightB\x04\x88\xb5\x18\x02H\x00R\x0fsetVolumeWeight\x12K\n" +
+	"\x0eset_load_steps\x18\x8c\x01 \x01(\v2\x1c.minikv.meta.v1.SetLoadStepsB\x04\x88\xb5\x18\vH\x00R\fsetLoadSteps\x12=\n" +
 	"\vraise_level\x18E \x01(\v2\x1a.minikv.meta.v1.RaiseLevelH\x00R\n" +
 	"raiseLevel\x12F\n" +
 	"\x0ereport_missing\x18P \x01(\v2\x1d.minikv.meta.v1.ReportMissingH\x00R\rreportMissing\x12F\n" +
@@ -16666,11 +16766,15 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"CancelJoin\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"T\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"p\n" +
 	"\fReleaseShard\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
-	"\avolumes\x18\x03 \x03(\rR\avolumes\"\xa5\x01\n" +
+	"\avolumes\x18\x03 \x03(\rR\avolumes\x12\x1a\n" +
+	"\x05early\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\x05early\"<\n" +
+	"\fSetLoadSteps\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
+	"\x05steps\x18\x02 \x01(\rR\x05steps\"\xa5\x01\n" +
 	"\fSetRebalance\x12\x1d\n" +
 	"\arunning\x18\x01 \x01(\bH\x00R\arunning\x88\x01\x01\x12\x1b\n" +
 	"\x06paused\x18\x02 \x01(\bH\x01R\x06paused\x88\x01\x01\x12-\n" +
@@ -17188,7 +17292,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 196)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 197)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(*CounterRange)(nil),              // 1: minikv.meta.v1.CounterRange
@@ -17302,92 +17406,93 @@ var file_meta_proto_goTypes = []any{
 	(*FlipShard)(nil),                 // 109: minikv.meta.v1.FlipShard
 	(*CancelJoin)(nil),                // 110: minikv.meta.v1.CancelJoin
 	(*ReleaseShard)(nil),              // 111: minikv.meta.v1.ReleaseShard
-	(*SetRebalance)(nil),              // 112: minikv.meta.v1.SetRebalance
-	(*SetReplication)(nil),            // 113: minikv.meta.v1.SetReplication
-	(*SetVolumeWeight)(nil),           // 114: minikv.meta.v1.SetVolumeWeight
-	(*RaiseLevel)(nil),                // 115: minikv.meta.v1.RaiseLevel
-	(*ClaimWorker)(nil),               // 116: minikv.meta.v1.ClaimWorker
-	(*AdvanceWorker)(nil),             // 117: minikv.meta.v1.AdvanceWorker
-	(*MoveStaged)(nil),                // 118: minikv.meta.v1.MoveStaged
-	(*MoveItem)(nil),                  // 119: minikv.meta.v1.MoveItem
-	(*Result)(nil),                    // 120: minikv.meta.v1.Result
-	(*MoveResult)(nil),                // 121: minikv.meta.v1.MoveResult
-	(*PutResult)(nil),                 // 122: minikv.meta.v1.PutResult
-	(*DeleteResult)(nil),              // 123: minikv.meta.v1.DeleteResult
-	(*DeleteResults)(nil),             // 124: minikv.meta.v1.DeleteResults
-	(*BatchOpResult)(nil),             // 125: minikv.meta.v1.BatchOpResult
-	(*BatchResult)(nil),               // 126: minikv.meta.v1.BatchResult
-	(*ReleaseResult)(nil),             // 127: minikv.meta.v1.ReleaseResult
-	(*Query)(nil),                     // 128: minikv.meta.v1.Query
-	(*Asker)(nil),                     // 129: minikv.meta.v1.Asker
-	(*Answer)(nil),                    // 130: minikv.meta.v1.Answer
-	(*GetBucketQuery)(nil),            // 131: minikv.meta.v1.GetBucketQuery
-	(*GetConfigQuery)(nil),            // 132: minikv.meta.v1.GetConfigQuery
-	(*GetConfigAnswer)(nil),           // 133: minikv.meta.v1.GetConfigAnswer
-	(*CallerQuery)(nil),               // 134: minikv.meta.v1.CallerQuery
-	(*CallerAnswer)(nil),              // 135: minikv.meta.v1.CallerAnswer
-	(*IdentitiesQuery)(nil),           // 136: minikv.meta.v1.IdentitiesQuery
-	(*IdentitiesAnswer)(nil),          // 137: minikv.meta.v1.IdentitiesAnswer
-	(*UsageQuery)(nil),                // 138: minikv.meta.v1.UsageQuery
-	(*UsageAnswer)(nil),               // 139: minikv.meta.v1.UsageAnswer
-	(*BucketUsage)(nil),               // 140: minikv.meta.v1.BucketUsage
-	(*RingQuery)(nil),                 // 141: minikv.meta.v1.RingQuery
-	(*RingAnswer)(nil),                // 142: minikv.meta.v1.RingAnswer
-	(*DataKeysQuery)(nil),             // 143: minikv.meta.v1.DataKeysQuery
-	(*DataKeysAnswer)(nil),            // 144: minikv.meta.v1.DataKeysAnswer
-	(*ListBucketsQuery)(nil),          // 145: minikv.meta.v1.ListBucketsQuery
-	(*ListBucketsAnswer)(nil),         // 146: minikv.meta.v1.ListBucketsAnswer
-	(*GetObjectQuery)(nil),            // 147: minikv.meta.v1.GetObjectQuery
-	(*GetObjectAnswer)(nil),           // 148: minikv.meta.v1.GetObjectAnswer
-	(*InlineQuery)(nil),               // 149: minikv.meta.v1.InlineQuery
-	(*InlinesQuery)(nil),              // 150: minikv.meta.v1.InlinesQuery
-	(*InlinesAnswer)(nil),             // 151: minikv.meta.v1.InlinesAnswer
-	(*InlineBytes)(nil),               // 152: minikv.meta.v1.InlineBytes
-	(*GetObjectsAnswer)(nil),          // 153: minikv.meta.v1.GetObjectsAnswer
-	(*FoundObject)(nil),               // 154: minikv.meta.v1.FoundObject
-	(*WorkersQuery)(nil),              // 155: minikv.meta.v1.WorkersQuery
-	(*WorkersAnswer)(nil),             // 156: minikv.meta.v1.WorkersAnswer
-	(*StagedQuery)(nil),               // 157: minikv.meta.v1.StagedQuery
-	(*StagedAnswer)(nil),              // 158: minikv.meta.v1.StagedAnswer
-	(*StagedObject)(nil),              // 159: minikv.meta.v1.StagedObject
-	(*ListObjectsQuery)(nil),          // 160: minikv.meta.v1.ListObjectsQuery
-	(*ListObjectsAnswer)(nil),         // 161: minikv.meta.v1.ListObjectsAnswer
-	(*Gone)(nil),                      // 162: minikv.meta.v1.Gone
-	(*ListEntry)(nil),                 // 163: minikv.meta.v1.ListEntry
-	(*ListVersionsQuery)(nil),         // 164: minikv.meta.v1.ListVersionsQuery
-	(*ListVersionsAnswer)(nil),        // 165: minikv.meta.v1.ListVersionsAnswer
-	(*VersionEntry)(nil),              // 166: minikv.meta.v1.VersionEntry
-	(*GetUploadQuery)(nil),            // 167: minikv.meta.v1.GetUploadQuery
-	(*GetUploadAnswer)(nil),           // 168: minikv.meta.v1.GetUploadAnswer
-	(*ListPartsQuery)(nil),            // 169: minikv.meta.v1.ListPartsQuery
-	(*ListPartsAnswer)(nil),           // 170: minikv.meta.v1.ListPartsAnswer
-	(*ListUploadsQuery)(nil),          // 171: minikv.meta.v1.ListUploadsQuery
-	(*ListUploadsAnswer)(nil),         // 172: minikv.meta.v1.ListUploadsAnswer
-	(*UploadEntry)(nil),               // 173: minikv.meta.v1.UploadEntry
-	(*BodyPartsQuery)(nil),            // 174: minikv.meta.v1.BodyPartsQuery
-	(*BodyPartsAnswer)(nil),           // 175: minikv.meta.v1.BodyPartsAnswer
-	(*RunStatesQuery)(nil),            // 176: minikv.meta.v1.RunStatesQuery
-	(*RunState)(nil),                  // 177: minikv.meta.v1.RunState
-	(*RunStatesAnswer)(nil),           // 178: minikv.meta.v1.RunStatesAnswer
-	(*LayoutQuery)(nil),               // 179: minikv.meta.v1.LayoutQuery
-	(*Layout)(nil),                    // 180: minikv.meta.v1.Layout
-	(*QueueQuery)(nil),                // 181: minikv.meta.v1.QueueQuery
-	(*QueueEntry)(nil),                // 182: minikv.meta.v1.QueueEntry
-	(*QueueAnswer)(nil),               // 183: minikv.meta.v1.QueueAnswer
-	(*StatsQuery)(nil),                // 184: minikv.meta.v1.StatsQuery
-	(*StatsAnswer)(nil),               // 185: minikv.meta.v1.StatsAnswer
-	(*MissingQuery)(nil),              // 186: minikv.meta.v1.MissingQuery
-	(*MissingAnswer)(nil),             // 187: minikv.meta.v1.MissingAnswer
-	(*RunsQuery)(nil),                 // 188: minikv.meta.v1.RunsQuery
-	(*RunsAnswer)(nil),                // 189: minikv.meta.v1.RunsAnswer
-	(*MissingCountsQuery)(nil),        // 190: minikv.meta.v1.MissingCountsQuery
-	(*MissingCount)(nil),              // 191: minikv.meta.v1.MissingCount
-	(*MissingCountsAnswer)(nil),       // 192: minikv.meta.v1.MissingCountsAnswer
-	(*AuditQuery)(nil),                // 193: minikv.meta.v1.AuditQuery
-	(*AuditAnswer)(nil),               // 194: minikv.meta.v1.AuditAnswer
-	(*Dangling)(nil),                  // 195: minikv.meta.v1.Dangling
-	(*WholeSum)(nil),                  // 196: minikv.meta.v1.WholeSum
-	(*descriptorpb.FieldOptions)(nil), // 197: google.protobuf.FieldOptions
+	(*SetLoadSteps)(nil),              // 112: minikv.meta.v1.SetLoadSteps
+	(*SetRebalance)(nil),              // 113: minikv.meta.v1.SetRebalance
+	(*SetReplication)(nil),            // 114: minikv.meta.v1.SetReplication
+	(*SetVolumeWeight)(nil),           // 115: minikv.meta.v1.SetVolumeWeight
+	(*RaiseLevel)(nil),                // 116: minikv.meta.v1.RaiseLevel
+	(*ClaimWorker)(nil),               // 117: minikv.meta.v1.ClaimWorker
+	(*AdvanceWorker)(nil),             // 118: minikv.meta.v1.AdvanceWorker
+	(*MoveStaged)(nil),                // 119: minikv.meta.v1.MoveStaged
+	(*MoveItem)(nil),                  // 120: minikv.meta.v1.MoveItem
+	(*Result)(nil),                    // 121: minikv.meta.v1.Result
+	(*MoveResult)(nil),                // 122: minikv.meta.v1.MoveResult
+	(*PutResult)(nil),                 // 123: minikv.meta.v1.PutResult
+	(*DeleteResult)(nil),              // 124: minikv.meta.v1.DeleteResult
+	(*DeleteResults)(nil),             // 125: minikv.meta.v1.DeleteResults
+	(*BatchOpResult)(nil),             // 126: minikv.meta.v1.BatchOpResult
+	(*BatchResult)(nil),               // 127: minikv.meta.v1.BatchResult
+	(*ReleaseResult)(nil),             // 128: minikv.meta.v1.ReleaseResult
+	(*Query)(nil),                     // 129: minikv.meta.v1.Query
+	(*Asker)(nil),                     // 130: minikv.meta.v1.Asker
+	(*Answer)(nil),                    // 131: minikv.meta.v1.Answer
+	(*GetBucketQuery)(nil),            // 132: minikv.meta.v1.GetBucketQuery
+	(*GetConfigQuery)(nil),            // 133: minikv.meta.v1.GetConfigQuery
+	(*GetConfigAnswer)(nil),           // 134: minikv.meta.v1.GetConfigAnswer
+	(*CallerQuery)(nil),               // 135: minikv.meta.v1.CallerQuery
+	(*CallerAnswer)(nil),              // 136: minikv.meta.v1.CallerAnswer
+	(*IdentitiesQuery)(nil),           // 137: minikv.meta.v1.IdentitiesQuery
+	(*IdentitiesAnswer)(nil),          // 138: minikv.meta.v1.IdentitiesAnswer
+	(*UsageQuery)(nil),                // 139: minikv.meta.v1.UsageQuery
+	(*UsageAnswer)(nil),               // 140: minikv.meta.v1.UsageAnswer
+	(*BucketUsage)(nil),               // 141: minikv.meta.v1.BucketUsage
+	(*RingQuery)(nil),                 // 142: minikv.meta.v1.RingQuery
+	(*RingAnswer)(nil),                // 143: minikv.meta.v1.RingAnswer
+	(*DataKeysQuery)(nil),             // 144: minikv.meta.v1.DataKeysQuery
+	(*DataKeysAnswer)(nil),            // 145: minikv.meta.v1.DataKeysAnswer
+	(*ListBucketsQuery)(nil),          // 146: minikv.meta.v1.ListBucketsQuery
+	(*ListBucketsAnswer)(nil),         // 147: minikv.meta.v1.ListBucketsAnswer
+	(*GetObjectQuery)(nil),            // 148: minikv.meta.v1.GetObjectQuery
+	(*GetObjectAnswer)(nil),           // 149: minikv.meta.v1.GetObjectAnswer
+	(*InlineQuery)(nil),               // 150: minikv.meta.v1.InlineQuery
+	(*InlinesQuery)(nil),              // 151: minikv.meta.v1.InlinesQuery
+	(*InlinesAnswer)(nil),             // 152: minikv.meta.v1.InlinesAnswer
+	(*InlineBytes)(nil),               // 153: minikv.meta.v1.InlineBytes
+	(*GetObjectsAnswer)(nil),          // 154: minikv.meta.v1.GetObjectsAnswer
+	(*FoundObject)(nil),               // 155: minikv.meta.v1.FoundObject
+	(*WorkersQuery)(nil),              // 156: minikv.meta.v1.WorkersQuery
+	(*WorkersAnswer)(nil),             // 157: minikv.meta.v1.WorkersAnswer
+	(*StagedQuery)(nil),               // 158: minikv.meta.v1.StagedQuery
+	(*StagedAnswer)(nil),              // 159: minikv.meta.v1.StagedAnswer
+	(*StagedObject)(nil),              // 160: minikv.meta.v1.StagedObject
+	(*ListObjectsQuery)(nil),          // 161: minikv.meta.v1.ListObjectsQuery
+	(*ListObjectsAnswer)(nil),         // 162: minikv.meta.v1.ListObjectsAnswer
+	(*Gone)(nil),                      // 163: minikv.meta.v1.Gone
+	(*ListEntry)(nil),                 // 164: minikv.meta.v1.ListEntry
+	(*ListVersionsQuery)(nil),         // 165: minikv.meta.v1.ListVersionsQuery
+	(*ListVersionsAnswer)(nil),        // 166: minikv.meta.v1.ListVersionsAnswer
+	(*VersionEntry)(nil),              // 167: minikv.meta.v1.VersionEntry
+	(*GetUploadQuery)(nil),            // 168: minikv.meta.v1.GetUploadQuery
+	(*GetUploadAnswer)(nil),           // 169: minikv.meta.v1.GetUploadAnswer
+	(*ListPartsQuery)(nil),            // 170: minikv.meta.v1.ListPartsQuery
+	(*ListPartsAnswer)(nil),           // 171: minikv.meta.v1.ListPartsAnswer
+	(*ListUploadsQuery)(nil),          // 172: minikv.meta.v1.ListUploadsQuery
+	(*ListUploadsAnswer)(nil),         // 173: minikv.meta.v1.ListUploadsAnswer
+	(*UploadEntry)(nil),               // 174: minikv.meta.v1.UploadEntry
+	(*BodyPartsQuery)(nil),            // 175: minikv.meta.v1.BodyPartsQuery
+	(*BodyPartsAnswer)(nil),           // 176: minikv.meta.v1.BodyPartsAnswer
+	(*RunStatesQuery)(nil),            // 177: minikv.meta.v1.RunStatesQuery
+	(*RunState)(nil),                  // 178: minikv.meta.v1.RunState
+	(*RunStatesAnswer)(nil),           // 179: minikv.meta.v1.RunStatesAnswer
+	(*LayoutQuery)(nil),               // 180: minikv.meta.v1.LayoutQuery
+	(*Layout)(nil),                    // 181: minikv.meta.v1.Layout
+	(*QueueQuery)(nil),                // 182: minikv.meta.v1.QueueQuery
+	(*QueueEntry)(nil),                // 183: minikv.meta.v1.QueueEntry
+	(*QueueAnswer)(nil),               // 184: minikv.meta.v1.QueueAnswer
+	(*StatsQuery)(nil),                // 185: minikv.meta.v1.StatsQuery
+	(*StatsAnswer)(nil),               // 186: minikv.meta.v1.StatsAnswer
+	(*MissingQuery)(nil),              // 187: minikv.meta.v1.MissingQuery
+	(*MissingAnswer)(nil),             // 188: minikv.meta.v1.MissingAnswer
+	(*RunsQuery)(nil),                 // 189: minikv.meta.v1.RunsQuery
+	(*RunsAnswer)(nil),                // 190: minikv.meta.v1.RunsAnswer
+	(*MissingCountsQuery)(nil),        // 191: minikv.meta.v1.MissingCountsQuery
+	(*MissingCount)(nil),              // 192: minikv.meta.v1.MissingCount
+	(*MissingCountsAnswer)(nil),       // 193: minikv.meta.v1.MissingCountsAnswer
+	(*AuditQuery)(nil),                // 194: minikv.meta.v1.AuditQuery
+	(*AuditAnswer)(nil),               // 195: minikv.meta.v1.AuditAnswer
+	(*Dangling)(nil),                  // 196: minikv.meta.v1.Dangling
+	(*WholeSum)(nil),                  // 197: minikv.meta.v1.WholeSum
+	(*descriptorpb.FieldOptions)(nil), // 198: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	1,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
@@ -17421,7 +17526,7 @@ var file_meta_proto_depIdxs = []int32{
 	27,  // 28: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
 	7,   // 29: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
 	4,   // 30: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
-	122, // 31: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
+	123, // 31: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
 	6,   // 32: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
 	6,   // 33: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
 	31,  // 34: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
@@ -17472,270 +17577,271 @@ var file_meta_proto_depIdxs = []int32{
 	109, // 79: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
 	110, // 80: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
 	111, // 81: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	112, // 82: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	113, // 83: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	114, // 84: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	115, // 85: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	104, // 86: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	75,  // 87: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	116, // 88: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	117, // 89: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	118, // 90: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	30,  // 91: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	32,  // 92: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	55,  // 93: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	53,  // 94: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	36,  // 95: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	66,  // 96: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	66,  // 97: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 98: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	66,  // 99: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	61,  // 100: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	18,  // 101: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	66,  // 102: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 103: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	66,  // 104: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 105: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	2,   // 106: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	68,  // 107: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	21,  // 108: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	69,  // 109: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	42,  // 110: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	43,  // 111: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	40,  // 112: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	77,  // 113: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	6,   // 114: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	66,  // 115: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	6,   // 116: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	66,  // 117: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 118: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	8,   // 119: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 120: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 121: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 122: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 123: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	66,  // 124: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 125: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	80,  // 126: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	67,  // 127: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	82,  // 128: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	66,  // 129: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	84,  // 130: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	70,  // 131: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	66,  // 132: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 133: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	85,  // 134: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	66,  // 135: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 136: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	8,   // 137: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 138: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	7,   // 139: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 140: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 141: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 142: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	67,  // 143: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	70,  // 144: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	66,  // 145: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 146: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	87,  // 147: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	66,  // 148: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	6,   // 149: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	66,  // 150: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 151: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	9,   // 152: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	66,  // 153: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	8,   // 154: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 155: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 156: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 157: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 158: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	27,  // 159: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	66,  // 160: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	92,  // 161: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	7,   // 162: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	67,  // 163: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	92,  // 164: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	85,  // 165: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	7,   // 166: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	67,  // 167: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	7,   // 168: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	92,  // 169: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	95,  // 170: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	70,  // 171: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	7,   // 172: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	82,  // 173: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	92,  // 174: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	66,  // 175: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	99,  // 176: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	70,  // 177: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	100, // 178: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	87,  // 179: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	80,  // 180: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	67,  // 181: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	41,  // 182: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	41,  // 183: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	117, // 184: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	119, // 185: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	67,  // 186: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	13,  // 187: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	122, // 188: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	124, // 189: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	26,  // 190: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	126, // 191: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	127, // 192: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	33,  // 193: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	35,  // 194: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	34,  // 195: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	46,  // 196: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	43,  // 197: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	40,  // 198: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	44,  // 199: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	42,  // 200: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	24,  // 201: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	121, // 202: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	7,   // 203: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 204: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	5,   // 205: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	123, // 206: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 207: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 208: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	122, // 209: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	125, // 210: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	131, // 211: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	145, // 212: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	147, // 213: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	160, // 214: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	167, // 215: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	169, // 216: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	171, // 217: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	174, // 218: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	176, // 219: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	179, // 220: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	181, // 221: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	184, // 222: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	186, // 223: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	190, // 224: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	188, // 225: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	193, // 226: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	149, // 227: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	132, // 228: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	134, // 229: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	136, // 230: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	141, // 231: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	138, // 232: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	164, // 233: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	143, // 234: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	155, // 235: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	157, // 236: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	150, // 237: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	98,  // 238: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	129, // 239: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	50,  // 240: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	13,  // 241: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	146, // 242: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	148, // 243: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	161, // 244: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	168, // 245: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	170, // 246: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	172, // 247: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	175, // 248: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	178, // 249: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	180, // 250: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	183, // 251: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	185, // 252: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	187, // 253: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	192, // 254: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	189, // 255: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	194, // 256: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	21,  // 257: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	133, // 258: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	135, // 259: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	137, // 260: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	142, // 261: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	139, // 262: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	165, // 263: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	144, // 264: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	156, // 265: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	158, // 266: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	151, // 267: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	153, // 268: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	13,  // 269: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	77,  // 270: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	32,  // 271: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	30,  // 272: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 273: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 274: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 275: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 276: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	32,  // 277: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	140, // 278: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	34,  // 279: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	13,  // 280: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	34,  // 281: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	35,  // 282: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	32,  // 283: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	37,  // 284: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	13,  // 285: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	13,  // 286: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	15,  // 287: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	28,  // 288: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	21,  // 289: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	152, // 290: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	21,  // 291: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	2,   // 292: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	13,  // 293: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	154, // 294: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	120, // 295: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	15,  // 296: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	21,  // 297: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	24,  // 298: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	159, // 299: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	21,  // 300: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	13,  // 301: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	163, // 302: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	162, // 303: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	21,  // 304: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	13,  // 305: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	166, // 306: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	162, // 307: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	15,  // 308: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	13,  // 309: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	26,  // 310: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	29,  // 311: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	13,  // 312: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	26,  // 313: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 314: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	13,  // 315: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	173, // 316: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	26,  // 317: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	25,  // 318: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	28,  // 319: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	1,   // 320: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	177, // 321: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	46,  // 322: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	42,  // 323: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	40,  // 324: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	43,  // 325: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	44,  // 326: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	39,  // 327: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	182, // 328: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	17,  // 329: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	41,  // 330: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	41,  // 331: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	41,  // 332: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	2,   // 333: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	191, // 334: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	195, // 335: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	196, // 336: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	2,   // 337: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	7,   // 338: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	197, // 339: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	197, // 340: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	341, // [341:341] is the sub-list for method output_type
-	341, // [341:341] is the sub-list for method input_type
-	341, // [341:341] is the sub-list for extension type_name
-	339, // [339:341] is the sub-list for extension extendee
-	0,   // [0:339] is the sub-list for field type_name
+	113, // 82: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	114, // 83: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	115, // 84: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	112, // 85: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	116, // 86: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	104, // 87: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	75,  // 88: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	117, // 89: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	118, // 90: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	119, // 91: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	30,  // 92: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	32,  // 93: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	55,  // 94: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	53,  // 95: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	36,  // 96: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	66,  // 97: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	66,  // 98: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 99: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	66,  // 100: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	61,  // 101: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	18,  // 102: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	66,  // 103: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 104: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	66,  // 105: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 106: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	2,   // 107: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	68,  // 108: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	21,  // 109: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	69,  // 110: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	42,  // 111: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	43,  // 112: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	40,  // 113: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	77,  // 114: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	6,   // 115: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	66,  // 116: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	6,   // 117: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	66,  // 118: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,   // 119: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	8,   // 120: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 121: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	9,   // 122: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 123: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 124: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	66,  // 125: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 126: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	80,  // 127: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	67,  // 128: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	82,  // 129: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	66,  // 130: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	84,  // 131: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	70,  // 132: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	66,  // 133: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 134: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	85,  // 135: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	66,  // 136: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 137: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	8,   // 138: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 139: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	7,   // 140: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 141: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 142: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 143: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	67,  // 144: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	70,  // 145: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	66,  // 146: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 147: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	87,  // 148: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	66,  // 149: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	6,   // 150: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	66,  // 151: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 152: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	9,   // 153: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	66,  // 154: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	8,   // 155: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 156: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	9,   // 157: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 158: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 159: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	27,  // 160: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	66,  // 161: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	92,  // 162: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	7,   // 163: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	67,  // 164: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	92,  // 165: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	85,  // 166: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	7,   // 167: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	67,  // 168: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	7,   // 169: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	92,  // 170: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	95,  // 171: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	70,  // 172: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	7,   // 173: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	82,  // 174: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	92,  // 175: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	66,  // 176: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	99,  // 177: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	70,  // 178: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	100, // 179: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	87,  // 180: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	80,  // 181: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	67,  // 182: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	41,  // 183: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	41,  // 184: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	118, // 185: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	120, // 186: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	67,  // 187: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	13,  // 188: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	123, // 189: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	125, // 190: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	26,  // 191: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	127, // 192: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	128, // 193: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	33,  // 194: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	35,  // 195: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	34,  // 196: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	46,  // 197: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	43,  // 198: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	40,  // 199: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	44,  // 200: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	42,  // 201: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	24,  // 202: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	122, // 203: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	7,   // 204: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 205: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	5,   // 206: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	124, // 207: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 208: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 209: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	123, // 210: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	126, // 211: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	132, // 212: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	146, // 213: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	148, // 214: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	161, // 215: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	168, // 216: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	170, // 217: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	172, // 218: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	175, // 219: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	177, // 220: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	180, // 221: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	182, // 222: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	185, // 223: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	187, // 224: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	191, // 225: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	189, // 226: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	194, // 227: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	150, // 228: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	133, // 229: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	135, // 230: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	137, // 231: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	142, // 232: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	139, // 233: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	165, // 234: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	144, // 235: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	156, // 236: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	158, // 237: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	151, // 238: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	98,  // 239: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	130, // 240: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	50,  // 241: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	13,  // 242: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	147, // 243: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	149, // 244: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	162, // 245: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	169, // 246: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	171, // 247: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	173, // 248: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	176, // 249: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	179, // 250: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	181, // 251: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	184, // 252: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	186, // 253: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	188, // 254: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	193, // 255: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	190, // 256: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	195, // 257: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	21,  // 258: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	134, // 259: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	136, // 260: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	138, // 261: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	143, // 262: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	140, // 263: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	166, // 264: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	145, // 265: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	157, // 266: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	159, // 267: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	152, // 268: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	154, // 269: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	13,  // 270: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	77,  // 271: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	32,  // 272: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	30,  // 273: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 274: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 275: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 276: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 277: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	32,  // 278: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	141, // 279: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	34,  // 280: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	13,  // 281: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	34,  // 282: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	35,  // 283: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	32,  // 284: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	37,  // 285: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	13,  // 286: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	13,  // 287: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	15,  // 288: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	28,  // 289: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	21,  // 290: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	153, // 291: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	21,  // 292: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	2,   // 293: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	13,  // 294: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	155, // 295: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	121, // 296: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	15,  // 297: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	21,  // 298: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	24,  // 299: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	160, // 300: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	21,  // 301: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	13,  // 302: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	164, // 303: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	163, // 304: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	21,  // 305: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	13,  // 306: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	167, // 307: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	163, // 308: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	15,  // 309: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	13,  // 310: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	26,  // 311: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	29,  // 312: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	13,  // 313: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	26,  // 314: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 315: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	13,  // 316: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	174, // 317: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	26,  // 318: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	25,  // 319: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	28,  // 320: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	1,   // 321: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	178, // 322: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	46,  // 323: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	42,  // 324: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	40,  // 325: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	43,  // 326: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	44,  // 327: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	39,  // 328: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	183, // 329: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	17,  // 330: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	41,  // 331: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	41,  // 332: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	41,  // 333: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	2,   // 334: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	192, // 335: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	196, // 336: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	197, // 337: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	2,   // 338: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	7,   // 339: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	198, // 340: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	198, // 341: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	342, // [342:342] is the sub-list for method output_type
+	342, // [342:342] is the sub-list for method input_type
+	342, // [342:342] is the sub-list for extension type_name
+	340, // [340:342] is the sub-list for extension extendee
+	0,   // [0:340] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -17790,6 +17896,7 @@ func file_meta_proto_init() {
 		(*Command_SetRebalance)(nil),
 		(*Command_SetReplication)(nil),
 		(*Command_SetVolumeWeight)(nil),
+		(*Command_SetLoadSteps)(nil),
 		(*Command_RaiseLevel)(nil),
 		(*Command_ReportMissing)(nil),
 		(*Command_AcceptClock)(nil),
@@ -17806,9 +17913,9 @@ func file_meta_proto_init() {
 		(*BatchOp_Move)(nil),
 	}
 	file_meta_proto_msgTypes[105].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[111].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[113].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[119].OneofWrappers = []any{
+	file_meta_proto_msgTypes[112].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[114].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[120].OneofWrappers = []any{
 		(*Result_Bucket)(nil),
 		(*Result_Put)(nil),
 		(*Result_Deletes)(nil),
@@ -17826,7 +17933,7 @@ func file_meta_proto_init() {
 		(*Result_Worker)(nil),
 		(*Result_Moved)(nil),
 	}
-	file_meta_proto_msgTypes[127].OneofWrappers = []any{
+	file_meta_proto_msgTypes[128].OneofWrappers = []any{
 		(*Query_GetBucket)(nil),
 		(*Query_ListBuckets)(nil),
 		(*Query_GetObject)(nil),
@@ -17856,7 +17963,7 @@ func file_meta_proto_init() {
 		(*Query_Inlines)(nil),
 		(*Query_GetObjects)(nil),
 	}
-	file_meta_proto_msgTypes[129].OneofWrappers = []any{
+	file_meta_proto_msgTypes[130].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
 		(*Answer_ListBuckets)(nil),
 		(*Answer_GetObject)(nil),
@@ -17886,14 +17993,14 @@ func file_meta_proto_init() {
 		(*Answer_Inlines)(nil),
 		(*Answer_GetObjects)(nil),
 	}
-	file_meta_proto_msgTypes[135].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   196,
+			NumMessages:   197,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -131,6 +131,9 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_SetVolumeWeight:
 		s.needs(2)
 		s.inSetVolumeWeight(o.SetVolumeWeight)
+	case *Command_SetLoadSteps:
+		s.needs(11)
+		s.inSetLoadSteps(o.SetLoadSteps)
 	case *Command_RaiseLevel:
 		s.inRaiseLevel(o.RaiseLevel)
 	case *Command_ReportMissing:
@@ -808,6 +811,9 @@ func (s *Survey) inReleaseShard(x *ReleaseShard) {
 		return
 	}
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Early {
+		s.needs(11)
+	}
 }
 
 func (s *Survey) inSetRebalance(x *SetRebalance) {
@@ -825,6 +831,13 @@ func (s *Survey) inSetReplication(x *SetReplication) {
 }
 
 func (s *Survey) inSetVolumeWeight(x *SetVolumeWeight) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+}
+
+func (s *Survey) inSetLoadSteps(x *SetLoadSteps) {
 	if x == nil {
 		return
 	}
@@ -938,6 +951,12 @@ func (s *Survey) inVolumeRow(x *VolumeRow) {
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
 	if x.Weight != nil {
 		s.needs(2)
+	}
+	if x.LoadSteps != 0 {
+		s.needs(11)
+	}
+	if x.LoadChangedMs != 0 {
+		s.needs(11)
 	}
 }
 

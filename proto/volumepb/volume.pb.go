@@ -677,9 +677,10 @@ type StatsReply struct {
 	WriteFailures uint64 `protobuf:"varint,27,opt,name=write_failures,json=writeFailures,proto3" json:"write_failures,omitempty"`
 	// As the collector last saw them: blobs that are prepared and of which it is not known here
 	// whether they were published, the epoch of the oldest (0 without any).
-	InDoubt       uint64 `protobuf:"varint,40,opt,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
-	InDoubtEpoch  uint64 `protobuf:"varint,41,opt,name=in_doubt_epoch,json=inDoubtEpoch,proto3" json:"in_doubt_epoch,omitempty"`
-	InDoubtSeenMs int64  `protobuf:"varint,42,opt,name=in_doubt_seen_ms,json=inDoubtSeenMs,proto3" json:"in_doubt_seen_ms,omitempty"` // since the collector looked; negative: not since the volume was opened
+	InDoubt       uint64    `protobuf:"varint,40,opt,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
+	InDoubtEpoch  uint64    `protobuf:"varint,41,opt,name=in_doubt_epoch,json=inDoubtEpoch,proto3" json:"in_doubt_epoch,omitempty"`
+	InDoubtSeenMs int64     `protobuf:"varint,42,opt,name=in_doubt_seen_ms,json=inDoubtSeenMs,proto3" json:"in_doubt_seen_ms,omitempty"` // since the collector looked; negative: not since the volume was opened
+	Load          *DiskLoad `protobuf:"bytes,140,opt,name=load,proto3" json:"load,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -882,6 +883,115 @@ func (x *StatsReply) GetInDoubtSeenMs() int64 {
 	return 0
 }
 
+func (x *StatsReply) GetLoad() *DiskLoad {
+	if x != nil {
+		return x.Load
+	}
+	return nil
+}
+
+// DiskLoad counts the reads and writes of a volume's disk since the volume was opened. Times are in
+// nanoseconds, and include those of operations that are still running.
+type DiskLoad struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	OpenNs        int64                  `protobuf:"varint,1,opt,name=open_ns,json=openNs,proto3" json:"open_ns,omitempty"` // since the volume was opened
+	BusyNs        int64                  `protobuf:"varint,2,opt,name=busy_ns,json=busyNs,proto3" json:"busy_ns,omitempty"` // with at least one operation running
+	Reads         int64                  `protobuf:"varint,3,opt,name=reads,proto3" json:"reads,omitempty"`
+	ReadNs        int64                  `protobuf:"varint,4,opt,name=read_ns,json=readNs,proto3" json:"read_ns,omitempty"`
+	ReadBytes     int64                  `protobuf:"varint,5,opt,name=read_bytes,json=readBytes,proto3" json:"read_bytes,omitempty"`
+	Writes        int64                  `protobuf:"varint,6,opt,name=writes,proto3" json:"writes,omitempty"` // of groups of blobs, with their fsync
+	WriteNs       int64                  `protobuf:"varint,7,opt,name=write_ns,json=writeNs,proto3" json:"write_ns,omitempty"`
+	WriteBytes    int64                  `protobuf:"varint,8,opt,name=write_bytes,json=writeBytes,proto3" json:"write_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskLoad) Reset() {
+	*x = DiskLoad{}
+	mi := &file_volume_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskLoad) ProtoMessage() {}
+
+func (x *DiskLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_volume_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskLoad.ProtoReflect.Descriptor instead.
+func (*DiskLoad) Descriptor() ([]byte, []int) {
+	return file_volume_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *DiskLoad) GetOpenNs() int64 {
+	if x != nil {
+		return x.OpenNs
+	}
+	return 0
+}
+
+func (x *DiskLoad) GetBusyNs() int64 {
+	if x != nil {
+		return x.BusyNs
+	}
+	return 0
+}
+
+func (x *DiskLoad) GetReads() int64 {
+	if x != nil {
+		return x.Reads
+	}
+	return 0
+}
+
+func (x *DiskLoad) GetReadNs() int64 {
+	if x != nil {
+		return x.ReadNs
+	}
+	return 0
+}
+
+func (x *DiskLoad) GetReadBytes() int64 {
+	if x != nil {
+		return x.ReadBytes
+	}
+	return 0
+}
+
+func (x *DiskLoad) GetWrites() int64 {
+	if x != nil {
+		return x.Writes
+	}
+	return 0
+}
+
+func (x *DiskLoad) GetWriteNs() int64 {
+	if x != nil {
+		return x.WriteNs
+	}
+	return 0
+}
+
+func (x *DiskLoad) GetWriteBytes() int64 {
+	if x != nil {
+		return x.WriteBytes
+	}
+	return 0
+}
+
 // FetchRequest is of at most 256 blobs and 64 MiB.
 type FetchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -893,7 +1003,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_volume_proto_msgTypes[12]
+	mi := &file_volume_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -905,7 +1015,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[12]
+	mi := &file_volume_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -918,7 +1028,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{12}
+	return file_volume_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FetchRequest) GetBlobs() []*FetchBlob {
@@ -948,7 +1058,7 @@ type FetchBlob struct {
 
 func (x *FetchBlob) Reset() {
 	*x = FetchBlob{}
-	mi := &file_volume_proto_msgTypes[13]
+	mi := &file_volume_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1070,7 @@ func (x *FetchBlob) String() string {
 func (*FetchBlob) ProtoMessage() {}
 
 func (x *FetchBlob) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[13]
+	mi := &file_volume_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1083,7 @@ func (x *FetchBlob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchBlob.ProtoReflect.Descriptor instead.
 func (*FetchBlob) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{13}
+	return file_volume_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FetchBlob) GetId() []byte {
@@ -1024,7 +1134,7 @@ type FetchSource struct {
 
 func (x *FetchSource) Reset() {
 	*x = FetchSource{}
-	mi := &file_volume_proto_msgTypes[14]
+	mi := &file_volume_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1146,7 @@ func (x *FetchSource) String() string {
 func (*FetchSource) ProtoMessage() {}
 
 func (x *FetchSource) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[14]
+	mi := &file_volume_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1159,7 @@ func (x *FetchSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSource.ProtoReflect.Descriptor instead.
 func (*FetchSource) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{14}
+	return file_volume_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FetchSource) GetNumber() uint32 {
@@ -1089,7 +1199,7 @@ type FetchReply struct {
 
 func (x *FetchReply) Reset() {
 	*x = FetchReply{}
-	mi := &file_volume_proto_msgTypes[15]
+	mi := &file_volume_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1211,7 @@ func (x *FetchReply) String() string {
 func (*FetchReply) ProtoMessage() {}
 
 func (x *FetchReply) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[15]
+	mi := &file_volume_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1224,7 @@ func (x *FetchReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchReply.ProtoReflect.Descriptor instead.
 func (*FetchReply) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{15}
+	return file_volume_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FetchReply) GetResults() []*FetchResult {
@@ -1138,7 +1248,7 @@ type FetchResult struct {
 
 func (x *FetchResult) Reset() {
 	*x = FetchResult{}
-	mi := &file_volume_proto_msgTypes[16]
+	mi := &file_volume_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1150,7 +1260,7 @@ func (x *FetchResult) String() string {
 func (*FetchResult) ProtoMessage() {}
 
 func (x *FetchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[16]
+	mi := &file_volume_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1163,7 +1273,7 @@ func (x *FetchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchResult.ProtoReflect.Descriptor instead.
 func (*FetchResult) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{16}
+	return file_volume_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FetchResult) GetOutcome() uint32 {
@@ -1223,7 +1333,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_volume_proto_msgTypes[17]
+	mi := &file_volume_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1235,7 +1345,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[17]
+	mi := &file_volume_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1248,7 +1358,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{17}
+	return file_volume_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckRequest) GetPacked() []byte {
@@ -1289,7 +1399,7 @@ type CheckReply struct {
 
 func (x *CheckReply) Reset() {
 	*x = CheckReply{}
-	mi := &file_volume_proto_msgTypes[18]
+	mi := &file_volume_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1411,7 @@ func (x *CheckReply) String() string {
 func (*CheckReply) ProtoMessage() {}
 
 func (x *CheckReply) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[18]
+	mi := &file_volume_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1424,7 @@ func (x *CheckReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckReply.ProtoReflect.Descriptor instead.
 func (*CheckReply) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{18}
+	return file_volume_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckReply) GetVerdicts() []byte {
@@ -1340,7 +1450,7 @@ type DigestsRequest struct {
 
 func (x *DigestsRequest) Reset() {
 	*x = DigestsRequest{}
-	mi := &file_volume_proto_msgTypes[19]
+	mi := &file_volume_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1462,7 @@ func (x *DigestsRequest) String() string {
 func (*DigestsRequest) ProtoMessage() {}
 
 func (x *DigestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[19]
+	mi := &file_volume_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1475,7 @@ func (x *DigestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestsRequest.ProtoReflect.Descriptor instead.
 func (*DigestsRequest) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{19}
+	return file_volume_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DigestsRequest) GetShards() uint32 {
@@ -1386,7 +1496,7 @@ type DigestsReply struct {
 
 func (x *DigestsReply) Reset() {
 	*x = DigestsReply{}
-	mi := &file_volume_proto_msgTypes[20]
+	mi := &file_volume_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1508,7 @@ func (x *DigestsReply) String() string {
 func (*DigestsReply) ProtoMessage() {}
 
 func (x *DigestsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[20]
+	mi := &file_volume_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1521,7 @@ func (x *DigestsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestsReply.ProtoReflect.Descriptor instead.
 func (*DigestsReply) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{20}
+	return file_volume_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DigestsReply) GetPacked() []byte {
@@ -1430,7 +1540,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_volume_proto_msgTypes[21]
+	mi := &file_volume_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1442,7 +1552,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[21]
+	mi := &file_volume_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1455,7 +1565,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{21}
+	return file_volume_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CompactRequest) GetDead() float64 {
@@ -1476,7 +1586,7 @@ type CompactReply struct {
 
 func (x *CompactReply) Reset() {
 	*x = CompactReply{}
-	mi := &file_volume_proto_msgTypes[22]
+	mi := &file_volume_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +1598,7 @@ func (x *CompactReply) String() string {
 func (*CompactReply) ProtoMessage() {}
 
 func (x *CompactReply) ProtoReflect() protoreflect.Message {
-	mi := &file_volume_proto_msgTypes[22]
+	mi := &file_volume_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +1611,7 @@ func (x *CompactReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactReply.ProtoReflect.Descriptor instead.
 func (*CompactReply) Descriptor() ([]byte, []int) {
-	return file_volume_proto_rawDescGZIP(), []int{22}
+	return file_volume_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CompactReply) GetSegments() uint64 {
@@ -1570,7 +1680,7 @@ const file_volume_proto_rawDesc = "" +
 	"\rcluster_epoch\x18\x04 \x01(\x04R\fclusterEpoch\x12\x1f\n" +
 	"\vshard_epoch\x18\x05 \x01(\x04R\n" +
 	"shardEpoch\"\x0e\n" +
-	"\fStatsRequest\"\xc3\x05\n" +
+	"\fStatsRequest\"\xf4\x05\n" +
 	"\n" +
 	"StatsReply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12 \n" +
@@ -1600,7 +1710,19 @@ const file_volume_proto_rawDesc = "" +
 	"\x0ewrite_failures\x18\x1b \x01(\x04R\rwriteFailures\x12\x19\n" +
 	"\bin_doubt\x18( \x01(\x04R\ainDoubt\x12$\n" +
 	"\x0ein_doubt_epoch\x18) \x01(\x04R\finDoubtEpoch\x12'\n" +
-	"\x10in_doubt_seen_ms\x18* \x01(\x03R\rinDoubtSeenMs\"z\n" +
+	"\x10in_doubt_seen_ms\x18* \x01(\x03R\rinDoubtSeenMs\x12/\n" +
+	"\x04load\x18\x8c\x01 \x01(\v2\x1a.minikv.volume.v1.DiskLoadR\x04load\"\xde\x01\n" +
+	"\bDiskLoad\x12\x17\n" +
+	"\aopen_ns\x18\x01 \x01(\x03R\x06openNs\x12\x17\n" +
+	"\abusy_ns\x18\x02 \x01(\x03R\x06busyNs\x12\x14\n" +
+	"\x05reads\x18\x03 \x01(\x03R\x05reads\x12\x17\n" +
+	"\aread_ns\x18\x04 \x01(\x03R\x06readNs\x12\x1d\n" +
+	"\n" +
+	"read_bytes\x18\x05 \x01(\x03R\treadBytes\x12\x16\n" +
+	"\x06writes\x18\x06 \x01(\x03R\x06writes\x12\x19\n" +
+	"\bwrite_ns\x18\a \x01(\x03R\awriteNs\x12\x1f\n" +
+	"\vwrite_bytes\x18\b \x01(\x03R\n" +
+	"writeBytes\"z\n" +
 	"\fFetchRequest\x121\n" +
 	"\x05blobs\x18\x01 \x03(\v2\x1b.minikv.volume.v1.FetchBlobR\x05blobs\x127\n" +
 	"\asources\x18\x02 \x03(\v2\x1d.minikv.volume.v1.FetchSourceR\asources\"\x8d\x01\n" +
@@ -1674,7 +1796,7 @@ func file_volume_proto_rawDescGZIP() []byte {
 	return file_volume_proto_rawDescData
 }
 
-var file_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_volume_proto_goTypes = []any{
 	(*Frame)(nil),          // 0: minikv.volume.v1.Frame
 	(*PrepareReply)(nil),   // 1: minikv.volume.v1.PrepareReply
@@ -1688,55 +1810,57 @@ var file_volume_proto_goTypes = []any{
 	(*StatReply)(nil),      // 9: minikv.volume.v1.StatReply
 	(*StatsRequest)(nil),   // 10: minikv.volume.v1.StatsRequest
 	(*StatsReply)(nil),     // 11: minikv.volume.v1.StatsReply
-	(*FetchRequest)(nil),   // 12: minikv.volume.v1.FetchRequest
-	(*FetchBlob)(nil),      // 13: minikv.volume.v1.FetchBlob
-	(*FetchSource)(nil),    // 14: minikv.volume.v1.FetchSource
-	(*FetchReply)(nil),     // 15: minikv.volume.v1.FetchReply
-	(*FetchResult)(nil),    // 16: minikv.volume.v1.FetchResult
-	(*CheckRequest)(nil),   // 17: minikv.volume.v1.CheckRequest
-	(*CheckReply)(nil),     // 18: minikv.volume.v1.CheckReply
-	(*DigestsRequest)(nil), // 19: minikv.volume.v1.DigestsRequest
-	(*DigestsReply)(nil),   // 20: minikv.volume.v1.DigestsReply
-	(*CompactRequest)(nil), // 21: minikv.volume.v1.CompactRequest
-	(*CompactReply)(nil),   // 22: minikv.volume.v1.CompactReply
+	(*DiskLoad)(nil),       // 12: minikv.volume.v1.DiskLoad
+	(*FetchRequest)(nil),   // 13: minikv.volume.v1.FetchRequest
+	(*FetchBlob)(nil),      // 14: minikv.volume.v1.FetchBlob
+	(*FetchSource)(nil),    // 15: minikv.volume.v1.FetchSource
+	(*FetchReply)(nil),     // 16: minikv.volume.v1.FetchReply
+	(*FetchResult)(nil),    // 17: minikv.volume.v1.FetchResult
+	(*CheckRequest)(nil),   // 18: minikv.volume.v1.CheckRequest
+	(*CheckReply)(nil),     // 19: minikv.volume.v1.CheckReply
+	(*DigestsRequest)(nil), // 20: minikv.volume.v1.DigestsRequest
+	(*DigestsReply)(nil),   // 21: minikv.volume.v1.DigestsReply
+	(*CompactRequest)(nil), // 22: minikv.volume.v1.CompactRequest
+	(*CompactReply)(nil),   // 23: minikv.volume.v1.CompactReply
 }
 var file_volume_proto_depIdxs = []int32{
-	13, // 0: minikv.volume.v1.FetchRequest.blobs:type_name -> minikv.volume.v1.FetchBlob
-	14, // 1: minikv.volume.v1.FetchRequest.sources:type_name -> minikv.volume.v1.FetchSource
-	16, // 2: minikv.volume.v1.FetchReply.results:type_name -> minikv.volume.v1.FetchResult
-	0,  // 3: minikv.volume.v1.Volume.Prepare:input_type -> minikv.volume.v1.Frame
-	0,  // 4: minikv.volume.v1.Volume.PrepareSmall:input_type -> minikv.volume.v1.Frame
-	2,  // 5: minikv.volume.v1.Volume.ReadAt:input_type -> minikv.volume.v1.ReadRequest
-	3,  // 6: minikv.volume.v1.Volume.Commit:input_type -> minikv.volume.v1.BlobIDs
-	3,  // 7: minikv.volume.v1.Volume.Abort:input_type -> minikv.volume.v1.BlobIDs
-	3,  // 8: minikv.volume.v1.Volume.Delete:input_type -> minikv.volume.v1.BlobIDs
-	5,  // 9: minikv.volume.v1.Volume.List:input_type -> minikv.volume.v1.ListRequest
-	8,  // 10: minikv.volume.v1.Volume.Stat:input_type -> minikv.volume.v1.StatRequest
-	10, // 11: minikv.volume.v1.Volume.Stats:input_type -> minikv.volume.v1.StatsRequest
-	12, // 12: minikv.volume.v1.Volume.Fetch:input_type -> minikv.volume.v1.FetchRequest
-	17, // 13: minikv.volume.v1.Volume.Check:input_type -> minikv.volume.v1.CheckRequest
-	19, // 14: minikv.volume.v1.Volume.Digests:input_type -> minikv.volume.v1.DigestsRequest
-	21, // 15: minikv.volume.v1.Volume.Compact:input_type -> minikv.volume.v1.CompactRequest
-	7,  // 16: minikv.volume.v1.Volume.Fence:input_type -> minikv.volume.v1.FenceRequest
-	1,  // 17: minikv.volume.v1.Volume.Prepare:output_type -> minikv.volume.v1.PrepareReply
-	1,  // 18: minikv.volume.v1.Volume.PrepareSmall:output_type -> minikv.volume.v1.PrepareReply
-	0,  // 19: minikv.volume.v1.Volume.ReadAt:output_type -> minikv.volume.v1.Frame
-	4,  // 20: minikv.volume.v1.Volume.Commit:output_type -> minikv.volume.v1.Done
-	4,  // 21: minikv.volume.v1.Volume.Abort:output_type -> minikv.volume.v1.Done
-	4,  // 22: minikv.volume.v1.Volume.Delete:output_type -> minikv.volume.v1.Done
-	6,  // 23: minikv.volume.v1.Volume.List:output_type -> minikv.volume.v1.ListPage
-	9,  // 24: minikv.volume.v1.Volume.Stat:output_type -> minikv.volume.v1.StatReply
-	11, // 25: minikv.volume.v1.Volume.Stats:output_type -> minikv.volume.v1.StatsReply
-	15, // 26: minikv.volume.v1.Volume.Fetch:output_type -> minikv.volume.v1.FetchReply
-	18, // 27: minikv.volume.v1.Volume.Check:output_type -> minikv.volume.v1.CheckReply
-	20, // 28: minikv.volume.v1.Volume.Digests:output_type -> minikv.volume.v1.DigestsReply
-	22, // 29: minikv.volume.v1.Volume.Compact:output_type -> minikv.volume.v1.CompactReply
-	4,  // 30: minikv.volume.v1.Volume.Fence:output_type -> minikv.volume.v1.Done
-	17, // [17:31] is the sub-list for method output_type
-	3,  // [3:17] is the sub-list for method input_type
-	3,  // [3:3] is the sub-list for extension type_name
-	3,  // [3:3] is the sub-list for extension extendee
-	0,  // [0:3] is the sub-list for field type_name
+	12, // 0: minikv.volume.v1.StatsReply.load:type_name -> minikv.volume.v1.DiskLoad
+	14, // 1: minikv.volume.v1.FetchRequest.blobs:type_name -> minikv.volume.v1.FetchBlob
+	15, // 2: minikv.volume.v1.FetchRequest.sources:type_name -> minikv.volume.v1.FetchSource
+	17, // 3: minikv.volume.v1.FetchReply.results:type_name -> minikv.volume.v1.FetchResult
+	0,  // 4: minikv.volume.v1.Volume.Prepare:input_type -> minikv.volume.v1.Frame
+	0,  // 5: minikv.volume.v1.Volume.PrepareSmall:input_type -> minikv.volume.v1.Frame
+	2,  // 6: minikv.volume.v1.Volume.ReadAt:input_type -> minikv.volume.v1.ReadRequest
+	3,  // 7: minikv.volume.v1.Volume.Commit:input_type -> minikv.volume.v1.BlobIDs
+	3,  // 8: minikv.volume.v1.Volume.Abort:input_type -> minikv.volume.v1.BlobIDs
+	3,  // 9: minikv.volume.v1.Volume.Delete:input_type -> minikv.volume.v1.BlobIDs
+	5,  // 10: minikv.volume.v1.Volume.List:input_type -> minikv.volume.v1.ListRequest
+	8,  // 11: minikv.volume.v1.Volume.Stat:input_type -> minikv.volume.v1.StatRequest
+	10, // 12: minikv.volume.v1.Volume.Stats:input_type -> minikv.volume.v1.StatsRequest
+	13, // 13: minikv.volume.v1.Volume.Fetch:input_type -> minikv.volume.v1.FetchRequest
+	18, // 14: minikv.volume.v1.Volume.Check:input_type -> minikv.volume.v1.CheckRequest
+	20, // 15: minikv.volume.v1.Volume.Digests:input_type -> minikv.volume.v1.DigestsRequest
+	22, // 16: minikv.volume.v1.Volume.Compact:input_type -> minikv.volume.v1.CompactRequest
+	7,  // 17: minikv.volume.v1.Volume.Fence:input_type -> minikv.volume.v1.FenceRequest
+	1,  // 18: minikv.volume.v1.Volume.Prepare:output_type -> minikv.volume.v1.PrepareReply
+	1,  // 19: minikv.volume.v1.Volume.PrepareSmall:output_type -> minikv.volume.v1.PrepareReply
+	0,  // 20: minikv.volume.v1.Volume.ReadAt:output_type -> minikv.volume.v1.Frame
+	4,  // 21: minikv.volume.v1.Volume.Commit:output_type -> minikv.volume.v1.Done
+	4,  // 22: minikv.volume.v1.Volume.Abort:output_type -> minikv.volume.v1.Done
+	4,  // 23: minikv.volume.v1.Volume.Delete:output_type -> minikv.volume.v1.Done
+	6,  // 24: minikv.volume.v1.Volume.List:output_type -> minikv.volume.v1.ListPage
+	9,  // 25: minikv.volume.v1.Volume.Stat:output_type -> minikv.volume.v1.StatReply
+	11, // 26: minikv.volume.v1.Volume.Stats:output_type -> minikv.volume.v1.StatsReply
+	16, // 27: minikv.volume.v1.Volume.Fetch:output_type -> minikv.volume.v1.FetchReply
+	19, // 28: minikv.volume.v1.Volume.Check:output_type -> minikv.volume.v1.CheckReply
+	21, // 29: minikv.volume.v1.Volume.Digests:output_type -> minikv.volume.v1.DigestsReply
+	23, // 30: minikv.volume.v1.Volume.Compact:output_type -> minikv.volume.v1.CompactReply
+	4,  // 31: minikv.volume.v1.Volume.Fence:output_type -> minikv.volume.v1.Done
+	18, // [18:32] is the sub-list for method output_type
+	4,  // [4:18] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_volume_proto_init() }
@@ -1750,7 +1874,7 @@ func file_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_volume_proto_rawDesc), len(file_volume_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
