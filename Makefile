@@ -28,7 +28,7 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 HOMEPAGE ?= $(shell git config remote.origin.url | sed -En -e 's,^git@([^:]+):,https://\1/,' -e 's,^https://([^/@]*@)?(.*[^/])$$,https://\2,' -e 's,\.git$$,,' -e '/^https:/p')
 RELEASE  ?= $(or $(and $(HOMEPAGE),$(HOMEPAGE)/releases/download/$(VERSION)),file://$(CURDIR)/bin/packages)
 
-.PHONY: help run build binary image image-minio install uninstall manual packages shared test test-packages test-processes moves race check fmt vet staticcheck arch generated bench microbench enginebench fuzz e2e proto docs clean
+.PHONY: help run build binary image image-minio install uninstall manual packages shared test test-packages test-processes moves race check fmt vet staticcheck arch generated bench microbench enginebench fuzz e2e proto docs console console-pictures clean
 
 build: binary bin/share/man/man1/minikv.1 ## one static binary, bin/minikv, and its manual, bin/share
 
@@ -162,6 +162,13 @@ proto: ## regenerate proto/metapb from proto/*.proto
 
 docs: ## regenerate the reference pages in docs/reference from the code
 	$(GO) run ./cmd/internal/reference docs/reference
+
+CONSOLE = gateway/internal/console
+console: ## bundle the web console's source into the committed folder dist; needs Node.js
+	cd $(CONSOLE)/src && npm ci --no-audit --no-fund --loglevel=error && npm run --silent check && npm run --silent build
+
+console-pictures: binary ## screenshots of every page of the console, bin/pictures; needs Node.js and Chromium
+	cd e2e/console && npm ci --no-audit --no-fund --loglevel=error && PICTURES=$(CURDIR)/bin/pictures npx playwright test views
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / {printf "%-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)

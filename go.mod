@@ -2,6 +2,8 @@ module minikv
 
 go 1.26.0
 
+ignore node_modules
+
 tool (
 	google.golang.org/protobuf/cmd/protoc-gen-go
 	honnef.co/go/tools/cmd/staticcheck

@@ -21,6 +21,7 @@ type field struct {
 	name, comment string
 	owner         string // the name of the Go struct that declares it; empty if that has none
 	typ           types.Type
+	optional      bool // omitted if it is empty
 }
 
 // fields returns the members of a struct, with those of embedded structs. It leaves out request
@@ -37,12 +38,12 @@ func (s *schema) fields(t types.Type) (all []field) {
 	members := t.Underlying().(*types.Struct)
 	for i := range members.NumFields() {
 		f, tag := members.Field(i), reflect.StructTag(members.Tag(i))
-		name, _, _ := strings.Cut(tag.Get("json"), ",")
+		name, options, _ := strings.Cut(tag.Get("json"), ",")
 		switch {
 		case f.Embedded():
 			all = append(all, s.fields(f.Type())...)
 		case f.Exported() && name != "-" && tag.Get("here") != "no":
-			all = append(all, field{cmp.Or(name, f.Name()), s.comments[f.Pos()], owner, f.Type()})
+			all = append(all, field{cmp.Or(name, f.Name()), s.comments[f.Pos()], owner, f.Type(), strings.Contains(options, "omit")})
 		}
 	}
 	return all

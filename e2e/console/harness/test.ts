@@ -1,0 +1,80 @@
+// The fixtures of all tests. A violation of the content security policy, a script error or a request
+// to another host fails any test.
+import { type BrowserContext, test as base, expect, type Locator, type Page } from "@playwright/test";
+import { type Credentials, root, Store, type StoreOptions } from "./store";
+
+export { expect };
+
+/** Whether the tests run at their full sizes. */
+export const full = !!process.env.MINIKV_TEST_FULL;
+
+/** Collects what must not happen in a browser context. Tests that provoke some of it remove those entries. */
+export function watch(context: BrowserContext): string[] {
+  const violations: string[] = [];
+  context.on("weberror", (error) => violations.push(`script error: ${error.error().stack}`));
+  context.on("console", (message) => {
+    if (/Content.Security.Policy/i.test(message.text())) violations.push(message.text());
+  });
+  context.on("request", (request) => {
+    const { protocol, hostname } = new URL(request.url());
+    if (protocol.startsWith("http") && !/^(127\.0\.0\.1|localhost|.*\.test)$/.test(hostname)) {
+      violations.push(`request to ${request.url()}`);
+    }
+  });
+  return violations;
+}
+
+interface TestFixtures {
+  violations: string[];
+  /** Starts a store that only this test uses. */
+  startStore: (options?: StoreOptions) => Promise<Store>;
+}
+
+interface WorkerFixtures {
+  /** One process that the tests share. Each test uses buckets and users of its own. */
+  store: Store;
+}
+
+export const test = base.extend<TestFixtures, WorkerFixtures>({
+  violations: [
+    async ({ context }, use) => {
+      const violations = watch(context);
+      await use(violations);
+      expect(violations).toEqual([]);
+    },
+    { auto: true },
+  ],
+  startStore: async ({}, use) => {
+    const stores: Store[] = [];
+    await use(async (options) => {
+      const store = await Store.start(options);
+      stores.push(store);
+      return store;
+    });
+    await Promise.all(stores.map((store) => store.stop()));
+  },
+  store: [
+    async ({}, use) => {
+      const store = await Store.start();
+      await use(store);
+      await store.stop();
+    },
+    { scope: "worker" },
+  ],
+});
+
+/** Opens an address of the console, which may have a route, and signs in. */
+export async function signIn(page: Page, url: string, as: Credentials = root): Promise<void> {
+  await page.goto(url);
+  await page.getByLabel("Access key").fill(as.accessKey);
+  await page.getByLabel("Secret key").fill(as.secretKey);
+  await page.getByRole("button", { name: "Sign in", exact: true }).click();
+  await expect(page.locator(".frame")).toBeAttached();
+}
+
+/** Returns the command that a form shows. */
+export async function shownCommand(form: Locator): Promise<string> {
+  const details = form.locator(".show-command");
+  if ((await details.getAttribute("open")) === null) await details.getByText("Show command").click();
+  return (await details.locator("pre").textContent()) ?? "";
+}

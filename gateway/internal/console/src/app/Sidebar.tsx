@@ -1,0 +1,91 @@
+import { Check, Keyboard, LogOut, Monitor, Moon, Sun } from "lucide";
+import type { MenuEntry } from "../lib/area";
+import { healthOf, useStatus } from "../lib/health";
+import { isDenied } from "../lib/http";
+import { useRefusal } from "../lib/permissions";
+import { href, route } from "../lib/router";
+import { session, signOut, user } from "../lib/session";
+import { type Theme, theme } from "../lib/theme";
+import { Icon } from "../ui/Icon";
+import { Menu, type MenuItem } from "../ui/Menu";
+import { Status } from "../ui/Values";
+import { areas } from "./areas";
+import { Logo } from "./Logo";
+import { showShortcuts } from "./Shortcuts";
+
+const sections = ["", "Storage", "Access", "Cluster", "Monitoring"];
+
+/** Returns the menu entries that the user is allowed to open. */
+export function useMenu(): MenuEntry[] {
+  return areas.flatMap((area) => area.menu).filter((entry) => useRefusal(entry.needs) === "");
+}
+
+function themeItem(value: Theme, label: string, icon: MenuItem["icon"]): MenuItem {
+  const run = () => {
+    theme.value = value;
+  };
+  return { label, icon: theme.value === value ? Check : icon, run };
+}
+
+export function Sidebar() {
+  const entries = useMenu();
+  const status = useStatus();
+  const health = healthOf(status);
+  const { name, kind, account } = user();
+  const kinds = { root: "Root user", dev: "Development mode", user: `Account ${account}`, role: "Role session" };
+  return (
+    <div class="sidebar">
+      <nav aria-label="Main">
+        <a href="#/" class="home">
+          <Logo />
+        </a>
+        {sections.map((section) => {
+          const shown = entries.filter((entry) => entry.section === section);
+          return (
+            shown.length > 0 && (
+              <div key={section} class="section">
+                {section && <p>{section}</p>}
+                {shown.map(({ label, icon, path }) => (
+                  <a
+                    key={path}
+                    href={href([path])}
+                    aria-current={path === (route.value.path[0] ?? "") ? "page" : undefined}
+                  >
+                    <Icon icon={icon} />
+                    {label}
+                  </a>
+                ))}
+              </div>
+            )
+          );
+        })}
+      </nav>
+      <footer>
+        {(status.data || status.error !== undefined) && !isDenied(status.error) && (
+          <a href="#/" class="health">
+            <Status tone={health.tone}>{health.word}</Status>
+            <span class="muted small">{session().version}</span>
+          </a>
+        )}
+        <Menu
+          class="account"
+          items={[
+            themeItem("light", "Light theme", Sun),
+            themeItem("dark", "Dark theme", Moon),
+            themeItem("system", "System theme", Monitor),
+            { label: "Keyboard shortcuts", icon: Keyboard, run: showShortcuts },
+            kind !== "dev" && { label: "Sign out", icon: LogOut, run: signOut },
+          ]}
+        >
+          <span class="avatar" aria-hidden="true">
+            {[...name][0]?.toUpperCase()}
+          </span>
+          <span class="grow">
+            <strong>{name}</strong>
+            <span class="muted small">{kinds[kind]}</span>
+          </span>
+        </Menu>
+      </footer>
+    </div>
+  );
+}

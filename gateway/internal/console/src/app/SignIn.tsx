@@ -1,0 +1,111 @@
+import { LogIn } from "lucide";
+import { useEffect, useState } from "preact/hooks";
+import { messageOf } from "../lib/http";
+import { navigate, route } from "../lib/router";
+import { session, signIn, signOut, startOIDC } from "../lib/session";
+import { Button } from "../ui/Button";
+import { Dialog } from "../ui/Dialog";
+import { Field, Input } from "../ui/Field";
+import { Notice } from "../ui/States";
+import { Logo } from "./Logo";
+
+/** Where a second window ends after a sign-in with the identity provider. It then closes itself. */
+export const signedInRoute = "signed-in";
+
+export const plaintextWarning =
+  "This connection is not encrypted. Others on the network can read your credentials and data.";
+
+function SignInForm({ failure = "", again }: { failure?: string; again?: boolean }) {
+  const { key_sign_in, key_sign_in_refusal, oidc, plaintext, user } = session();
+  const [accessKey, setAccessKey] = useState(user?.access_key ?? "");
+  const [secretKey, setSecretKey] = useState("");
+  const [error, setError] = useState(failure);
+  const [busy, setBusy] = useState(false);
+  const fromProvider = route.value.path[0] === "sign-in";
+
+  const withKey = async (event: Event) => {
+    event.preventDefault();
+    setBusy(true);
+    try {
+      await signIn(accessKey.trim(), secretKey);
+      if (fromProvider) navigate("#/", { replace: true });
+    } catch (e) {
+      setError(messageOf(e));
+    }
+    setBusy(false);
+  };
+  const withProvider = async () => {
+    // A second window keeps this page's forms and uploads alive.
+    const target = again ? open("about:blank") : window;
+    try {
+      const back = again ? `#/${signedInRoute}` : (!fromProvider && location.hash) || "#/";
+      if (!target) throw new Error("The browser blocked the sign-in window. Allow pop-ups for this page.");
+      const url = await startOIDC(back);
+      if (again) target.opener = null;
+      target.location.href = url;
+    } catch (e) {
+      if (again) target?.close();
+      setError(messageOf(e));
+    }
+  };
+  return (
+    <div class="stack">
+      {plaintext && <Notice tone="warn">{plaintextWarning}</Notice>}
+      {error && <Notice tone="bad">{error}</Notice>}
+      {oidc && (
+        <Button kind="primary" icon={LogIn} onClick={withProvider}>
+          Sign in with {oidc.label}
+        </Button>
+      )}
+      {oidc && key_sign_in && <p class="divider">or use an access key</p>}
+      {key_sign_in ? (
+        <form class="stack" onSubmit={withKey}>
+          <Field label="Access key">
+            <Input value={accessKey} onChange={setAccessKey} autocomplete="username" required />
+          </Field>
+          <Field label="Secret key">
+            <Input type="password" value={secretKey} onChange={setSecretKey} autocomplete="current-password" required />
+          </Field>
+          <Button type="submit" kind={oidc ? "plain" : "primary"} busy={busy}>
+            Sign in
+          </Button>
+        </form>
+      ) : (
+        <Notice tone={oidc ? "info" : "warn"} title="Sign-in with an access key is disabled">
+          <p>{key_sign_in_refusal}</p>
+        </Notice>
+      )}
+    </div>
+  );
+}
+
+export function SignInPage({ failure }: { failure: string }) {
+  useEffect(() => {
+    document.title = "Sign in · minikv";
+    document.querySelector<HTMLElement>(".sign-in :is(button, input)")?.focus();
+  }, []);
+  return (
+    <main class="sign-in">
+      <Logo />
+      <div class="card stack">
+        <div>
+          <h1>Sign in</h1>
+          <p class="muted">to the object store at {location.host}</p>
+        </div>
+        <SignInForm failure={failure} />
+      </div>
+      {session().key_sign_in && (
+        <p class="muted small">First time here? The server printed the root user's keys when it first started.</p>
+      )}
+    </main>
+  );
+}
+
+export function SignInDialog() {
+  return (
+    <Dialog title="Your session has ended" locked footer={<Button onClick={signOut}>Sign out</Button>}>
+      <p class="muted">Sign in again to continue. Your open forms and uploads are kept.</p>
+      <SignInForm again />
+    </Dialog>
+  );
+}

@@ -1,0 +1,45 @@
+// What the signed-in user may do. The answers only shape the page: the server decides each request.
+import { type Signal, signal } from "@preact/signals";
+import { admin } from "./admin";
+import { user } from "./session";
+
+/** "root" for the operations of the store's root user, or an IAM action with its resource. */
+export type Permission = "root" | { action: string; resource?: string; context?: Record<string, string[]> };
+
+interface Entry {
+  refusal: Signal<string | undefined>;
+  asked: number;
+}
+
+const maxAge = 30_000;
+const entries = new Map<string, Entry>();
+let batch: [Exclude<Permission, "root">, Entry][] = [];
+
+async function ask(): Promise<void> {
+  const asked = batch;
+  batch = [];
+  const Checks = asked.map(([p]) => ({ Action: p.action, Resource: p.resource, Context: p.context }));
+  const answer = await admin<{ Results: { Allowed: boolean }[] }>("iam/CheckPermissions", { Checks }).catch(() => {});
+  asked.forEach(([{ action, resource }, entry], i) => {
+    // Without an answer the action is offered, and the server's response explains any refusal.
+    const allowed = answer?.Results[i]?.Allowed ?? true;
+    entry.refusal.value = allowed ? "" : `You need the permission ${action}${resource ? ` on ${resource}` : ""}.`;
+  });
+}
+
+/**
+ * Returns why the user lacks a permission: "" if it is granted, and undefined until the server has
+ * answered. A component that calls it renders again when the answer arrives.
+ */
+export function useRefusal(permission: Permission | undefined): string | undefined {
+  if (!permission || user().root) return "";
+  if (permission === "root") return "Only the store's root user can do this.";
+  const key = JSON.stringify(permission);
+  const entry = entries.get(key) ?? { refusal: signal<string | undefined>(undefined), asked: 0 };
+  entries.set(key, entry);
+  if (Date.now() - entry.asked > maxAge) {
+    entry.asked = Date.now();
+    if (batch.push([permission, entry]) === 1) setTimeout(ask);
+  }
+  return entry.refusal.value;
+}

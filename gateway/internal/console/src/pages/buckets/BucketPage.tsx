@@ -1,0 +1,76 @@
+// The heading and tabs that a bucket's objects and its settings share.
+import { Globe, History, Lock, ShieldCheck } from "lucide";
+import type { ComponentChildren } from "preact";
+import type { Bucket } from "../../lib/buckets";
+import { bytes, plural } from "../../lib/format";
+import { href, route } from "../../lib/router";
+import type { Commands } from "../../ui/Command";
+import { Page, Tabs } from "../../ui/Page";
+import { Badge } from "../../ui/Values";
+
+export function BucketBadges({ bucket }: { bucket?: Bucket }) {
+  return (
+    <>
+      {bucket?.Public && (
+        <Badge tone="warn" icon={Globe}>
+          Public
+        </Badge>
+      )}
+      {bucket?.Versioning === "Enabled" && <Badge icon={History}>Versioned</Badge>}
+      {bucket?.Versioning === "Suspended" && <Badge icon={History}>Versioning suspended</Badge>}
+      {bucket?.ObjectLock && <Badge icon={Lock}>Object lock</Badge>}
+      {bucket?.Encryption && bucket.Encryption !== "none" && <Badge icon={ShieldCheck}>Encrypted</Badge>}
+    </>
+  );
+}
+
+const tabs = {
+  "": "Objects",
+  settings: "Settings",
+  access: "Access",
+  lifecycle: "Lifecycle",
+  web: "Web",
+  uploads: "Incomplete uploads",
+};
+
+interface Props {
+  name: string;
+  /** The result of findBucket, once it is known. */
+  bucket?: Bucket;
+  actions?: ComponentChildren;
+  command?: Commands;
+  fill?: boolean;
+  children: ComponentChildren;
+}
+
+export function BucketPage({ name, bucket, children, ...rest }: Props) {
+  const usage = bucket?.Usage;
+  const current = route.value.path[2] ?? "";
+  return (
+    <Page
+      {...rest}
+      title={name}
+      parents={[{ label: "Buckets", href: href(["buckets"]) }]}
+      badges={
+        <>
+          <BucketBadges bucket={bucket} />
+          {usage && (
+            <span class="muted small">
+              {plural(usage.Objects, "object")} · {bytes(usage.Bytes)}
+            </span>
+          )}
+        </>
+      }
+    >
+      <Tabs
+        label="Bucket"
+        tabs={Object.entries(tabs).map(([tab, label]) => ({
+          label,
+          href: href(tab ? ["buckets", name, tab] : ["buckets", name]),
+          current: tab === current,
+        }))}
+      />
+      {children}
+    </Page>
+  );
+}

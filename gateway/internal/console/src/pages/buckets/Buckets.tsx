@@ -1,0 +1,171 @@
+import { Database, Folder, FolderOpen, Plus, Settings } from "lucide";
+import { useState } from "preact/hooks";
+import { type Bucket, listBuckets } from "../../lib/buckets";
+import { aws, minikv } from "../../lib/command";
+import { bytes, count, plural } from "../../lib/format";
+import { useQuery } from "../../lib/query";
+import { href, navigate, param, setParams } from "../../lib/router";
+import { Button } from "../../ui/Button";
+import { FormDialog, openDialog } from "../../ui/Dialog";
+import { Field, Filter, Input } from "../../ui/Field";
+import { Icon } from "../../ui/Icon";
+import { Menu } from "../../ui/Menu";
+import { Card, Page } from "../../ui/Page";
+import { Empty, Loaded, NoMatch } from "../../ui/States";
+import { type Column, Table } from "../../ui/Table";
+import { Meter, Name, Size, Time } from "../../ui/Values";
+import { BucketBadges } from "./BucketPage";
+import { createBucket } from "./CreateBucket";
+import "./buckets.css";
+
+function OpenByName() {
+  const [path, setPath] = useState("");
+  const [name = "", ...folder] = path
+    .trim()
+    .replace(/^s3:\/\//, "")
+    .split("/");
+  return (
+    <FormDialog
+      title="Open a bucket by name"
+      submit="Open"
+      command={aws(["s3", "ls", `s3://${name}/${folder.join("/")}`])}
+      onSubmit={async () => navigate(href(["buckets", name], { prefix: folder.join("/") }))}
+    >
+      <Field label="Bucket or folder" hint="For a bucket that is not in the list, such as one of another account.">
+        <Input value={path} onChange={setPath} placeholder="bucket/folder/" required />
+      </Field>
+    </FormDialog>
+  );
+}
+
+function BucketName({ bucket }: { bucket: Bucket }) {
+  return (
+    <div class="bucket-name">
+      <a class="row" href={href(["buckets", bucket.Name])}>
+        <Icon icon={Database} />
+        {bucket.Name}
+      </a>
+      {!bucket.List &&
+        bucket.Prefixes?.map(({ Prefix }) => (
+          <a class="row folder" key={Prefix} href={href(["buckets", bucket.Name], { prefix: Prefix })}>
+            <Icon icon={Folder} />
+            <Name value={Prefix} />
+          </a>
+        ))}
+    </div>
+  );
+}
+
+function Quota({ bucket: { Name: name, Usage: usage } }: { bucket: Bucket }) {
+  if (!usage?.QuotaBytes && !usage?.QuotaObjects) return null;
+  const share = Math.max(
+    usage.Bytes / (usage.QuotaBytes || Infinity),
+    usage.Objects / (usage.QuotaObjects || Infinity),
+  );
+  const limits = [
+    usage.QuotaBytes && bytes(usage.QuotaBytes),
+    usage.QuotaObjects && plural(usage.QuotaObjects, "object"),
+  ];
+  return (
+    <div class="row quota">
+      <Meter value={share} max={1} label={`Quota of ${name}`} warn />
+      <span class="muted small nowrap">
+        {Math.round(share * 100)}% of {limits.filter(Boolean).join(", ")}
+      </span>
+    </div>
+  );
+}
+
+const columns: Column<Bucket>[] = [
+  { title: "Name", sort: (b) => b.Name, cell: (b) => <BucketName bucket={b} /> },
+  {
+    title: "Features",
+    cell: (b) => (
+      <div class="row wrap features">
+        <BucketBadges bucket={b} />
+      </div>
+    ),
+  },
+  {
+    title: "Objects",
+    numeric: true,
+    sort: (b) => b.Usage?.Objects ?? -1,
+    cell: (b) => b.Usage && count(b.Usage.Objects),
+  },
+  {
+    title: "Size",
+    numeric: true,
+    sort: (b) => b.Usage?.Bytes ?? -1,
+    cell: (b) => b.Usage && <Size value={b.Usage.Bytes} />,
+  },
+  { title: "Quota", optional: true, cell: (b) => <Quota bucket={b} /> },
+  {
+    title: "Created",
+    optional: true,
+    sort: (b) => b.CreationDate ?? "",
+    cell: (b) => b.CreationDate && <Time value={b.CreationDate} />,
+  },
+  {
+    title: "",
+    cell: ({ Name: name }) => (
+      <Menu
+        label={`Actions for ${name}`}
+        items={[
+          {
+            label: "Browse objects",
+            icon: FolderOpen,
+            run: () => navigate(href(["buckets", name])),
+            command: aws(["s3", "ls", `s3://${name}/`]),
+          },
+          { label: "Settings", icon: Settings, run: () => navigate(href(["buckets", name, "settings"])) },
+        ]}
+      />
+    ),
+  },
+];
+
+export function Buckets() {
+  const query = useQuery(listBuckets, [], { poll: 15_000 });
+  const filter = param("filter");
+  const create = (
+    <Button kind="primary" icon={Plus} needs={{ action: "s3:CreateBucket" }} onClick={createBucket}>
+      Create bucket
+    </Button>
+  );
+  return (
+    <Page title="Buckets" description="The buckets that you can use." command={minikv(["buckets"])} actions={create}>
+      <div class="toolbar">
+        <Filter label="Filter buckets" value={filter} onChange={(value) => setParams({ filter: value })} />
+        <Button kind="quiet" icon={FolderOpen} onClick={() => openDialog(<OpenByName />)}>
+          Open by name
+        </Button>
+      </div>
+      <Card flush>
+        <Loaded query={query}>
+          {(all) => (
+            <Table
+              label="Buckets"
+              columns={columns}
+              rows={all.filter((b) => b.Name.includes(filter.trim().toLowerCase()))}
+              rowKey={(b) => b.Name}
+              empty={
+                all.length > 0 ? (
+                  <NoMatch clear={() => setParams({ filter: undefined })} />
+                ) : (
+                  <Empty
+                    icon={Database}
+                    title="No buckets yet"
+                    action={create}
+                    command={aws(["s3", "mb", "s3://my-bucket"])}
+                  >
+                    A bucket holds objects, and has its own access rules and settings.
+                  </Empty>
+                )
+              }
+            />
+          )}
+        </Loaded>
+      </Card>
+    </Page>
+  );
+}

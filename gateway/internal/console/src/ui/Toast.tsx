@@ -1,0 +1,71 @@
+// Short messages about results, and the live region for screen readers.
+import { signal } from "@preact/signals";
+import { CircleAlert, CircleCheck, Info, X } from "lucide";
+import { useEffect, useRef } from "preact/hooks";
+import { isAborted, messageOf } from "../lib/http";
+import { reloadAll } from "../lib/query";
+import { Icon } from "./Icon";
+
+const icons = { good: CircleCheck, info: Info, bad: CircleAlert };
+
+interface Message {
+  text: string;
+  tone: keyof typeof icons;
+}
+
+const shown = signal<Message[]>([]);
+const spoken = signal("");
+
+/** Reports a result to screen readers only. */
+export function announce(text: string): void {
+  spoken.value = text;
+}
+
+function dismiss(message: Message): void {
+  shown.value = shown.value.filter((m) => m !== message);
+}
+
+/** Shows a message. Errors stay until the user dismisses them. */
+export function toast(text: string, tone: Message["tone"] = "good"): void {
+  const message = { text, tone };
+  shown.value = [...shown.value.filter((m) => m.text !== text).slice(-2), message];
+  announce(text);
+  if (tone !== "bad") setTimeout(() => dismiss(message), 5000);
+}
+
+export function toastError(error: unknown): void {
+  if (!isAborted(error)) toast(messageOf(error), "bad");
+}
+
+/** Runs a change that needs no form, reports its result, and reloads the page's data. */
+export async function runAction(action: () => Promise<unknown>, done: string): Promise<void> {
+  await action().then(() => toast(done), toastError);
+  reloadAll();
+}
+
+export function Toasts() {
+  const ref = useRef<HTMLDivElement>(null);
+  // Showing the popover again puts it above a dialog that opened in the meantime.
+  useEffect(() => {
+    ref.current?.togglePopover(false);
+    ref.current?.togglePopover(shown.value.length > 0);
+  }, [shown.value]);
+  return (
+    <>
+      <div class="sr-only" role="status">
+        {spoken.value}
+      </div>
+      <div class="toasts" popover="manual" ref={ref}>
+        {shown.value.map((message) => (
+          <div class={`toast ${message.tone}`} key={message.text}>
+            <Icon icon={icons[message.tone]} />
+            <span>{message.text}</span>
+            <button type="button" class="button quiet square" aria-label="Dismiss" onClick={() => dismiss(message)}>
+              <Icon icon={X} />
+            </button>
+          </div>
+        ))}
+      </div>
+    </>
+  );
+}
