@@ -43,6 +43,7 @@ import (
 	"time"
 
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/volume/store"
 )
 
@@ -102,12 +103,22 @@ func (s *Server) Shards(n uint32) error {
 
 // Prepare is that of the store, unless the blob's shard has moved on (Fence): errs.StaleShardEpoch.
 func (s *Server) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error) {
+	ctx, span := tracing.Start(ctx, "volume.prepare")
+	defer func() { span.End(err) }()
 	end, err := s.fences.begin(id, ep.Shard)
 	if err != nil {
 		return false, err
 	}
 	defer end()
 	return s.Store.Prepare(ctx, id, ep, data)
+}
+
+// ReadAt is that of the store.
+func (s *Server) ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error) {
+	ctx, span := tracing.Start(ctx, "volume.read")
+	n, err := s.Store.ReadAt(ctx, id, dst, off)
+	span.Int("minikv.bytes", int64(n)).End(err)
+	return n, err
 }
 
 // Start lets the collector run, until Stop, and ask runs.

@@ -15,6 +15,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
+	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -42,6 +43,8 @@ type proposal struct {
 	weight int
 	state  atomic.Int32
 	done   chan outcome // 1: never blocks
+	span   tracing.Span
+	queued time.Time // only if the span is recording
 }
 
 type outcome struct {
@@ -66,7 +69,8 @@ type proposer struct {
 	apply    func(entry []byte) applyFuture
 	isLeader func() bool
 	now      func() time.Time
-	alone    func() bool // no one else has to store an entry; nil: never
+	alone    func() bool  // no one else has to store an entry; nil: never
+	appends  *appendTimes // for spans; may be nil
 
 	queue  chan *proposal
 	slots  chan struct{}
@@ -102,8 +106,10 @@ func newProposer(apply func([]byte) applyFuture, isLeader func() bool, now func(
 // propose gives the result that the command has once it is applied. errs.NotLeader,
 // errs.NotProposed: it surely never will be. errs.LimitExceeded: it is too large, and was not
 // proposed. errs.IndeterminateResult: it may be applied, now or later.
-func (p *proposer) propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
+func (p *proposer) propose(ctx context.Context, c *metapb.Command) (_ *metapb.Result, err error) {
 	const op = "consensus.Propose"
+	_, span := tracing.Start(ctx, "raft.propose")
+	defer func() { span.End(err) }()
 	if !p.isLeader() {
 		return nil, errs.E(op, errs.NotLeader, "this coordinator is not the leader")
 	}
@@ -112,6 +118,9 @@ func (p *proposer) propose(ctx context.Context, c *metapb.Command) (*metapb.Resu
 		return nil, errs.Wrap(op, err)
 	}
 	q := &proposal{raw: raw, level: level, weight: meta.Weight(c), done: make(chan outcome, 1)}
+	if span.Recording() {
+		q.span, q.queued = span, time.Now()
+	}
 	select {
 	case <-p.stop:
 		return nil, errs.E(op, errs.NotProposed, "shutting down")
@@ -285,10 +294,13 @@ func (p *proposer) gather(first *proposal) (group []*proposal, carried *proposal
 func (p *proposer) send(group []*proposal, slots int) {
 	p.proposed.Add(uint64(len(group)))
 	p.entries.Add(1)
-	f := p.apply(p.encodeEntry(group))
+	entry := p.encodeEntry(group)
+	trace := traceEntry(group, len(entry))
+	f := p.apply(entry)
 	go func() {
 		defer p.release(slots)
 		results, err := entryOutcome(f, len(group))
+		trace.end(f, err, p.appends)
 		if errs.Is(err, errs.IndeterminateResult) {
 			p.unknown.Add(uint64(len(group)))
 		}

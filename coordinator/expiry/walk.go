@@ -13,6 +13,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/lifecycle"
+	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -52,7 +53,11 @@ func (w *Walker) Step(ctx context.Context, now time.Time) (more bool, err error)
 			return false, errs.Wrap(op, err)
 		}
 	}
-	return true, errs.Wrap(op, w.page(ctx, now))
+	ctx, span := tracing.StartRoot(ctx, "lifecycle.page")
+	span.Text("aws.s3.bucket", w.walk.GetBucket())
+	err = w.page(ctx, now)
+	span.End(err)
+	return true, errs.Wrap(op, err)
 }
 
 // begin starts the walk of a day, if it has not been and a bucket has rules.

@@ -10,6 +10,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -141,12 +142,15 @@ func (q *Queue) batch(ctx context.Context, t *topology, to *metapb.VolumeRow, jo
 	for i, v := range from {
 		sources[i] = t.volumes[v]
 	}
+	ctx, span := tracing.StartRoot(ctx, "repair.batch")
+	span.Int("minikv.volume", int64(to.Number)).Int("minikv.blobs", int64(len(jobs))).Int("minikv.bytes", bytes)
 	call, cancel := context.WithTimeout(ctx, batchMax)
 	got, err := q.cfg.Volumes.Fetch(call, to, wants, sources)
 	cancel()
 	if err == nil && len(got) != len(jobs) {
 		err = errs.E("repair.batch", errs.Other, "%d outcomes of %d blobs", len(got), len(jobs))
 	}
+	defer span.End(err)
 	if err != nil {
 		q.failed(ctx, to.Number, err)
 		return false

@@ -91,6 +91,8 @@ var only = map[string][]string{
 	"github.com/knadh/koanf":              {"minikv/cmd", "minikv/internal/config"},
 	"github.com/gorilla/mux":              {"minikv/gateway/rest"},
 	"google.golang.org/grpc":              {"minikv/internal/rpc", "minikv/cmd"},
+	"go.opentelemetry.io":                 {"minikv/internal/tracing"},
+	"minikv/internal/tracing/otlp":        {"minikv/cmd/minikv/node"},
 	"github.com/aws/aws-sdk-go-v2":        {"minikv/cmd", "minikv/internal/s3client"},
 	"github.com/go-jose/go-jose/v4":       {"minikv/gateway/oidc"},
 	"github.com/minio/minio-go/v7":        {"minikv/e2e"},

@@ -34,6 +34,7 @@ type Record struct {
 	BytesIn   int64     `json:"bytes_in"`
 	BytesOut  int64     `json:"bytes_out"`
 	Seconds   float64   `json:"seconds"`
+	TraceID   string    `json:"trace_id,omitempty"`
 }
 
 // textMax bounds a text, in bytes: names that are too long are refused, but recorded.

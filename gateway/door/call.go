@@ -16,6 +16,7 @@ import (
 
 	"minikv/gateway/audit"
 	"minikv/gateway/rates"
+	"minikv/internal/tracing"
 )
 
 // Call is one request on its way through a port: what metrics and the log tell of it. A port's own
@@ -25,6 +26,8 @@ type Call struct {
 	ID        string // in the answer and in the log
 	Operation string // of a fixed set of names, for metrics
 	Quiet     bool   // asked every few seconds: the line is for debugging only
+	Probe     bool   // set before Begin: a health check or a scrape, which is never traced
+	TraceID   string // of its span or its traceparent header; "": none, or tracing is off
 	Status    int    // 0: no header was sent
 	In, Out   int64  // bytes of bodies
 	Code      string // of the error that was answered; "": none
@@ -39,6 +42,7 @@ type Call struct {
 	port    *Port
 	visitor Visitor
 	audited bool
+	span    tracing.Span
 	w       http.ResponseWriter
 	r       *http.Request
 	start   time.Time
@@ -72,6 +76,7 @@ func (p *Port) Begin(v Visitor, w http.ResponseWriter, r *http.Request) {
 	c.visitor, c.port, c.w, c.r, c.start, c.ID = v, p, w, r, time.Now(), p.newID()
 	p.running.Add(1)
 	p.meter.running.Inc()
+	c.startSpan()
 }
 
 // End ends it, however it ended; only as a deferred call. A panic that is not net/http's own is
@@ -92,7 +97,8 @@ func (p *Port) End(v Visitor) {
 		c.Code = ClientClosed
 	}
 	c.Took, c.Broken = time.Since(c.start), broken != nil
-	p.meter.ended(c.Operation, c.Status, c.Code, c.Took, c.In, c.Out)
+	p.meter.ended(c.Operation, c.Status, c.Code, c.Took, c.In, c.Out, c.exemplar())
+	c.endSpan()
 	p.tell(v)
 	c.audit(c.Out)
 	if broken != nil {
@@ -125,8 +131,12 @@ func (p *Port) tell(v Visitor) {
 		clear(room[:]) // they hold on to the request
 		logFields.Put(room)
 	}()
-	entry.Write(v.Line(append(room[:0], zap.String("request_id", c.ID), zap.String("operation", c.Operation),
-		zap.String("method", c.r.Method)))...)
+	fields := v.Line(append(room[:0], zap.String("request_id", c.ID), zap.String("operation", c.Operation),
+		zap.String("method", c.r.Method)))
+	if c.TraceID != "" {
+		fields = append(fields, zap.String("trace_id", c.TraceID))
+	}
+	entry.Write(fields...)
 }
 
 // changes says that the request may change something.
@@ -140,7 +150,7 @@ func (c *Call) audit(out int64) {
 		return
 	}
 	c.audited = true
-	c.port.audit.Write(c.changes(), c.visitor.Audited(audit.Record{Time: c.start, RequestID: c.ID, Operation: c.Operation,
+	c.port.audit.Write(c.changes(), c.visitor.Audited(audit.Record{Time: c.start, RequestID: c.ID, TraceID: c.TraceID, Operation: c.Operation,
 		Status: c.Status, Code: c.Code, BytesIn: c.In, BytesOut: out, Seconds: audit.Since(c.start)})...)
 }
 
@@ -156,7 +166,7 @@ func (c *Call) level() zapcore.Level {
 }
 
 // logFieldsMax is how many fields a line of the access log has at most.
-const logFieldsMax = 18
+const logFieldsMax = 19
 
 // logFields are used again: cores write or copy the fields of an entry, and keep none.
 var logFields = sync.Pool{New: func() any { return new([logFieldsMax]zap.Field) }}

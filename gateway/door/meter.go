@@ -49,13 +49,13 @@ func (m *Meter) register(reg prometheus.Registerer, more ...prometheus.Collector
 }
 
 // ended counts a request that ended.
-func (m *Meter) ended(operation string, status int, code string, took time.Duration, in, out int64) {
+func (m *Meter) ended(operation string, status int, code string, took time.Duration, in, out int64, traceID string) {
 	m.running.Dec()
 	if m.requests == nil {
-		m.seconds.WithLabelValues(operation, statusText(status)).Observe(took.Seconds())
+		telemetry.Observe(m.seconds.WithLabelValues(operation, statusText(status)), took, traceID)
 	} else {
 		m.requests.WithLabelValues(operation, statusText(status), code).Inc()
-		m.seconds.WithLabelValues(operation).Observe(took.Seconds())
+		telemetry.Observe(m.seconds.WithLabelValues(operation), took, traceID)
 	}
 	m.bytes.WithLabelValues("in").Add(float64(max(in, 0)))
 	m.bytes.WithLabelValues("out").Add(float64(max(out, 0)))

@@ -16,6 +16,7 @@ import (
 
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
+	"minikv/internal/tracing"
 )
 
 const (
@@ -68,8 +69,10 @@ func (v *Vault) Decrypt(ctx context.Context, key string, sealed []byte) ([]byte,
 	return base64.StdEncoding.DecodeString(a.Plaintext)
 }
 
-func (v *Vault) call(ctx context.Context, verb, key string, request map[string]string, into any) error {
+func (v *Vault) call(ctx context.Context, verb, key string, request map[string]string, into any) (err error) {
 	const op = "kms.Vault"
+	ctx, span := tracing.Start(ctx, "kms.request")
+	defer func() { span.Text("minikv.kms.operation", verb).End(err) }()
 	if strings.ContainsAny(key, "/?#") || strings.Trim(key, ".") == "" {
 		return s3.NewError(s3.CodeKMSNotFound, "Key '"+key+"' does not exist")
 	}

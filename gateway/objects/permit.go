@@ -10,6 +10,7 @@ import (
 	"minikv/gateway/iam/policy"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -178,7 +179,9 @@ func grant(b ruled, ask Ask) (Permit, error) {
 }
 
 // Allow asks for a write, before its body is read. errs.NoSuchBucket, *Denied.
-func (o *Objects) Allow(ctx context.Context, ask Ask) (Permit, error) {
+func (o *Objects) Allow(ctx context.Context, ask Ask) (_ Permit, err error) {
+	ctx, span := tracing.Start(ctx, "authorize")
+	defer func() { span.Text("minikv.action", string(ask.Action)).End(err) }()
 	if ask.Action == iam.PutObject { // spares the most frequent write its metadata read
 		if row := o.recent.get(ask.Bucket); row != nil {
 			if b, err := o.ruled(ctx, row); err == nil {

@@ -8,6 +8,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -75,7 +76,9 @@ func (o *Objects) judge(ctx context.Context, ask *Ask, row *metapb.BucketRow) er
 
 // mayKnow answers an ask for an object that was looked for. Who may not list the bucket is not told
 // that there is none; who may is, unless he is denied to look.
-func (o *Objects) mayKnow(ctx context.Context, ask *Ask, obj *Object) error {
+func (o *Objects) mayKnow(ctx context.Context, ask *Ask, obj *Object) (err error) {
+	ctx, span := tracing.Start(ctx, "authorize")
+	defer func() { span.Text("minikv.action", string(ask.Action)).End(err) }()
 	b, err := o.ruled(ctx, obj.Bucket)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/reach"
 	"minikv/internal/s3client"
+	"minikv/internal/tracing"
 	"minikv/sigv4"
 )
 
@@ -55,8 +56,11 @@ func newSource(d *document, secret string, client *reach.Client) *source {
 }
 
 // do makes a request. 404 is no answer; all else that is not as asked is an error.
-func (s *source) do(ctx context.Context, method, key string, query url.Values, header http.Header) (*http.Response, error) {
+func (s *source) do(ctx context.Context, method, key string, query url.Values, header http.Header) (_ *http.Response, err error) {
 	const op = "origin"
+	ctx, span := tracing.Start(ctx, "origin.request")
+	span.Text("http.request.method", method)
+	defer func() { span.End(err) }()
 	a, err := s.client.Send(ctx, s3client.Request{Method: method, Bucket: s.bucket, Key: key, Query: query, Header: header})
 	refused := new(s3client.Error)
 	switch {

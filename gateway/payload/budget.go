@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
+	"minikv/internal/tracing"
 )
 
 // The last quarter of the common part (of the memory for answers, which begin small when it is
@@ -103,7 +104,10 @@ func (b *Budget) acquire(ctx context.Context, who *holder, n int64) (grant, erro
 	}
 	b.mu.Unlock()
 
-	if err := b.await(ctx, w); err != nil && !b.leave(w) {
+	_, span := tracing.Start(ctx, "memory.wait")
+	err := b.await(ctx, w)
+	span.Int("minikv.bytes", n).End(err)
+	if err != nil && !b.leave(w) {
 		return grant{}, err
 	}
 	return w.got, nil

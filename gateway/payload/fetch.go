@@ -6,6 +6,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -79,6 +80,7 @@ func (s *Store) readFrom(ctx context.Context, number uint32, p piece, buf []byte
 	if !ok {
 		return errs.E("payload.fetch", errs.Unavailable, "volume %d is not reachable", number)
 	}
+	ctx, span := tracing.StartBlob(ctx, "blob.read", p.id, number, len(dst))
 	vctx := limit(ctx, s.opt.VolumeTimeout)
 	reads := s.near.reading(number)
 	reads.Add(1)
@@ -91,6 +93,7 @@ func (s *Store) readFrom(ctx context.Context, number uint32, p piece, buf []byte
 	if err == nil {
 		err = p.open(buf)
 	}
+	span.End(err)
 	if err != nil && ctx.Err() == nil {
 		s.report(number, p.id, err)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -241,7 +242,9 @@ func (a *attempt) run(ctx context.Context) error {
 
 func (a *attempt) prepare(l *lane) {
 	ctx, cancel := context.WithTimeout(l.ctx, a.w.s.opt.VolumeTimeout)
+	ctx, span := tracing.StartBlob(ctx, "blob.write", a.id, l.number, int(a.b.size))
 	durable, err := l.volume.Prepare(ctx, a.id, object.Epochs{Cluster: a.epoch, Shard: a.row.Epoch}, a.b.data)
+	span.End(err)
 	cancel()
 	if err == nil && a.t.durable && !durable {
 		err = errs.E("payload.place", errs.Unavailable, "volume %d did not sync", l.number)

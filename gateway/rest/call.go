@@ -43,6 +43,7 @@ func (s *Server) bind(operation string, h handlerFunc) http.Handler {
 		c.body = &requestBody{call: &c.Call, src: r.Body, idle: s.cfg.IdleTimeout, control: control}
 		c.Operation, c.Headers = operation, r.Header
 		c.Quiet = operation == "live" || operation == "ready" // asked every few seconds, while the store opens too
+		c.Probe = operation == "metrics"
 		defer c.body.release()
 		s.pipeline.Serve(c, w, r)
 	})

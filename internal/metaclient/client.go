@@ -12,6 +12,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -191,7 +192,9 @@ var asker = &metapb.Asker{Level: object.LevelWorkers}
 //
 // If the request is made for a caller whose rules have changed since its gateway read them, they
 // are read anew before the answer is given: whatever is decided by it is decided by rules as new.
-func (c *Client) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
+func (c *Client) Read(ctx context.Context, q *metapb.Query) (_ *metapb.Answer, err error) {
+	ctx, span := tracing.Start(ctx, "metadata.read")
+	defer func() { span.Oneof("minikv.query", q.GetQ()).End(err) }()
 	q.Asker = asker
 	who := object.CallerOf(ctx)
 	if who == nil {

@@ -6,6 +6,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -34,8 +35,10 @@ func (c *Client) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, e
 	return r, err
 }
 
-func (c *Client) do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
+func (c *Client) do(ctx context.Context, cmd *metapb.Command) (_ *metapb.Result, err error) {
 	const op = "metaclient.Do"
+	ctx, span := tracing.Start(ctx, "metadata.write")
+	defer func() { span.Oneof("minikv.command", cmd.GetOp()).End(err) }()
 	deadline := time.Now().Add(c.cfg.RetryFor)
 	if cmd.GetRaiseLevel() != nil {
 		return c.raiseLevel(ctx, cmd)

@@ -9,6 +9,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/rpc/secure"
+	"minikv/internal/tracing"
 )
 
 // authInfo is a connection's session as gRPC carries it along.
@@ -47,7 +48,11 @@ func (c *creds) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, 
 	if err != nil {
 		return nil, nil, err
 	}
-	out, session, err := c.cfg.Server(context.Background(), conn, secure.GRPC, secure.Accept{Also: secure.Data})
+	accept := secure.Accept{Also: secure.Data}
+	if tracing.Enabled() {
+		accept.Features = secure.FeatureTraces
+	}
+	out, session, err := c.cfg.Server(context.Background(), conn, secure.GRPC, accept)
 	if err != nil {
 		guest.Leave()
 		if errs.Is(err, errs.AccessDenied) {

@@ -22,7 +22,7 @@ import (
 //
 // A request, little-endian:
 //
-//	 0  u8   version, 1
+//	 0  u8   version: 1, or 2 if a trace context follows the request
 //	 1  u8   what: 1 prepare, 2 read
 //	 2  u16  zero
 //	 4  u32  time that is left for it, in ms
@@ -36,6 +36,9 @@ import (
 //	88  u32  zero
 //	92  u32  CRC32C of bytes 0 to 91
 //
+// Version 2 is followed by 16B trace id, 8B span id and their u32 CRC32C. It is sent only for
+// sampled requests, to a server that announced secure.FeatureTraces in the handshake.
+//
 // Bytes travel in pieces of at most 256 KiB: u32 length, u32 sum, bytes. Those of a prepare end
 // where its length is reached, those of a read with a piece of length 0, failed or not. Pieces end
 // at multiples of 256 KiB in the blob. The sum is the CRC32C of 16B blob id, u64 offset in the
@@ -47,13 +50,14 @@ import (
 //	 9  3B   zero
 //	12  the failure: a google.rpc.Status
 const (
-	dataVersion    = 1
-	dataPrepare    = 1
-	dataRead       = 2
-	dataRequestLen = 96
-	dataAnswerLen  = 12
-	pieceHeaderLen = 8
-	incarnationLen = 32
+	dataVersion       = 1
+	dataVersionTraced = 2
+	dataPrepare       = 1
+	dataRead          = 2
+	dataRequestLen    = 96
+	dataAnswerLen     = 12
+	pieceHeaderLen    = 8
+	incarnationLen    = 32
 
 	// pieceMax fits the cache of one core, so that what is summed there is copied from there.
 	pieceMax   = 256 << 10
@@ -63,6 +67,7 @@ const (
 // dataRequest is a request's content.
 type dataRequest struct {
 	what   byte
+	traced bool // version 2
 	millis uint32
 	ref    VolumeRef
 	length uint32
@@ -82,6 +87,9 @@ func (q *dataRequest) put(b []byte) {
 	le := binary.LittleEndian
 	clear(b[:dataRequestLen])
 	b[0], b[1] = dataVersion, q.what
+	if q.traced {
+		b[0] = dataVersionTraced
+	}
 	le.PutUint32(b[4:], q.millis)
 	le.PutUint32(b[8:], q.ref.Number)
 	le.PutUint32(b[12:], q.length)
@@ -104,7 +112,7 @@ func parseDataRequest(b []byte) (dataRequest, error) {
 	if checksum(b[:92]) != le.Uint32(b[92:]) {
 		return dataRequest{}, errs.E(op, errs.Corrupt, "the checksum of a request is wrong")
 	}
-	if _, known := dataMethods[b[1]]; !known || b[0] != dataVersion || le.Uint16(b[2:]) != 0 || le.Uint32(b[88:]) != 0 {
+	if _, known := dataMethods[b[1]]; !known || b[0] != dataVersion && b[0] != dataVersionTraced || le.Uint16(b[2:]) != 0 || le.Uint32(b[88:]) != 0 {
 		return dataRequest{}, errs.E(op, errs.Unsupported, "request version %d, type %d", b[0], b[1])
 	}
 	incarnation := b[56 : 56+incarnationLen]
@@ -112,7 +120,7 @@ func parseDataRequest(b []byte) (dataRequest, error) {
 		incarnation = incarnation[:len(incarnation)-1]
 	}
 	q := dataRequest{
-		what: b[1], millis: le.Uint32(b[4:]), ref: VolumeRef{le.Uint32(b[8:]), string(incarnation)}, length: le.Uint32(b[12:]),
+		what: b[1], traced: b[0] == dataVersionTraced, millis: le.Uint32(b[4:]), ref: VolumeRef{le.Uint32(b[8:]), string(incarnation)}, length: le.Uint32(b[12:]),
 		id: object.BlobID(b[16:32]), epochs: object.Epochs{Cluster: le.Uint64(b[32:]), Shard: le.Uint64(b[40:])}, offset: le.Uint64(b[48:]),
 	}
 	if q.length == 0 || q.length > BlobMax || q.offset > BlobMax {

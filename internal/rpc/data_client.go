@@ -62,9 +62,8 @@ func (c *VolumeClient) prepareData(ctx context.Context, h frameHeader, data [][]
 	if !ok {
 		return false, r, nil, false
 	}
-	var b [dataRequestLen + pieceHeaderLen]byte
-	q.put(b[:])
-	head := b[:]
+	var b dataHead
+	head := b[:len(k.head(&b, q))+pieceHeaderLen]
 	in := pieces{data: data}
 	for off, total := 0, int(h.total); off < total && err == nil; head = b[:pieceHeaderLen] {
 		n := min(total-off, pieceMax)
@@ -127,9 +126,8 @@ func (c *VolumeClient) readData(ctx context.Context, id object.BlobID, dst []byt
 	if !ok {
 		return 0, r, nil, false
 	}
-	var b [dataRequestLen]byte
-	q.put(b[:])
-	if _, err = k.d.Write(b[:]); err != nil {
+	var b dataHead
+	if _, err = k.d.Write(k.head(&b, q)); err != nil {
 		err = brokenConn(err)
 	}
 	if err == nil {

@@ -33,10 +33,11 @@ const (
 // dataConn is a data connection of a client.
 type dataConn struct {
 	net.Conn
-	tls   bool
-	used  bool // by an earlier call: the peer may have closed it since
-	since time.Time
-	age   int // dataConns.age when it was made
+	tls    bool
+	traces bool // the server accepts requests of version 2
+	used   bool // by an earlier call: the peer may have closed it since
+	since  time.Time
+	age    int // dataConns.age when it was made
 }
 
 // dataConns are the data connections to one peer: those that are free, the one used last at the
@@ -112,7 +113,10 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 		return nil, false
 	}
 	c := &dataConn{Conn: conn, age: age}
-	_, c.tls = conn.(*tls.Conn)
+	if marked, ok := conn.(acceptsTraces); ok {
+		c.Conn, c.traces = marked.Conn, true
+	}
+	_, c.tls = c.Conn.(*tls.Conn)
 	if d.all == nil {
 		d.all = map[*dataConn]struct{}{}
 	}
@@ -212,6 +216,9 @@ func (d *dataConns) drop(c *dataConn) {
 // hangUp closes a connection without TLS's goodbye, for which Close would wait 5 s if
 // the peer does not read.
 func hangUp(c net.Conn) {
+	if marked, ok := c.(acceptsTraces); ok {
+		c = marked.Conn
+	}
 	if t, ok := c.(*tls.Conn); ok {
 		c = t.NetConn()
 	}

@@ -14,6 +14,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/rpc/secure"
+	"minikv/internal/tracing"
 )
 
 // dataServerConns bounds the data connections of a server; clients whose connections are
@@ -127,12 +128,16 @@ func (c *served) next() bool {
 	if err == nil {
 		err = c.allowed(&q)
 	}
+	var trace tracing.Ref
+	if err == nil && q.traced {
+		trace, err = readDataTrace(c.conn)
+	}
 	if err != nil { // no byte more of it is read
 		c.d.refusals.Warn("a call was refused", zap.Stringer("remote", c.conn.RemoteAddr()), zap.Stringer("caller", c.session.Peer), zap.Error(err))
 		c.refuse(err)
 		return false
 	}
-	return c.call(&q) && c.d.busy(c.conn, false)
+	return c.call(&q, trace) && c.d.busy(c.conn, false)
 }
 
 // refuse answers a request that is not carried out, as it was read.
@@ -157,10 +162,11 @@ func (c *served) allowed(q *dataRequest) error {
 }
 
 // call answers a request within its time.
-func (c *served) call(q *dataRequest) bool {
+func (c *served) call(q *dataRequest, trace tracing.Ref) bool {
 	left := min(time.Duration(q.millis)*time.Millisecond, timeoutOf(q.method()))
 	ctx, cancel := context.WithTimeout(context.WithValue(c.d.ctx, callerKey{}, c.session.Peer), left)
 	defer cancel()
+	ctx = tracing.WithRemote(ctx, trace)
 	c.until = time.Now().Add(left + time.Second) // the answer that time is up may still go out
 	c.late.Reset(left + time.Second)
 	if q.what == dataPrepare {
@@ -288,7 +294,9 @@ func (c *served) skip(left int) bool {
 
 func (c *served) read(ctx context.Context, q *dataRequest) bool {
 	off := q.offset
-	err := c.readTo(ctx, q, &off)
+	ctx, span := tracing.Start(ctx, "volume.read") // one span, not one for each piece
+	err := c.readTo(tracing.Detach(ctx), q, &off)
+	span.Int("minikv.bytes", int64(off-q.offset)).End(err)
 	switch {
 	case err == nil:
 		return true

@@ -212,7 +212,7 @@ func TestBrokenDataIsRefused(t *testing.T) {
 	}
 	for name, breaks := range map[string]func([]byte){
 		"a bit of the request": func(b []byte) { b[20] ^= 1 },
-		"a newer version":      func(b []byte) { b[0] = 2 },
+		"a newer version":      func(b []byte) { b[0] = 3 },
 		"a bit of the data":    func(b []byte) { b[len(b)-1] ^= 1 },
 		"a bit of the sum":     func(b []byte) { b[dataRequestLen+4] ^= 1 },
 		"a longer piece":       func(b []byte) { b[dataRequestLen]++ },

@@ -17,6 +17,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/rpc/secure"
+	"minikv/internal/tracing"
 )
 
 // Times of connecting.
@@ -34,8 +35,8 @@ type Pool struct {
 	lookup   func(ctx context.Context, host string) ([]netip.Addr, error)
 
 	// Observe, if set before the first call, hears how each call ended: host:port, method,
-	// time taken, our error.
-	Observe func(peer, method string, took time.Duration, err error)
+	// time taken, our error, and the id of its trace if it is sampled.
+	Observe func(peer, method string, took time.Duration, err error, traceID string)
 
 	mu     sync.Mutex // guards what follows
 	peers  map[peerKey]*Peer
@@ -90,7 +91,10 @@ func (p *Pool) connectData(ctx context.Context, addr string, e secure.Expect) (n
 	if err != nil {
 		return nil, errs.WrapKind("rpc.connect", errs.Unavailable, err)
 	}
-	out, _, err := p.security.Client(ctx, conn, secure.Data, e)
+	out, session, err := p.security.Client(ctx, conn, secure.Data, e)
+	if err == nil && session.Features&secure.FeatureTraces != 0 {
+		out = acceptsTraces{out}
+	}
 	return out, err
 }
 
@@ -142,7 +146,7 @@ type Peer struct {
 	way     *way
 	conn    *grpc.ClientConn
 	circuit circuit
-	observe func(peer, method string, took time.Duration, err error)
+	observe func(peer, method string, took time.Duration, err error, traceID string)
 	refused atomic.Pointer[error] // how the last handshake ended, if in distrust
 	silent  atomic.Pointer[error] // how the last call without an answer failed
 	data    *dataConns
@@ -198,7 +202,7 @@ func (p *Peer) start(ctx context.Context, method string, d *grpc.StreamDesc) (*c
 	}
 	c := p.begin(ctx, method)
 	var err error
-	if c.stream, err = p.conn.NewStream(c.ctx, d, method, grpc.MaxRetryRPCBufferSize(1)); err != nil {
+	if c.stream, err = p.conn.NewStream(withTrace(c.ctx), d, method, grpc.MaxRetryRPCBufferSize(1)); err != nil {
 		_, err = c.finish(err)
 		return nil, err
 	}
@@ -252,7 +256,7 @@ func (c *call) done(r remote, err error, stale bool) {
 	c.p.circuit.done(o)
 	c.cancel()
 	if c.p.observe != nil {
-		c.p.observe(c.p.addr, c.method, time.Since(c.began), err)
+		c.p.observe(c.p.addr, c.method, time.Since(c.began), err, tracing.RefOf(c.ctx).TraceID())
 	}
 }
 

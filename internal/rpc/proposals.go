@@ -8,6 +8,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/rpc/share"
+	"minikv/internal/tracing"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -23,6 +24,7 @@ const (
 type sharedProposal struct {
 	cmd    *metapb.Command
 	bytes  int
+	trace  tracing.Ref
 	result *metapb.Result // before wordDecided
 	err    error          // before wordFailed
 	share.Waiter
@@ -52,6 +54,7 @@ func shareableCommand(cmd *metapb.Command) *sharedProposal {
 // nothing of the others. A command that surely was not proposed goes on alone; a call whose answer
 // is lost leaves all in doubt, as each would be by itself.
 func (c *CoordinatorClient) proposeShared(ctx context.Context, p *sharedProposal) (*metapb.Result, error) {
+	p.trace = tracing.RefOf(ctx)
 	if c.proposals.Enter(p) {
 		return c.leadProposals(ctx, p)
 	}
@@ -98,7 +101,7 @@ func (c *CoordinatorClient) leadProposals(ctx context.Context, p *sharedProposal
 		defer c.proposals.Ended()
 		return c.proposeAlone(ctx, p.cmd)
 	}
-	call, end := p.Begin(ctx)
+	call, end := p.Begin(tracing.Detach(ctx))
 	go c.callProposals(call, end, append([]*sharedProposal{p}, others...))
 	return c.awaitProposal(ctx, p)
 }
@@ -127,7 +130,7 @@ func (c *CoordinatorClient) proposeSome(ctx context.Context, all []*sharedPropos
 	}
 	req := &coordpb.ProposeSomeRequest{Commands: make([]*metapb.Command, len(all))}
 	for i, p := range all {
-		req.Commands[i] = p.cmd
+		req.Commands[i], req.Traces = p.cmd, appendTrace(req.Traces, i, p.trace)
 	}
 	attempt, cancel := c.find.attempt(ctx, addr, c.cfg.AttemptMax)
 	defer cancel()
@@ -195,9 +198,9 @@ func (s *coordinatorServer) proposeSome(ctx context.Context, m *coordpb.ProposeS
 	failed := make([]error, n)
 	var wg sync.WaitGroup
 	for i := 1; i < n; i++ {
-		wg.Go(func() { reply.Results[i], failed[i] = s.c.Propose(ctx, m.Commands[i]) })
+		wg.Go(func() { reply.Results[i], failed[i] = s.c.Propose(memberContext(ctx, m.Traces, i), m.Commands[i]) })
 	}
-	reply.Results[0], failed[0] = s.c.Propose(ctx, m.Commands[0])
+	reply.Results[0], failed[0] = s.c.Propose(memberContext(ctx, m.Traces, 0), m.Commands[0])
 	wg.Wait()
 	proposed := false
 	for i, err := range failed {

@@ -49,7 +49,7 @@ func newProposers(t *testing.T) *proposers {
 	addr := serve(t, ServerConfig{Security: node(t, nil, "c1", coordinator)}, func(s *Server) { RegisterCoordinator(s, p.m.local()) })
 	pool := newPool(t, node(t, nil, "g1", gateway))
 	conns.wrap(pool)
-	pool.Observe = func(_, method string, _ time.Duration, _ error) {
+	pool.Observe = func(_, method string, _ time.Duration, _ error, _ string) {
 		if method == methodPropSome {
 			p.some.Add(1)
 		}

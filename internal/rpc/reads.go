@@ -6,6 +6,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/rpc/share"
+	"minikv/internal/tracing"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -16,6 +17,7 @@ const readsMax = 64
 // sharedRead is a small query that waits for a place in a call.
 type sharedRead struct {
 	q      *metapb.Query
+	trace  tracing.Ref
 	answer *metapb.Answer // before wordAnswered
 	share.Waiter
 }
@@ -39,7 +41,7 @@ func shareable(q *metapb.Query) bool {
 // goes with a call that is made after it arrived: linearizable as any. Should the call fail, for
 // whatever reason, each goes on alone.
 func (c *CoordinatorClient) readShared(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
-	r := &sharedRead{q: q}
+	r := &sharedRead{q: q, trace: tracing.RefOf(ctx)}
 	if c.reads.Enter(r) {
 		return c.leadReads(ctx, r)
 	}
@@ -74,7 +76,7 @@ func (c *CoordinatorClient) leadReads(ctx context.Context, r *sharedRead) (*meta
 		defer c.reads.Ended()
 		return c.readAlone(ctx, r.q)
 	}
-	call, end := r.Begin(ctx)
+	call, end := r.Begin(tracing.Detach(ctx))
 	go c.callReads(call, end, append([]*sharedRead{r}, others...))
 	return c.awaitRead(ctx, r)
 }
@@ -103,7 +105,7 @@ func (c *CoordinatorClient) readSome(ctx context.Context, all []*sharedRead) ([]
 	}
 	req := &coordpb.ReadSomeRequest{Queries: make([]*metapb.Query, len(all))}
 	for i, r := range all {
-		req.Queries[i] = r.q
+		req.Queries[i], req.Traces = r.q, appendTrace(req.Traces, i, r.trace)
 	}
 	attempt, cancel := c.find.attempt(ctx, addr, c.cfg.AttemptMax)
 	defer cancel()
@@ -135,9 +137,9 @@ func (s *coordinatorServer) readSome(ctx context.Context, m *coordpb.ReadSomeReq
 	failed := make([]error, n)
 	var wg sync.WaitGroup
 	for i := 1; i < n; i++ {
-		wg.Go(func() { reply.Answers[i], failed[i] = s.c.Read(ctx, m.Queries[i]) })
+		wg.Go(func() { reply.Answers[i], failed[i] = s.c.Read(memberContext(ctx, m.Traces, i), m.Queries[i]) })
 	}
-	reply.Answers[0], failed[0] = s.c.Read(ctx, m.Queries[0])
+	reply.Answers[0], failed[0] = s.c.Read(memberContext(ctx, m.Traces, 0), m.Queries[0])
 	wg.Wait()
 	return reply, firstOf(failed)
 }

@@ -44,7 +44,7 @@ func newReaders(t *testing.T) *readers {
 	}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "c1", coordinator)}, func(s *Server) { RegisterCoordinator(s, r.m.local()) })
 	pool := newPool(t, node(t, nil, "g1", gateway))
-	pool.Observe = func(_, method string, _ time.Duration, _ error) {
+	pool.Observe = func(_, method string, _ time.Duration, _ error, _ string) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if method == methodReadSome {

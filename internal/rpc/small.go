@@ -8,6 +8,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/rpc/share"
+	"minikv/internal/tracing"
 )
 
 // Bounds of calls that carry several small blobs.
@@ -20,8 +21,9 @@ const (
 
 // smallBlob is one that waits for a place in a call.
 type smallBlob struct {
-	h    frameHeader
-	data [][]byte
+	h     frameHeader
+	data  [][]byte
+	trace tracing.Ref
 
 	share.Waiter
 	copying sync.WaitGroup // until its bytes are copied by whoever took it along; 0 while it waits
@@ -38,7 +40,7 @@ const (
 // many times what a blob of 1 KiB costs. Should a shared call fail, for whatever reason, each of
 // its blobs goes on alone: doing it twice is doing it once.
 func (c *VolumeClient) prepareShared(ctx context.Context, h frameHeader, data [][]byte) (bool, error) {
-	b := &smallBlob{h: h, data: data}
+	b := &smallBlob{h: h, data: data, trace: tracing.RefOf(ctx)}
 	if c.small.Enter(b) {
 		return c.leadSmall(ctx, b)
 	}
@@ -87,13 +89,14 @@ func (c *VolumeClient) leadSmall(ctx context.Context, b *smallBlob) (bool, error
 	all := append([]*smallBlob{b}, others...)
 	f := outFrame{buffers.Get(bytes)}
 	at := *f.buf
+	var traces []byte
 	for i, o := range all {
-		at = at[o.putTo(at):]
+		at, traces = at[o.putTo(at):], appendTrace(traces, i, o.trace)
 		if i > 0 {
 			o.copying.Done()
 		}
 	}
-	call, end := b.Begin(ctx)
+	call, end := b.Begin(withTraces(tracing.Detach(ctx), traces))
 	go c.callSmall(call, end, all, f)
 	return c.awaitSmall(ctx, b)
 }

@@ -47,9 +47,10 @@ func (s *volumeServer) prepareSmall(ctx context.Context, v *LocalVolume, frames 
 	}
 	defer s.budget.Release(bytes)
 	durables, failed := make([]bool, len(frames)), make([]error, len(frames))
+	traces := incomingTraces(ctx)
 	one := func(i int) {
 		f := &frames[i]
-		durables[i], failed[i] = v.Volume.Prepare(ctx, f.id, f.epochs, [][]byte{f.data})
+		durables[i], failed[i] = v.Volume.Prepare(memberContext(ctx, traces, i), f.id, f.epochs, [][]byte{f.data})
 	}
 	var wg sync.WaitGroup
 	for i := range frames[1:] {

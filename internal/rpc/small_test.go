@@ -39,7 +39,7 @@ func newSmallPair(t *testing.T) *smallPair {
 	}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { RegisterVolumes(s, p.v.local()) })
 	pool := newPool(t, node(t, nil, "g1", certs.AllRoles))
-	pool.Observe = func(_, method string, _ time.Duration, _ error) {
+	pool.Observe = func(_, method string, _ time.Duration, _ error, _ string) {
 		p.mu.Lock()
 		p.calls[method]++
 		p.mu.Unlock()

@@ -24,10 +24,10 @@ func NewCalls(r prometheus.Registerer) *Calls {
 }
 
 // Ended counts a call: peer is host:port of a node, of which there are few; method is gRPC's name
-// of it; kind is the kind of failure, empty for none.
-func (c *Calls) Ended(peer, method string, took time.Duration, kind string) {
+// of it; kind is the kind of failure, empty for none; traceID is as for Observe.
+func (c *Calls) Ended(peer, method string, took time.Duration, kind, traceID string) {
 	name := method[strings.LastIndexByte(method, '.')+1:] // Volume/Prepare
-	c.seconds.WithLabelValues(peer, name).Observe(took.Seconds())
+	Observe(c.seconds.WithLabelValues(peer, name), took, traceID)
 	if kind != "" {
 		c.errors.WithLabelValues(peer, name, kind).Inc()
 	}

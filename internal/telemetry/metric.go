@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -85,4 +86,14 @@ func (m *Metric) NewGaugeVec() *prometheus.GaugeVec {
 func (m *Metric) NewHistogramVec(buckets ...float64) *prometheus.HistogramVec {
 	opts := prometheus.HistogramOpts{Name: m.Name, Help: m.Help, Buckets: buckets}
 	return prometheus.NewHistogramVec(opts, m.Labels)
+}
+
+// Observe adds a latency to a histogram. The id of a recorded trace, if not empty, becomes the
+// exemplar of its bucket.
+func Observe(histogram prometheus.Observer, took time.Duration, traceID string) {
+	if e, ok := histogram.(prometheus.ExemplarObserver); ok && traceID != "" {
+		e.ObserveWithExemplar(took.Seconds(), prometheus.Labels{"trace_id": traceID})
+		return
+	}
+	histogram.Observe(took.Seconds())
 }

@@ -88,6 +88,9 @@ var (
 		"Latency in seconds of calls to other nodes, measured by the caller.", "peer", "method")
 	RPCErrors = nodeMetrics.add(Counter, "minikv_rpc_errors_total",
 		"Failed calls to other nodes, by kind of error.", "peer", "method", "kind")
+	TracingSpans = nodeMetrics.add(Counter, "minikv_tracing_spans_total",
+		"Spans by result: exported, dropped because the queue was full, or failed because the "+
+			"collector did not accept them. Exported only while tracing is on.", "result")
 )
 
 // Coordinator and Raft.

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"minikv/internal/buildinfo"
+	"minikv/internal/tracing"
 )
 
 // NewLogger makes a logger to w. level may change; format is console or json.
@@ -55,9 +56,12 @@ func NewRegistry() *prometheus.Registry {
 	return r
 }
 
-// MetricsHandler serves the registry in the Prometheus text form.
+// MetricsHandler serves the registry in the Prometheus text form. While tracing is on it also
+// offers OpenMetrics, which has exemplars but writes the label le="1" as le="1.0".
 func MetricsHandler(r *prometheus.Registry) http.Handler {
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{Registry: r, MaxRequestsInFlight: 4, Timeout: 10 * time.Second})
+	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
+		Registry: r, MaxRequestsInFlight: 4, Timeout: 10 * time.Second, EnableOpenMetrics: tracing.Enabled(),
+	})
 }
 
 // PprofHandler serves the profiles below /debug/pprof/. The caller authenticates.

@@ -27,6 +27,7 @@ const (
 type ProposeSomeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Commands      []*metapb.Command      `protobuf:"bytes,1,rep,name=commands,proto3" json:"commands,omitempty"`
+	Traces        []byte                 `protobuf:"bytes,110,opt,name=traces,proto3" json:"traces,omitempty"` // the spans of sampled commands; see internal/rpc/trace.go
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -64,6 +65,13 @@ func (*ProposeSomeRequest) Descriptor() ([]byte, []int) {
 func (x *ProposeSomeRequest) GetCommands() []*metapb.Command {
 	if x != nil {
 		return x.Commands
+	}
+	return nil
+}
+
+func (x *ProposeSomeRequest) GetTraces() []byte {
+	if x != nil {
+		return x.Traces
 	}
 	return nil
 }
@@ -117,6 +125,7 @@ func (x *ProposeSomeReply) GetResults() []*metapb.Result {
 type ReadSomeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Queries       []*metapb.Query        `protobuf:"bytes,1,rep,name=queries,proto3" json:"queries,omitempty"`
+	Traces        []byte                 `protobuf:"bytes,110,opt,name=traces,proto3" json:"traces,omitempty"` // the spans of sampled queries; see internal/rpc/trace.go
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -154,6 +163,13 @@ func (*ReadSomeRequest) Descriptor() ([]byte, []int) {
 func (x *ReadSomeRequest) GetQueries() []*metapb.Query {
 	if x != nil {
 		return x.Queries
+	}
+	return nil
+}
+
+func (x *ReadSomeRequest) GetTraces() []byte {
+	if x != nil {
+		return x.Traces
 	}
 	return nil
 }
@@ -2367,13 +2383,15 @@ var File_coordinator_proto protoreflect.FileDescriptor
 const file_coordinator_proto_rawDesc = "" +
 	"\n" +
 	"\x11coordinator.proto\x12\x15minikv.coordinator.v1\x1a\n" +
-	"meta.proto\"I\n" +
+	"meta.proto\"a\n" +
 	"\x12ProposeSomeRequest\x123\n" +
-	"\bcommands\x18\x01 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"D\n" +
+	"\bcommands\x18\x01 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\x12\x16\n" +
+	"\x06traces\x18n \x01(\fR\x06traces\"D\n" +
 	"\x10ProposeSomeReply\x120\n" +
-	"\aresults\x18\x01 \x03(\v2\x16.minikv.meta.v1.ResultR\aresults\"B\n" +
+	"\aresults\x18\x01 \x03(\v2\x16.minikv.meta.v1.ResultR\aresults\"Z\n" +
 	"\x0fReadSomeRequest\x12/\n" +
-	"\aqueries\x18\x01 \x03(\v2\x15.minikv.meta.v1.QueryR\aqueries\"A\n" +
+	"\aqueries\x18\x01 \x03(\v2\x15.minikv.meta.v1.QueryR\aqueries\x12\x16\n" +
+	"\x06traces\x18n \x01(\fR\x06traces\"A\n" +
 	"\rReadSomeReply\x120\n" +
 	"\aanswers\x18\x01 \x03(\v2\x16.minikv.meta.v1.AnswerR\aanswers\"\x0f\n" +
 	"\rStatusRequest\"\xc7\a\n" +

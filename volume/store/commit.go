@@ -14,7 +14,9 @@ import (
 // prepared again in the meantime, that call waits until the blob has landed.
 func (l *log) commit(g *batch) (durable bool, err error) {
 	g.copying.Wait()
+	g.trace.start = g.trace.now()
 	durable, err = l.write(g)
+	g.endTrace(durable, err)
 	if err == nil {
 		l.applied(g, durable)
 	}
@@ -48,6 +50,7 @@ func (l *log) write(g *batch) (durable bool, err error) {
 		return false, l.fail(err)
 	}
 	l.lastWrite = time.Now()
+	g.trace.written = l.lastWrite
 	if !l.mustSync(g) {
 		l.st.counters.groups.Add(1)
 		return false, nil

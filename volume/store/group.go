@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"minikv/internal/tracing"
 	"minikv/internal/vfs"
 	"minikv/volume/record"
 )
@@ -39,6 +40,7 @@ type batch struct {
 	writers int       // of waiters, those who put and may come again
 
 	copying sync.WaitGroup // writers still copying
+	trace   groupTrace
 }
 
 // entry is one record of a group.
@@ -62,6 +64,7 @@ type item struct {
 	// lend lets the batch write what it can from data, without a copy: data stays as it is until
 	// the group is written.
 	lend bool
+	span tracing.Span // of the request that waits for it
 }
 
 // padMax is room behind a batch for the zeros of File.Padding, in bytes.

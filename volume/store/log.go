@@ -9,6 +9,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/volume/record"
 	"minikv/volume/segment"
 )
@@ -92,7 +93,7 @@ func (l *log) append(ctx context.Context, it item) (*group, error) {
 // saves two changes of threads; meanwhile it does not look at the context. What was lent to the
 // group is not in use any more when put returns.
 func (l *log) put(ctx context.Context, it item) (durable bool, err error) {
-	it.lend = l.kind == segment.Large
+	it.lend, it.span = l.kind == segment.Large, tracing.Current(ctx)
 	b, at, err := l.reserve(ctx, &it)
 	if err != nil {
 		if it.h.Type == record.Blob {
@@ -186,6 +187,7 @@ func (l *log) reserve(ctx context.Context, it *item) (b *batch, at int, err erro
 		b.began = time.Now()
 	}
 	at = b.reserve(l.layout, it)
+	b.trace.add(it.span)
 	b.sync = b.sync || it.need == synced
 	b.ripe = b.ripe || it.need != lazy
 	return b, at, nil

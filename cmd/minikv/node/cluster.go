@@ -81,12 +81,12 @@ func openCluster(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log 
 		return c, err
 	}
 	if calls != nil {
-		c.pool.Observe = func(peer, method string, took time.Duration, err error) {
+		c.pool.Observe = func(peer, method string, took time.Duration, err error, traceID string) {
 			kind := ""
 			if err != nil {
 				kind = errs.KindOf(err).String()
 			}
-			calls.Ended(peer, method, took, kind)
+			calls.Ended(peer, method, took, kind, traceID)
 		}
 	}
 	c.remote = rpc.NewCoordinatorClient(c.pool, rpc.CoordinatorConfig{}, cfg.Coordinators()...)

@@ -31,6 +31,7 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/telemetry"
+	"minikv/internal/tracing/otlp"
 	"minikv/internal/vfs"
 )
 
@@ -50,7 +51,8 @@ type Node struct {
 	cfg   *config.Config
 	opt   Options
 	log   *zap.Logger
-	audit *audit.Log // nil: none
+	audit *audit.Log     // nil: none
+	spans *otlp.Exporter // nil: tracing is off
 	rates *rates.Limits
 	level zap.AtomicLevel
 	dir   *datadir.Dir
@@ -151,6 +153,9 @@ func (n *Node) prepare() (err error) {
 	n.manager = process.ServiceManager(n.log)
 	for _, w := range n.cfg.Warnings {
 		n.log.Warn(w)
+	}
+	if err := n.startTracing(); err != nil {
+		return err
 	}
 	if err := n.readSetup(); err != nil {
 		return err

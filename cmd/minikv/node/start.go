@@ -67,7 +67,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 	}
 	store := n.storage
 	n.onClose("the store", store.Close)
-	for _, samples := range []func() []telemetry.Sample{store.samples, n.certs.samples, n.audit.Samples, n.rates.Samples, n.listenerSamples} {
+	for _, samples := range []func() []telemetry.Sample{store.samples, n.certs.samples, n.audit.Samples, n.rates.Samples, n.spans.Samples, n.listenerSamples} {
 		if err := registry.Register(&telemetry.Gauges{Samples: samples}); err != nil {
 			return gateway.Backend{}, err
 		}

@@ -22,7 +22,11 @@ var legacyHealth = map[string]bool{ // true: it must serve, not only live
 // Health returns the row of the health checks for the S3 port's table. ready returns an error while
 // the gateway cannot serve requests.
 func Health(ready func(context.Context) error) s3port.Protocol {
-	return s3port.Protocol{Matches: isHealth, New: func() s3port.Handler { return &healthCall{ready: ready} }}
+	return s3port.Protocol{Matches: isHealth, New: func() s3port.Handler {
+		c := &healthCall{ready: ready}
+		c.Probe = true
+		return c
+	}}
 }
 
 func isHealth(p *s3port.Port, r *http.Request) bool {

@@ -4,6 +4,7 @@ import (
 	"minikv/gateway/callers"
 	"minikv/gateway/rates"
 	"minikv/gateway/s3"
+	"minikv/internal/tracing"
 	"minikv/sigv4"
 )
 
@@ -11,9 +12,11 @@ import (
 // A request without credentials passes and leaves Account nil: the protocol decides what it may do.
 // After an error nothing is set.
 func (r *Request) Authenticate(v *sigv4.Verifier, signed *sigv4.Request, service string) error {
-	auth, found, err := r.pipeline.Callers.Verify(r.HTTP.Context(), signed, func() (*sigv4.Result, error) {
+	ctx, span := tracing.Start(r.HTTP.Context(), "authenticate")
+	auth, found, err := r.pipeline.Callers.Verify(ctx, signed, func() (*sigv4.Result, error) {
 		return v.Verify(signed, service)
 	})
+	span.End(err)
 	if err != nil {
 		return err
 	}
@@ -44,7 +47,9 @@ func accepted(t sigv4.AuthType, hasCaller bool) bool {
 // AuthenticateSecret checks an access key and its secret, as HTTP Basic sends them, and sets Found
 // and Account if they match. The work is the same whether the key exists or not.
 func (r *Request) AuthenticateSecret(accessKey, secret string) (ok bool, err error) {
-	ctx, all := r.HTTP.Context(), r.pipeline.Callers
+	ctx, span := tracing.Start(r.HTTP.Context(), "authenticate")
+	defer func() { span.End(err) }()
+	all := r.pipeline.Callers
 	found, err := all.Find(ctx, accessKey)
 	if err == nil && !found.Holds(secret) { // the cached secret may be out of date
 		found, err = all.Again(ctx, found)

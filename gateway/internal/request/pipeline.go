@@ -96,6 +96,9 @@ func (p *Pipeline) Serve(h Handler, w http.ResponseWriter, hr *http.Request) {
 	defer r.logAccess()
 	p.Door.Begin(r, w, hr)
 	defer p.Door.End(r)
+	if r.HTTP = r.Traced(); r.HTTP != hr {
+		defer func() { r.DescribeSpan(h.Names()) }()
+	}
 	defer h.Finish()
 	if err := h.Handle(); err != nil {
 		h.Fail(err)

@@ -187,7 +187,7 @@ func (s *Session) checkServer(c *Config, hello, answer, exported []byte) error {
 	if answer[9] != verdictOK {
 		return errs.E(op, errs.AccessDenied, "the server refuses, verdict %d", answer[9])
 	}
-	s.Proved = true
+	s.Proved, s.Features = true, Features(answer[10])
 	return nil
 }
 
@@ -214,6 +214,7 @@ type Accept struct {
 	Roles       certs.Roles // any of them; 0: any role
 	Incarnation string
 	NeedTarget  bool
+	Features    Features
 }
 
 // Server does the server's side over conn, which it closes on failure.
@@ -244,7 +245,7 @@ func (c *Config) Server(ctx context.Context, conn net.Conn, p Protocol, a Accept
 	if err != nil {
 		return nil, nil, err
 	}
-	s.Protocol = Protocol(hello[9])
+	s.Protocol, s.Features = Protocol(hello[9]), a.Features
 	if t, ok := out.(*tls.Conn); ok && t.ConnectionState().NegotiatedProtocol != s.Protocol.alpn() {
 		return nil, nil, errs.E(op, errs.AccessDenied, "%s requested two different protocols", s.Peer)
 	}
@@ -304,7 +305,7 @@ func spoken(said, p, also Protocol) bool { return said == p || also != 0 && said
 func (s *Session) answer(c *Config, conn net.Conn, hello, exported []byte, verdict byte) error {
 	b := make([]byte, 16+nonceLen, serverHelloLen)
 	copy(b, helloMagic)
-	b[8], b[9] = helloVersion, verdict
+	b[8], b[9], b[10] = helloVersion, verdict, byte(s.Features)
 	rand.Read(b[16:])
 	s.proofs.session = sessionKey(c.shared(hello[16:16+nonceLen]), hello, b[16:16+nonceLen], exported)
 	proof := s.proofs.server(verdict)

@@ -15,8 +15,17 @@ type Session struct {
 	Proved bool
 	// Protocol is what a server's client speaks.
 	Protocol Protocol
+	// Features are what the server announced.
+	Features Features
 	proofs   proofs
 }
+
+// Features are bits in a byte of the server's hello that older clients ignore and older servers
+// leave zero. The proof does not cover them, so they must not affect security.
+type Features uint8
+
+// FeatureTraces says that requests on a Data connection may carry a trace context.
+const FeatureTraces Features = 1
 
 // CallProof is what goes with each call of the method, 32 bytes.
 func (s *Session) CallProof(method string) []byte {

@@ -1,0 +1,96 @@
+package consensus
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"minikv/internal/tracing"
+)
+
+// entryTrace records the spans of a log entry that has sampled commands. Nothing of it enters the
+// log. A nil entryTrace does nothing.
+type entryTrace struct {
+	members  []tracing.Span
+	proposed time.Time
+	commands int64
+	bytes    int64
+}
+
+// traceEntry is called just before a group is proposed as an entry of so many bytes.
+func traceEntry(group []*proposal, bytes int) *entryTrace {
+	var t *entryTrace
+	for _, q := range group {
+		if !q.span.Recording() {
+			continue
+		}
+		if t == nil {
+			t = &entryTrace{proposed: time.Now(), commands: int64(len(group)), bytes: int64(bytes)}
+		}
+		t.members = append(t.members, q.span)
+		q.span.Step("raft.queue", q.queued, t.proposed)
+	}
+	return t
+}
+
+// end is called when the entry's future is done, and before the commands get their results.
+func (t *entryTrace) end(f applyFuture, err error, appends *appendTimes) {
+	if t == nil {
+		return
+	}
+	var r entryResult
+	if err == nil {
+		r, _ = f.Response().(entryResult)
+	}
+	entry := tracing.StartShared("raft.entry", t.proposed, t.members).Int("minikv.bytes", t.bytes)
+	stored := appends.find(r.index)
+	for _, s := range append(t.members, entry) {
+		s.Int("minikv.group.size", t.commands)
+		if err == nil {
+			s.Int("minikv.raft.index", int64(r.index))
+			s.Step("raft.commit", t.proposed, r.applyStart)
+			s.Step("raft.fsync", stored.start, stored.end)
+			s.Step("raft.apply", r.applyStart, r.applyEnd)
+		}
+	}
+	entry.End(err)
+}
+
+// appendTimes remembers when the latest entries were written and synced to this node's log.
+type appendTimes struct {
+	mu     sync.Mutex
+	recent [4 * groupsInFlight]appendTime
+	next   int
+}
+
+type appendTime struct {
+	first, last uint64
+	start, end  time.Time
+}
+
+// add notes an append that began at start, which is zero while tracing is off.
+func (a *appendTimes) add(logs []*raft.Log, start time.Time) {
+	if start.IsZero() || len(logs) == 0 {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.recent[a.next] = appendTime{logs[0].Index, logs[len(logs)-1].Index, start, time.Now()}
+	a.next = (a.next + 1) % len(a.recent)
+}
+
+// find returns the latest append of an entry, or zero times.
+func (a *appendTimes) find(index uint64) (found appendTime) {
+	if a == nil {
+		return found
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, t := range a.recent {
+		if t.first <= index && index <= t.last && t.start.After(found.start) {
+			found = t
+		}
+	}
+	return found
+}

@@ -1,0 +1,55 @@
+package tracing
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// blobsMax is the number of blobs of a request that get spans. An object of 5 GiB has 1,280 blobs,
+// and each has about twelve spans.
+const blobsMax = 64
+
+// blobs tracks the blobs that one request reads and writes.
+type blobs struct {
+	mu           sync.Mutex
+	traced       [][16]byte
+	calls, bytes int64 // of the blobs that are not traced
+}
+
+// StartBlob is Start for a read or write of one replica of a blob. After the first 64 blobs of a
+// request, it only adds the call to two sums in the request's span.
+func StartBlob(ctx context.Context, name string, id [16]byte, volume uint32, bytes int) (context.Context, Span) {
+	s := scopeOf(ctx)
+	if s == nil {
+		return ctx, Span{}
+	}
+	if !s.budget.blobs.admit(id, bytes) {
+		return Detach(ctx), Span{}
+	}
+	ctx, span := s.start(ctx, name)
+	return ctx, span.Int("minikv.volume", int64(volume)).Int("minikv.bytes", int64(bytes))
+}
+
+func (b *blobs) admit(id [16]byte, bytes int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case slices.Contains(b.traced, id):
+	case len(b.traced) < blobsMax:
+		b.traced = append(b.traced, id)
+	default:
+		b.calls++
+		b.bytes += int64(bytes)
+		return false
+	}
+	return true
+}
+
+func (b *blobs) report(s Span) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.calls > 0 {
+		s.Int("minikv.omitted.blob_calls", b.calls).Int("minikv.omitted.blob_bytes", b.bytes)
+	}
+}

@@ -1,0 +1,168 @@
+// Package otlp turns tracing on as the standard OTEL_* variables say, and exports spans to a
+// collector with OpenTelemetry's SDK, over HTTP or gRPC.
+//
+//	T6 Ending a span never waits for the collector. Spans that do not reach it are counted.
+//	T7 Every OTEL_* variable takes effect, is refused, or is named in a warning.
+package otlp
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-logr/logr"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	"go.opentelemetry.io/otel/sdk/resource"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.uber.org/zap"
+
+	"minikv/internal/buildinfo"
+	"minikv/internal/telemetry"
+	"minikv/internal/tracing"
+)
+
+// flushMax is how long a shutdown waits for the collector to take the last spans.
+const flushMax = 2 * time.Second
+
+// Process describes the node in the resource of its spans.
+type Process struct {
+	Node  string // "": the host name
+	Roles []string
+}
+
+// Exporter sends the spans of this process. The methods of a nil Exporter do nothing.
+type Exporter struct {
+	provider *sdktrace.TracerProvider
+	queue    *queue
+}
+
+// Start reads the environment and turns tracing on. It returns nil if tracing is off. It does not
+// wait for the collector; an error names a variable that is wrong.
+func Start(p Process, log *zap.Logger) (*Exporter, error) {
+	s, err := readEnvironment(os.Environ())
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range s.warnings {
+		log.Warn(w)
+	}
+	if s.endpoint == "" {
+		return nil, nil
+	}
+	// The SDK's own messages would bypass the log. Its settings are checked, and queue reports
+	// failed exports.
+	otel.SetLogger(logr.Discard())
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(error) {}))
+
+	q := &queue{limit: int64(s.queue), log: log}
+	if s.protocol == protocolGRPC {
+		q.client, err = otlptracegrpc.New(context.Background(), otlptracegrpc.WithEndpointURL(s.endpoint))
+	} else {
+		q.client, err = otlptracehttp.New(context.Background(), otlptracehttp.WithEndpointURL(s.endpoint))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_ENDPOINT: %w", err)
+	}
+	q.SpanProcessor = sdktrace.NewBatchSpanProcessor(counted{q})
+	sampler := sdktrace.AlwaysSample() // package tracing has decided before it starts a span
+	if s.sampling == (tracing.Sampling{}) {
+		sampler = sdktrace.NeverSample() // always_off also refuses the traces of other nodes
+	}
+	e := &Exporter{queue: q, provider: sdktrace.NewTracerProvider(
+		sdktrace.WithSampler(sampler), sdktrace.WithSpanProcessor(q), sdktrace.WithResource(p.resource()))}
+	tracing.Enable(e.provider.Tracer("minikv"), s.sampling)
+	log.Info("tracing is on", zap.String("endpoint", s.endpoint), zap.String("protocol", s.protocol),
+		zap.Float64("ratio", s.sampling.Ratio), zap.Bool("parent_based", s.sampling.ParentBased))
+	return e, nil
+}
+
+// resource returns the attributes of the process. The environment overrides them.
+func (p Process) resource() *resource.Resource {
+	version, _ := buildinfo.Get()
+	host, _ := os.Hostname() // without one, the attribute is empty
+	if p.Node == "" {
+		p.Node = host
+	}
+	r, _ := resource.New(context.Background(), resource.WithTelemetrySDK(), resource.WithAttributes(
+		attribute.String("service.name", "minikv"), attribute.String("service.version", version),
+		attribute.String("service.instance.id", p.Node), attribute.String("host.name", host),
+		attribute.String("minikv.roles", strings.Join(p.Roles, ",")),
+	), resource.WithFromEnv()) // readEnvironment has checked the variables
+	return r
+}
+
+// Close turns tracing off and sends the remaining spans, for 2 s at most.
+func (e *Exporter) Close() {
+	if e == nil {
+		return
+	}
+	tracing.Disable()
+	ctx, cancel := context.WithTimeout(context.Background(), flushMax)
+	defer cancel()
+	if err := e.provider.Shutdown(ctx); err != nil {
+		e.queue.log.Warn("the collector did not take the last spans", zap.Int64("spans", e.queue.waiting.Load()), zap.Error(err))
+	}
+}
+
+// Samples returns the exporter's metrics.
+func (e *Exporter) Samples() []telemetry.Sample {
+	if e == nil {
+		return nil
+	}
+	return []telemetry.Sample{
+		telemetry.TracingSpans.Sample(float64(e.queue.exported.Load()), "exported"),
+		telemetry.TracingSpans.Sample(float64(e.queue.dropped.Load()), "dropped"),
+		telemetry.TracingSpans.Sample(float64(e.queue.failed.Load()), "failed"),
+	}
+}
+
+// queue wraps the SDK's batch processor, which does not tell how many spans it drops. It admits no
+// more spans than that one has room for.
+type queue struct {
+	sdktrace.SpanProcessor
+	client sdktrace.SpanExporter
+	limit  int64
+	log    *zap.Logger
+	seldom telemetry.Seldom
+
+	waiting                   atomic.Int64 // in the queue or being sent
+	exported, dropped, failed atomic.Int64
+}
+
+// OnEnd implements sdktrace.SpanProcessor.
+func (q *queue) OnEnd(s sdktrace.ReadOnlySpan) {
+	if q.waiting.Add(1) > q.limit {
+		q.waiting.Add(-1)
+		q.dropped.Add(1)
+		return
+	}
+	q.SpanProcessor.OnEnd(s)
+}
+
+// counted is the queue's client, as the batch processor calls it.
+type counted struct{ *queue }
+
+// ExportSpans implements sdktrace.SpanExporter.
+func (c counted) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+	n := int64(len(spans))
+	err := c.client.ExportSpans(ctx, spans)
+	c.waiting.Add(-n)
+	if err == nil {
+		c.exported.Add(n)
+		return nil
+	}
+	failed := c.failed.Add(n)
+	if now, _ := c.seldom.Tell(); now {
+		c.log.Warn("cannot export spans; requests are not affected", zap.Error(err), zap.Int64("spans_lost", failed+c.dropped.Load()))
+	}
+	return nil
+}
+
+// Shutdown implements sdktrace.SpanExporter.
+func (c counted) Shutdown(ctx context.Context) error { return c.client.Shutdown(ctx) }

@@ -1,0 +1,105 @@
+package tracing
+
+import (
+	"context"
+	"encoding/binary"
+	"math/rand/v2"
+
+	"go.opentelemetry.io/otel/trace"
+	"golang.org/x/time/rate"
+)
+
+// forcedPerSecond bounds the traces that clients can force on a gateway with traceparent headers,
+// which are read before a request is authenticated.
+const forcedPerSecond = 100
+
+// Sampling says which traces are recorded.
+type Sampling struct {
+	Ratio       float64 // of all traces, 0 to 1
+	ParentBased bool    // a request with a traceparent header follows its sampled flag instead
+}
+
+type sampler struct {
+	Sampling
+	forced *rate.Limiter
+}
+
+func newSampler(s Sampling) *sampler {
+	return &sampler{s, rate.NewLimiter(forcedPerSecond, forcedPerSecond)}
+}
+
+// root decides about a trace that begins in this process.
+func (s *sampler) root() bool { return rand.Float64() < s.Ratio }
+
+// continued decides about a client's trace. The client chooses both the flag and the id, so past
+// the limit its request is sampled like one without a header.
+func (s *sampler) continued(p traceparent) bool {
+	wanted := p.sampled
+	if !s.ParentBased { // as OpenTelemetry's TraceIDRatioBased, so that all services agree
+		wanted = binary.BigEndian.Uint64(p.traceID[8:])>>1 < uint64(s.Ratio*(1<<63))
+	}
+	return wanted && (s.root() || s.forced.Allow())
+}
+
+// StartRequest starts the span of an HTTP request, if the sampler selects it. headers are the
+// values of its traceparent header. traceID is that of the span or else of a valid header; it is
+// empty while tracing is off.
+func StartRequest(ctx context.Context, headers []string) (_ context.Context, _ Span, traceID string) {
+	r := current.Load()
+	if r == nil {
+		return ctx, Span{}, ""
+	}
+	var parent trace.SpanContext
+	if p, ok := parseTraceparent(headers); ok {
+		if !r.sampler.continued(p) {
+			return ctx, Span{}, p.traceIDText
+		}
+		parent = remote(p.traceID, p.spanID)
+	} else if !r.sampler.root() {
+		return ctx, Span{}, ""
+	}
+	ctx, span := startRoot(ctx, parent, "HTTP", trace.SpanKindServer)
+	return ctx, span, RefOf(ctx).TraceID()
+}
+
+// traceparent is the header of https://www.w3.org/TR/trace-context/.
+type traceparent struct {
+	traceID     trace.TraceID
+	traceIDText string
+	spanID      trace.SpanID
+	sampled     bool
+}
+
+// parseTraceparent parses VERSION-TRACEID-SPANID-FLAGS without allocating. Later versions may
+// append fields. A header that is invalid or repeated is ignored, as the standard requires.
+func parseTraceparent(headers []string) (p traceparent, ok bool) {
+	const length = 55
+	if len(headers) != 1 || len(headers[0]) < length {
+		return p, false
+	}
+	h := headers[0]
+	var version, flags [1]byte
+	ok = h[2] == '-' && h[35] == '-' && h[52] == '-' &&
+		lowerHex(version[:], h[:2]) && lowerHex(p.traceID[:], h[3:35]) && lowerHex(p.spanID[:], h[36:52]) && lowerHex(flags[:], h[53:55]) &&
+		version[0] != 0xff && (len(h) == length || version[0] != 0 && h[length] == '-') &&
+		p.traceID.IsValid() && p.spanID.IsValid()
+	p.traceIDText, p.sampled = h[3:35], flags[0]&1 != 0
+	return p, ok
+}
+
+// lowerHex decodes s, which has two digits for each byte of dst.
+func lowerHex(dst []byte, s string) bool {
+	for i := range len(s) {
+		c := s[i]
+		switch {
+		case '0' <= c && c <= '9':
+			c -= '0'
+		case 'a' <= c && c <= 'f':
+			c -= 'a' - 10
+		default:
+			return false
+		}
+		dst[i/2] = dst[i/2]<<4 | c
+	}
+	return true
+}
