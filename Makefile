@@ -139,8 +139,13 @@ arch: ## who may import whom
 generated: ## proto/metapb and the generated pages of docs/reference are current
 	$(GO) test -vet=off ./internal/tools/... ./cmd/internal/reference
 
-bench: binary ## PUT, GET, HEAD, LIST beside the limits of the same run; docs/benchmarks.md tells how to read it
-	$(GO) run ./e2e/bench -bin bin/minikv -cluster 3,3
+bench: binary bin/minikv-2790657 ## clusters and single processes against a release and other servers, about 8 minutes; see docs/benchmarks.md
+	$(GO) run ./e2e/bench $(BENCHFLAGS)
+
+bin/minikv-2790657:
+	rm -rf $@.src && mkdir -p $@.src && git archive 2790657 | tar -xC $@.src
+	cd $@.src && $(GO) build -trimpath -ldflags '-s -w -X minikv/internal/buildinfo.Version=2790657' -o ../$(@F) ./cmd/minikv
+	rm -rf $@.src
 
 microbench: ## Benchmark* of the packages
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(PKGS)

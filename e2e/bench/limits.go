@@ -73,19 +73,6 @@ func (l limits) print() {
 // putBytes is the hashing-and-write bound: a byte is hashed by one core and then written.
 func (l limits) putBytes() float64 { return 1 / (1/l.hash + 1/l.write) }
 
-// of gives the limit that a load is compared to, in operations per second.
-func (l limits) of(x load) (string, float64) {
-	switch {
-	case x.op == "PUT" && x.size >= 1<<20:
-		return "hash+write", l.putBytes() / float64(x.size)
-	case x.op == "PUT":
-		return "group commit", l.commits[x.clients]
-	case x.op == "GET" && x.size >= 1<<20:
-		return "loopback", l.loopback / float64(x.size)
-	}
-	return "", 0
-}
-
 func hashLimit() float64 {
 	block := make([]byte, 64<<10)
 	s, m, c := sha256.New(), md5.New(), crc64nvme.New()

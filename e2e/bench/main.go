@@ -1,15 +1,15 @@
-// Command bench measures a minikv binary against the limits of the machine it runs on, in one run:
-// hashing, appending with group commit, writing, loopback, and the load client's own ceiling
-// against a server that does nothing.
+// Command bench starts several stores and loads them in turns with the load generator of
+// `minikv bench`. It prints Markdown tables of their CPU time per operation and their throughput.
+// docs/benchmarks.md describes the method.
 //
-//	go run ./e2e/bench -bin bin/minikv > table.md
-//
-// Absolute figures move from machine to machine; the ratios in the last columns are what to
-// compare.
+//	go run ./e2e/bench -old bin/minikv-2790657                      # everything
+//	go run ./e2e/bench -old bin/minikv-2790657 -rows get-1k,head    # some rows
+//	go run ./e2e/bench -rows put-1m -store 'a|bin/minikv' -store 'b|bin/minikv|--encrypt|GOGC=400'
 package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -20,248 +20,203 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
-type settings struct {
-	bin, dir    string
-	seconds     float64
-	repeat      int
-	sizes       []int
-	clients     []int
-	listKeys    int
-	unsigned    bool
-	args        string
-	ops         []string
-	profile     string
-	against     string
-	againstArgs string
-	cluster     string // "coordinators,volumes"
-	only        bool   // the cluster
+type options struct {
+	bin, old, dir string
+	rows, peers   string
+	grow          string
+	stores        []spec // of -store
+	turn          time.Duration
+	rounds        int
+	counts        bool
+	limits        bool
+	profiles      string
 }
 
 func main() {
-	var s settings
-	var sizes, clients, ops, grown string
-	if len(os.Args) > 1 && os.Args[1] == "null-server" {
-		nullServer(os.Args[2])
-		return
-	}
-	flag.StringVar(&s.bin, "bin", "bin/minikv", "the binary to measure")
-	flag.StringVar(&s.dir, "dir", "", "directory for data, on the disk to measure; default a temporary one here")
-	flag.Float64Var(&s.seconds, "seconds", 2, "length of one measurement in seconds")
-	flag.IntVar(&s.repeat, "repeat", 1, "measurements per cell; the median is shown")
-	flag.StringVar(&sizes, "sizes", "1024,65536,1048576,16777216", "object sizes in bytes")
-	flag.StringVar(&clients, "clients", "1,16,64", "numbers of concurrent clients")
-	flag.IntVar(&s.listKeys, "list-keys", 100_000, "keys in the listing benchmark")
-	flag.BoolVar(&s.unsigned, "unsigned", false, "UNSIGNED-PAYLOAD instead of signed payloads")
-	flag.StringVar(&s.args, "args", "", "further flags of minikv serve")
-	flag.StringVar(&ops, "ops", "PUT,GET,HEAD", "operations to measure; LIST: pages of up to 1,000 of the objects")
-	flag.StringVar(&s.profile, "profile", "", "directory for a CPU and an allocation profile of minikv per cell (adds --pprof)")
-	flag.StringVar(&s.against, "against", "", "a second binary: only compare the two, in ABBA order")
-	flag.StringVar(&s.againstArgs, "against-args", "", "flags that only the second one gets")
-	flag.StringVar(&s.cluster, "cluster", "", "coordinators,volumes: after the single process (or, with -against, in its place), a cluster of that many processes and a gateway")
-	flag.BoolVar(&s.only, "cluster-only", false, "leave the single process out")
-	flag.StringVar(&grown, "grow", "", "numbers of small objects, as 100000,3000000: only fill a store, and show at each what a put costs and a start takes")
-	versions := flag.Int("versions", 0, "only show what versions cost: operations on a key that has so many, beside keys of 10")
+	var o options
+	flag.StringVar(&o.bin, "bin", "bin/minikv", "the binary to measure")
+	flag.StringVar(&o.old, "old", "bin/minikv-2790657", "the release that the aims refer to")
+	flag.StringVar(&o.dir, "dir", ".", "where to create the temporary data directory, on the disk to measure")
+	flag.StringVar(&o.rows, "rows", "", "what to measure (default all): "+rowNames()+", or OPERATION:SIZE:CLIENTS:NODES")
+	flag.StringVar(&o.peers, "peers", "", "other servers, found in PATH: minio, minio4, seaweedfs, garage, or none (default all; with -store, none)")
+	flag.Func("store", "`NAME|BINARY|FLAGS|VARIABLES` of a minikv store; repeat it to compare stores with the first, instead of -bin and -old", o.addStore)
+	flag.DurationVar(&o.turn, "turn", 600*time.Millisecond, "length of one turn")
+	flag.IntVar(&o.rounds, "rounds", 0, "rounds of two turns for each store (default 1 to 3, by row)")
+	flag.BoolVar(&o.counts, "counts", false, "also count allocations, RPCs, Raft entries, syncs, system calls and thread sleeps per operation")
+	flag.BoolVar(&o.limits, "limits", false, "only measure the machine: hashing, writing, group commit and loopback")
+	flag.StringVar(&o.profiles, "profile", "", "directory for a CPU profile of each minikv store and row")
+	flag.StringVar(&o.grow, "grow", "", "only fill one process with small objects, and report at these counts, such as 100000,3000000")
 	flag.Parse()
-	s.ops = strings.Split(ops, ",")
-	if s.profile != "" {
-		s.args += " --pprof"
-	}
-	s.sizes, s.clients = ints(sizes), ints(clients)
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	do := run
-	if marks := ints(grown); len(marks) > 0 {
-		do = func(ctx context.Context, s settings) error { return s.grow(ctx, marks) }
-	}
-	if *versions > 0 {
-		do = func(ctx context.Context, s settings) error { return s.past(ctx, *versions) }
-	}
-	if err := do(ctx, s); err != nil {
+	if err := o.run(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
 }
 
-func ints(list string) []int {
-	var out []int
-	for f := range strings.SplitSeq(list, ",") {
-		var n int
-		if _, err := fmt.Sscan(f, &n); err == nil {
-			out = append(out, n)
-		}
+func (o *options) addStore(text string) error {
+	f := append(strings.Split(text, "|"), "", "", "")
+	if f[0] == "" || f[1] == "" || len(f) > 7 {
+		return errors.New("allowed: NAME|BINARY, optionally followed by |FLAGS and |VARIABLES")
 	}
-	return out
-}
-
-func run(ctx context.Context, s settings) error {
-	base := s.dir
-	if base == "" {
-		base = "."
-	}
-	dir, err := os.MkdirTemp(base, "bench-data-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	if s.against != "" {
-		return compare(ctx, s, dir)
-	}
-	limits, err := measureLimits(dir, s.clients)
-	if err != nil {
-		return err
-	}
-	ceiling, err := startServer(ctx, os.Args[0], "null-server", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	defer ceiling.stop()
-	out, _ := exec.CommandContext(ctx, s.bin, "version").Output()
-	fmt.Printf("%s; %s %s/%s, %d cores; %.1f s per cell, median of %d\n\n", strings.TrimSpace(string(out)), runtime.Version(),
-		runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), s.seconds, s.repeat)
-	limits.print()
-	fmt.Println("\n| servers | operation | size | clients | ops/s | MiB/s | p50 | p99 | server CPU us/op | client's ceiling ops/s | limit | of limit |")
-	fmt.Println("|---|---|---|---|---|---|---|---|---|---|---|---|")
-	var listing strings.Builder // comes after the table of all servers
-	if !s.only {
-		if err := s.single(ctx, &listing, dir, ceiling, limits); err != nil {
-			return err
-		}
-	}
-	if s.cluster != "" {
-		srv, err := s.start(ctx, s.bin, filepath.Join(dir, "cluster"))
-		if err != nil {
-			return err
-		}
-		defer srv.stop()
-		if err := s.cells(ctx, srv, ceiling, limits); err != nil {
-			return err
-		}
-	}
-	fmt.Print(listing.String())
+	o.stores = append(o.stores, spec{name: f[0], bin: f[1], flags: strings.Fields(f[2]), env: strings.Fields(f[3])})
 	return nil
 }
 
-// single measures one process, listings included.
-func (s settings) single(ctx context.Context, listing io.Writer, dir string, ceiling *server, limits limits) error {
-	srv, err := startMinikv(ctx, s, filepath.Join(dir, "data"))
-	if err != nil {
-		return err
-	}
-	defer srv.stop()
-	if err := s.cells(ctx, srv, ceiling, limits); err != nil {
-		return err
-	}
-	return list(ctx, listing, s, srv)
-}
-
-// start starts a binary as one process, or as the cluster that is asked for.
-func (s settings) start(ctx context.Context, bin, data string) (*server, error) {
-	s.bin = bin
-	n := ints(s.cluster)
-	switch {
-	case s.cluster == "":
-		return startMinikv(ctx, s, data)
-	case len(n) != 2 || n[0] < 1 || n[1] < 1:
-		return nil, fmt.Errorf("-cluster %q is not coordinators,volumes", s.cluster)
-	}
-	return startCluster(ctx, s, data, n[0], n[1])
-}
-
-// cells measures every operation, size and number of clients.
-func (s settings) cells(ctx context.Context, srv, ceiling *server, limits limits) error {
-	for _, size := range s.sizes {
-		for _, clients := range s.clients {
-			for _, op := range s.ops {
-				if ctx.Err() != nil {
-					return ctx.Err()
-				}
-				if op == "HEAD" && size != s.sizes[0] {
-					continue
-				}
-				l := load{op: op, size: size, clients: clients, signed: !s.unsigned, length: time.Duration(s.seconds * float64(time.Second))}
-				if err := s.cell(ctx, l, srv, ceiling, limits); err != nil {
-					return fmt.Errorf("%s %d: %w", op, size, err)
-				}
-			}
-		}
-	}
-	return nil
-}
-
-func (s settings) cell(ctx context.Context, l load, srv, ceiling *server, limits limits) error {
-	top, err := median(ctx, 1, l, ceiling)
-	if err != nil {
-		return fmt.Errorf("null server: %w", err)
-	}
-	r, err := median(ctx, s.repeat, l, srv)
-	if err == nil && s.profile != "" {
-		err = profile(ctx, s.profile, l, srv)
-	}
-	if err == nil {
-		printRow(srv, l, r, top, limits)
+// locate makes the binary's path absolute, since each store runs in its own directory.
+func (s *spec) locate() (err error) {
+	if s.bin, err = exec.LookPath(s.bin); err == nil {
+		s.bin, err = filepath.Abs(s.bin)
 	}
 	return err
 }
 
-// median runs a load n times and gives the run with the median rate; the first of several is
-// preceded by a short warm-up.
-func median(ctx context.Context, n int, l load, s *server) (result, error) {
-	warm := l
-	warm.length = l.length / 4
-	if _, err := warm.run(ctx, s); err != nil {
-		return result{}, err
+// findPeers returns the peers that are installed, and the names of those that are not.
+func (o *options) findPeers() (found []spec, missing []string, err error) {
+	names := o.peers
+	if names == "none" || names == "" && o.stores != nil {
+		return nil, nil, nil
 	}
-	var rs []result
-	for range n {
-		r, err := l.run(ctx, s)
-		if err != nil {
-			return result{}, err
+	if names == "" {
+		names = "minio,minio4,seaweedfs,garage"
+	}
+	for name := range strings.SplitSeq(names, ",") {
+		peer, ok := peers[name]
+		switch {
+		case !ok:
+			return nil, nil, fmt.Errorf("-peers: %q is not allowed; allowed: minio, minio4, seaweedfs, garage, or none", name)
+		case peer.locate() != nil:
+			missing = append(missing, fmt.Sprintf("%s (no %s in PATH)", peer.name, peers[name].bin))
+		default:
+			found = append(found, peer)
 		}
-		rs = append(rs, r)
 	}
-	slices.SortFunc(rs, func(a, b result) int { return int(a.rate - b.rate) })
-	return rs[len(rs)/2], nil
+	return found, missing, nil
 }
 
-func printRow(srv *server, l load, r, top result, limits limits) {
-	name, limit := limits.of(l)
-	ratio, limitText := "-", "-"
-	if limit > 0 {
-		limitText = fmt.Sprintf("%s %.0f", name, limit)
-		ratio = fmt.Sprintf("%.2f", r.rate/limit)
+func (o *options) run(ctx context.Context) error {
+	if flag.NArg() > 0 || o.turn <= 0 || o.rounds < 0 {
+		return errors.New("there are no arguments besides flags, -turn must be positive and -rounds must not be negative; see -h")
 	}
-	fmt.Printf("| %s | %s | %s | %d | %.0f | %.0f | %s | %s | %s | %.0f | %s | %s |\n", srv.kind(), l.op, sizeName(l.size), l.clients, r.rate,
-		r.rate*float64(l.size)/(1<<20), r.p50.Round(10*time.Microsecond), r.p99.Round(10*time.Microsecond), r.cpuText(), top.rate, limitText, ratio)
+	dir, err := os.MkdirTemp(o.dir, "bench-data-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	if o.dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	if o.limits {
+		l, err := measureLimits(o.dir, []int{1, 16})
+		if err == nil {
+			l.print()
+		}
+		return err
+	}
+	own := o.stores
+	if own == nil {
+		own = []spec{{name: newStore, bin: o.bin}}
+		if o.grow == "" {
+			own = []spec{{name: oldStore, bin: o.old}, own[0], {name: controlStore, bin: o.bin}}
+		}
+	}
+	for i := range own {
+		if err := own[i].locate(); err != nil {
+			return fmt.Errorf("store %s: %w; `make bench` builds the default binaries", own[i].name, err)
+		}
+	}
+	if o.grow != "" {
+		if len(own) > 1 {
+			return errors.New("-grow fills one store: pass -store at most once")
+		}
+		return grow(ctx, own[0], o.dir, o.grow)
+	}
+	return o.compare(ctx, own)
 }
 
-// kind is "1" for a process alone, and coordinators+volumes for a cluster.
-func (s *server) kind() string {
-	n := map[string]int{}
-	for _, p := range s.processes {
-		n[p.role]++
+// compare measures the rows and prints the tables.
+func (o *options) compare(ctx context.Context, own []spec) error {
+	rows, err := parseRows(o.rows)
+	if err != nil {
+		return err
 	}
-	if n["gateway"] == 0 {
-		return "1"
+	others, missing, err := o.findPeers()
+	if err != nil {
+		return err
 	}
-	return fmt.Sprintf("%d+%d", n["coordinator"], n["volume"])
+	if !slices.ContainsFunc(rows, func(r row) bool { return r.peers }) {
+		others, missing = nil, nil
+	}
+	load, _ := os.ReadFile("/proc/loadavg")
+	fmt.Printf("%d cores, %s/%s, load %.4s at the start, turns of %v.\n\n", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, load, o.turn)
+	for _, s := range slices.Concat(own, others) {
+		fmt.Printf("- %s: %s\n", s.name, strings.Join(slices.Concat([]string{s.version(ctx)}, s.flags, s.env), " "))
+	}
+	for _, name := range missing {
+		fmt.Printf("- Not measured: %s\n", name)
+	}
+	details := os.Stderr // shows the progress
+	if o.stores != nil {
+		details = os.Stdout
+	}
+	printDetailsHeader(details)
+	var results []result
+	for len(rows) > 0 && err == nil {
+		n := 1
+		for n < len(rows) && rows[n].nodes == rows[0].nodes {
+			n++
+		}
+		var group []result
+		group, err = o.measureGroup(ctx, rows[:n], slices.Concat(own, others), details)
+		results, rows = append(results, group...), rows[n:]
+	}
+	if o.stores == nil { // also after an error, for the rows before it
+		printAims(os.Stdout, results, strings.TrimPrefix(filepath.Base(o.old), "minikv-"))
+		printRates(os.Stdout, results)
+		printPeers(os.Stdout, results, others)
+	}
+	if err == nil && missing != nil {
+		err = fmt.Errorf("not measured: %s; install them, or name the other servers with -peers", strings.Join(missing, ", "))
+	}
+	return err
 }
 
-// cpuText is microseconds per operation; of a cluster also those of gateway,
-// coordinators and volumes.
-func (r result) cpuText() string {
-	total := fmt.Sprintf("%.0f", r.cpuPerOp*1e6)
-	if len(r.byRole) < 2 {
-		return total
+// measureGroup starts the stores once for rows that have the same number of nodes.
+func (o *options) measureGroup(ctx context.Context, rows []row, specs []spec, details io.Writer) (results []result, err error) {
+	dir := filepath.Join(o.dir, "stores")
+	defer func() { _ = os.RemoveAll(dir) }()
+	var stores []*store
+	starting, startCtx := errgroup.WithContext(ctx)
+	for i, of := range specs {
+		if of.peer == nil || slices.ContainsFunc(rows, func(r row) bool { return r.peers }) {
+			s := &store{spec: of, dir: filepath.Join(dir, fmt.Sprint(i))}
+			defer s.stop(os.Kill)
+			stores = append(stores, s)
+			starting.Go(func() error { return s.start(startCtx, rows[0].nodes) })
+		}
 	}
-	return fmt.Sprintf("%s (%.0f, %.0f, %.0f)", total, r.byRole["gateway"]*1e6, r.byRole["coordinator"]*1e6, r.byRole["volume"]*1e6)
-}
-
-func sizeName(n int) string {
-	if n >= 1<<20 {
-		return fmt.Sprintf("%d MiB", n>>20)
+	if err := starting.Wait(); err != nil {
+		return nil, err
 	}
-	return fmt.Sprintf("%d KiB", n>>10)
+	for _, r := range rows {
+		res, err := o.measure(ctx, r, slices.DeleteFunc(slices.Clone(stores), func(s *store) bool {
+			if s.peer != nil {
+				return !r.peers
+			}
+			return o.stores == nil && s.name != newStore && r.peersOnly()
+		}))
+		if err != nil {
+			return results, fmt.Errorf("%s: %w", r.name, err)
+		}
+		res.printDetails(details)
+		results = append(results, res)
+	}
+	return results, nil
 }

@@ -56,8 +56,15 @@ func TestBench(t *testing.T) {
 	require.NotEmpty(t, mixed.Results[0].Parts)
 	requireClean()
 
+	for _, batches := range run("batch-put", "batch-get", "--rest-endpoint", n.REST, "--batch-size", "7", "--size", "0-2KiB").Results {
+		require.EqualValues(t, 20*7, batches.Keys, batches.Operation)
+	}
+	left, err := c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: aws.String("minikv")})
+	require.NoError(t, err)
+	require.Empty(t, left.Contents)
+
 	// Of a bucket that is there only what this run writes goes.
-	_, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: aws.String("mine")})
+	_, err = c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: aws.String("mine")})
 	require.NoError(t, err)
 	_, err = c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: aws.String("mine"), Key: aws.String("keep/this"), Body: strings.NewReader("x")})
 	require.NoError(t, err)
@@ -120,6 +127,8 @@ func TestBenchNamesTheCause(t *testing.T) {
 		{5, "--ca-cert", []string{"--endpoint", secure.S3}},
 		{1, "https://", []string{"--endpoint", strings.Replace(secure.S3, "https:", "http:", 1)}},
 		{2, "--size", []string{"--endpoint", n.S3, "--size", "big"}},
+		{2, "--rest-endpoint", []string{"--endpoint", n.S3, "batch-put"}},
+		{1, "does not serve the bucket other", []string{"--endpoint", n.S3, "batch-put", "--rest-endpoint", n.REST, "--bucket", "other"}},
 		{2, "unknown operation", []string{"--endpoint", n.S3, "read"}},
 	} {
 		r := n.CLI(t, append([]string{"bench"}, c.args...)...)

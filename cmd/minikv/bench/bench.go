@@ -26,10 +26,17 @@ const (
 	List   Op = "list"
 	Delete Op = "delete"
 	Mixed  Op = "mixed"
+
+	// Batches of minikv's REST API. Only they need Config.REST and Config.BatchSize.
+	BatchPut Op = "batch-put"
+	BatchGet Op = "batch-get"
 )
 
 // Ops are all of them, in the order in which they are measured when none is named.
-func Ops() []Op { return []Op{Put, Get, Stat, List, Delete, Mixed} }
+func Ops() []Op { return []Op{Put, Get, Stat, List, Delete, Mixed, BatchPut, BatchGet} }
+
+// IsBatch reports whether the operation uses the REST API.
+func (op Op) IsBatch() bool { return op == BatchPut || op == BatchGet }
 
 // Config of a run.
 type Config struct {
@@ -52,6 +59,9 @@ type Config struct {
 	Sign     bool   // SHA-256 of bodies in the signature
 	Seed     uint64
 	Shrinks  int // data that compresses to one part in so many; 1: not at all
+
+	REST      []string // origin of the REST API of each of Servers
+	BatchSize int      // objects in one batch
 
 	Progress func(Progress) // called a few times a second; nil: not
 }
@@ -86,6 +96,11 @@ func Run(ctx context.Context, cfg Config) (report Report, err error) {
 		s := newStore(server, cfg, r.objects, prefix)
 		if i < len(cfg.Processes) {
 			s.processes = cfg.Processes[i]
+		}
+		if i < len(cfg.REST) {
+			for _, c := range s.clients {
+				c.useREST(cfg.REST[i])
+			}
 		}
 		if err := s.open(ctx); err != nil {
 			return report, fmt.Errorf("%s: %w", server.Origin, err)

@@ -17,11 +17,13 @@ import (
 
 // client sends one request at a time over a connection of its own.
 type client struct {
-	store *store
-	conn  *wire.Conn
-	freed func() bool // of the context that ends the connection
-	idle  time.Time   // since when
-	rng   *rand.Rand
+	store  *store
+	server *wire.Server
+	rest   *client // its connection to the REST API; nil: none
+	conn   *wire.Conn
+	freed  func() bool // of the context that ends the connection
+	idle   time.Time   // since when
+	rng    *rand.Rand
 
 	next     uint64   // number of its next new object
 	live     []uint64 // what it wrote and did not delete
@@ -36,7 +38,7 @@ type client struct {
 
 func newClient(s *store, i int) *client {
 	return &client{
-		store: s, next: uint64(i), rng: rand.New(rand.NewPCG(s.cfg.Seed, uint64(i))), read: check{objects: s.objects},
+		store: s, server: s.server, next: uint64(i), rng: rand.New(rand.NewPCG(s.cfg.Seed, uint64(i))), read: check{objects: s.objects},
 	}
 }
 
@@ -46,11 +48,16 @@ const idleMax = 5 * time.Second
 
 // connect has a connection ready before the clock starts.
 func (c *client) connect(ctx context.Context) error {
+	if c.rest != nil {
+		if err := c.rest.connect(ctx); err != nil {
+			return err
+		}
+	}
 	if c.conn != nil && c.conn.Usable() && time.Since(c.idle) < idleMax {
 		return nil
 	}
-	c.disconnect()
-	conn, err := c.store.server.Dial(ctx)
+	c.hangUp()
+	conn, err := c.server.Dial(ctx)
 	if err == nil {
 		c.conn, c.idle, c.freed = conn, time.Now(), context.AfterFunc(ctx, conn.Cancel)
 	}
@@ -58,6 +65,12 @@ func (c *client) connect(ctx context.Context) error {
 }
 
 func (c *client) disconnect() {
+	if c.hangUp(); c.rest != nil {
+		c.rest.hangUp()
+	}
+}
+
+func (c *client) hangUp() {
 	if c.conn != nil {
 		c.freed()
 		_ = c.conn.Close()
@@ -68,6 +81,7 @@ func (c *client) disconnect() {
 // done is what came of a request.
 type done struct {
 	bytes int64 // of the object; of a listing its keys
+	keys  int64 // of a batch
 	first time.Time
 	err   error
 }
@@ -84,6 +98,10 @@ func (c *client) do(op Op, set []uint64) (d done) {
 		d.first, d.err = c.simple("stat", http.MethodHead, c.pick(set))
 	case List:
 		d = c.list(c.pick(set))
+	case BatchPut:
+		d = c.batchPut()
+	case BatchGet:
+		d = c.batchGet(set, c.store.cfg.BatchSize)
 	case Delete:
 		last := len(c.live) - 1
 		n := c.live[last]

@@ -67,7 +67,7 @@ func kindOf(err error) string {
 		return f.Code
 	case errors.As(err, &f):
 		return "status " + strconv.Itoa(f.Status)
-	case errors.Is(err, errWrong):
+	case errors.Is(err, errWrong), errors.Is(err, errNotFound):
 		return "wrong bytes"
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		return "timed out"

@@ -33,9 +33,7 @@ func (r *run) measure(ctx context.Context, op Op) ([]*measured, error) {
 		if err := s.fill(ctx, op); err != nil {
 			return nil, err
 		}
-		if op == Get || op == Stat || op == List {
-			sets[i] = s.all()
-		}
+		sets[i] = s.readSet(op)
 		if err := r.warmUp(ctx, s, op, sets[i]); err != nil {
 			return nil, err
 		}
@@ -100,6 +98,14 @@ func (r *run) warmUp(ctx context.Context, s *store, op Op, set []uint64) error {
 	return ctx.Err()
 }
 
+// readSet returns the objects that all clients read in an operation, or nil.
+func (s *store) readSet(op Op) []uint64 {
+	if op == Get || op == Stat || op == List || op == BatchGet {
+		return s.all()
+	}
+	return nil
+}
+
 // all are the numbers of the objects that are there.
 func (s *store) all() []uint64 {
 	var all []uint64
@@ -123,6 +129,8 @@ func (s *store) fill(ctx context.Context, op Op) error {
 	switch op {
 	case Put:
 		return nil
+	case BatchPut: // one object, for checkREST
+		want = 1
 	case Mixed: // where each client reads its own
 		want = max(want, 2*n)
 	}
@@ -140,6 +148,9 @@ func (s *store) fill(ctx context.Context, op Op) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.server.Origin, err)
 		}
+	}
+	if op.IsBatch() {
+		return s.checkREST(ctx)
 	}
 	return ctx.Err()
 }

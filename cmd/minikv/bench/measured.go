@@ -13,7 +13,7 @@ type measured struct {
 	mu       sync.Mutex
 	requests int64 // that were done
 	bytes    int64 // of objects
-	keys     int64 // of listings
+	keys     int64 // of listings and batches
 	errors   map[string]int64
 	fault    error // the first
 	whole    *times
@@ -70,7 +70,7 @@ func (m *measured) count(op Op, d done, at, end time.Time) {
 	if op == List {
 		m.keys += d.bytes
 	} else {
-		m.bytes += d.bytes
+		m.bytes, m.keys = m.bytes+d.bytes, m.keys+d.keys
 	}
 	m.whole.add(end.Sub(at))
 	m.first.add(d.first.Sub(at))

@@ -30,7 +30,7 @@ type Result struct {
 	RequestsPerSecond float64          `json:"requests_per_second"`
 	Bytes             int64            `json:"bytes"` // of objects
 	BytesPerSecond    float64          `json:"bytes_per_second"`
-	Keys              int64            `json:"keys,omitempty"`       // of listings
+	Keys              int64            `json:"keys,omitempty"`       // of listings and batches
 	Time              Times            `json:"time"`                 // of the whole request
 	FirstByte         Times            `json:"first_byte"`           // until the answer begins
 	Errors            map[string]int64 `json:"errors"`               // by code

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -28,6 +29,9 @@ import (
 const benchHelp = `Benchmark any S3 server. The operations are put, get, stat, list, delete and mixed.
 By default, all but mixed run one after another. The mixed workload picks a random operation for
 each request, with the weights of --mix.
+
+Two more operations, batch-put and batch-get, send batches to minikv's REST API. They need
+--rest-endpoint, and use the bucket that this API serves: minikv, unless --bucket names another.
 
 Each client has its own connection and sends its next request when the previous one completes. A
 server that stalls therefore gets fewer requests, and the stall counts once per client. With --rate,
@@ -55,7 +59,7 @@ type benchFlags struct {
 	againstProfile            string
 	insecure                  bool
 	timeout                   time.Duration
-	sizes, mix, part          string
+	sizes, mix, part, rest    string
 	pids, againstPIDs         []int
 }
 
@@ -88,6 +92,8 @@ func newBench(e *env) *cobra.Command {
 	f.DurationVar(&b.cfg.WarmUp, "warm-up", time.Second, "unmeasured warm-up time before each operation")
 	f.Float64Var(&b.cfg.Rate, "rate", 0, "fixed request rate per second (default: as fast as the server responds)")
 	f.StringVar(&b.mix, "mix", "get=45,stat=30,put=15,delete=10", "weights of the operations in the mixed workload")
+	f.StringVar(&b.rest, "rest-endpoint", "", "URL of minikv's REST API, for batch-put and batch-get")
+	f.IntVar(&b.cfg.BatchSize, "batch-size", 1000, "number of objects in one batch")
 	f.StringVar(&b.cfg.Bucket, "bucket", "", "bucket to use (default: a new bucket with a random name)")
 	f.StringVar(&b.cfg.Prefix, "prefix", "bench/", "prefix of all object keys")
 	f.StringVar(&b.part, "part-size", "64MiB", "multipart upload part size; larger objects are uploaded in parts")
@@ -162,12 +168,37 @@ func (b *benchFlags) understand(ctx context.Context, args []string) error {
 			}
 		}
 	}
+	if err := b.checkBatches(); err != nil {
+		return err
+	}
 	if cfg.Bucket == "" {
 		random := make([]byte, 5)
 		rand.Read(random) // never fails
 		cfg.Bucket = "minikv-bench-" + hex.EncodeToString(random)
 	}
 	return b.servers(ctx)
+}
+
+// checkBatches checks the flags of batch-put and batch-get.
+func (b *benchFlags) checkBatches() error {
+	const operationsMax, bytesMax = 5000, 32 << 20 // of a batch in the REST API
+	cfg := &b.cfg
+	switch batches := slices.ContainsFunc(cfg.Ops, bench.Op.IsBatch); {
+	case cfg.BatchSize < 1 || cfg.BatchSize > operationsMax:
+		return usagef("--batch-size: %d is not allowed; allowed: 1 to 5,000", cfg.BatchSize)
+	case !batches && b.rest != "":
+		return usagef("--rest-endpoint applies only to batch-put and batch-get: name one of them")
+	case !batches:
+		return nil
+	case b.against != "":
+		return usagef("--against is not supported for batch-put and batch-get: measure each server in its own run")
+	case wire.CheckOrigin(b.rest) != nil:
+		return usagef("--rest-endpoint: %q is not allowed; batches need the URL of the REST API, such as %s", b.rest, endpointDefault)
+	case cfg.Sizes.Max() > bytesMax/int64(cfg.BatchSize):
+		return usagef("%d objects of --size %s exceed the 32 MiB of a batch: lower --size or --batch-size", cfg.BatchSize, b.sizes)
+	}
+	cfg.REST, cfg.Bucket = []string{strings.TrimSuffix(b.rest, "/")}, first(cfg.Bucket, "minikv")
+	return nil
 }
 
 // servers finds the endpoints, and who to be there.

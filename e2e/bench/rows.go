@@ -1,0 +1,99 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"minikv/cmd/minikv/bench"
+)
+
+const batchSize = 1000
+
+// row is one workload.
+type row struct {
+	name, title string
+	op          bench.Op
+	size        string
+	clients     int
+	nodes       int
+	apply       bool // count only the CPU time of applying Raft entries, on one coordinator
+	slow        bool // a request takes so long that turns are twice as long
+	peers       bool // the row is part of the comparison with other servers
+
+	// aim is the highest acceptable ratio of CPU time, or with byRate the lowest ratio of
+	// throughput, against the store that versus names. 0: the row has no aim.
+	aim    float64
+	byRate bool
+	versus string
+}
+
+// allRows is in the order of measurement. Batches of puts come last, because they leave the most
+// work for compaction.
+var allRows = []row{
+	{name: "get-1k", title: "GET of 1 KiB", op: bench.Get, size: "1KiB", clients: 16, nodes: 3, aim: 0.7, versus: oldStore},
+	{name: "head", title: "HEAD", op: bench.Stat, size: "1KiB", clients: 16, nodes: 3, aim: 0.7, versus: oldStore},
+	{name: "batch-get", title: "Batch of 1,000 gets of 1 KiB", op: bench.BatchGet, size: "1KiB", clients: 16, nodes: 3, aim: 0.65, versus: oldStore},
+	{name: "put-1k", title: "PUT of 1 KiB", op: bench.Put, size: "1KiB", clients: 16, nodes: 3, aim: 0.5, versus: oldStore},
+	{name: "put-64k", title: "PUT of 64 KiB", op: bench.Put, size: "64KiB", clients: 16, nodes: 3, aim: 0.85, versus: oldStore},
+	{name: "put-1m", title: "PUT of 1 MiB", op: bench.Put, size: "1MiB", clients: 16, nodes: 3, aim: 0.85, versus: oldStore},
+	{name: "batch-put", title: "Batch of 1,000 puts of 100 B", op: bench.BatchPut, size: "100", clients: 16, nodes: 3, aim: 0.25, versus: oldStore},
+	{name: "apply", title: "Apply of those puts, on one coordinator", op: bench.BatchPut, size: "100", clients: 4, nodes: 3, apply: true, aim: 0.5, versus: oldStore},
+
+	{name: "one-get-1k", title: "GET of 1 KiB", op: bench.Get, size: "1KiB", clients: 16, nodes: 1, peers: true},
+	{name: "one-head", title: "HEAD", op: bench.Stat, size: "1KiB", clients: 16, nodes: 1, peers: true},
+	{name: "one-list", title: "One page of a listing", op: bench.List, size: "1KiB", clients: 16, nodes: 1, peers: true},
+	{name: "one-put-1k", title: "PUT of 1 KiB", op: bench.Put, size: "1KiB", clients: 16, nodes: 1, peers: true, aim: 0.9, versus: oldStore},
+	{name: "one-get-10m", title: "GET of 10 MiB", op: bench.Get, size: "10MiB", clients: 16, nodes: 1, peers: true, aim: 1.1, byRate: true, versus: minioStore},
+	{name: "one-put-1m", title: "PUT of 1 MiB", op: bench.Put, size: "1MiB", clients: 16, nodes: 1, peers: true},
+	{name: "one-multipart", title: "PUT of 64 MiB in 8 MiB parts, 4 clients", op: bench.Put, size: "64MiB", clients: 4, nodes: 1, slow: true, peers: true, aim: 0.55, versus: minioStore},
+	{name: "one-delete", title: "DELETE", op: bench.Delete, size: "1KiB", clients: 16, nodes: 1, peers: true},
+}
+
+// peersOnly reports whether a row exists only for the comparison with other servers.
+func (r row) peersOnly() bool { return r.aim == 0 && slices.Contains(allRows, r) }
+
+// objects is how many objects are written for a row that reads or deletes them.
+func (r row) objects() int {
+	switch r.op {
+	case bench.Delete: // again before each turn
+		return 500
+	case bench.List: // so that half of the pages are full
+		return 2000
+	}
+	return batchSize
+}
+
+func rowNames() string {
+	var names []string
+	for _, r := range allRows {
+		names = append(names, r.name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// parseRows reads a list of row names and of workloads in the form OPERATION:SIZE:CLIENTS:NODES.
+func parseRows(list string) ([]row, error) {
+	if list == "" {
+		return allRows, nil
+	}
+	var rows []row
+	for name := range strings.SplitSeq(list, ",") {
+		if i := slices.IndexFunc(allRows, func(r row) bool { return r.name == name }); i >= 0 {
+			rows = append(rows, allRows[i])
+			continue
+		}
+		f := append(strings.Split(name, ":"), "", "", "")
+		r := row{name: name, title: name, op: bench.Op(f[0]), size: f[1]}
+		r.clients, _ = strconv.Atoi(f[2])
+		r.nodes, _ = strconv.Atoi(f[3])
+		_, err := bench.ParseSizes(r.size)
+		if err != nil || len(f) != 7 || r.op == bench.Mixed || !slices.Contains(bench.Ops(), r.op) || r.clients < 1 || r.nodes < 1 {
+			return nil, fmt.Errorf("-rows: %q is not allowed; allowed: %s, or OPERATION:SIZE:CLIENTS:NODES, such as put:16MiB:1:3", name, rowNames())
+		}
+		r.peers = r.nodes == 1 && !r.op.IsBatch()
+		rows = append(rows, r)
+	}
+	return rows, nil
+}

@@ -1,0 +1,209 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"minikv/cmd/minikv/bench"
+	"minikv/cmd/minikv/bench/wire"
+	"minikv/internal/pace"
+	"minikv/sigv4"
+)
+
+// The root credentials of all stores, which listen only on loopback. Garage requires this form.
+var (
+	accessKey = "GK" + randomHex(12)
+	secretKey = randomHex(32)
+)
+
+func randomHex(bytes int) string {
+	b := make([]byte, bytes)
+	_, _ = rand.Read(b) // never fails
+	return fmt.Sprintf("%x", b)
+}
+
+// The names of the stores that a run has by default.
+const (
+	oldStore     = "old"
+	newStore     = "minikv"
+	controlStore = "control" // equal to newStore: any difference between them is noise
+	minioStore   = "MinIO"
+)
+
+// spec describes a store.
+type spec struct {
+	name, bin  string
+	flags, env []string
+	peer       func(context.Context, *store) error // starts another server; nil: minikv
+}
+
+// store is a running store.
+type store struct {
+	spec
+	dir       string
+	processes []*exec.Cmd
+	s3, rest  []string // the origins of each node; only minikv has rest
+	sockets   []string // files outside dir that its processes leave behind
+	prefixes  int      // key prefixes that were used
+}
+
+// readyWithin bounds the start of a store, on a busy machine too.
+const readyWithin = 2 * time.Minute
+
+// start starts the store in dir and waits until every node accepts a PUT. The caller must stop it,
+// also after an error.
+func (s *store) start(ctx context.Context, nodes int) error {
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	defer cancel()
+	var err error
+	if s.peer != nil {
+		err = s.peer(ctx, s)
+	} else {
+		err = s.startMinikv(nodes)
+	}
+	if err == nil {
+		err = retry(ctx, func() error { return s.tryPut(ctx) })
+	}
+	if err != nil {
+		log, _ := os.ReadFile(s.logFile(0))
+		return fmt.Errorf("%s did not start: %w; its log ends with:\n%s", s.name, err, log[max(0, len(log)-1000):])
+	}
+	return nil
+}
+
+// retry calls try until it succeeds or ctx ends.
+func retry(ctx context.Context, try func() error) error {
+	for {
+		if err := try(); err == nil || pace.Sleep(ctx, 100*time.Millisecond) != nil {
+			return err
+		}
+	}
+}
+
+func (s *store) tryPut(ctx context.Context) error {
+	session, err := s.session(ctx, row{size: "1", clients: len(s.s3)}, len(s.s3))
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	return session.Prepare(ctx, bench.Get)
+}
+
+// startMinikv starts one process, or equal nodes that each have all roles.
+func (s *store) startMinikv(nodes int) error {
+	var members []string
+	for i := range nodes {
+		members = append(members, fmt.Sprintf("n%d=%s", i+1, freeAddr()))
+	}
+	s.s3, s.rest = nil, nil
+	for _, member := range members {
+		name, rpc, _ := strings.Cut(member, "=")
+		s3, rest := freeAddr(), freeAddr()
+		args := []string{"serve", "--data", filepath.Join(s.dir, name), "--s3", s3, "--rest", rest, "--ballast.size", "1MiB", "--pprof"}
+		env := []string{"MINIKV_ROOT_USER=" + accessKey, "MINIKV_ROOT_PASSWORD=" + secretKey}
+		if nodes > 1 {
+			args = append(args, "--node", name, "--cluster", strings.Join(members, ","), "--rpc", rpc, "--raft", freeAddr(), "--cluster-tls", "auto")
+			env = append(env, "MINIKV_CLUSTER_SECRET="+secretKey)
+		}
+		if err := s.spawn(env, append(args, s.flags...)...); err != nil {
+			return err
+		}
+		s.s3, s.rest = append(s.s3, "http://"+s3), append(s.rest, "http://"+rest)
+	}
+	return nil
+}
+
+func (s *store) logFile(process int) string {
+	return filepath.Join(s.dir, fmt.Sprintf("%d.log", process+1))
+}
+
+// spawn starts a process of the store. It inherits no environment, so that only its defaults apply.
+// Its log is part of what a request costs.
+func (s *store) spawn(env []string, args ...string) error {
+	log, err := os.Create(s.logFile(len(s.processes)))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = log.Close() }() // the process has its own descriptor
+	cmd := exec.Command(s.bin, args...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
+	cmd.Env = slices.Concat([]string{"HOME=" + s.dir}, env, s.env)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	s.processes = append(s.processes, cmd)
+	return nil
+}
+
+// stop ends the processes with a signal and waits for them.
+func (s *store) stop(signal os.Signal) {
+	for _, p := range s.processes {
+		_ = p.Process.Signal(signal)
+	}
+	for _, p := range s.processes {
+		_ = p.Wait()
+	}
+	s.processes = nil
+	for _, file := range s.sockets {
+		_ = os.Remove(file)
+	}
+}
+
+// session connects the load generator, under a new key prefix. It prepares at most objects objects
+// for reading or deleting.
+func (s *store) session(ctx context.Context, r row, objects int) (*bench.Session, error) {
+	sizes, err := bench.ParseSizes(r.size)
+	if err != nil {
+		return nil, err
+	}
+	s.prefixes++
+	cfg := bench.Config{
+		Sizes: sizes, Clients: r.clients, Objects: int64(objects), Bucket: "minikv", Prefix: fmt.Sprintf("bench-%d/", s.prefixes),
+		PartSize: 8 << 20, Seed: uint64(s.prefixes), BatchSize: batchSize,
+	}
+	if r.op == bench.Get || r.op == bench.Put && !r.slow {
+		cfg.PartSize = 5 << 30 // one request
+	}
+	if r.op.IsBatch() {
+		cfg.REST = s.rest
+	}
+	for _, origin := range s.s3 {
+		signer := sigv4.Signer{AccessKey: accessKey, SecretKey: secretKey, Region: "us-east-1"}
+		cfg.Servers = append(cfg.Servers, &wire.Server{Origin: origin, Signer: signer, Timeout: time.Minute})
+	}
+	return bench.NewSession(ctx, cfg)
+}
+
+// freeAddr returns a free loopback address. Its port is below the range from which the kernel picks
+// the ports of outgoing connections, so none of them takes it before the server does.
+func freeAddr() string {
+	for {
+		addr := fmt.Sprintf("127.0.0.1:%d", firstPort+nextPort.Add(1)%portCount)
+		if l, err := net.Listen("tcp", addr); err == nil {
+			_ = l.Close()
+			return addr
+		}
+	}
+}
+
+const firstPort, portCount = 12000, 8000
+
+var nextPort = func() *atomic.Int64 {
+	var n atomic.Int64
+	n.Store(int64(os.Getpid()) * 211) // concurrent runs start far apart
+	return &n
+}()

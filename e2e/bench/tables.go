@@ -1,0 +1,166 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"minikv/cmd/minikv/bench"
+)
+
+// result is one row, measured on several stores.
+type result struct {
+	row
+	series []*series
+}
+
+// of returns the series of a store, or nil.
+func (r result) of(name string) *series {
+	for _, s := range r.series {
+		if s.store.name == name {
+			return s
+		}
+	}
+	return nil
+}
+
+// ratio compares a figure of two stores: over all turns, and its range over the rounds.
+func ratio(s, base *series, figure func(turn) float64) (all float64, text string) {
+	all = figure(sum(s.turns)) / figure(sum(base.turns))
+	var rounds []float64
+	for i := 0; i < len(s.turns); i += 2 {
+		rounds = append(rounds, figure(sum(s.turns[i:i+2]))/figure(sum(base.turns[i:i+2])))
+	}
+	if len(rounds) == 1 || s == base {
+		return all, fmt.Sprintf("%.2f", all)
+	}
+	return all, fmt.Sprintf("%.2f (%.2f to %.2f)", all, slices.Min(rounds), slices.Max(rounds))
+}
+
+// number has about three significant digits, and separators for thousands.
+func number(f float64) string {
+	switch {
+	case f >= 999.5:
+		n := int64(f + 0.5)
+		text := ""
+		for ; n >= 1000; n /= 1000 {
+			text = fmt.Sprintf(",%03d", n%1000) + text
+		}
+		return fmt.Sprint(n, text)
+	case f >= 100:
+		return fmt.Sprintf("%.0f", f)
+	case f >= 10:
+		return fmt.Sprintf("%.1f", f)
+	}
+	return fmt.Sprintf("%.2f", f)
+}
+
+func medianMillis(seconds []float64) string {
+	s := slices.Sorted(slices.Values(seconds))
+	return number((s[(len(s)-1)/2] + s[len(s)/2]) / 2 * 1e3)
+}
+
+func printRow(w io.Writer, cells ...string) { fmt.Fprintf(w, "| %s |\n", strings.Join(cells, " | ")) }
+
+func printHeader(w io.Writer, title string, cells ...string) {
+	fmt.Fprintf(w, "\n### %s\n\n", title)
+	printRow(w, cells...)
+	fmt.Fprintf(w, "|%s\n", strings.Repeat("---|", len(cells)))
+}
+
+func printDetailsHeader(w io.Writer) {
+	printHeader(w, "Each store against the first", "Row", "Store", "CPU µs", "Ratio", "Per second", "Ratio", "p50 ms", "p99 ms", "Counts")
+}
+
+// printDetails prints a line for each store.
+func (r result) printDetails(w io.Writer) {
+	for _, s := range r.series {
+		total := sum(s.turns)
+		_, cpu := ratio(s, r.series[0], turn.cpuMicros)
+		rate, _ := ratio(s, r.series[0], turn.rate)
+		var counts []string
+		for _, name := range slices.Sorted(maps.Keys(s.counts)) {
+			counts = append(counts, number(s.counts[name]/total.operations)+" "+name)
+		}
+		printRow(w, r.name, s.store.name, number(total.cpuMicros()), cpu, number(total.rate()), fmt.Sprintf("%.2f", rate),
+			medianMillis(s.p50), medianMillis(s.p99), strings.Join(counts, ", "))
+	}
+}
+
+// printAims prints the rows that have an aim.
+func printAims(w io.Writer, results []result, oldName string) {
+	printHeader(w, "Aims", "Nodes", "Operation", "Against", "Its figure", "minikv", "Ratio (range)", "Control", "Aim", "Met")
+	for _, r := range results {
+		if r.aim == 0 {
+			continue
+		}
+		against, figure, unit, aim := r.versus, turn.cpuMicros, " µs", fmt.Sprint("at most ", r.aim)
+		if against == oldStore {
+			against = oldName
+		}
+		if r.byRate {
+			figure, unit, aim = func(t turn) float64 { return t.bytes / t.seconds / (1 << 20) }, " MiB/s", fmt.Sprint("at least ", r.aim)
+		}
+		own, base := r.of(newStore), r.of(r.versus)
+		control, _ := ratio(r.of(controlStore), own, figure)
+		theirs, text, met := "", "", "not measured"
+		if base != nil {
+			var all float64
+			all, text = ratio(own, base, figure)
+			theirs, met = number(figure(sum(base.turns)))+unit, "no"
+			if r.byRate && all >= r.aim || !r.byRate && all <= r.aim {
+				met = "yes"
+			}
+		}
+		printRow(w, fmt.Sprint(r.nodes), r.title, against, theirs, number(figure(sum(own.turns)))+unit, text, fmt.Sprintf("%.2f", control), aim, met)
+	}
+}
+
+// printRates prints minikv's throughput and latency.
+func printRates(w io.Writer, results []result) {
+	printHeader(w, "Throughput and latency", "Nodes", "Operation", "Per second", "MiB/s", "p50 ms", "p99 ms", "CPU µs")
+	for _, r := range results {
+		s := r.of(newStore)
+		total, mib := sum(s.turns), ""
+		if r.apply { // the rate at which one goroutine could apply them
+			printRow(w, fmt.Sprint(r.nodes), r.title, "at most "+number(1e6/total.cpuMicros()), "", "", "", number(total.cpuMicros()))
+			continue
+		}
+		if total.bytes > 0 && r.op != bench.Stat {
+			mib = number(total.bytes / total.seconds / (1 << 20))
+		}
+		printRow(w, fmt.Sprint(r.nodes), r.title, number(total.rate()), mib, medianMillis(s.p50), medianMillis(s.p99), number(total.cpuMicros()))
+	}
+}
+
+// printPeers prints the other servers' CPU time and throughput as multiples of minikv's.
+func printPeers(w io.Writer, results []result, others []spec) {
+	results = slices.DeleteFunc(slices.Clone(results), func(r result) bool { return !r.peers })
+	if len(results) == 0 || len(others) == 0 {
+		return
+	}
+	header := []string{"Operation", "minikv"}
+	for _, peer := range others {
+		header = append(header, peer.name)
+	}
+	for _, table := range []struct {
+		title, unit string
+		figure      func(turn) float64
+	}{
+		{"CPU time per request, as a multiple of minikv's", " µs", turn.cpuMicros},
+		{"Requests per second, as a multiple of minikv's", "/s", turn.rate},
+	} {
+		printHeader(w, table.title, header...)
+		for _, r := range results {
+			own := r.of(newStore)
+			cells := []string{r.title, number(table.figure(sum(own.turns))) + table.unit}
+			for _, peer := range others {
+				all, _ := ratio(r.of(peer.name), own, table.figure)
+				cells = append(cells, number(all))
+			}
+			printRow(w, cells...)
+		}
+	}
+}

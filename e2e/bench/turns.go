@@ -1,0 +1,212 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"minikv/cmd/minikv/bench"
+	"minikv/internal/pace"
+)
+
+// turn is one measurement of one store, or the sum of several.
+type turn struct {
+	operations float64 // requests; of batches, their objects
+	bytes      float64
+	seconds    float64 // until the last response
+	cpu        float64 // seconds of the store's processes, background work included
+}
+
+func (t turn) cpuMicros() float64 { return t.cpu / t.operations * 1e6 }
+func (t turn) rate() float64      { return t.operations / t.seconds }
+
+func sum(turns []turn) (s turn) {
+	for _, t := range turns {
+		s = turn{s.operations + t.operations, s.bytes + t.bytes, s.seconds + t.seconds, s.cpu + t.cpu}
+	}
+	return s
+}
+
+// series is what one store did in one row.
+type series struct {
+	store          *store
+	session        *bench.Session
+	turns          []turn
+	p50, p99       []float64          // seconds, of each turn
+	profileSeconds int                // the length of the next profile of loadApply
+	counts         map[string]float64 // with -counts
+}
+
+// measure loads the stores in turns: in each round first in their order and then in reverse (ABBA),
+// so that a steady change of the machine's speed affects all of them equally.
+func (o *options) measure(ctx context.Context, r row, stores []*store) (result, error) {
+	res := result{row: r}
+	length := o.turn
+	if r.slow {
+		length *= 2
+	}
+	var preparing errgroup.Group
+	for _, s := range stores {
+		session, err := s.session(ctx, r, r.objects())
+		if err != nil {
+			return res, fmt.Errorf("%s: %w", s.name, err)
+		}
+		defer session.Close()
+		res.series = append(res.series, &series{store: s, session: session, counts: map[string]float64{}})
+	}
+	for _, s := range res.series {
+		preparing.Go(func() error { return s.warmUp(ctx, r.op, length/2) })
+	}
+	if err := preparing.Wait(); err != nil {
+		return res, err
+	}
+	order := slices.Clone(res.series)
+	for range 2 * o.roundsOf(r) {
+		for _, s := range order {
+			if err := o.takeTurn(ctx, r, s, length); err != nil {
+				return res, fmt.Errorf("%s: %w", s.store.name, err)
+			}
+		}
+		slices.Reverse(order)
+	}
+	for _, s := range res.series {
+		if o.profiles != "" && s.store.peer == nil {
+			if err := o.writeProfile(ctx, r, s); err != nil {
+				return res, fmt.Errorf("%s: profile: %w", s.store.name, err)
+			}
+		}
+	}
+	return res, nil
+}
+
+// warmUp writes the objects that op needs, and runs it without measuring.
+func (s *series) warmUp(ctx context.Context, op bench.Op, length time.Duration) error {
+	var requests int64
+	if op.IsBatch() { // one for every client would take seconds
+		requests = 3
+	}
+	err := s.session.Prepare(ctx, op)
+	if err == nil {
+		_, err = s.session.Turn(ctx, op, length, requests)
+	}
+	if err == nil {
+		err = s.store.catchUp(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.store.name, err)
+	}
+	return nil
+}
+
+// roundsOf is -rounds, or else a number that keeps the whole run near 8 minutes.
+func (o *options) roundsOf(r row) int {
+	switch {
+	case o.rounds > 0:
+		return o.rounds
+	case r.peersOnly():
+		return 1
+	case r.peers || r.op.IsBatch():
+		return 2
+	}
+	return 3
+}
+
+func (o *options) takeTurn(ctx context.Context, r row, s *series, length time.Duration) error {
+	if r.op == bench.Delete {
+		if err := errors.Join(s.session.Prepare(ctx, r.op), s.store.catchUp(ctx)); err != nil {
+			return err
+		}
+	}
+	if err := o.addCounts(ctx, s, -1); err != nil {
+		return err
+	}
+	load := s.load
+	if r.apply {
+		load = s.loadApply
+	}
+	got, cpu, err := load(ctx, r.op, length)
+	if err != nil {
+		return err
+	}
+	t := turn{operations: float64(got.Requests), bytes: float64(got.Bytes), seconds: got.Seconds, cpu: cpu.Seconds()}
+	if r.op.IsBatch() {
+		t.operations = float64(got.Keys)
+	}
+	if t.operations == 0 || t.cpu == 0 {
+		return fmt.Errorf("a turn of %v measured nothing: raise -turn", length)
+	}
+	s.turns, s.p50, s.p99 = append(s.turns, t), append(s.p50, got.Time.P50), append(s.p99, got.Time.P99)
+	return o.addCounts(ctx, s, 1)
+}
+
+// load runs one turn and returns the store's CPU time.
+func (s *series) load(ctx context.Context, op bench.Op, length time.Duration) (got bench.Result, cpu time.Duration, err error) {
+	before, err := s.store.cpu()
+	if err == nil {
+		got, err = s.session.Turn(ctx, op, length, 0)
+	}
+	if err == nil && (op == bench.Put || op == bench.BatchPut || op == bench.Delete) {
+		err = s.store.catchUp(ctx)
+	}
+	if err == nil {
+		cpu, err = s.store.cpu()
+	}
+	return got, cpu - before, err
+}
+
+// loadApply runs one turn inside a CPU profile, and returns the time that one coordinator spent
+// applying entries. A profile's length is fixed in advance, so a turn that outlasts it is repeated
+// with a longer one.
+func (s *series) loadApply(ctx context.Context, op bench.Op, length time.Duration) (bench.Result, time.Duration, error) {
+	for {
+		seconds, begin := max(s.profileSeconds, int(length.Seconds()+1.5)), time.Now()
+		wait := s.store.profileCPU(ctx, seconds)
+		_ = pace.Sleep(ctx, 50*time.Millisecond) // nothing signals that the profiles have begun
+		got, _, err := s.load(ctx, op, length)
+		took := time.Since(begin).Seconds()
+		s.profileSeconds = int(took*1.3) + 1
+		p, profileErr := wait()
+		if err = errors.Join(err, profileErr); err != nil {
+			return got, 0, err
+		}
+		if took < float64(seconds) {
+			return got, applyTime(p) / time.Duration(len(s.store.rest)), nil
+		}
+	}
+}
+
+func (o *options) addCounts(ctx context.Context, s *series, sign float64) error {
+	if !o.counts {
+		return nil
+	}
+	counts, err := s.store.counts(ctx)
+	for name, value := range counts {
+		s.counts[name] += sign * value
+	}
+	return err
+}
+
+// writeProfile loads the store once more, and writes the merged CPU profile of its nodes.
+func (o *options) writeProfile(ctx context.Context, r row, s *series) error {
+	const seconds = 5
+	wait := s.store.profileCPU(ctx, seconds)
+	_, _, err := s.load(ctx, r.op, seconds*time.Second)
+	p, profileErr := wait()
+	var data bytes.Buffer
+	if err = errors.Join(err, profileErr); err == nil {
+		err = errors.Join(p.Write(&data), os.MkdirAll(o.profiles, 0o755))
+	}
+	if err != nil {
+		return err
+	}
+	name := strings.NewReplacer(":", "-", "/", "-").Replace(s.store.name + "-" + r.name + ".cpu")
+	return os.WriteFile(filepath.Join(o.profiles, name), data.Bytes(), 0o644)
+}

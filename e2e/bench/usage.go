@@ -1,0 +1,147 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/pprof/profile"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"minikv/internal/pace"
+)
+
+// cpu is the CPU time that the store's processes have used. See clock_getcpuclockid(3).
+func (s *store) cpu() (sum time.Duration, err error) {
+	for _, p := range s.processes {
+		var t unix.Timespec
+		if err := unix.ClockGettime(int32(^p.Process.Pid<<3|2), &t); err != nil {
+			return 0, fmt.Errorf("read the CPU time of %s: %w", s.name, err)
+		}
+		sum += time.Duration(t.Nano())
+	}
+	return sum, nil
+}
+
+// get returns what a node's REST port responds to a path.
+func get(ctx context.Context, origin, path string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, origin+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.SetBasicAuth(accessKey, secretKey)
+	req.Header.Set("Accept-Encoding", "identity") // compression would cost the server CPU time
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	body, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: status %d: %.200s", path, resp.StatusCode, body)
+	}
+	return body, err
+}
+
+// metrics sums each metric over its labels and over the nodes.
+func (s *store) metrics(ctx context.Context) (map[string]float64, error) {
+	sums := map[string]float64{}
+	for _, origin := range s.rest {
+		text, err := get(ctx, origin, "/metrics")
+		if err != nil {
+			return nil, err
+		}
+		for line := range strings.Lines(string(text)) {
+			if end := strings.IndexAny(line, "{ "); end > 0 && line[0] != '#' {
+				value, _ := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
+				sums[line[:end]] += value
+			}
+		}
+	}
+	return sums, nil
+}
+
+// backlogMetrics are 0 when minikv has done the background work of the writes that it acknowledged.
+var backlogMetrics = []string{"minikv_raft_apply_lag", "minikv_staged_objects"}
+
+// catchUp waits for the background work of writes, so that their CPU time includes it.
+func (s *store) catchUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
+	// The first wait covers commit hints. Later ones grow, since each scrape costs CPU time.
+	for wait := 100 * time.Millisecond; pace.Sleep(ctx, wait) == nil; wait = min(wait*3/2, time.Second) {
+		m, err := s.metrics(ctx)
+		if err != nil || !slices.ContainsFunc(backlogMetrics, func(name string) bool { return m[name] > 0 }) {
+			return err
+		}
+	}
+	return fmt.Errorf("%s did not finish its background work: %w", s.name, ctx.Err())
+}
+
+var procCount = regexp.MustCompile(`(?m)^(voluntary_ctxt_switches|syscr|syscw):\s*(\d+)`)
+
+// counts returns event counters. On a busy machine they repeat better than CPU time does.
+func (s *store) counts(ctx context.Context) (map[string]float64, error) {
+	m, err := s.metrics(ctx)
+	counts := map[string]float64{
+		"allocations": m["go_memstats_mallocs_total"], "RPCs": m["minikv_rpc_seconds_count"],
+		"entries": m["minikv_raft_entries_total"], "syncs": m["minikv_volume_syncs_total"],
+	}
+	names := map[string]string{"voluntary_ctxt_switches": "sleeps", "syscr": "reads", "syscw": "writes"}
+	for _, p := range s.processes {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p.Process.Pid))
+		for _, file := range append(threads, fmt.Sprintf("/proc/%d/io", p.Process.Pid)) {
+			text, _ := os.ReadFile(file) // a thread may have ended
+			for _, match := range procCount.FindAllStringSubmatch(string(text), -1) {
+				value, _ := strconv.ParseFloat(match[2], 64)
+				counts[names[match[1]]] += value
+			}
+		}
+	}
+	return counts, err
+}
+
+// profileCPU starts a CPU profile on every node. wait returns them merged.
+func (s *store) profileCPU(ctx context.Context, seconds int) (wait func() (*profile.Profile, error)) {
+	var group errgroup.Group
+	profiles := make([]*profile.Profile, len(s.rest))
+	for i, origin := range s.rest {
+		group.Go(func() error {
+			data, err := get(ctx, origin, fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds))
+			if err == nil {
+				profiles[i], err = profile.ParseData(data)
+			}
+			return err
+		})
+	}
+	return func() (*profile.Profile, error) {
+		if err := group.Wait(); err != nil {
+			return nil, err
+		}
+		return profile.Merge(profiles)
+	}
+}
+
+// applyTime is the CPU time of the goroutines that apply Raft entries.
+func applyTime(p *profile.Profile) (sum time.Duration) {
+	isApply := func(l *profile.Location) bool {
+		return slices.ContainsFunc(l.Line, func(line profile.Line) bool {
+			return strings.Contains(line.Function.Name, "raft.(*Raft).runFSM") || strings.HasSuffix(line.Function.Name, ".ApplyBatch")
+		})
+	}
+	for _, sample := range p.Sample {
+		if slices.ContainsFunc(sample.Location, isApply) {
+			sum += time.Duration(sample.Value[1])
+		}
+	}
+	return sum
+}
