@@ -17,12 +17,14 @@ import (
 	"minikv/gateway/admin"
 	"minikv/gateway/callers"
 	"minikv/gateway/identity"
+	"minikv/gateway/internal/console"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
 	"minikv/gateway/origin"
 	"minikv/gateway/rest"
 	"minikv/internal/object"
+	"minikv/internal/reach"
 )
 
 // Gateway is a running gateway: the S3 and REST servers, the parts behind them and the background
@@ -38,10 +40,12 @@ type Gateway struct {
 	Identities *identity.Directory
 	AccessLogs *accesslog.Log
 
-	opt  Options
-	log  *zap.Logger
-	s3   *Server // nil without the gateway role
-	rest *rest.Server
+	opt     Options
+	log     *zap.Logger
+	s3      *Server // nil without the gateway role
+	rest    *rest.Server
+	console *console.Server // nil if it is off
+	issuers *reach.Client   // calls OIDC providers
 
 	serving sync.WaitGroup // the accept loops
 	failed  chan error
@@ -60,7 +64,7 @@ func Open(ctx context.Context, opt Options) (*Gateway, error) {
 	}
 	opt.Region = cmp.Or(opt.Region, "us-east-1")
 	opt.LogInterval = cmp.Or(opt.LogInterval, 5*time.Minute)
-	g := &Gateway{opt: opt, log: cmp.Or(opt.Log, zap.NewNop()), failed: make(chan error, 2)}
+	g := &Gateway{opt: opt, log: cmp.Or(opt.Log, zap.NewNop()), failed: make(chan error, 3)}
 	g.Callers = callers.New(opt.Accounts.directory)
 	if err := g.open(ctx); err != nil {
 		g.Close()
@@ -137,6 +141,9 @@ func (g *Gateway) Drain() {
 	if g.s3 != nil {
 		g.s3.Drain()
 	}
+	if g.console != nil {
+		g.console.Drain()
+	}
 }
 
 // Shutdown stops accepting connections and waits for the running requests. When ctx ends, it aborts
@@ -145,6 +152,9 @@ func (g *Gateway) Shutdown(ctx context.Context) error {
 	var ports errgroup.Group
 	if g.s3 != nil {
 		ports.Go(func() error { return g.s3.Shutdown(ctx) })
+	}
+	if g.console != nil {
+		ports.Go(func() error { return g.console.Shutdown(ctx) })
 	}
 	ports.Go(func() error { return g.rest.Shutdown(ctx) })
 	err := ports.Wait()

@@ -53,6 +53,9 @@ type Options struct {
 	PublicMetrics      bool         // serve /metrics to other machines without credentials
 	Pprof              http.Handler // serves /debug/pprof/; may be nil
 
+	// Console, if set, turns the web console on.
+	Console *ConsoleOptions
+
 	// DefaultBuckets are created for root if they are missing.
 	DefaultBuckets []string
 	// FormerBuckets maps configured bucket names to the names that earlier versions read from the

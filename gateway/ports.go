@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"minikv/gateway/door"
+	"minikv/gateway/internal/console"
 	"minikv/gateway/kms"
 	"minikv/gateway/rest"
 	"minikv/internal/object"
@@ -33,9 +34,17 @@ func (g *Gateway) serveREST() {
 	if opt.S3 != nil {
 		_, cfg.S3Port, _ = net.SplitHostPort(opt.S3.Addr().String()) // without a port, none is named
 	}
+	guard := door.Guard
+	if opt.Console != nil {
+		g.console = g.newConsole(cfg.Requests)
+		cfg.Console, guard = g.console, door.GuardWithCookies
+	}
 	g.rest = rest.New(cfg)
 	if opt.REST != nil {
-		g.accept(g.rest.Serve, door.Guard(opt.REST, opt.TLS, 0))
+		g.accept(g.rest.Serve, guard(opt.REST, opt.TLS, 0))
+	}
+	if g.console != nil && opt.Console.Listener != nil {
+		g.accept(g.console.Serve, opt.Console.Listener)
 	}
 }
 
@@ -50,7 +59,11 @@ func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) 
 		Bound: restBucket, Ready: ready, ComesBack: opt.ComesBack,
 		Encrypts: opt.Encrypt, CustomerKeysPlain: opt.CustomerKeysPlain,
 		DefaultMaster: kms.ARN(opt.Region, opt.Accounts.Root().AccountID, "alias", kms.DefaultAlias),
+		consoleURL:    g.consoleURL(),
 	})
+	if err == nil && g.console != nil {
+		g.console.Open(console.Backend{S3: http.HandlerFunc(g.s3.serveAPI), Identities: g.Identities, Issuers: g.issuers})
+	}
 	if err == nil && opt.S3 != nil {
 		g.accept(g.s3.Serve, opt.S3)
 	}
@@ -61,7 +74,7 @@ func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) 
 func (g *Gateway) accept(serve func(net.Listener) error, l net.Listener) {
 	g.serving.Go(func() {
 		if err := serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			g.failed <- err // it has room for both ports
+			g.failed <- err // it has room for all ports
 		}
 	})
 }

@@ -14,7 +14,9 @@ func (s *Server) protocols(cfg Config, port s3port.Config) []s3port.Protocol {
 	s3 := s3api.New(port, s3api.Config{
 		AnyRegion: cfg.Region == "", Websites: normalizeDomains(cfg.Websites), RESTBucket: cfg.Bound,
 		Encrypts: cfg.Encrypts, CustomerKeysPlain: cfg.CustomerKeysPlain, DefaultMaster: cfg.DefaultMaster,
+		ConsoleURL: cfg.consoleURL,
 	})
+	s.api = s3.Protocol()
 	return []s3port.Protocol{
 		s3port.Malformed,                       // an ambiguous or oversized request head
 		s3.Website(),                           // a host below a website domain

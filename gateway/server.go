@@ -65,12 +65,15 @@ type Config struct {
 	DefaultMaster string
 	// TLS, if set, is what Serve speaks. Its NextProtos are replaced.
 	TLS *tls.Config
+
+	consoleURL func(host string) string // where browsers are sent; may be nil
 }
 
 // Server is the S3 port alone, over parts that the caller has built. Most programs want Open, which
 // builds them. Safe for concurrent use.
 type Server struct {
 	port  *s3port.Port
+	api   s3port.Protocol // S3 itself
 	tls   *tls.Config
 	ready func(context.Context) error // may be nil
 }
@@ -115,6 +118,9 @@ func (s *Server) Serve(l net.Listener) error {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.port.ServeHTTP(w, r) }
+
+// serveAPI serves a request as one of S3, whatever other protocol its host or path would select.
+func (s *Server) serveAPI(w http.ResponseWriter, r *http.Request) { s.port.ServeProtocol(s.api, w, r) }
 
 // Drain fails readiness checks and closes each connection after its next response, so that load
 // balancers and clients move elsewhere. Requests are served until Shutdown.

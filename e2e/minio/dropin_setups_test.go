@@ -22,7 +22,7 @@ var shapes = []shape{
 		command: `sh -c 'mkdir -p /data/langfuse && minio server --address ":9000" --console-address ":9001" /data'`,
 		health:  "mc ready local", bucket: "langfuse", key: "minio", secret: "miniosecret",
 		check: func(t *testing.T, _ *s3.Client, r *stand) {
-			require.Contains(t, fetch(t, "http://"+r.page), "no console")
+			require.Contains(t, fetch(t, "http://"+r.page), "<!doctype html>")
 		}},
 	{name: "compose: a second container makes buckets",
 		env:     "MINIO_ROOT_USER=app MINIO_ROOT_PASSWORD=app-secret",

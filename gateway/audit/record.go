@@ -12,7 +12,7 @@ import (
 type Record struct {
 	Time      time.Time `json:"time"`
 	RequestID string    `json:"request_id,omitempty"`
-	Port      string    `json:"port"`      // s3, rest; service: the server itself
+	Port      string    `json:"port"`      // s3, rest, console; service: the server itself
 	Operation string    `json:"operation"` // as in the access log
 	Action    string    `json:"action,omitempty"`
 	Bucket    string    `json:"bucket,omitempty"`

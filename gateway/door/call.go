@@ -40,6 +40,7 @@ type Call struct {
 	Alike  int64 // requests that ended alike and have no line of their own
 
 	port    *Port
+	carrier *Port // see Port.carrier
 	visitor Visitor
 	audited bool
 	span    tracing.Span
@@ -74,7 +75,8 @@ func (c *Call) Age() time.Duration { return time.Since(c.start) }
 func (p *Port) Begin(v Visitor, w http.ResponseWriter, r *http.Request) {
 	c := v.call()
 	c.visitor, c.port, c.w, c.r, c.start, c.ID = v, p, w, r, time.Now(), p.newID()
-	p.running.Add(1)
+	c.carrier = p.carrier(r.Context())
+	c.carrier.running.Add(1)
 	p.meter.running.Inc()
 	c.startSpan()
 }
@@ -83,8 +85,8 @@ func (p *Port) Begin(v Visitor, w http.ResponseWriter, r *http.Request) {
 // logged, and answered if that can still be done.
 func (p *Port) End(v Visitor) {
 	broken := recover()
-	defer p.running.Done()
 	c := v.call()
+	defer c.carrier.running.Done()
 	if broken != nil && broken != http.ErrAbortHandler {
 		p.log.Error("panic", zap.String("request_id", c.ID), zap.Any("panic", broken), zap.ByteString("stack", debug.Stack()))
 		broken = http.ErrAbortHandler
@@ -174,7 +176,7 @@ var logFields = sync.Pool{New: func() any { return new([logFieldsMax]zap.Field) 
 // Left says that the client went away. One that only takes nothing is still there.
 func (c *Call) Left() bool {
 	switch {
-	case c.port.cut.Load(): // it was the server
+	case c.carrier.cut.Load(): // it was the server
 		return false
 	case c.lost != nil:
 		return !errors.Is(c.lost, os.ErrDeadlineExceeded)

@@ -14,11 +14,12 @@ import (
 
 // Limits of the guard, in bytes.
 const (
-	requestLineMax   = 16 << 10 // a key of 1,024 bytes is 3 KiB when percent-encoded; presigned queries add at most about 4
-	headerSectionMax = 8 << 10  // AWS's limit
-	guardBufferMin   = 4 << 10
-	lingerBytesMax   = 64 << 20 // a client that sends a body twice as large as a batch may be still reads why it is refused
-	writePieceMax    = 64 << 10 // one write deadline covers at most this much on connections that cannot resume a write
+	requestLineMax    = 16 << 10 // a key of 1,024 bytes is 3 KiB when percent-encoded; presigned queries add at most about 4
+	headerSectionMax  = 8 << 10  // AWS's limit
+	browserCookiesMax = 24 << 10 // browsers send the cookies of all programs on a host, whatever their port
+	guardBufferMin    = 4 << 10
+	lingerBytesMax    = 64 << 20 // a client that sends a body twice as large as a batch may be still reads why it is refused
+	writePieceMax     = 64 << 10 // one write deadline covers at most this much on connections that cannot resume a write
 )
 
 // HeadMax is http.Server.MaxHeaderBytes for servers over Guard, which is stricter.
@@ -41,7 +42,8 @@ var ErrChunkFraming = errors.New("malformed chunked transfer coding")
 // It also keeps time: a body or an answer may take for ever, but not idle without one byte.
 type guard struct {
 	net.Conn
-	idle time.Duration
+	idle       time.Duration
+	cookiesMax int // bytes of cookies that a head may have beyond headerSectionMax
 
 	// Used by reads only, of which there is one at a time.
 	buf     []byte // from the wire, not handed up yet
@@ -225,13 +227,13 @@ func (g *guard) checkHead() {
 	i := bytes.Index(g.buf[from:], []byte("\r\n\r\n"))
 	if i < 0 {
 		g.scanned = len(g.buf)
-		if r := unfinishedHead(g.buf); r != nil {
+		if r := unfinishedHead(g.buf, g.cookiesMax); r != nil {
 			g.refuse(r)
 		}
 		return
 	}
 	end := from + i + 4
-	h, r := parseHead(g.buf[:end])
+	h, r := parseHead(g.buf[:end], g.cookiesMax)
 	if r != nil {
 		g.refuse(r)
 		return

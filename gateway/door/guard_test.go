@@ -170,7 +170,7 @@ func FuzzGuard(f *testing.F) {
 			}
 			if br.Buffered() > 0 {
 				rest, _ := br.Peek(br.Buffered())
-				if _, refused := parseHead(untilBlank(rest)); refused != nil && g.refusal == nil && bytes.Contains(rest, []byte("\r\n\r\n")) {
+				if _, refused := parseHead(untilBlank(rest), 0); refused != nil && g.refusal == nil && bytes.Contains(rest, []byte("\r\n\r\n")) {
 					t.Fatalf("net/http begins a request where the guard did not: %q", rest)
 				}
 			}

@@ -22,10 +22,10 @@ func headTooLarge() *Refusal {
 }
 
 // unfinishedHead judges a head that has not ended yet: its size, and what can never become right.
-func unfinishedHead(b []byte) *Refusal {
+func unfinishedHead(b []byte, cookiesMax int) *Refusal {
 	line := bytes.IndexByte(b, '\n')
 	switch {
-	case line < 0 && len(b) > requestLineMax, line >= 0 && len(b)-line > headerSectionMax+2:
+	case line < 0 && len(b) > requestLineMax, line >= 0 && len(b)-line > headerSectionMax+cookiesMax+2:
 		return headTooLarge()
 	case line == 0, line > 0 && b[line-1] != '\r', bytes.Contains(b, []byte("\n\n")):
 		return badHead("A line of the request head does not end in CRLF.")
@@ -34,11 +34,12 @@ func unfinishedHead(b []byte) *Refusal {
 }
 
 // parseHead checks a whole head, its empty line included, and finds the framing of the body. It
-// blanks expectations that are ignored.
+// blanks expectations that are ignored. Up to cookiesMax bytes of cookies do not count for its size.
 // Source: RFC 9112, sections 2.2, 3, 5 and 6.3.
-func parseHead(b []byte) (h head, r *Refusal) {
+func parseHead(b []byte, cookiesMax int) (h head, r *Refusal) {
 	end := bytes.Index(b, []byte("\r\n"))
-	if end > requestLineMax || len(b)-end > headerSectionMax+4 {
+	size := len(b) - end - 4
+	if end > requestLineMax || size > headerSectionMax+cookiesMax {
 		return h, headTooLarge()
 	}
 	version, r := checkRequestLine(b[:end])
@@ -61,7 +62,13 @@ func parseHead(b []byte) (h head, r *Refusal) {
 		if len(name) == len("Expect") && strings.EqualFold(string(name), "Expect") {
 			ignoreExpectation(value)
 		}
+		if cookiesMax > 0 && strings.EqualFold(string(name), "Cookie") {
+			size -= len(value)
+		}
 		rest = rest[end+2:]
+	}
+	if size > headerSectionMax {
+		return h, headTooLarge()
 	}
 	return f.finish(version)
 }

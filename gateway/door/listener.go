@@ -31,6 +31,24 @@ func Guard(l net.Listener, config *tls.Config, idle time.Duration) net.Listener 
 	return newTLSListener(l, config, idle)
 }
 
+// GuardWithCookies is Guard for a port that browsers use: a head may also have 24 KiB of cookies.
+func GuardWithCookies(l net.Listener, config *tls.Config, idle time.Duration) net.Listener {
+	return cookieListener{Guard(l, config, idle)}
+}
+
+type cookieListener struct{ net.Listener }
+
+func (l cookieListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	switch g := c.(type) {
+	case *guard:
+		g.cookiesMax = browserCookiesMax
+	case tlsGuard:
+		g.cookiesMax = browserCookiesMax
+	}
+	return c, err
+}
+
 // Guarded says that a request came through a guard, which keeps time for its body and its answer if
 // it was told to. HTTP/2 comes without one.
 func Guarded(ctx context.Context) bool { return guardOf(ctx) != nil }

@@ -39,7 +39,20 @@ func NewPort(server *http.Server, log *zap.Logger, meter *Meter) *Port {
 	server.ConnContext = ConnContext
 	var seed [8]byte
 	rand.Read(seed[:]) // never fails
-	return &Port{http: server, log: log, meter: meter, idSeed: binary.BigEndian.Uint64(seed[:])}
+	p := &Port{http: server, log: log, meter: meter, idSeed: binary.BigEndian.Uint64(seed[:])}
+	server.BaseContext = func(net.Listener) context.Context { return context.WithValue(context.Background(), portKey{}, p) }
+	return p
+}
+
+type portKey struct{}
+
+// carrier returns the port whose connection carries a request, and whose Shutdown waits for it.
+// That is not p if another port has passed the request on.
+func (p *Port) carrier(ctx context.Context) *Port {
+	if carrier, ok := ctx.Value(portKey{}).(*Port); ok {
+		return carrier
+	}
+	return p
 }
 
 // Audit has each request's lines written into a log. Only before Serve.

@@ -91,6 +91,7 @@ type Config struct {
 	Ready   func(ctx context.Context) error        // nil: always ready
 	Status  func(ctx context.Context) (any, error) // JSON of /admin/status; nil: none
 	Metrics http.Handler                           // nil: none
+	Console http.Handler                           // serves the paths below /console/; nil: none
 	Pprof   http.Handler                           // nil: none
 
 	accessLog *accesslog.Log // nil: nobody wants lines; see Backend
@@ -110,6 +111,7 @@ type Server struct {
 	admin      atomic.Pointer[admin.Handler]
 	identities atomic.Pointer[identity.Directory]
 	port       *door.Port
+	handler    http.Handler
 	pipeline   *request.Pipeline
 	origin     *http.CrossOriginProtection
 	started    atomic.Bool         // cfg does not change any more
@@ -136,11 +138,16 @@ func New(cfg Config) *Server {
 	if cfg.Requests == nil {
 		s.cfg.Requests = door.NewMeterWithoutCodes(nil, "rest")
 	}
+	s.handler = s.withConsole(s.router())
+	headMax := requestHeadMax
+	if cfg.Console != nil {
+		headMax = door.HeadMax
+	}
 	s.port = door.NewPort(&http.Server{
-		Handler:           s.router(),
+		Handler:           s.handler,
 		ReadHeaderTimeout: min(cfg.IdleTimeout, 20*time.Second),
 		IdleTimeout:       2 * time.Minute,
-		MaxHeaderBytes:    requestHeadMax,
+		MaxHeaderBytes:    headMax,
 		ErrorLog:          zap.NewStdLog(cfg.Log.Named("http")),
 	}, cfg.Log, s.cfg.Requests).Audit(cfg.Audit)
 	s.pipeline = &request.Pipeline{

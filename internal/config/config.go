@@ -38,6 +38,8 @@ type Config struct {
 	WebsiteDomains []string
 	TLSCert        string
 	TLSKey         string
+	S3URL          string // the public URL of the S3 API, without a final slash; empty: unknown
+	Console        Console
 
 	RootUser        string // empty, with RootPassword: stored or made at first start
 	RootPassword    string
@@ -86,7 +88,6 @@ type Config struct {
 	RebalanceDelay      time.Duration
 	RebalanceSlowWindow time.Duration
 	RebalanceLoadWindow time.Duration
-
 
 	LogLevel          string
 	LogFormat         string // console, json

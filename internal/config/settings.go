@@ -38,6 +38,7 @@ func (s *setting) Env() string {
 const (
 	groupCommon     = "Common"
 	groupAccess     = "Access Control"
+	groupConsole    = "Web Console"
 	groupBuckets    = "Bucket and Domain"
 	groupStore      = "Storage"
 	groupEncryption = "Encryption"
@@ -100,6 +101,40 @@ var settings = []*setting{
 	{key: "reach.allow", typ: "list", def: "", group: groupAccess, allowed: "addresses and networks (10.0.0.0/8), separated by commas",
 		usage: "private addresses that the server may connect to for OIDC issuers, webhooks and bucket origins (SSRF allowlist)",
 		set:   to(func(c *Config) *[]netip.Prefix { return &c.ReachAllow }, parsePrefixes)},
+
+	{key: "console.address", typ: "address", def: "", group: groupConsole, allowed: "host:port, or off",
+		usage: "listen address of a port that serves only the web console, in addition to /console/ on the REST port; off turns the console off",
+		set:   to(func(c *Config) *string { return &c.Console.Address }, parseConsoleAddress)},
+	{key: "console.url", typ: "url", def: "", group: groupConsole, allowed: allowedBaseURL,
+		usage: "public URL of the web console, if a reverse proxy changes the Host header or does not remove its own path",
+		set:   to(func(c *Config) *string { return &c.Console.URL }, ParseBaseURL)},
+	{key: "s3-url", typ: "url", def: "", group: groupConsole, allowed: allowedBaseURL,
+		usage: "public URL of the S3 API, for the console's share links and commands; by default the console's host with the S3 port",
+		set:   to(func(c *Config) *string { return &c.S3URL }, ParseBaseURL)},
+	{key: "console.plaintext", typ: "bool", def: "false", group: groupConsole, allowed: allowedBool,
+		usage: "allow sign-in with an access key without TLS from other machines",
+		set:   to(func(c *Config) *bool { return &c.Console.Plaintext }, parseBool)},
+	{key: "console.session-duration", typ: "duration", def: "12h", group: groupConsole, allowed: "a duration from 1s to 720h",
+		usage: "time after which users must sign in again; a role's maximum session duration also applies",
+		set:   to(func(c *Config) *time.Duration { return &c.Console.SessionDuration }, durationIn(time.Second, ConsoleSessionMax))},
+	{key: "console.oidc.issuer", typ: "url", def: "", group: groupConsole, allowed: "an https URL, or an http URL of localhost",
+		usage: "issuer URL of the OpenID Connect provider for single sign-on; requires console.oidc.client-id",
+		set:   to(func(c *Config) *string { return &c.Console.Issuer }, parseIssuer)},
+	{key: "console.oidc.client-id", typ: "string", def: "", group: groupConsole, allowed: "printable characters",
+		usage: "client ID of the console at the OpenID Connect provider",
+		set:   to(func(c *Config) *string { return &c.Console.ClientID }, parseToken)},
+	{key: "console.oidc.client-secret", typ: "string", def: "", group: groupConsole, secret: true, allowed: "printable characters",
+		usage: "client secret of the console at the OpenID Connect provider; unset for a public client",
+		set:   to(func(c *Config) *string { return &c.Console.ClientSecret }, parseToken)},
+	{key: "console.oidc.label", typ: "string", def: "single sign-on", group: groupConsole, allowed: "1 to 64 printable characters",
+		usage: "name of the OpenID Connect provider on the sign-in page",
+		set:   to(func(c *Config) *string { return &c.Console.Label }, printable(64))},
+	{key: "console.oidc.scopes", typ: "list", def: "profile,email", group: groupConsole, allowed: "scope names, separated by commas",
+		usage: "scopes to request in addition to openid; some providers need groups",
+		set:   to(func(c *Config) *[]string { return &c.Console.Scopes }, parseWords)},
+	{key: "console.oidc.roles", typ: "list", def: "", group: groupConsole, allowed: "role names or ARNs, separated by commas",
+		usage: "roles to try in order; a user gets the first one whose trust policy allows it; by default all roles of root's account, sorted by name",
+		set:   to(func(c *Config) *[]string { return &c.Console.Roles }, parseWords)},
 
 	{key: "region", typ: "string", def: "us-east-1", group: groupBuckets, allowed: "lower-case letters, digits and hyphens",
 		usage: "region of the buckets; if set, requests must be signed for it or for us-east-1, otherwise any region is accepted",

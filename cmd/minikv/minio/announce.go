@@ -26,8 +26,8 @@ func (p *plan) announce(ctx context.Context) {
 	var text strings.Builder
 	text.WriteString("minikv, running as a replacement for the MinIO Object Storage Server\n")
 	fmt.Fprintln(&text, "API:", strings.Join(p.addresses(p.settings["MINIKV_S3"]), "  "))
-	if p.console != "" {
-		fmt.Fprintln(&text, "WebUI:", strings.Join(p.addresses(p.console), "  "), "(information page; minikv has no console)")
+	if address := p.consoleAddress(); address != "" {
+		fmt.Fprintln(&text, "WebUI:", strings.Join(p.addresses(address), "  "))
 	}
 	fmt.Fprint(os.Stdout, text.String())
 }

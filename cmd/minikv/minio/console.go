@@ -1,68 +1,64 @@
 package minio
 
 import (
-	"context"
-	_ "embed"
-	"errors"
-	"html/template"
 	"net"
-	"net/http"
 	"strings"
 	"time"
 
-	"go.uber.org/zap"
+	"minikv/internal/config"
 )
 
-//go:embed console.html
-var consolePage string
-
-var consoleTemplate = template.Must(template.New("console").Parse(consolePage))
-
-// showConsole answers where MinIO's console would be, and says what there is instead. A port that
-// is taken is no reason to end.
-func (p *plan) showConsole(log *zap.Logger) (stop func()) {
-	l, err := net.Listen("tcp", p.console)
-	if err != nil {
-		log.Warn("cannot serve the information page on the console address", zap.Error(err))
-		return func() {}
+// translateConsole sets up the web console as MinIO's variables describe it. A value that minikv
+// cannot use is reported and left out, so that the S3 API starts regardless.
+func (p *plan) translateConsole() {
+	for _, v := range []struct{ minio, own string }{
+		{"MINIO_BROWSER_REDIRECT_URL", "MINIKV_CONSOLE_URL"}, {"MINIO_SERVER_URL", "MINIKV_S3_URL"},
+	} {
+		if url, err := config.ParseBaseURL(p.vars[v.minio]); err != nil {
+			p.note("ignoring %s: %q is not an http or https URL without a query", v.minio, p.vars[v.minio])
+		} else if url != "" {
+			p.settings[v.own] = url
+		}
 	}
-	_, port, _ := net.SplitHostPort(p.settings["MINIKV_S3"])
-	s := &http.Server{Handler: consoleHandler(port, p.certs != ""), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10}
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		if p.certs != "" {
-			err = s.ServeTLS(l, p.settings["MINIKV_TLS_CERT"], p.settings["MINIKV_TLS_KEY"])
+	if text := p.vars["MINIO_BROWSER_SESSION_DURATION"]; text != "" {
+		if d, err := time.ParseDuration(text); err != nil || d < time.Second || d > config.ConsoleSessionMax {
+			p.note("ignoring MINIO_BROWSER_SESSION_DURATION: %q is not a duration from 1s to 720h", text)
 		} else {
-			err = s.Serve(l)
+			p.settings["MINIKV_CONSOLE_SESSION_DURATION"] = text
 		}
-		if !errors.Is(err, http.ErrServerClosed) {
-			log.Warn("the information page on the console address has stopped", zap.Error(err))
-		}
-	}()
-	return func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		_ = s.Shutdown(ctx) // who still reads the page may lose it
-		<-ended
+	}
+	p.byDefault("MINIKV_CONSOLE_PLAINTEXT", "true") // as in MinIO; the page shows a warning
+}
+
+// setConsoleAddress takes the value of --console-address, which may be empty.
+func (p *plan) setConsoleAddress(address string) {
+	if b := strings.ToLower(p.vars["MINIO_BROWSER"]); b == "off" || b == "false" || b == "no" {
+		address = config.ConsoleOff
+	}
+	if address != "" {
+		p.settings["MINIKV_CONSOLE_ADDRESS"] = address
 	}
 }
 
-func consoleHandler(port string, secure bool) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host := r.Host
-		if h, _, err := net.SplitHostPort(host); err == nil {
-			host = h
-		}
-		scheme := "http"
-		if secure {
-			scheme = "https"
-		}
-		if strings.HasPrefix(r.URL.Path, "/api/") {
-			http.Error(w, `{"code":501,"message":"minikv has no console; its S3 API is at port `+port+`"}`, http.StatusNotImplemented)
-			return
-		}
-		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		_ = consoleTemplate.Execute(w, struct{ S3 string }{scheme + "://" + net.JoinHostPort(host, port)}) // who hangs up needs no page
-	})
+// consoleAddress returns the address of the console's own port, or "" if it has none.
+func (p *plan) consoleAddress() string {
+	if address := p.settings["MINIKV_CONSOLE_ADDRESS"]; !strings.EqualFold(address, config.ConsoleOff) {
+		return address
+	}
+	return ""
+}
+
+// skipBusyConsolePort lets the store start although the console's port is taken.
+func (p *plan) skipBusyConsolePort() {
+	address := p.consoleAddress()
+	if address == "" || p.vars["MINIKV_CONSOLE_ADDRESS"] != "" {
+		return
+	}
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		p.note("cannot serve the console at %s: %v; it remains at /console/ on the REST port", address, err)
+		delete(p.settings, "MINIKV_CONSOLE_ADDRESS")
+		return
+	}
+	_ = l.Close()
 }

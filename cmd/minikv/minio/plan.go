@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -18,7 +17,6 @@ import (
 type plan struct {
 	vars     env.Vars
 	data     string            // folder
-	console  string            // where the console would be; empty: nowhere
 	certs    string            // folder of the certificate; empty: no TLS
 	settings map[string]string // of minikv, as variables
 	file     map[string]string // the same in minikv's configuration file
@@ -66,7 +64,7 @@ func newPlan(args, environ []string) (*plan, error) {
 	fs := pflag.NewFlagSet("minio", pflag.ContinueOnError)
 	fs.SortFlags = false
 	address := fs.String("address", vars.First("MINIO_ADDRESS"), "address of the S3 API, by default :9000")
-	console := fs.String("console-address", vars.First("MINIO_CONSOLE_ADDRESS"), "address of the information page that replaces the console")
+	console := fs.String("console-address", vars.First("MINIO_CONSOLE_ADDRESS"), "address of the web console")
 	certs := fs.StringP("certs-dir", "S", "", "directory with public.crt and private.key")
 	configDir := fs.StringP("config-dir", "C", "", "directory that contains the certs directory")
 	asJSON := fs.Bool("json", false, "write the log as JSON")
@@ -143,10 +141,8 @@ func (p *plan) listen(s3, console string) error {
 			return usagef("--%s: %q is not allowed; allowed: HOST:PORT or :PORT", a.flag, a.address)
 		}
 	}
-	if b := strings.ToLower(p.vars["MINIO_BROWSER"]); b == "off" || b == "false" || b == "no" {
-		console = ""
-	}
-	p.settings["MINIKV_S3"], p.console = s3, console
+	p.settings["MINIKV_S3"] = s3
+	p.setConsoleAddress(console)
 	return nil
 }
 

@@ -28,7 +28,10 @@ func TestPlan(t *testing.T) {
 	}
 	for _, c := range []struct{ args, env, want, fails string }{
 		{args: "server /d", want: "MINIKV_S3=:9000 MINIKV_CORS=* MINIKV_ROOT_USER=minioadmin"},
-		{args: "server /d --address :9090 --console-address=:1", want: "MINIKV_S3=:9090"},
+		{args: "server /d --address :9090 --console-address=:1", want: "MINIKV_S3=:9090 MINIKV_CONSOLE_ADDRESS=:1 MINIKV_CONSOLE_PLAINTEXT=true"},
+		{args: "server /d --console-address=:1", env: "MINIO_BROWSER=off", want: "MINIKV_CONSOLE_ADDRESS=off"},
+		{args: "server /d", env: "MINIO_SERVER_URL=https://s3.example/ MINIO_BROWSER_REDIRECT_URL=https://a.example/ui/", want: "MINIKV_S3_URL=https://s3.example MINIKV_CONSOLE_URL=https://a.example/ui"},
+		{args: "server /d", env: "MINIO_SERVER_URL=s3.example MINIO_BROWSER_SESSION_DURATION=1h", want: "MINIKV_S3_URL= MINIKV_CONSOLE_SESSION_DURATION=1h"},
 		{args: "server --certs-dir " + certs + " /d", want: "MINIKV_TLS_CERT=" + certs + "/public.crt"},
 		{args: "-C " + dir + " server /d", want: "MINIKV_TLS_KEY=" + certs + "/private.key"},
 		{args: "--json server /d", env: "MINIO_SITE_REGION=EU-west-1 MINIO_API_CORS_ALLOW_ORIGIN=https://a.example", want: "MINIKV_LOG_FORMAT=json MINIKV_REGION=eu-west-1 MINIKV_CORS=https://a.example"},
@@ -57,12 +60,12 @@ func TestPlan(t *testing.T) {
 
 // TestNotes: each variable is named once, with what somebody needs to know.
 func TestNotes(t *testing.T) {
-	p, err := newPlan([]string{"server", "/d"}, strings.Fields("MINIO_ROOT_USER=ann MINIO_ROOT_PASSWORD=long-secret MINIO_SERVER_URL=http://x MINIO_NOTIFY_WEBHOOK_ENABLE=on MINIO_SOMETHING=1 "+
+	p, err := newPlan([]string{"server", "/d"}, strings.Fields("MINIO_ROOT_USER=ann MINIO_ROOT_PASSWORD=long-secret MINIO_UPDATE=off MINIO_NOTIFY_WEBHOOK_ENABLE=on MINIO_SOMETHING=1 "+
 		"MINIO_PORT=tcp://10.0.0.1:9000 MINIO_PORT_9000_TCP_ADDR=10.0.0.1 MINIO_SERVICE_PORT_API=9000 MINIO_DOMAIN= OTHER=1"))
 	require.NoError(t, err)
 	require.Equal(t, []string{
 		"MINIO_NOTIFY_WEBHOOK_ENABLE: minikv does not send event notifications",
-		"ignoring MinIO settings that do not apply to minikv: MINIO_SERVER_URL",
+		"ignoring MinIO settings that do not apply to minikv: MINIO_UPDATE",
 		"ignoring unknown variables: MINIO_SOMETHING",
 	}, p.notes)
 }

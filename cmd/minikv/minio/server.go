@@ -85,6 +85,7 @@ func (p *plan) prepare() error {
 		p.settings["MINIKV_DEFAULT_BUCKETS"] = strings.Join(all, ",")
 	}
 	p.spare()
+	p.skipBusyConsolePort()
 	if l, err := net.Listen("tcp", "127.0.0.1:5000"); err != nil { // MinIO has no such port
 		p.byDefault("MINIKV_REST", "127.0.0.1:0")
 	} else {
@@ -130,9 +131,6 @@ func (p *plan) run() int {
 	}
 	for _, n := range p.notes {
 		log.Warn(n)
-	}
-	if p.console != "" {
-		defer p.showConsole(log)()
 	}
 	_ = log.Sync()
 	ctx, cancel := context.WithCancel(context.Background())

@@ -13,7 +13,7 @@ import (
 // used are the variables that mean something here. Those of package env are among them.
 var used = regexp.MustCompile(`^MINIO_(ROOT_USER|ROOT_PASSWORD|ACCESS_KEY|SECRET_KEY)(_FILE)?$|` +
 	`^MINIO_(ADDRESS|CONSOLE_ADDRESS|CERTS_DIR|VOLUMES|CONFIG_ENV_FILE|BROWSER|SCHEME|API_PORT_NUMBER|CONSOLE_PORT_NUMBER|` +
-	`REGION|REGION_NAME|SITE_REGION|DOMAIN|API_CORS_ALLOW_ORIGIN|PROMETHEUS_AUTH_TYPE|DEFAULT_BUCKETS|KMS_AUTO_ENCRYPTION)$`)
+	`SERVER_URL|BROWSER_REDIRECT_URL|BROWSER_SESSION_DURATION|REGION|REGION_NAME|SITE_REGION|DOMAIN|API_CORS_ALLOW_ORIGIN|PROMETHEUS_AUTH_TYPE|DEFAULT_BUCKETS|KMS_AUTO_ENCRYPTION)$`)
 
 // links are what Docker and Kubernetes set for a service called minio.
 var links = regexp.MustCompile(`^MINIO_([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)?|NAME)$`)
@@ -22,6 +22,7 @@ var links = regexp.MustCompile(`^MINIO_([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0
 var missed = []struct{ prefix, instead string }{
 	{"MINIO_NOTIFY_", "minikv does not send event notifications"},
 	{"MINIO_KMS_", "minikv generates its own encryption keys (docs/guides/encryption.md)"},
+	{"MINIO_IDENTITY_OPENID_", "for single sign-on, set MINIKV_CONSOLE_OIDC_ISSUER and create roles (docs/guides/console.md)"},
 	{"MINIO_IDENTITY_", "users and identity providers are configured with `minikv` or `aws iam` (docs/guides/temporary-credentials.md)"},
 	{"MINIO_POLICY_PLUGIN_", "minikv evaluates policies itself"},
 	{"MINIO_AUDIT_", "for an audit log, set MINIKV_AUDIT_FILE or MINIKV_AUDIT_WEBHOOK (docs/guides/audit-log.md)"},
@@ -30,7 +31,7 @@ var missed = []struct{ prefix, instead string }{
 }
 
 // idle are settings of MinIO for what minikv has not or does by itself.
-var idle = regexp.MustCompile(`^MINIO_(SERVER_URL|BROWSER_.*|CONSOLE_.*|PROMETHEUS_.*|LOG_.*|UPDATE|CI_CD|OPTS|SKIP_CLIENT|FORCE_NEW_KEYS|` +
+var idle = regexp.MustCompile(`^MINIO_(BROWSER_.*|CONSOLE_.*|PROMETHEUS_.*|LOG_.*|UPDATE|CI_CD|OPTS|SKIP_CLIENT|FORCE_NEW_KEYS|` +
 	`STARTUP_TIMEOUT|DATA_DIR|UID|GID|USERNAME|GROUPNAME|HTTP_TRACE|STORAGE_CLASS_.*|ERASURE_SET_DRIVE_COUNT|API_.*|SCANNER_.*|HEAL_.*|` +
 	`ILM_.*|BATCH_.*|CACHE.*|ETCD_.*|DRIVE_.*|FS_.*|SUBNET_.*|CALLHOME.*|LICENSE|DNS_.*|PUBLIC_IPS|WORM|DISTRIBUTED_.*|` +
 	`APACHE_.*|VERSION|DAEMON_.*|.*_OLD|RELEASE|OPERATOR_.*|ENDPOINTS?|IGNORE_.*|DISABLE_.*|COMPAT.*|ACCESS_KEY_.*)$`)
@@ -55,6 +56,7 @@ func (p *plan) translate() {
 	if v.On("MINIO_KMS_AUTO_ENCRYPTION") {
 		set["MINIKV_ENCRYPT"] = "true"
 	}
+	p.translateConsole()
 	var unused, unknown []string
 	byReason := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(v)) {

@@ -22,8 +22,8 @@ func (n *Node) listen() error {
 		key, addr string
 		max       int
 		into      *net.Listener
-	}{{"s3", n.cfg.S3, s3Max, &n.s3L}, {"rest", n.cfg.REST, restMax, &n.restL}} {
-		if l.key == "s3" && !n.cfg.Has(config.RoleGateway) {
+	}{{"s3", n.cfg.S3, s3Max, &n.s3L}, {"rest", n.cfg.REST, restMax, &n.restL}, {"console.address", n.cfg.Console.Address, restMax, &n.consoleL}} {
+		if l.key != "rest" && !n.cfg.Has(config.RoleGateway) || l.key == "console.address" && !n.cfg.Console.HasPort() {
 			continue
 		}
 		inner, err := net.Listen("tcp", l.addr)

@@ -67,6 +67,7 @@ type Node struct {
 	gateway  *gateway.Gateway
 	s3L      net.Listener // nil without the gateway role
 	restL    net.Listener
+	consoleL net.Listener  // nil if the console has no port of its own
 	refused  atomic.Uint64 // connections
 	entering atomic.Pointer[cluster]
 	behind   atomic.Pointer[backend] // once it serves
@@ -250,6 +251,7 @@ func (n *Node) announce() {
 		fmt.Fprintf(n.opt.Out, "Root credentials: %s\n", n.dir.CredentialsFile())
 	}
 	fmt.Fprintf(n.opt.Out, "S3    %s://%s\nREST  %s://%s\n", scheme, served(n.s3L.Addr()), scheme, served(n.restL.Addr()))
+	n.announceConsole(scheme)
 	n.log.Info("ready", zap.String("s3", n.s3L.Addr().String()), zap.String("rest", n.restL.Addr().String()),
 		zap.String("data", n.dir.Path), zap.String("fsync", n.cfg.Fsync))
 }

@@ -41,7 +41,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 		Region: c.Region, RequiredRegion: c.RequiredRegion(), Domains: c.Domains, Websites: c.WebsiteDomains, CORS: c.CORS,
 
 		RESTBucket: c.RESTBucket, RESTBucketOnDemand: c.RESTBucketOnDemand, RESTAnonymousRoot: c.Dev,
-		PlaintextBasic: c.PlaintextBasic, PublicMetrics: c.PublicMetrics,
+		PlaintextBasic: c.PlaintextBasic, PublicMetrics: c.PublicMetrics, Console: n.consoleOptions(),
 		DefaultBuckets: c.DefaultBuckets, FormerBuckets: c.Former.Buckets, Provision: n.provision,
 
 		RingSlots: n.ringSlots(), RingKeyPath: n.dir.RingKeyPath(), Vault: Vault(c),

@@ -12,6 +12,10 @@ import (
 // A request without credentials passes and leaves Account nil: the protocol decides what it may do.
 // After an error nothing is set.
 func (r *Request) Authenticate(v *sigv4.Verifier, signed *sigv4.Request, service string) error {
+	if r.Console {
+		r.acceptConsoleUser(service)
+		return nil
+	}
 	ctx, span := tracing.Start(r.HTTP.Context(), "authenticate")
 	auth, found, err := r.pipeline.Callers.Verify(ctx, signed, func() (*sigv4.Result, error) {
 		return v.Verify(signed, service)

@@ -11,7 +11,7 @@ import (
 // Line implements door.Visitor: it appends the fields of the request's log line. The two ports name
 // the resource and an aborted response differently, and log processors depend on that.
 func (r *Request) Line(fields []zap.Field) []zap.Field {
-	rest := r.pipeline.Name == REST
+	rest := r.pipeline.Name != S3
 	accessKey := ""
 	if r.Account != nil {
 		accessKey = r.Account.AccessKey
@@ -53,6 +53,9 @@ func (r *Request) Line(fields []zap.Field) []zap.Field {
 // Audited implements door.Visitor: it returns the request's audit records.
 func (r *Request) Audited(record audit.Record) []audit.Record {
 	record.Port = string(r.pipeline.Name)
+	if r.Console {
+		record.Port = string(Console)
+	}
 	record.Bucket, record.Key = r.handler.Names()
 	client := r.facts()
 	return r.Trail.Records(r.handler.Describe(record), &client, r.Cause)

@@ -35,6 +35,8 @@ type PortName string
 const (
 	S3   PortName = "s3"
 	REST PortName = "rest"
+	// Console also names the requests that the console passes to the other two.
+	Console PortName = "console"
 )
 
 // Pipeline holds what the requests of one port share. It must not change once it serves.
@@ -74,6 +76,9 @@ type Request struct {
 	// those that came in a presigned URL or a form.
 	Headers http.Header
 
+	// Console is true if the request came through the web console, which has authenticated it.
+	Console bool
+
 	Account *iam.Account   // the caller; nil until it is known
 	Found   *callers.Found // the caller's access key; nil if there is none
 	Auth    *sigv4.Result  // the verified signature; nil for HTTP Basic
@@ -93,6 +98,7 @@ var ErrPanic error = s3.NewError(s3.CodeInternalError, "")
 func (p *Pipeline) Serve(h Handler, w http.ResponseWriter, hr *http.Request) {
 	r := h.request()
 	r.pipeline, r.handler, r.HTTP = p, h, hr
+	r.Console = consoleUser(hr.Context()) != nil
 	defer r.logAccess()
 	p.Door.Begin(r, w, hr)
 	defer p.Door.End(r)

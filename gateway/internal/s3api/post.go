@@ -12,7 +12,7 @@ import (
 // readForm reads the fields of a form upload, among which are its credentials. The bucket may still
 // have to be found in the host name.
 func (c *call) readForm(signed *sigv4.Request) error {
-	if sigv4.Classify(signed) != sigv4.AuthPostForm || c.target.Level == s3.LevelObject ||
+	if sigv4.Classify(signed) != sigv4.AuthPostForm || c.Console || c.target.Level == s3.LevelObject ||
 		c.target.Level == s3.LevelService && c.target.LocalName == "" {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"minikv/gateway/iam"
+	"minikv/gateway/internal/request"
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/s3"
 	"minikv/internal/object"
@@ -31,6 +32,9 @@ func (c *call) Handle() error {
 		return err
 	}
 	if c.Account == iam.Anonymous {
+		if c.redirectToConsole() {
+			return nil
+		}
 		if err := c.anonymous(routeErr); err != nil {
 			return err
 		}
@@ -79,6 +83,9 @@ func (c *call) Handle() error {
 // authenticate splits the target and verifies the signature over exactly those parts (F2).
 func (c *call) authenticate() (err error) {
 	host := c.Port.Host(c.HTTP)
+	if c.Console { // whose host never names a bucket
+		host = ""
+	}
 	if c.target, err = s3.ParseTarget(c.HTTP.RequestURI, host, c.Port.Domains); err != nil {
 		return err
 	}
@@ -107,6 +114,16 @@ func (c *call) authenticate() (err error) {
 	dropInternal(r.Header)
 	c.Headers = mergedHeader(r, c.Auth)
 	return nil
+}
+
+// redirectToConsole sends a browser that opens the root of the port to the web console.
+func (c *call) redirectToConsole() bool {
+	if c.s.consoleURL == nil || c.target.Level != s3.LevelService || !request.IsNavigation(c.HTTP) {
+		return false
+	}
+	c.Set("Location", c.s.consoleURL(c.target.Host))
+	c.SendEmpty(http.StatusTemporaryRedirect)
+	return true
 }
 
 // anonymous refuses a request without credentials, unless it is allowed to all. It is told what is
@@ -183,7 +200,7 @@ func (c *call) readXML(limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.op.Name == "DeleteObjects" {
+	if c.op.Name == "DeleteObjects" && !c.Console { // browsers cannot compute MD5
 		if err := b.Sums.NeedDigest(); err != nil {
 			return nil, err
 		}

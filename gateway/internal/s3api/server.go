@@ -34,6 +34,8 @@ type Config struct {
 	Encrypts          bool     // objects are encrypted unless the request or bucket says otherwise
 	CustomerKeysPlain bool     // accept SSE-C keys without TLS
 	DefaultMaster     string   // the ARN of the store's own KMS key
+	// ConsoleURL returns the URL of the web console for a client that uses a host.
+	ConsoleURL func(host string) string
 }
 
 // Server has the state that S3 requests share. Safe for concurrent use.
@@ -53,6 +55,7 @@ type Server struct {
 	encrypts          bool
 	customerKeysPlain bool
 	defaultMaster     string
+	consoleURL        func(host string) string // may be nil
 
 	guesses guesses
 	hosts   hosts
@@ -65,5 +68,6 @@ func New(port s3port.Config, cfg Config) *Server {
 		region: port.Region, anyRegion: cfg.AnyRegion, bound: cfg.RESTBucket,
 		sites: cfg.Websites, allDomains: slices.Concat(port.Domains, cfg.Websites),
 		encrypts: cfg.Encrypts, customerKeysPlain: cfg.CustomerKeysPlain, defaultMaster: cfg.DefaultMaster,
+		consoleURL: cfg.ConsoleURL,
 	}
 }

@@ -107,13 +107,18 @@ func New(cfg Config, protocols []Protocol) *Port {
 func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	for _, protocol := range p.protocols {
 		if protocol.Matches == nil || protocol.Matches(p, r) {
-			h := protocol.New()
-			h.call().Port = p
-			p.pipeline.Serve(h, w, r)
+			p.ServeProtocol(protocol, w, r)
 			return
 		}
 	}
 	panic("s3port: the last protocol must match all requests")
+}
+
+// ServeProtocol serves a request with a protocol that the caller has chosen.
+func (p *Port) ServeProtocol(protocol Protocol, w http.ResponseWriter, r *http.Request) {
+	h := protocol.New()
+	h.call().Port = p
+	p.pipeline.Serve(h, w, r)
 }
 
 // HostID returns the value of the x-amz-id-2 header.

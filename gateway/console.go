@@ -1,0 +1,62 @@
+package gateway
+
+import (
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"minikv/gateway/door"
+	"minikv/gateway/internal/console"
+)
+
+// ConsoleOptions configure the web console. The zero value serves it at /console/ on the REST port.
+type ConsoleOptions struct {
+	// Listener, if set, is a further port that serves only the console.
+	Listener net.Listener
+	// URL is the public URL of the console, with a final slash, and S3URL that of the S3 API. By
+	// default, both follow from the host that the browser uses.
+	URL   *url.URL
+	S3URL string
+	// Plaintext allows sign-in by access key without TLS from other machines.
+	Plaintext bool
+	// SessionDuration is how long a sign-in lasts. The default is 12 hours.
+	SessionDuration time.Duration
+	OIDC            ConsoleOIDC
+}
+
+// ConsoleOIDC configures sign-in by OpenID Connect, which is off without an Issuer.
+type ConsoleOIDC struct {
+	Issuer, ClientID, ClientSecret string
+	Label                          string   // the provider's name on the sign-in page
+	Scopes                         []string // requested in addition to openid
+	Roles                          []string // names or ARNs to try in order; empty: all roles of root's account
+}
+
+// newConsole builds the console, which shares the metrics of the REST port.
+func (g *Gateway) newConsole(meter *door.Meter) *console.Server {
+	opt, own := &g.opt, g.opt.Console
+	address := func(l net.Listener) net.Addr {
+		if l == nil {
+			return nil
+		}
+		return l.Addr()
+	}
+	return console.New(console.Config{
+		Callers: g.Callers, Root: opt.Accounts.Root, Region: opt.Region,
+		Admin: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { g.rest.ServeHTTP(w, r) }),
+		URL:   own.URL, S3URL: own.S3URL, S3: address(opt.S3), REST: address(opt.REST), TLS: opt.TLS, Proxies: opt.TrustedProxies,
+		Dev: opt.RESTAnonymousRoot, Plaintext: own.Plaintext, OIDC: console.OIDC(own.OIDC),
+		SessionDuration: own.SessionDuration, IdleTimeout: opt.IdleTimeout,
+		Log: g.log.Named("console"), Audit: opt.Audit, Meter: meter,
+	})
+}
+
+// consoleURL returns where the S3 port sends a browser, or nil if the console has no port of its
+// own: the REST port is often not reachable by the clients of S3.
+func (g *Gateway) consoleURL() func(host string) string {
+	if g.console == nil || g.opt.Console.Listener == nil {
+		return nil
+	}
+	return func(host string) string { return g.console.URLFor(g.opt.Console.Listener.Addr(), host) }
+}

@@ -1,0 +1,107 @@
+package console
+
+import (
+	"cmp"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"minikv/gateway/facts"
+)
+
+// pageURL returns the URL of the page as the browser sees it, with a final slash. Only the browser
+// knows what a proxy has changed, so its Referer and Origin headers count. They are not trusted:
+// a client that lies in them affects only its own session.
+func (c *call) pageURL() *url.URL {
+	r := c.HTTP
+	page := &url.URL{Scheme: "http", Host: r.Host, Path: strings.TrimSuffix(r.URL.Path, c.path)}
+	if c.client().Secure() {
+		page.Scheme = "https"
+	}
+	if u := httpURL(r.Referer()); u != nil {
+		return u.ResolveReference(&url.URL{Path: "./"})
+	}
+	if u := httpURL(r.Header.Get("Origin")); u != nil {
+		page.Scheme, page.Host = u.Scheme, u.Host
+	}
+	return page
+}
+
+func httpURL(text string) *url.URL {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil
+	}
+	return u
+}
+
+func (c *call) client() *facts.Request {
+	return &facts.Request{Request: c.HTTP, Proxies: c.s.cfg.Proxies}
+}
+
+// plaintext reports whether the browser's requests cross a network without TLS.
+func (c *call) plaintext() bool {
+	page := c.pageURL()
+	return page.Scheme != "https" && !isLoopbackHost(page.Host)
+}
+
+// isLoopbackHost reports whether a host, with or without a port, names the client's own machine.
+func isLoopbackHost(host string) bool {
+	name := strings.ToLower((&url.URL{Host: host}).Hostname())
+	ip, err := netip.ParseAddr(name)
+	return name == "localhost" || strings.HasSuffix(name, ".localhost") || err == nil && ip.Unmap().IsLoopback()
+}
+
+// checkOrigin refuses requests from pages of other origins. Without TLS, browsers send no
+// Sec-Fetch-Site, and Origin must match the host, which a proxy may have replaced. Another page
+// cannot set X-Forwarded-Host, because the console allows no CORS preflight.
+func (c *call) checkOrigin() error {
+	r := *c.HTTP
+	forwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
+	hosts := []string{r.Host, cmp.Or(forwarded, r.Host)}
+	if c.s.cfg.URL != nil {
+		hosts = append(hosts, c.s.cfg.URL.Host)
+	}
+	for _, r.Host = range hosts {
+		if c.s.origins.Check(&r) == nil {
+			return nil
+		}
+	}
+	return fail(http.StatusForbidden, "AccessDenied", "Cross-origin requests are refused: the page is at %q, and the request went to %q. "+
+		"Behind a reverse proxy, pass the Host header with its port, or set console.url.", r.Header.Get("Origin"), c.HTTP.Host)
+}
+
+// portURL returns the URL of another port of this gateway for a client that uses the given host.
+func (s *Server) portURL(listener net.Addr, host string) string {
+	if listener == nil {
+		return ""
+	}
+	own, port, _ := net.SplitHostPort(listener.String()) // listeners are TCP
+	name := (&url.URL{Host: host}).Hostname()
+	if isLoopbackHost(listener.String()) && name != "localhost" {
+		name = own
+	}
+	if s.cfg.TLS != nil {
+		return "https://" + net.JoinHostPort(name, port)
+	}
+	return "http://" + net.JoinHostPort(name, port)
+}
+
+// restURL returns the URL of the REST API. If the page is on that port, its URL also has what a
+// proxy or a container's port mapping has changed.
+func (c *call) restURL(page *url.URL) string {
+	if base, ok := strings.CutSuffix(page.String(), RESTPath); ok && c.HTTP.URL.Path == RESTPath+c.path && page.Path == RESTPath {
+		return base
+	}
+	return c.s.portURL(c.s.cfg.REST, page.Host)
+}
+
+// URLFor returns the URL of the console's own port for a client that uses the given host.
+func (s *Server) URLFor(listener net.Addr, host string) string {
+	if s.cfg.URL != nil {
+		return s.cfg.URL.String()
+	}
+	return s.portURL(listener, host) + "/"
+}

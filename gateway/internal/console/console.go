@@ -1,0 +1,190 @@
+// Package console serves the web console: the embedded page, sign-in, and the user's access to the
+// S3 and admin APIs.
+//
+// The console has no rights of its own. It authenticates a request by its session cookie and passes
+// it to the handlers of the S3 or REST port, which authorize, limit and log it like any other.
+// Gateways keep no session state, so any gateway of a cluster can serve any request.
+//
+//  1. A session needs the cookie, which scripts cannot read, and the proof, a random value that
+//     only the page's origin has. Browsers send cookies to every port of a host, including the S3
+//     port, which serves users' own pages.
+//  2. Stored objects never run in the page's origin: their stored headers take no effect, and the
+//     server chooses the content type from a fixed list.
+//  3. All URLs are relative, so a reverse proxy can serve the console under any path.
+package console
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/gateway/audit"
+	"minikv/gateway/callers"
+	"minikv/gateway/door"
+	"minikv/gateway/iam"
+	"minikv/gateway/identity"
+	"minikv/gateway/internal/request"
+	"minikv/internal/reach"
+)
+
+// RESTPath is the path of the console on the REST port.
+const RESTPath = "/console/"
+
+// Config configures a Server. Fields that may be left out say so.
+type Config struct {
+	Callers *callers.Callers
+	Root    func() *iam.Account
+	Admin   http.Handler // the handler of the REST port
+	Region  string
+
+	URL       *url.URL // the public URL of the page, with a final slash; optional
+	S3URL     string   // the public URL of the S3 API; optional
+	S3, REST  net.Addr // the listen addresses, from which default URLs are made; optional
+	TLS       *tls.Config
+	Proxies   []netip.Prefix
+	Dev       bool // requests without a session act as root
+	Plaintext bool // allow sign-in by access key without TLS
+	OIDC      OIDC // optional
+
+	SessionDuration time.Duration // 12 hours if zero
+	IdleTimeout     time.Duration // ends a body or response that makes no progress; 1 minute if zero
+
+	Log   *zap.Logger
+	Audit *audit.Log // optional
+	Meter *door.Meter
+}
+
+// OIDC configures sign-in by OpenID Connect, which is off without an Issuer.
+type OIDC struct {
+	Issuer, ClientID, ClientSecret string
+	Label                          string   // the provider's name on the sign-in page
+	Scopes                         []string // requested in addition to openid
+	Roles                          []string // names or ARNs to try in order; empty: all roles of root's account
+}
+
+// Backend is what the console needs from a store that has finished opening.
+type Backend struct {
+	S3         http.Handler // the S3 API alone, without the other protocols of its port
+	Identities *identity.Directory
+	Issuers    *reach.Client // calls the OIDC provider
+}
+
+// Server is the console. Safe for concurrent use.
+type Server struct {
+	cfg      Config
+	port     *door.Port
+	pipeline request.Pipeline
+	backend  atomic.Pointer[Backend] // nil until Open
+	origins  http.CrossOriginProtection
+	failures failures
+	files    bundle
+}
+
+// New returns a Server. Until Open, only configured users can sign in, and only the admin API
+// responds: that is enough to find out why a cluster does not start.
+func New(cfg Config) *Server {
+	cfg.SessionDuration = cmp.Or(cfg.SessionDuration, 12*time.Hour)
+	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, time.Minute)
+	s := &Server{cfg: cfg}
+	errorLog, _ := zap.NewStdLogAt(cfg.Log, zap.DebugLevel) // fails only for an unknown level
+	s.port = door.NewPort(&http.Server{
+		Handler:           http.HandlerFunc(s.serveOwnPort),
+		ReadHeaderTimeout: min(cfg.IdleTimeout, 20*time.Second),
+		IdleTimeout:       2 * time.Minute,
+		MaxHeaderBytes:    door.HeadMax,
+		ErrorLog:          errorLog,
+	}, cfg.Log, cfg.Meter).Audit(cfg.Audit)
+	s.pipeline = request.Pipeline{Name: request.Console, Door: s.port, Callers: cfg.Callers, Proxies: cfg.Proxies, Region: cfg.Region}
+	return s
+}
+
+// Open makes the whole console available.
+func (s *Server) Open(b Backend) { s.backend.Store(&b) }
+
+// Serve serves the console at the root of a port of its own, until Shutdown.
+func (s *Server) Serve(l net.Listener) error {
+	return s.port.Serve(door.GuardWithCookies(l, s.cfg.TLS, 0))
+}
+
+// Drain closes each connection after its next response.
+func (s *Server) Drain() { s.port.Drain() }
+
+// Shutdown closes the console's own port and waits for its requests. When ctx ends, it aborts them.
+func (s *Server) Shutdown(ctx context.Context) error { return s.port.Shutdown(ctx) }
+
+// ServeHTTP serves a request to the REST port whose path begins with RESTPath.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.serve(w, r, strings.TrimPrefix(r.URL.EscapedPath(), RESTPath))
+}
+
+// serveOwnPort also accepts the path of Config.URL as a prefix, for proxies that do not remove it.
+func (s *Server) serveOwnPort(w http.ResponseWriter, r *http.Request) {
+	path := r.URL.EscapedPath()
+	if s.cfg.URL != nil {
+		// The prefix may be /s3/ or /api/. Requests for those routes carry the proof, and the
+		// request for the page does not.
+		rest, ok := strings.CutPrefix(path, s.cfg.URL.EscapedPath())
+		if route := findRoute(rest); ok && route != nil && route.needsProof == (r.Header.Get(proofHeader) != "") {
+			path = "/" + rest
+		}
+	}
+	s.serve(w, r, strings.TrimPrefix(path, "/"))
+}
+
+// route is a row of the table of routes.
+type route struct {
+	path       string // with a final slash, a prefix
+	needsProof bool
+	// methods has the handlers of requests that the console answers itself.
+	methods map[string]func(*call) error
+	// forward passes a request to the S3 or admin API. It returns an error only before it has done so.
+	forward func(*call) error
+}
+
+var fileMethods = map[string]func(*call) error{http.MethodGet: (*call).serveFile, http.MethodHead: (*call).serveFile}
+
+var routes = []route{
+	{path: "", methods: fileMethods},
+	{path: "index.html", methods: fileMethods},
+	{path: "licenses.txt", methods: fileMethods},
+	{path: "assets/", methods: fileMethods},
+	{path: "session", needsProof: true, methods: map[string]func(*call) error{
+		http.MethodGet: (*call).getSession, http.MethodPost: (*call).signIn, http.MethodDelete: (*call).signOut}},
+	{path: "ticket", needsProof: true, methods: map[string]func(*call) error{http.MethodPost: (*call).issueTicket}},
+	{path: downloadPath, forward: (*call).download},
+	{path: "api/", needsProof: true, forward: (*call).forwardAdmin},
+	{path: "s3/", needsProof: true, forward: (*call).forwardS3},
+}
+
+func findRoute(path string) *route {
+	for i := range routes {
+		if r := &routes[i]; r.path == path || strings.HasSuffix(r.path, "/") && strings.HasPrefix(path, r.path) {
+			return r
+		}
+	}
+	return nil
+}
+
+// serve handles a request for a path below the console. A forwarded request is logged and counted
+// by the API that handles it, and every other one by the console.
+func (s *Server) serve(w http.ResponseWriter, r *http.Request, path string) {
+	timed := newTimedExchange(w, r, s.cfg.IdleTimeout)
+	defer timed.finish()
+	c := &call{s: s, path: path, route: findRoute(path), exchange: timed}
+	c.HTTP, c.Headers, c.Operation = r, r.Header, "console"
+	if c.refusal = c.check(); c.refusal == nil && c.route.forward != nil {
+		if c.refusal = c.route.forward(c); c.refusal == nil {
+			return
+		}
+	}
+	s.pipeline.Serve(c, timed, r)
+}

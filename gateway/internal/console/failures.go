@@ -1,0 +1,73 @@
+package console
+
+import (
+	"maps"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+// An address may fail to sign in failuresMax times within failureWindow.
+const (
+	failuresMax   = 10
+	failureWindow = time.Minute
+	addressesMax  = 1 << 16 // limits the memory of the counts to a few MiB
+)
+
+// failures counts failed sign-ins by client address. The zero value is ready. Safe for concurrent
+// use.
+type failures struct {
+	mu     sync.Mutex
+	counts map[string]failureCount
+	swept  time.Time
+}
+
+type failureCount struct {
+	n     int
+	until time.Time // the end of the window
+}
+
+// reserve counts an attempt as failed before it is made, so that parallel attempts cannot exceed
+// the limit. If the address has reached the limit, it returns how long the client must wait.
+func (f *failures) reserve(address string, now time.Time) (wait time.Duration) {
+	address = network(address)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if now.Sub(f.swept) > failureWindow {
+		maps.DeleteFunc(f.counts, func(_ string, c failureCount) bool { return !now.Before(c.until) })
+		f.swept = now
+	}
+	if f.counts == nil || len(f.counts) >= addressesMax {
+		f.counts = make(map[string]failureCount)
+	}
+	count := f.counts[address]
+	if count.n == 0 || !now.Before(count.until) {
+		count = failureCount{until: now.Add(failureWindow)}
+	}
+	if count.n >= failuresMax {
+		return count.until.Sub(now)
+	}
+	count.n++
+	f.counts[address] = count
+	return 0
+}
+
+// release takes back the reservation of an attempt that has not failed.
+func (f *failures) release(address string) {
+	address = network(address)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if count := f.counts[address]; count.n > 0 {
+		count.n--
+		f.counts[address] = count
+	}
+}
+
+// network returns the /64 of an IPv6 address, all of which belongs to one client.
+func network(address string) string {
+	ip, err := netip.ParseAddr(address)
+	if err != nil || ip.Unmap().Is4() {
+		return address
+	}
+	return netip.PrefixFrom(ip.WithZone(""), 64).Masked().String()
+}

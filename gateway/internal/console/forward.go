@@ -1,0 +1,162 @@
+package console
+
+import (
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"minikv/gateway/admin"
+	"minikv/gateway/internal/request"
+)
+
+// forwardAdmin passes api/NAME to the admin API.
+func (c *call) forwardAdmin() error {
+	u, err := c.authenticate(c.HTTP.Context())
+	if err != nil {
+		return err
+	}
+	r, err := c.apiRequest(u, admin.Prefix+strings.TrimPrefix(c.path, "api/"), c.HTTP.URL.RawQuery)
+	if err == nil {
+		c.s.cfg.Admin.ServeHTTP(c.apiResponse(nil), r)
+	}
+	return err
+}
+
+// forwardS3 passes s3/BUCKET?x-key=KEY to the S3 API. The key is not in the path, from which
+// browsers and proxies remove segments such as "..".
+func (c *call) forwardS3() error {
+	u, err := c.authenticate(c.HTTP.Context())
+	if err != nil {
+		return err
+	}
+	path, query, err := s3Target(strings.TrimPrefix(c.path, "s3/"), c.HTTP.URL.RawQuery)
+	if err != nil {
+		return err
+	}
+	r, err := c.apiRequest(u, path, query)
+	if err != nil {
+		return err
+	}
+	return c.serveS3(c.apiResponse(func(h http.Header) {
+		if isObject(h) {
+			present(h, "application/octet-stream", "attachment")
+		}
+	}), r)
+}
+
+func (c *call) serveS3(w http.ResponseWriter, r *http.Request) error {
+	backend := c.s.backend.Load()
+	if backend == nil {
+		return errStarting
+	}
+	backend.S3.ServeHTTP(w, r)
+	return nil
+}
+
+// s3Target returns the path and query of the S3 request, both escaped. It drops the parameters that
+// override response headers.
+func s3Target(escapedBucket, rawQuery string) (path, query string, err error) {
+	bucket, err := url.PathUnescape(strings.TrimSuffix(escapedBucket, "/"))
+	if err != nil || strings.Contains(bucket, "/") {
+		return "", "", badRequest("The path must be s3/BUCKET, with the object's key in the parameter x-key.")
+	}
+	var key string
+	var kept []string
+	for param := range strings.SplitSeq(rawQuery, "&") {
+		escapedName, value, _ := strings.Cut(param, "=")
+		switch name, _ := url.QueryUnescape(escapedName); { // S3 refuses a malformed name
+		case name == "x-key":
+			// An empty key must not turn DeleteObject into DeleteBucket.
+			repeated := key != ""
+			if key, err = url.QueryUnescape(value); err != nil || key == "" || repeated || bucket == "" {
+				return "", "", badRequest("The parameter x-key needs a bucket, must be given once, and must not be empty.")
+			}
+		case param != "" && !strings.HasPrefix(name, "response-"):
+			kept = append(kept, param)
+		}
+	}
+	return objectPath(bucket, key), strings.Join(kept, "&"), nil
+}
+
+// objectPath returns the escaped path of an object, or of the bucket if the key is empty.
+func objectPath(bucket, key string) string {
+	path := "/" + url.PathEscape(bucket)
+	if key == "" {
+		return path
+	}
+	return path + "/" + strings.NewReplacer("%2F", "/", "+", "%2B").Replace(url.PathEscape(key))
+}
+
+// droppedHeaders are not forwarded: credentials, and those that make an API apply CORS rules or
+// its own origin check.
+var droppedHeaders = []string{"Authorization", "Cookie", proofHeader, "X-Amz-Security-Token", "X-Amz-Content-Sha256", "Origin", "Sec-Fetch-Site"}
+
+// apiRequest returns a copy of the request for another target, authenticated as the user.
+func (c *call) apiRequest(u *user, path, query string) (*http.Request, error) {
+	r := c.HTTP.Clone(request.WithConsoleUser(c.HTTP.Context(), u.found))
+	r.RequestURI, r.Body = path, io.NopCloser(c.exchange)
+	if query != "" {
+		r.RequestURI += "?" + query
+	}
+	var err error
+	if r.URL, err = url.ParseRequestURI(r.RequestURI); err != nil {
+		return nil, badRequest("The path or the query is malformed.")
+	}
+	for _, name := range droppedHeaders {
+		delete(r.Header, name)
+	}
+	return r, nil
+}
+
+// apiResponse is the response of an API on its way to the browser.
+type apiResponse struct {
+	*timedExchange
+	adjust func(http.Header) // called for a successful response; may be nil
+	begun  bool
+}
+
+func (c *call) apiResponse(adjust func(http.Header)) *apiResponse {
+	return &apiResponse{timedExchange: c.exchange, adjust: adjust}
+}
+
+// storedHeaders are the headers of an object that would affect a browser.
+var storedHeaders = []string{"Content-Type", "Content-Encoding", "Content-Disposition", "Content-Language", "Cache-Control", "Expires"}
+
+// isObject tells the response to GetObject and HeadObject from all others.
+func isObject(h http.Header) bool { return len(h["Accept-Ranges"]) > 0 }
+
+func present(h http.Header, contentType, disposition string) {
+	h.Set("Content-Type", contentType)
+	h.Set("Content-Disposition", disposition)
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (w *apiResponse) WriteHeader(status int) {
+	if !w.begun && status >= http.StatusOK {
+		w.begun = true
+		h := w.Header()
+		if isObject(h) || status == http.StatusNotModified {
+			for _, name := range storedHeaders {
+				if values := h[name]; values != nil {
+					h["X-Minikv-Stored-"+name] = values
+					delete(h, name)
+				}
+			}
+		}
+		restrict(h)
+		h.Set("X-Accel-Buffering", "no") // nginx would hold back the lines of a stream
+		if w.adjust != nil && status < http.StatusMultipleChoices {
+			w.adjust(h)
+		}
+	}
+	w.timedExchange.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (w *apiResponse) Write(p []byte) (int, error) {
+	if !w.begun {
+		w.WriteHeader(http.StatusOK)
+	}
+	return w.timedExchange.Write(p)
+}

@@ -1,0 +1,162 @@
+package console
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"minikv/gateway/callers"
+	"minikv/sigv4"
+)
+
+// The proof is a random value that the page keeps in its local storage and sends as a header.
+const (
+	proofHeader              = "X-Minikv-Proof"
+	proofLenMin, proofLenMax = 43, 256 // 43 characters hold 256 bits
+)
+
+var base64URL = base64.RawURLEncoding.Strict()
+
+// binding is the hash of a proof. It may appear in URLs, since the proof cannot be derived from it.
+type binding [sha256.Size]byte
+
+func bindingOf(proof string) (b binding, ok bool) {
+	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	if len(proof) < proofLenMin || len(proof) > proofLenMax || strings.Trim(proof, alphabet) != "" {
+		return b, false
+	}
+	return sha256.Sum256([]byte(proof)), true
+}
+
+func parseBinding(text string) (b binding, ok bool) {
+	raw, err := base64URL.DecodeString(text)
+	if err != nil || len(raw) != len(b) {
+		return b, false
+	}
+	return binding(raw), true
+}
+
+func (b binding) String() string { return base64URL.EncodeToString(b[:]) }
+
+// cookieName differs for each origin, because the proof does. Stores on different ports of one host
+// therefore do not replace each other's cookies.
+func (b binding) cookieName() string { return "minikv-" + hex.EncodeToString(b[:6]) }
+
+// session is the content of the session cookie. It is signed with the secret of its access key, so
+// it ends when that secret changes, and root can sign in while the metadata is unavailable. The
+// signature also covers the binding, which the cookie does not contain: a program on another port
+// that receives the cookie can neither use it nor test guesses of the secret against it.
+type session struct {
+	ID        string `json:"i"`
+	AccessKey string `json:"k"`
+	Token     string `json:"t,omitempty"` // the session token of a role's temporary credentials
+	Expires   int64  `json:"e"`           // Unix time in milliseconds
+}
+
+// user is a session that has been verified.
+type user struct {
+	session
+	found   *callers.Found
+	binding binding
+	dev     bool // there is no cookie
+}
+
+// sign returns the signature of a text that belongs to the session.
+func (u *user) sign(purpose, text string) string {
+	mac := hmac.New(sha256.New, []byte(u.found.Secret))
+	mac.Write([]byte(strings.Join([]string{"minikv console " + purpose, u.binding.String(), u.ID, text}, "\n")))
+	return base64URL.EncodeToString(mac.Sum(nil))
+}
+
+func (u *user) signed(purpose, text, signature string) bool {
+	return u.found != nil && hmac.Equal([]byte(u.sign(purpose, text)), []byte(signature))
+}
+
+// cookieMax is the size of the largest cookie that browsers keep, in bytes.
+const cookieMax = 4096
+
+// startSession sets the cookie. With an empty path, it applies to the directory of the request's
+// URL, whatever a proxy has made of that.
+func (c *call) startSession(u *user, path string, secure bool) error {
+	u.ID = rand.Text()
+	content, err := json.Marshal(u.session)
+	if err != nil {
+		return err
+	}
+	text := base64URL.EncodeToString(content)
+	cookie := &http.Cookie{
+		Name: u.binding.cookieName(), Value: text + "." + u.sign("session", text), Path: path,
+		MaxAge: int(time.Until(time.UnixMilli(u.Expires)).Seconds()) + 1, HttpOnly: true, Secure: secure, SameSite: http.SameSiteStrictMode,
+	}
+	if size := len(cookie.Name) + len(cookie.Value); size > cookieMax {
+		return badRequest("The session needs a cookie of %d bytes; browsers keep at most %d.", size, cookieMax)
+	}
+	http.SetCookie(c, cookie)
+	c.Found, c.Account = u.found, u.found.Account
+	return nil
+}
+
+// parseCookie splits the value of a session cookie. It verifies nothing.
+func parseCookie(value string) (s session, text, signature string, ok bool) {
+	text, signature, _ = strings.Cut(value, ".")
+	content, err := base64URL.DecodeString(text)
+	ok = err == nil && len(value) <= cookieMax && json.Unmarshal(content, &s) == nil && s.AccessKey != ""
+	return s, text, signature, ok
+}
+
+// authenticate returns the user of the request's session, or errNotSignedIn.
+func (c *call) authenticate(ctx context.Context) (*user, error) {
+	u, err := c.verifyCookie(ctx)
+	if err != errNotSignedIn || !c.s.cfg.Dev {
+		return u, err
+	}
+	u = &user{binding: c.binding, dev: true}
+	u.AccessKey, u.Expires = c.s.cfg.Root().AccessKey, time.Now().Add(c.s.cfg.SessionDuration).UnixMilli()
+	u.found, err = c.s.cfg.Callers.Find(ctx, u.AccessKey)
+	return u, err
+}
+
+func (c *call) verifyCookie(ctx context.Context) (*user, error) {
+	cookie, err := c.HTTP.Cookie(c.binding.cookieName())
+	if err != nil {
+		return nil, errNotSignedIn
+	}
+	s, text, signature, ok := parseCookie(cookie.Value)
+	if !ok || time.Now().UnixMilli() >= s.Expires {
+		return nil, errNotSignedIn
+	}
+	u := &user{session: s, binding: c.binding}
+	opened := c.s.backend.Load() != nil
+	u.found, err = c.s.cfg.Callers.Current(ctx, s.AccessKey, s.Token)
+	switch {
+	case errors.As(err, new(*sigv4.Error)): // the temporary credentials have expired
+		return nil, errNotSignedIn
+	case err != nil:
+		return nil, err
+	case u.found == nil && !opened: // the key may be in the metadata
+		return nil, errStarting
+	case !u.signed("session", text, signature):
+		return nil, errNotSignedIn
+	}
+	return u, nil
+}
+
+// lookupWait limits how long a request that can do without its user waits for the metadata.
+const lookupWait = 5 * time.Second
+
+// currentUser returns the user of the request's session, or nil if there is none or the metadata
+// does not respond in time.
+func (c *call) currentUser() *user {
+	ctx, cancel := context.WithTimeout(c.HTTP.Context(), lookupWait)
+	defer cancel()
+	u, _ := c.authenticate(ctx)
+	return u
+}

@@ -1,0 +1,276 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"compress/flate"
+	"encoding/json"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"path"
+	"strconv"
+	"strings"
+
+	"minikv/gateway/admin"
+	"minikv/gateway/s3"
+)
+
+const (
+	downloadPath = "download"
+	// selectionMax is the largest request of objects/zip, in bytes.
+	selectionMax = 4 << 20
+	// ticketURLMax keeps a URL within the 8 KiB that proxies allow for a request line.
+	ticketURLMax = 6 << 10
+)
+
+// ticket describes one download. Images, players and links cannot send the proof, so the page
+// exchanges it for a URL that contains a signed ticket. That URL works only together with the
+// cookie of the same session, and the API authorizes each request for it.
+type ticket struct {
+	Bucket    string `json:"bucket,omitempty"`
+	Key       string `json:"key,omitempty"`
+	VersionID string `json:"version_id,omitempty"`
+	Mode      string `json:"mode,omitempty"` // of an object: show or save
+
+	Zip *struct {
+		Keys     []string `json:"keys,omitempty"`
+		Prefixes []string `json:"prefixes,omitempty"`
+		Base     string   `json:"base,omitempty"`
+		Name     string   `json:"name,omitempty"`
+	} `json:"zip,omitempty"`
+	Backup *struct {
+		Name string `json:"name"`
+	} `json:"backup,omitempty"`
+}
+
+// signedTicket adds what the server has decided.
+type signedTicket struct {
+	ticket
+	ShowAs string `json:"show_as,omitempty"` // one of previewTypes
+}
+
+type ticketResponse struct {
+	URL  string `json:"url"`
+	Type string `json:"type,omitempty"` // image, video, audio or pdf
+	// Form has the fields to post to URL, if the ticket is too long to be a part of it.
+	Form map[string]string `json:"form,omitempty"`
+}
+
+func (t *ticket) validate() error {
+	object := t.Key != "" || t.Mode != "" || t.VersionID != ""
+	switch {
+	case t.Backup != nil && t.Zip == nil && !object && t.Bucket == "":
+		return nil
+	case t.Backup != nil || object == (t.Zip != nil):
+		return badRequest("A ticket needs exactly one of key, zip and backup.")
+	case t.Zip != nil && len(t.Zip.Keys)+len(t.Zip.Prefixes) == 0:
+		return badRequest("zip needs keys or prefixes.")
+	case object && t.Mode != "show" && t.Mode != "save":
+		return badRequest("mode is %q; allowed: show or save.", t.Mode)
+	}
+	_, err := s3.CheckBucket(t.Bucket)
+	if err == nil && object {
+		_, err = s3.CheckKey(t.Key)
+	}
+	return err
+}
+
+func (c *call) issueTicket() error {
+	c.Operation = "console-ticket"
+	u, err := c.authenticate(c.HTTP.Context())
+	if err != nil {
+		return err
+	}
+	c.Account = u.found.Account
+	var t signedTicket
+	if err := c.readJSON(&t.ticket, selectionMax); err != nil {
+		return err
+	}
+	if err := t.validate(); err != nil {
+		return err
+	}
+	var response ticketResponse
+	if t.Key != "" {
+		storedType, err := c.headObject(u, &t.ticket)
+		if err != nil {
+			return err
+		}
+		if t.Mode == "show" {
+			if t.ShowAs, response.Type = previewType(storedType, t.Key); t.ShowAs == "" {
+				return badRequest("An object of type %q cannot be shown as an image, video, audio or PDF. Download it instead.", storedType)
+			}
+		}
+	}
+	text := t.encode()
+	query := url.Values{"session": {u.binding.String()}, "signature": {u.sign("ticket", text)}}
+	if len(text) > ticketURLMax {
+		response.Form = map[string]string{"ticket": text}
+	} else {
+		query.Set("ticket", text)
+	}
+	response.URL = downloadPath + "?" + query.Encode()
+	return c.sendJSON(http.StatusOK, response)
+}
+
+func marshal(v any) []byte {
+	var out bytes.Buffer
+	e := json.NewEncoder(&out)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // it gets only strings
+	return out.Bytes()
+}
+
+func (t *signedTicket) encode() string {
+	var out bytes.Buffer
+	w, _ := flate.NewWriter(&out, flate.DefaultCompression) // the level is valid
+	_, _ = w.Write(marshal(t))                              // a buffer takes everything
+	_ = w.Close()
+	return base64URL.EncodeToString(out.Bytes())
+}
+
+// decodeTicket checks even a ticket with a valid signature, because users can sign their own.
+func decodeTicket(text string) (*signedTicket, error) {
+	t := new(signedTicket)
+	compressed, err := base64URL.DecodeString(text)
+	if err == nil {
+		err = json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(compressed)), 2*selectionMax)).Decode(t)
+	}
+	if listed, _ := previewType(t.ShowAs, ""); err != nil || listed != t.ShowAs {
+		return nil, badRequest("The ticket is malformed.")
+	}
+	return t, t.validate()
+}
+
+// objectRequest returns the S3 request for the object of a ticket.
+func (c *call) objectRequest(u *user, t *ticket) (*http.Request, error) {
+	query := ""
+	if t.VersionID != "" {
+		query = "versionId=" + url.QueryEscape(t.VersionID)
+	}
+	r, err := c.apiRequest(u, objectPath(t.Bucket, t.Key), query)
+	if err == nil {
+		setBody(r, nil)
+	}
+	return r, err
+}
+
+func setBody(r *http.Request, body []byte) {
+	r.Body, r.ContentLength, r.TransferEncoding = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
+	r.Header.Set("Content-Length", strconv.Itoa(len(body)))
+	r.Header.Del("Content-Type")
+}
+
+// headObject returns the stored type of a ticket's object. It also lets the page show an error,
+// which it would not see once the browser has begun the download.
+func (c *call) headObject(u *user, t *ticket) (storedType string, err error) {
+	r, err := c.objectRequest(u, t)
+	if err != nil {
+		return "", err
+	}
+	r.Method = http.MethodHead
+	head := &headResponse{header: http.Header{}}
+	if err := c.serveS3(head, r); err != nil {
+		return "", err
+	}
+	if head.status == http.StatusOK {
+		return head.header.Get("Content-Type"), nil
+	}
+	f := failure{status: head.status}
+	for name, values := range head.header { // their names are not canonical
+		switch name {
+		case "x-minio-error-code":
+			f.Code = values[0]
+		case "x-minio-error-desc":
+			f.Message, _ = strconv.Unquote(values[0])
+		}
+	}
+	return "", &f
+}
+
+// headResponse is an http.ResponseWriter that records a response without a body.
+type headResponse struct {
+	header http.Header
+	status int
+}
+
+func (h *headResponse) Header() http.Header         { return h.header }
+func (h *headResponse) WriteHeader(status int)      { h.status = status }
+func (h *headResponse) Write(p []byte) (int, error) { return len(p), nil }
+
+// download serves what a ticket describes.
+func (c *call) download() error {
+	method, query := c.HTTP.Method, c.HTTP.URL.Query()
+	if method != http.MethodGet && method != http.MethodHead && method != http.MethodPost {
+		return c.methodNotAllowed(http.MethodGet, http.MethodHead, http.MethodPost)
+	}
+	var ok bool
+	if c.binding, ok = parseBinding(query.Get("session")); !ok {
+		return errNotSignedIn
+	}
+	u, err := c.authenticate(c.HTTP.Context())
+	if err != nil {
+		return err
+	}
+	text := query.Get("ticket")
+	if method == http.MethodPost {
+		body, err := c.readBody(2 * selectionMax)
+		if err != nil {
+			return err
+		}
+		text, method = strings.TrimPrefix(string(body), "ticket="), http.MethodGet // base64url needs no escapes
+	}
+	if !u.signed("ticket", text, query.Get("signature")) {
+		return fail(http.StatusForbidden, "AccessDenied", "The download link is damaged or belongs to another session. Start the download again in the console.")
+	}
+	t, err := decodeTicket(text)
+	switch {
+	case err != nil:
+		return err
+	case t.Key != "":
+		return c.downloadObject(u, t, method)
+	case method == http.MethodHead:
+		return c.methodNotAllowed(http.MethodGet, http.MethodPost)
+	case t.Backup != nil:
+		return c.downloadFromAdmin(u, "backup", nil, cmp.Or(t.Backup.Name, "minikv.backup"))
+	}
+	z := t.Zip
+	body := marshal(map[string]any{"bucket": t.Bucket, "keys": z.Keys, "prefixes": z.Prefixes, "base": z.Base})
+	return c.downloadFromAdmin(u, "objects/zip", body, cmp.Or(z.Name, t.Bucket+".zip"))
+}
+
+func (c *call) downloadObject(u *user, t *signedTicket, method string) error {
+	r, err := c.objectRequest(u, &t.ticket)
+	if err != nil {
+		return err
+	}
+	r.Method = method
+	return c.serveS3(c.apiResponse(func(h http.Header) {
+		// An <img> shows an attachment too, and never runs the scripts of an SVG.
+		inline := t.ShowAs != "" && t.ShowAs != svgType
+		present(h, cmp.Or(t.ShowAs, "application/octet-stream"), disposition(inline, path.Base(t.Key)))
+		if t.ShowAs == pdfType { // browsers do not start their viewer in a sandbox
+			h.Set("Content-Security-Policy", "frame-ancestors 'self'")
+		}
+	}), r)
+}
+
+func (c *call) downloadFromAdmin(u *user, operation string, body []byte, name string) error {
+	r, err := c.apiRequest(u, admin.Prefix+operation, "")
+	if err != nil {
+		return err
+	}
+	r.Method = http.MethodPost
+	setBody(r, body)
+	c.s.cfg.Admin.ServeHTTP(c.apiResponse(func(h http.Header) { h.Set("Content-Disposition", disposition(false, name)) }), r)
+	return nil
+}
+
+func disposition(inline bool, filename string) string {
+	kind := "attachment"
+	if inline {
+		kind = "inline"
+	}
+	return mime.FormatMediaType(kind, map[string]string{"filename": filename})
+}

@@ -1,0 +1,34 @@
+package rest
+
+import (
+	"net/http"
+	"strings"
+
+	"minikv/gateway/internal/request"
+)
+
+// ServeHTTP implements http.Handler.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.handler.ServeHTTP(w, r) }
+
+// withConsole gives Config.Console the paths below /console/, and sends browsers there.
+func (s *Server) withConsole(api http.Handler) http.Handler {
+	if s.cfg.Console == nil {
+		return api
+	}
+	redirect := s.bind("index", func(c *call) error {
+		c.w.Header()["Location"] = []string{"console/"} // relative, for proxies that add a path
+		c.w.Header()["Cache-Control"] = []string{"no-store"}
+		c.w.WriteHeader(http.StatusFound)
+		return nil
+	})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch path := r.URL.EscapedPath(); {
+		case strings.HasPrefix(path, "/console/"):
+			s.cfg.Console.ServeHTTP(w, r)
+		case (path == "/" || path == "/console") && request.IsNavigation(r):
+			redirect.ServeHTTP(w, r)
+		default:
+			api.ServeHTTP(w, r)
+		}
+	})
+}
