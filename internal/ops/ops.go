@@ -63,7 +63,7 @@ var all = []Spec{
 	Status.Spec,
 	NodeList.Spec, NodeAdd.Spec, NodeDrain.Spec, NodeRemove.Spec, NodeWeight.Spec,
 	PoolList.Spec, PoolSetReplication.Spec,
-	RebalanceStart.Spec, RebalancePause.Spec, RebalanceResume.Spec, RebalanceLimit.Spec, RebalanceStatus.Spec,
+	RebalanceStart.Spec, RebalancePause.Spec, RebalanceResume.Spec, RebalanceLimit.Spec, RebalanceStatus.Spec, RebalancePlan.Spec,
 	RaftList.Spec, RaftAdd.Spec, RaftRemove.Spec, RaftTransfer.Spec,
 	Verify.Spec, VerifyContents.Spec, Repair.Spec, Compact.Spec,
 	Backup.Spec, Resume.Spec,

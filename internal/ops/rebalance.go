@@ -1,6 +1,10 @@
 package ops
 
-import "minikv/internal/errs"
+import (
+	"time"
+
+	"minikv/internal/errs"
+)
 
 // Moves of shards.
 var (
@@ -9,6 +13,7 @@ var (
 	RebalanceResume = newOp[None, RebalanceAnswer](Spec{Name: "rebalance/resume", Kind: Do})
 	RebalanceLimit  = newOp[RebalanceLimitRequest, RebalanceAnswer](Spec{Name: "rebalance/limit", Kind: Do})
 	RebalanceStatus = newOp[None, RebalanceAnswer](Spec{Name: "rebalance/status", Kind: Ask, Right: RightServerInfo})
+	RebalancePlan   = newOp[None, RebalancePlanAnswer](Spec{Name: "rebalance/plan", Kind: Ask, Right: RightServerInfo, Timeout: 2 * time.Minute})
 )
 
 // RebalanceLimitRequest bounds how fast moves copy.
@@ -30,7 +35,7 @@ type RebalanceAnswer struct {
 	LimitBytes     uint64           `json:"limit_bytes_per_second"` // bandwidth limit
 	Moving         int              `json:"moving"`                 // moves in progress
 	Planned        int              `json:"planned"`                // moves that have not started
-	Blocked        int              `json:"blocked"`                // moves that cannot start because volumes are down or too few
+	Blocked        int              `json:"blocked"`                // moves that cannot start because volumes are down, full or too few
 	Moved          int              `json:"moved"`                  // moves finished under the current leader
 	CopiedBytes    int64            `json:"copied_bytes"`           // bytes copied under the current leader
 	RemainingBytes int64            `json:"remaining_bytes"`        // estimate of the bytes left to copy
@@ -38,6 +43,54 @@ type RebalanceAnswer struct {
 	Percent        float64          `json:"percent"`                // progress of the current work; 100 only when nothing is left
 	ETASeconds     float64          `json:"eta_seconds"`            // estimated time left; 0 if done or unknown
 	Shards         []RebalanceShard `json:"shards"`                 // the moves in progress
+
+	Auto    bool              `json:"auto"`              // whether the leader rebalances automatically (rebalance.auto)
+	Load    bool              `json:"load"`              // whether overloaded volumes give up shards (rebalance.load)
+	Reasons []RebalanceReason `json:"reasons,omitempty"` // the running and planned moves, counted by reason
+	Notes   []string          `json:"notes,omitempty"`   // what rebalancing waits for, and which volumes are slow or overloaded
+	Volumes []RebalanceVolume `json:"volumes,omitempty"` // fill and load of the volumes
+}
+
+// RebalanceReason counts the moves that have the same reason.
+type RebalanceReason struct {
+	Reason string `json:"reason"` // drain, rebuild, replication, weight, failure-domain, new-volume, full, overloaded or fill
+	Detail string `json:"detail"` // the reason in words
+	Moves  int    `json:"moves"`  // number of moves
+}
+
+// RebalanceVolume is a volume as the planner sees it.
+type RebalanceVolume struct {
+	Volume        uint32  `json:"volume"`         // volume number
+	Node          string  `json:"node"`           // node name
+	Shards        int     `json:"shards"`         // shards that it holds
+	PlannedShards int     `json:"planned_shards"` // shards that it will hold after the running and planned moves
+	Bytes         int64   `json:"bytes"`          // size of the shards that it holds, as last measured
+	PlannedBytes  int64   `json:"planned_bytes"`  // size of the shards that it will hold
+	DiskPercent   float64 `json:"disk_percent"`   // how full its file system is, including other files
+	BusyPercent   float64 `json:"busy_percent"`   // share of the time in which it was recently reading or writing
+	Slow          bool    `json:"slow"`           // whether requests avoid it because it is much slower than the others
+	Overloaded    bool    `json:"overloaded"`     // whether it was slow or busy for most of rebalance.load-window
+	SharePercent  int     `json:"share_percent"`  // part of its normal share that it holds: 100, or down to 50 if it was overloaded
+}
+
+// RebalancePlanAnswer is what rebalance/start would do.
+type RebalancePlanAnswer struct {
+	Moves      []RebalanceMove   `json:"moves"`           // the moves that have not started, in order
+	Blocked    int               `json:"blocked"`         // moves that cannot start because volumes are down, full or too few
+	Bytes      int64             `json:"bytes"`           // estimate of the bytes that the moves copy
+	ETASeconds float64           `json:"eta_seconds"`     // time that the copies take at the bandwidth limit
+	Notes      []string          `json:"notes,omitempty"` // whether and when the moves start automatically, and what blocks them
+	Volumes    []RebalanceVolume `json:"volumes"`         // the volumes before and after the moves
+}
+
+// RebalanceMove is a planned move.
+type RebalanceMove struct {
+	Shard   uint32   `json:"shard"`   // shard number
+	Joining []uint32 `json:"joining"` // volumes that receive the shard
+	Leaving []uint32 `json:"leaving"` // volumes that release the shard
+	Bytes   int64    `json:"bytes"`   // estimate of the bytes to copy
+	Reason  string   `json:"reason"`  // drain, rebuild, replication, weight, failure-domain, new-volume, full, overloaded or fill
+	Detail  string   `json:"detail"`  // the reason in words
 }
 
 // RebalanceShard is one move.
@@ -48,4 +101,6 @@ type RebalanceShard struct {
 	Phase      string   `json:"phase"`       // current step of the move
 	Bytes      int64    `json:"bytes"`       // bytes copied so far
 	TotalBytes int64    `json:"total_bytes"` // bytes to copy
+	Reason     string   `json:"reason"`      // drain, rebuild, replication, weight, failure-domain, new-volume, full, overloaded or fill
+	Detail     string   `json:"detail"`      // the reason in words
 }

@@ -48,6 +48,8 @@ type StatusAnswer struct {
 	Coordinators []StatusCoordinator `json:"coordinators"`        // the members of the Raft group
 	Volumes      []StatusVolume      `json:"volumes"`             // all volumes
 	Nodes        []StatusNode        `json:"nodes"`               // all nodes
+
+	Rebalance *RebalanceAnswer `json:"rebalance,omitempty"` // shard moves; absent for a single process, or if there is no leader
 }
 
 // StatusCounts are those of the metadata.
@@ -153,6 +155,7 @@ type StatusVolume struct {
 	Free           uint64  `json:"free"`                            // free bytes of the file system
 	Capacity       uint64  `json:"capacity"`                        // size of the file system when the volume joined
 	Full           bool    `json:"full"`                            // whether it rejects writes because its disk is full
+	Slow           bool    `json:"slow,omitempty"`                  // whether requests avoid it because it is much slower than the others
 	SpaceLacking   uint64  `json:"space_lacking,omitempty"`         // bytes that must become free before it accepts writes
 	Damaged        uint64  `json:"damaged"`                         // unreadable regions in segment files
 	InDoubt        uint64  `json:"in_doubt"`                        // blobs that are written but not known to be committed, as last counted

@@ -19,6 +19,7 @@ var storeOperations = map[string]string{
 	"rebalance/pause":      "Pauses all shard moves, including those off drained and lost volumes.",
 	"rebalance/resume":     "Resumes paused shard moves.",
 	"rebalance/limit":      "Sets the bandwidth limit of all shard moves together.",
+	"rebalance/plan":       "Returns the shard moves that would even out the volumes, without starting them.",
 	"rebalance/status":     "Returns the progress of shard moves.",
 	"raft/list":            "Lists the members of the Raft group.",
 	"raft/add": "Adds a running coordinator to the Raft group. It becomes a voter once it has caught up with the " +
