@@ -108,7 +108,7 @@ func (g *Gateway) open(ctx context.Context) error {
 	g.provision(ctx)
 	g.rest.Open(rest.Backend{
 		Store: g.restStore(), Bucket: object.Bucket(restBucket), Ready: backend.Ready, Status: backend.Status,
-		Identities: g.Identities, AccessLog: g.AccessLogs,
+		Identities: g.Identities, Objects: g.Objects, AccessLog: g.AccessLogs,
 	})
 	return g.serveS3(restBucket, backend.Ready)
 }

@@ -38,7 +38,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.issuers = reach.New(reach.Options{Allowed: opt.ReachAllow})
 	g.onClose(g.issuers.Close)
 	g.Identities = identity.NewWithOptions(meta, g.Ring, directory, identity.Options{
-		Region: opt.Region, Issuers: oidc.New(g.issuers), DataKeys: g.Keys,
+		Region: opt.Region, Issuers: oidc.New(g.issuers), DataKeys: g.Keys, Objects: g.Objects,
 		Decider: &identity.Decider{Principal: g.Callers.Principal, Bucket: g.Objects.Ruled},
 	})
 

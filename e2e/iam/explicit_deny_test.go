@@ -109,6 +109,9 @@ func TestDenyBindsEveryAPI(t *testing.T) {
 	x.deny("admin:*", "*")
 	for _, service := range []string{identity.IAM, identity.Usage, identity.KMS} {
 		for _, name := range identity.Names(service) {
+			if row, ofIAM := iamRows[name]; ofIAM && row.plain == "" { // it needs no permission
+				continue
+			}
 			assert.Equal(t, noAccess, x.verb(service+":"+name), "%s under a Deny of admin:*", name)
 		}
 	}

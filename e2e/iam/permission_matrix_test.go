@@ -159,6 +159,8 @@ var restPermissions = map[string]answers{
 	"POST /admin/v1/{operation}":  operators("404 NotFound"),
 	"GET /debug/pprof/{profile}":  operators("200"),
 	"POST /debug/pprof/{profile}": operators("200"),
+	"POST /admin/v1/objects/find": signed("200"),
+	"POST /admin/v1/objects/zip":  signed("200"),
 	"GET /range":                  signed("200"),
 	"POST /batch":                 signed("200"),
 	"GET /kv/{key}":               signed("200"),
@@ -174,7 +176,9 @@ var restPermissions = map[string]answers{
 // restVariants are requests that one route takes and that do different things: one after the other,
 // so that the refusal of one does not hide that another is done.
 var restVariants = map[string][]string{
-	"GET /range": {"?include_values=true", "?versions=true"},
+	"GET /range":                  {"?include_values=true", "?versions=true"},
+	"POST /admin/v1/objects/find": {`{"bucket":"bkt"}`},
+	"POST /admin/v1/objects/zip":  {`{"bucket":"bkt","keys":["k"]}`, `{"bucket":"bkt","prefixes":[""]}`},
 	"POST /batch": {
 		`[{"op":"get","key":"k"}]`, `[{"op":"put","key":"k","value":"x"}]`, `[{"op":"delete","key":"k"}]`,
 		`[{"op":"move","from":"k","key":"m"}]`,
@@ -283,7 +287,7 @@ var consuming = regexp.MustCompile(`^(Abort|Copy|Rename|Post|(Put|Delete)Objects
 // sendRoute sends the simplest request that takes the route.
 func sendRoute(x *inproc.Sender, method, path, variant string, who inproc.Caller) string {
 	path = strings.NewReplacer("{key}", "k", "{operation}", "none", "{profile}", "none").Replace(path)
-	if path == "/batch" {
+	if path == "/batch" || strings.HasPrefix(path, "/admin/v1/objects/") {
 		return x.Send(x.REST, who, method, path, variant)
 	}
 	return x.Send(x.REST, who, method, path+variant, "")

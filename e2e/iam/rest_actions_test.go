@@ -17,6 +17,9 @@ var verbPermissions = map[string]struct {
 	request string
 	answers
 }{
+	"iam/CheckPermissions":          {`{"Checks":[{"Action":"s3:GetObject","Resource":"bkt/k"}]}`, everybody("200")},
+	"iam/CheckPolicy":               {`{"Vocabulary":true}`, everybody("200")},
+	"iam/ListAccessibleBuckets":     {"{}", everybody("200")},
 	"iam/ListAccounts":              {"{}", operators("200")},
 	"iam/ListUsers":                 {"{}", everybody("200")},
 	"keyring/GetKeyring":            {"{}", operators("200")},
@@ -30,6 +33,7 @@ var verbPermissions = map[string]struct {
 	"sts/AssumeRole":                {`{"RoleArn":"arn:aws:iam::222222222222:role/hers","RoleSessionName":"s1"}`, signed("200")},
 	"sts/AssumeRoleWithWebIdentity": {`{"RoleArn":"arn:aws:iam::222222222222:role/hers","RoleSessionName":"s1","WebIdentityToken":"x"}`, everybody("400 InvalidIdentityToken")},
 	"sts/GetCallerIdentity":         {"{}", everybody("200")},
+	"sts/Presign":                   {`{"Bucket":"bkt","Key":"k","Endpoint":"http://localhost"}`, signed("200")},
 	"sts/GetSessionToken":           {"{}", everybody("200")},
 	"usage/ListUsage":               {`{"All":true}`, operators("200")},
 	"usage/PutQuota":                {`{"BucketName":"bkt","Bytes":1000000000}`, answers{"200", inproc.Denied, inproc.Unsigned, "200"}},

@@ -86,6 +86,14 @@ func (f *Found) Holds(secret string) bool {
 // Stored says that the metadata knows the caller, not the settings.
 func (f *Found) Stored() bool { return f != nil && f.caller != nil }
 
+// Session is what the caller's session token says, or nil for an access key. Do not modify it.
+func (f *Found) Session() *Session {
+	if !f.Stored() {
+		return nil
+	}
+	return f.caller.kept.session
+}
+
 // Renew reads anew what the caller may do, for what is decided without the metadata: nothing else
 // tells that the key was removed meanwhile. ErrGone: it was.
 func (f *Found) Renew(ctx context.Context) error {
@@ -183,6 +191,7 @@ type kept struct {
 	rights  atomic.Pointer[iam.Rights]
 	at      atomic.Uint64 // index of the state that the rights were read from
 	token   string        // of a session
+	session *Session      // what the token says
 	// name is by what it is kept: the access key, or what stands for the token.
 	name string
 	load func(context.Context) (*kept, error) // reads it anew

@@ -9,7 +9,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Principal is a user, a role or an account's root with all that it may do, by its id. nil: there
+// Principal is a user, a group, a role or an account's root with all that it may do, by its id. nil: there
 // is none. It is for questions about what somebody may do, not for requests.
 func (c *Callers) Principal(ctx context.Context, id string) (*iam.Account, error) {
 	s := c.store.Load()
@@ -33,9 +33,12 @@ func (c *Callers) Principal(ctx context.Context, id string) (*iam.Account, error
 		return nil, nil
 	}
 	var rights *iam.Rights
-	if row.Caller.Kind == object.KindRole {
+	switch row.Caller.Kind {
+	case object.KindRole:
 		rights = c.roleRights(row, account, &Session{Name: "session"}, a.Index)
-	} else {
+	case object.KindGroup:
+		rights = &iam.Rights{ARN: iam.ARN(account.AccountID, "group", row.Caller.Path, row.Caller.Name), Policies: c.policiesOf(row)}
+	default:
 		rights = c.rightsOf(row, account, a.Index)
 	}
 	if rights == nil {

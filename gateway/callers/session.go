@@ -106,7 +106,7 @@ func (c *Callers) session(ctx context.Context, accessKey, token string) (*Found,
 	if k, err = c.loadSession(ctx, s, x); err != nil || k == nil {
 		return nil, err
 	}
-	k.token, k.name = token, name
+	k.token, k.name, k.session = token, name, x
 	c.keep(k)
 	return c.found(k, k.rights.Load(), true), nil
 }

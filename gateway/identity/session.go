@@ -112,6 +112,7 @@ var sessionVerbs = []Verb{
 		return struct{ Credentials *Credentials }{c}, err
 	}),
 	webVerb,
+	presignVerb,
 	verb("GetCallerIdentity", func(d *Draft, _ *struct{}) (any, error) {
 		if _, err := d.query(&metapb.IdentitiesQuery{}); err != nil { // tells whether the caller is gone
 			return nil, err

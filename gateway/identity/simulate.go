@@ -94,9 +94,9 @@ var simulateVerbs = []Verb{
 	}),
 }
 
-// source finds who is asked about: a user or role of the caller's account, or its root.
+// source finds who is asked about: a user, group or role of the caller's account, or its root.
 func (d *Draft) source(arn string) (*iam.Account, error) {
-	id, kinds := d.change.Account, []kind{users, roles}
+	id, kinds := d.change.Account, holders
 	if i := slices.IndexFunc(kinds, func(k kind) bool { return strings.HasPrefix(arn, d.ARN(k.arnKind(), "/", "")) }); i >= 0 {
 		row, err := d.find(kinds[i], arn[strings.LastIndexByte(arn, '/')+1:])
 		if err != nil {

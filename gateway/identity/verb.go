@@ -14,10 +14,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"minikv/gateway/callers"
 	"minikv/gateway/iam"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/metadata"
+	"minikv/gateway/objects"
 	"minikv/gateway/oidc"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -29,20 +31,22 @@ type Directory struct {
 	meta     metadata.Store
 	ring     *keyring.Ring
 	settings *iam.Directory
-	issuers  *oidc.Verifier // nil: no web identity counts
-	decider  *Decider       // nil: nobody simulates
-	keys     *kms.Keys      // nil: no Vault
-	region   string         // in the ARNs of keys
-	turn     chan struct{}  // of verbs that others have disturbed
-	counted  sync.Map       // accounts of which all buckets were counted
+	issuers  *oidc.Verifier   // nil: no web identity counts
+	decider  *Decider         // nil: nobody simulates
+	keys     *kms.Keys        // nil: no Vault
+	objects  *objects.Objects // nil: no verb asks about buckets
+	region   string           // in the ARNs of keys
+	turn     chan struct{}    // of verbs that others have disturbed
+	counted  sync.Map         // accounts of which all buckets were counted
 }
 
 // Options enable the optional features of a Directory.
 type Options struct {
-	Region   string         // in the ARNs of keys
-	Issuers  *oidc.Verifier // verifies web identity tokens; nil: none is accepted
-	Decider  *Decider       // answers SimulatePrincipalPolicy; may be nil
-	DataKeys *kms.Keys      // RotateKeyring also re-encrypts those that a Vault protects; may be nil
+	Region   string           // in the ARNs of keys
+	Issuers  *oidc.Verifier   // verifies web identity tokens; nil: none is accepted
+	Decider  *Decider         // answers SimulatePrincipalPolicy; may be nil
+	DataKeys *kms.Keys        // RotateKeyring also re-encrypts those that a Vault protects; may be nil
+	Objects  *objects.Objects // for ListAccessibleBuckets, CheckPermissions and Presign; may be nil
 }
 
 // New makes a Directory of the identities in the metadata, without optional features.
@@ -54,7 +58,7 @@ func New(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory) *Dire
 func NewWithOptions(meta metadata.Store, ring *keyring.Ring, settings *iam.Directory, opt Options) *Directory {
 	return &Directory{
 		meta: meta, ring: ring, settings: settings, turn: make(chan struct{}, 1),
-		region: opt.Region, issuers: opt.Issuers, decider: opt.Decider, keys: opt.DataKeys,
+		region: opt.Region, issuers: opt.Issuers, decider: opt.Decider, keys: opt.DataKeys, objects: opt.Objects,
 	}
 }
 
@@ -71,6 +75,7 @@ type Ask struct {
 	Who *iam.Account
 	// Key is the access key by which the caller is known, with its secret.
 	Key, Secret string
+	Session     *callers.Session          // of temporary credentials; nil: Key is an access key
 	Facts       func(key string) []string // what the conditions of policies ask about the request
 	// Heard is told of each decision about an identity, and of the verb before all. nil: nobody is.
 	Heard func(action iam.Action, arn string, d iam.Decision)

@@ -19,7 +19,8 @@ func Offers(service, name string) bool {
 }
 
 func iamVerbs() []Verb {
-	all := slices.Concat(userVerbs, groupVerbs, roleVerbs, keyVerbs, accountVerbs, policyVerbs, policyListVerbs, providerVerbs, summaryVerbs, simulateVerbs, absentVerbs)
+	all := slices.Concat(userVerbs, groupVerbs, roleVerbs, keyVerbs, accountVerbs, policyVerbs, policyListVerbs, providerVerbs, summaryVerbs, simulateVerbs, absentVerbs,
+		[]Verb{accessibleVerb, checkPermissionsVerb, checkPolicyVerb})
 	for _, k := range holders {
 		all = slices.Concat(all, inlineVerbs(k), attachVerbs(k))
 	}

@@ -154,18 +154,23 @@ func (o *Objects) open(ctx context.Context, req GetRequest, decide func(*Object)
 // OpenRow reads the whole body of a row from a listing or a batch, if the asker may do that with
 // its key.
 func (o *Objects) OpenRow(ctx context.Context, ask Ask, bucket *metapb.BucketRow, e ListEntry) (*payload.Reader, error) {
-	ask.Action, ask.Key, ask.object = iam.GetObject, object.Key(e.Key), lookedAt(e.Row)
-	if err := o.judge(ctx, &ask, bucket); err != nil {
-		return nil, err
-	}
-	if err := o.mayOpen(ctx, &ask, e.Row); err != nil {
+	if err := o.MayRead(ctx, ask, bucket, e); err != nil {
 		return nil, err
 	}
 	obj := o.ofRow(bucket, e)
-	if err := obj.Unlock(nil); err != nil {
-		return nil, err
-	}
 	return obj.openRange(ctx, 0, obj.Size)
+}
+
+// MayRead returns the refusal that OpenRow would, without reading the body.
+func (o *Objects) MayRead(ctx context.Context, ask Ask, bucket *metapb.BucketRow, e ListEntry) error {
+	ask.Action, ask.Key, ask.object = iam.GetObject, object.Key(e.Key), lookedAt(e.Row)
+	if err := o.judge(ctx, &ask, bucket); err != nil {
+		return err
+	}
+	if err := o.mayOpen(ctx, &ask, e.Row); err != nil {
+		return err
+	}
+	return unlocks(e.Row.GetSeal(), nil, needsCustomerKey, errWrongKey)
 }
 
 func (o *Objects) ofRow(bucket *metapb.BucketRow, e ListEntry) *Object {

@@ -6,6 +6,7 @@ import (
 
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
+	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/tracing"
@@ -121,4 +122,26 @@ func (o *Objects) Ruled(ctx context.Context, name string) (*iam.Bucket, error) {
 		return nil, err
 	}
 	return &iam.Bucket{Name: b.Name, Owner: b.Owner, Rules: b.rules}, nil
+}
+
+// Settings are the access rules and the default encryption of a bucket.
+type Settings struct {
+	Bucket     *iam.Bucket
+	Encryption string // of new objects: "", AES256 or aws:kms
+}
+
+// SettingsOf reads the settings of a listed bucket. It authorizes nothing. errs.NoSuchBucket.
+func (o *Objects) SettingsOf(ctx context.Context, row *metapb.BucketRow) (Settings, error) {
+	b, err := o.ruled(ctx, row)
+	if err != nil {
+		return Settings{}, err
+	}
+	s := Settings{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner, Rules: b.rules}}
+	switch {
+	case b.encryption != nil && b.encryption.KMS:
+		s.Encryption = s3.KMS
+	case b.encryption != nil || o.encrypt.Kind == object.SealedByStore:
+		s.Encryption = s3.AES256
+	}
+	return s, nil
 }

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"cmp"
+	"path"
 	"strings"
 
 	"minikv/gateway/accesslog"
@@ -24,7 +25,7 @@ func (c *call) LogAccess() {
 	e.Region = cmp.Or(c.s.cfg.region, e.Region)
 	of := "OBJECT"
 	if e.Key == "" {
-		of = strings.ToUpper(strings.Trim(c.HTTP.URL.Path, "/"))
+		of = strings.ToUpper(path.Base(c.HTTP.URL.Path))
 	}
 	e.Operation = "REST." + c.HTTP.Method + "." + of
 	c.s.cfg.accessLog.Add(c.Terms.Logging, &e)

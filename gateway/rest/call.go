@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
@@ -25,6 +26,7 @@ type call struct {
 	w      *response
 	req    *sigv4.Request    // the wire form: Path and Query are read from here only
 	key    object.Key        // of the object routes
+	bucket object.Bucket     // that the request names; "": that of the API
 	given  map[string]string // query parameters
 	// body is the request's, checked against its signature, and size its length; -1: unknown.
 	// Set by authenticate.
@@ -121,7 +123,7 @@ func (c *call) Names() (bucket, key string) {
 	if !c.onObjects() {
 		return "", ""
 	}
-	return string(c.s.cfg.Bucket), string(c.key)
+	return string(cmp.Or(c.bucket, c.s.cfg.Bucket)), string(c.key)
 }
 
 // Describe implements request.Handler.
@@ -157,7 +159,7 @@ func withKey(prefix string, h handlerFunc) handlerFunc {
 // ask is the question whether the caller may do something with a key ("": the bucket).
 func (c *call) ask(action iam.Action, key object.Key) objects.Ask {
 	c.Terms.Pays = c.HTTP.Header.Get("X-Amz-Request-Payer") == "requester"
-	return objects.Ask{Terms: &c.Terms, Who: c.Account, Action: action, Bucket: c.s.cfg.Bucket, Key: key, Accounts: c.s.cfg.Directory, Heard: c.Trail.Object, Facts: func(name string) []string {
+	return objects.Ask{Terms: &c.Terms, Who: c.Account, Action: action, Bucket: cmp.Or(c.bucket, c.s.cfg.Bucket), Key: key, Accounts: c.s.cfg.Directory, Heard: c.Trail.Object, Facts: func(name string) []string {
 		param := ""
 		switch name {
 		case "s3:prefix":

@@ -42,6 +42,8 @@ var routes = []Route{
 	{"/admin/v1/usage/{verb}", post, "usage", "", identityVerb(identity.Usage)},
 	{"/admin/v1/kms/{verb}", post, "kms", "", identityVerb(identity.KMS)},
 	{"/admin/v1/keyring/{verb}", post, "keyring", "", identityVerb(identity.Keyring)},
+	{"/admin/v1/objects/find", post, "find", iam.ListBucket, find},
+	{"/admin/v1/objects/zip", post, "zip", iam.GetObject, zipObjects},
 	{"/admin/v1/{operation}", nil, "admin", "", operate},
 	{"/range", get, "range", iam.ListBucket, rangeKeys},
 	{"/batch", post, "batch", "", batch},

@@ -110,6 +110,8 @@ type Server struct {
 	actions    map[string]iam.Action // of the operations on objects, by name
 	admin      atomic.Pointer[admin.Handler]
 	identities atomic.Pointer[identity.Directory]
+	objects    atomic.Pointer[objects.Objects]
+	archives   *semaphore.Weighted // bytes
 	port       *door.Port
 	handler    http.Handler
 	pipeline   *request.Pipeline
@@ -129,7 +131,7 @@ func New(cfg Config) *Server {
 		cfg.IdleTimeout = time.Minute
 	}
 	s := &Server{cfg: cfg, actions: make(map[string]iam.Action), origin: http.NewCrossOriginProtection(), batches: semaphore.NewWeighted(batchMemoryMax),
-		rows: semaphore.NewWeighted(rowMemoryMax), answers: semaphore.NewWeighted(answerMemoryMax)}
+		rows: semaphore.NewWeighted(rowMemoryMax), answers: semaphore.NewWeighted(answerMemoryMax), archives: semaphore.NewWeighted(2 * zipMemoryMax)}
 	s.started.Store(cfg.Store != nil)
 	if cfg.Callers == nil {
 		s.cfg.Callers = callers.New(cfg.Directory)
@@ -164,6 +166,7 @@ type Backend struct {
 	Ready      func(ctx context.Context) error        // nil: always ready
 	Status     func(ctx context.Context) (any, error) // JSON of /admin/status; may be nil
 	Identities *identity.Directory                    // for the IAM, STS and KMS routes; may be nil
+	Objects    *objects.Objects                       // for find and zip, which name their bucket; may be nil
 	AccessLog  *accesslog.Log                         // may be nil
 }
 
@@ -173,6 +176,7 @@ func (s *Server) Open(b Backend) {
 	s.cfg.Store, s.cfg.Bucket, s.cfg.Ready, s.cfg.Status = b.Store, b.Bucket, b.Ready, b.Status
 	s.cfg.accessLog = b.AccessLog
 	s.identities.Store(b.Identities)
+	s.objects.Store(b.Objects)
 	s.started.Store(true)
 }
 

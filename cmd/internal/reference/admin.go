@@ -28,12 +28,13 @@ func adminPage(p *page) {
 	p.text("A successful operation returns 200 and a JSON object, from which empty fields may be omitted. A " +
 		"failure returns an HTTP error status and `{\"code\": ..., \"message\": ..., \"request_id\": ...}`. " +
 		"Sizes are in bytes. A timestamp is an RFC 3339 string. Later versions may add response fields.")
-	contents := []string{link(storeTitle, storeTitle)}
+	contents := []string{link(storeTitle, storeTitle), link(objectsTitle, objectsTitle)}
 	for _, section := range verbSections {
 		contents = append(contents, link(section.title, section.title))
 	}
 	p.list(append(contents, link("Data types", "Data types"))...)
 	storeSection(p, s)
+	objectsSection(p, s)
 	identitySections(p, s)
 	p.heading(2, "Data types")
 	p.text("Fields without a description have the same meaning as in AWS's IAM, STS and KMS APIs.")
@@ -93,6 +94,32 @@ func storeSection(p *page, s *schema) {
 	if len(storeOperations) > len(ops.All()) {
 		p.failf("storeOperations describes an operation that does not exist")
 	}
+}
+
+const objectsTitle = "Search and archives"
+
+func objectsSection(p *page, s *schema) {
+	typeOf := func(name string) types.Type { return s.bulk.Types.Scope().Lookup(name).Type() }
+	p.heading(2, objectsTitle)
+	p.text("These operations act on the current objects of any bucket, with the caller's own permissions. " +
+		"Nodes with the gateway role serve them. Unknown request fields are an error.")
+	p.heading(3, "POST /admin/v1/objects/find")
+	p.text("Searches the keys below a prefix. It is authorized like a listing of that prefix " +
+		"(`s3:ListBucket`). One request is one step of about half a second: repeat it with `cursor` and " +
+		"add up the totals. In the order `key`, a step also ends when `limit` objects have matched. In " +
+		"another order, each step returns its own first `limit` objects, which the client merges.")
+	s.table(p, "Request field", s.fields(typeOf("FindRequest")))
+	p.text("Response: " + s.typeName(typeOf("FindResponse")) + ".")
+	p.heading(3, "POST /admin/v1/objects/zip")
+	p.text("Streams objects as a zip archive, uncompressed and with ZIP64 where needed. Each prefix requires " +
+		"`s3:ListBucket`, and each object `s3:GetObject`. All of them are checked before the first byte, " +
+		"and an error names the key. A later failure closes the connection, so an incomplete archive " +
+		"never looks complete. An object of a prefix that is deleted during the download is left out.\n\n" +
+		"In names, underscores replace `.` and `..` segments, empty segments, backslashes, control " +
+		"characters and the colon of a drive letter. If two names collide, one gets a number. An archive " +
+		"holds about 200,000 objects, or fewer with long keys; a larger selection gets 413.")
+	s.table(p, "Request field", s.fields(typeOf("ZipRequest")))
+	p.text("Response: a binary stream (`application/zip`).")
 }
 
 func identitySections(p *page, s *schema) {

@@ -145,7 +145,13 @@ var verbSections = []struct {
 		{"iam/ListAttachedGroupPolicies", "Lists the managed policies attached to a group."},
 		{"iam/ListAttachedRolePolicies", "Lists the managed policies attached to a role."},
 		{"iam/ListEntitiesForPolicy", "Lists the users, groups and roles that a managed policy is attached to."},
-		{"iam/SimulatePrincipalPolicy", "Returns the decision that requests of a user or role would get. Unlike on AWS, the bucket's " +
+		{"iam/CheckPolicy", "Validates `PolicyDocument` without storing it, and decides `Checks` by that policy alone. `Kind` is " +
+			"`identity` (the default), `bucket` or `trust`. `Bucket` is the bucket that a bucket policy is meant for. `Principal` " +
+			"sends the tested requests: the ARN of a user or role, and for a bucket or trust policy also `anonymous` (the " +
+			"default), `owner` or an account ID. With `PolicySourceArn` instead of a document, it decides `Checks` for that " +
+			"existing user, group or role, which requires `iam:SimulatePrincipalPolicy`; nothing else requires a permission. " +
+			"`Vocabulary` adds the known actions, condition keys and operators." + extension},
+		{"iam/SimulatePrincipalPolicy", "Returns the decision that requests of a user, group or role would get. Unlike on AWS, the bucket's " +
 			"policy, ACL and owner are evaluated too."},
 	}},
 	{"Inline policies", "", []verb{
@@ -212,6 +218,20 @@ var verbSections = []struct {
 		{"sts/GetSessionToken", "Returns temporary credentials with the caller's own permissions, valid for 12 hours by default " +
 			"and at most 36."},
 		{"sts/GetCallerIdentity", "Returns the ARN and the account of the caller."},
+	}},
+	{"The caller's own access", "These operations require no permission, and are not part of AWS's API.", []verb{
+		{"iam/ListAccessibleBuckets", "Lists the buckets whose names start with `Prefix` and in which the caller may list, read or " +
+			"write something, including those that other accounts share with it. With `s3:ListAllMyBuckets`, it also lists " +
+			"all other buckets of the account. A bucket that the caller can use only because it is public is left out, unless " +
+			"one of the caller's policies or `Prefix` spells out its name."},
+		{"iam/CheckPermissions", "Decides up to 1,000 requests of the caller without doing them. An action on objects without a " +
+			"key asks about any key of the bucket, and the key of a listing is its prefix. Global condition keys (`aws:`) have " +
+			"the values of this request. A bucket that does not exist counts as one of the caller's account without a policy. " +
+			"ACLs and tags of objects are not evaluated."},
+		{"sts/Presign", "Returns a presigned URL for an object at `Endpoint`, the URL of the S3 API. `Method` is `GET` (the default) " +
+			"or `PUT`. `DurationSeconds` is at most 604,800 (7 days); the default is one hour. `Download` makes browsers save " +
+			"the object. The request fails if the caller may not do what the URL does. The URL expires no later than the " +
+			"caller's access key or temporary credentials. For a console sign-in by access key, that key signs it."},
 	}},
 	{"Usage and quotas", "", []verb{
 		{"usage/ListUsage", "Lists the size, object count and quota of the account's buckets whose names start with " +

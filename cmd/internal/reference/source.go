@@ -15,8 +15,8 @@ import (
 // source is the type-checked code of the admin API. Reflection would not do: it sees neither the
 // comments of fields nor the response types of identity's verbs, which are returned as any.
 type source struct {
-	ops, identity *packages.Package
-	comments      map[token.Pos]string // of struct fields
+	ops, identity, bulk *packages.Package
+	comments            map[token.Pos]string // of struct fields
 }
 
 // signature has the Go types of an operation's request and response. nil means that there is none.
@@ -24,7 +24,7 @@ type signature struct{ request, response types.Type }
 
 func loadSource() (*source, error) {
 	mode := packages.NeedName | packages.NeedSyntax | packages.NeedTypes | packages.NeedTypesInfo
-	loaded, err := packages.Load(&packages.Config{Mode: mode}, "minikv/internal/ops", "minikv/gateway/identity", "minikv/gateway/keyring")
+	loaded, err := packages.Load(&packages.Config{Mode: mode}, "minikv/internal/ops", "minikv/gateway/identity", "minikv/gateway/keyring", "minikv/internal/bulk")
 	if err != nil {
 		return nil, err
 	}
@@ -36,6 +36,8 @@ func loadSource() (*source, error) {
 		switch pkg.Name {
 		case "ops":
 			s.ops = pkg
+		case "bulk":
+			s.bulk = pkg
 		case "identity":
 			s.identity = pkg
 		}

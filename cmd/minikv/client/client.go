@@ -3,6 +3,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5"
 	"crypto/tls"
@@ -313,6 +314,24 @@ func (c *Client) JSON(ctx context.Context, method, path string, query url.Values
 	}
 	defer resp.Body.Close()
 	return json.NewDecoder(resp.Body).Decode(out)
+}
+
+// Endpoint is the URL of the REST API.
+func (c *Client) Endpoint() string { return c.base.String() }
+
+// Download posts a JSON request to a path, and returns the response's body. Close it.
+func (c *Client) Download(ctx context.Context, path string, request any) (*Object, error) {
+	text, err := json.Marshal(request)
+	if err != nil {
+		return nil, err
+	}
+	u := *c.base
+	u.Path = path
+	resp, err := c.do(ctx, http.MethodPost, &u, bytes.NewReader(text), int64(len(text)), http.Header{"Content-Type": {"application/json"}})
+	if err != nil {
+		return nil, err
+	}
+	return &Object{Header: resp.Header, Size: resp.ContentLength, Body: resp.Body}, nil
 }
 
 // summing hashes what passes.

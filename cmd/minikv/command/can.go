@@ -35,7 +35,15 @@ func newRoleCan(e *env) *cobra.Command {
 	})
 }
 
-// newCan asks about a user or a role, whose ARN find finds.
+func newGroupCan(e *env) *cobra.Command {
+	return newCan(e, "group", "its policies", "editors", func(ctx context.Context, cl *client.Client, name string) (string, error) {
+		type got struct{ Group identity.Group }
+		a, err := ask[got](ctx, cl, "GetGroup", request{"GroupName": name, "MaxItems": 1})
+		return a.Group.Arn, err
+	})
+}
+
+// newCan asks about a user, a group or a role, whose ARN find finds.
 func newCan(e *env, noun, by, sample string, find func(ctx context.Context, cl *client.Client, name string) (string, error)) *cobra.Command {
 	c := &cobra.Command{
 		Use: "can NAME ACTION RESOURCE", Short: "Check whether a " + noun + " is allowed an action, and by which policy",
@@ -60,7 +68,7 @@ func newCan(e *env, noun, by, sample string, find func(ctx context.Context, cl *
 			return nil, err
 		}
 		resource := args[2]
-		if !strings.HasPrefix(resource, "arn:") {
+		if !strings.HasPrefix(resource, "arn:") && (resource != "*" || policy.Known(args[1])) {
 			resource = "arn:aws:s3:::" + resource
 		}
 		entries := []map[string]any{}

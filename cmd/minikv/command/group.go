@@ -48,7 +48,7 @@ func newGroups(e *env) *cobra.Command {
 		return ask[done](ctx, cl, "DeleteGroup", request{"GroupName": args[0], "Force": true})
 	}, nothing)
 	return parent("group", "Manage groups of users", "Manage groups of users. A group's policies apply to all of its members.",
-		add, list, show, remove, membership(e, "join", "Add users to a group", "AddUserToGroup"), membership(e, "leave", "Remove users from a group", "RemoveUserFromGroup"))
+		add, list, show, remove, newGroupCan(e), membership(e, "join", "Add users to a group", "AddUserToGroup"), membership(e, "leave", "Remove users from a group", "RemoveUserFromGroup"))
 }
 
 func membership(e *env, use, short, verb string) *cobra.Command {

@@ -27,7 +27,7 @@ func newPolicy(e *env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(policyCommands(e)...)
-	c.AddCommand(newPolicyTest(e))
+	c.AddCommand(newPolicyTest(e), newPolicyCheck(e), newPolicyActions(e))
 	return c
 }
 
@@ -105,14 +105,8 @@ func policyRequest(has *facts.Simulation, action, on, as, of string, with []stri
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(on, "arn:aws:s3:::"), "/")
 	owner := &iam.Account{CanonicalID: "owner", AccountID: of}
 	r := &iam.Request{Who: owner, Action: iam.Action(action), Bucket: &iam.Bucket{Name: bucket, Owner: owner.CanonicalID}, Key: key}
-	switch {
-	case as == "anonymous":
-		r.Who = iam.Anonymous
-	case as == "owner":
-	default:
-		if r.Who = principal(as, owner); r.Who == nil {
-			return nil, usagef("--as is %q; allowed: anonymous, owner, the 12 digits of an account id, or an ARN such as arn:aws:iam::123456789012:user/ann", as)
-		}
+	if r.Who = iam.Simulated(as, owner); r.Who == nil {
+		return nil, usagef("--as is %q; allowed: anonymous, owner, the 12 digits of an account id, or an ARN such as arn:aws:iam::123456789012:user/ann", as)
 	}
 	for _, w := range with {
 		name, value, ok := strings.Cut(w, "=")
@@ -148,46 +142,7 @@ func warnOfMissing(e *env, action string, keys []string) {
 	}
 }
 
-var (
-	accountID    = regexp.MustCompile(`^[0-9]{12}$`)
-	principalARN = regexp.MustCompile(`^arn:aws:(?:iam|sts)::([0-9]{12}):(root|user|role|assumed-role)(?:/(?:.*/)?([^/]+))?$`)
-)
-
-// principal is an account, or somebody of it, by the ARN. nil: it is none.
-func principal(name string, owner *iam.Account) *iam.Account {
-	m := principalARN.FindStringSubmatch(name)
-	if accountID.MatchString(name) {
-		m = []string{name, name, "root", ""}
-	}
-	if m == nil || (m[2] == "root") != (m[3] == "") {
-		return nil
-	}
-	who := *owner
-	if m[1] != owner.AccountID {
-		who = iam.Account{CanonicalID: m[1], AccountID: m[1]}
-	}
-	rights := &iam.Rights{ARN: name}
-	switch m[2] {
-	case "root":
-		return &who
-	case "user":
-		rights.Name = m[3]
-	case "role":
-		rights.Role = name
-	case "assumed-role":
-		role, _, _ := strings.Cut(name[strings.Index(name, "/")+1:], "/")
-		rights.Role = "arn:aws:iam::" + m[1] + ":role/" + role
-	}
-	if who.CanonicalID != owner.CanonicalID { // then its own account must allow it, too
-		all, err := policy.ParseIdentity([]byte(`{"Statement":{"Effect":"Allow","Action":"*","Resource":"*"}}`))
-		if err != nil {
-			panic(err)
-		}
-		rights.Policies = []iam.Held{{Policy: all}}
-	}
-	who.Stored = iam.NewStored(rights)
-	return &who
-}
+var accountID = regexp.MustCompile(`^[0-9]{12}$`)
 
 // decision is that of a policy test as JSON.
 type decision struct {

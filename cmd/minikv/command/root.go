@@ -103,6 +103,7 @@ func newRoot(e *env) *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(
 		newServe(e), newPut(e), newGet(e), newDelete(e), newRange(e), newBatch(e),
+		newBuckets(e), newFind(e), newZip(e), newPresign(e), newSelfCan(e),
 		newStatus(e), newHealthcheck(e),
 		newNode(e),
 		newPool(e),

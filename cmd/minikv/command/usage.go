@@ -82,7 +82,7 @@ func quotaText(h identity.Holds) string {
 }
 
 // askOf has the server do a verb below /admin/v1/.
-func askOf(ctx context.Context, cl *client.Client, path string, q request, into any) error {
+func askOf(ctx context.Context, cl *client.Client, path string, q, into any) error {
 	text, err := json.Marshal(q)
 	if err != nil {
 		return err

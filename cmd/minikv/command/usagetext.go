@@ -15,8 +15,8 @@ import (
 // "Other".
 var rootGroups = []struct{ title, commands string }{
 	{"Server", "serve status healthcheck"},
-	{"Object", "put get delete range batch"},
-	{"Access Control", "user group key policy role account"},
+	{"Object", "put get delete range batch buckets find zip presign"},
+	{"Access Control", "user group key policy role account can"},
 	{"Quota and Encryption", "usage quota kms keyring"},
 	{"Migration", "import export origin"},
 	{"Cluster", "node pool rebalance raft cert"},

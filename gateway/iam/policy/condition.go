@@ -23,6 +23,8 @@ type condition struct {
 	limits   bool // to few callers: see Public
 	// variables are the keys whose values its own have.
 	variables []string
+	// prefixes are its values, if it allows listings by their prefix.
+	prefixes []pattern
 }
 
 // test says whether a value of the request matches one of the policy.
@@ -255,6 +257,10 @@ func parseConditions(n node, k kind, variables bool) ([]condition, error) {
 					return nil, malformed("Invalid value %q for the operator %s and the condition key %s", v, m.name, x.name)
 				}
 				c.tests = append(c.tests, t)
+				if c.key == "s3:prefix" && !c.negated && !c.null {
+					p, _ := parsePattern(v, name == "StringLike", variables) // as the test has it
+					c.prefixes = append(c.prefixes, p)
+				}
 				if variables && strings.Contains(v, "${") {
 					p, _ := parsePattern(v, true, true) // as the test has it
 					c.variables = p.variables(c.variables)

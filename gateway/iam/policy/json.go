@@ -14,11 +14,13 @@ type node struct {
 	text    string // of a string, number or boolean
 	list    []node
 	members []member
+	span    Span
 }
 
 type member struct {
 	name  string
 	value node
+	span  Span // of the name
 }
 
 // depthMax is more than any policy has: conditions have four levels.
@@ -29,18 +31,37 @@ func parseJSON(text []byte) (node, error) {
 		return node{}, malformed("Policies must be valid JSON and the first byte must be '{'")
 	}
 	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
-		line := 1
+		end := 0
 		if at := (*json.SyntaxError)(nil); errors.As(err, &at) {
-			line += bytes.Count(text[:min(int(at.Offset), len(text))], []byte("\n"))
+			end = min(int(at.Offset), len(text))
 		}
-		return node{}, malformed("Policies must be valid JSON; line %d: %s", line, err)
+		line := 1 + bytes.Count(text[:end], []byte("\n"))
+		return node{}, Span{max(end-1, 0), end}.blame(malformed("Policies must be valid JSON; line %d: %s", line, err))
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
+	d := decoder{json.NewDecoder(bytes.NewReader(text)), text}
 	d.UseNumber()
 	return readNode(d, 0)
 }
 
-func readNode(d *json.Decoder, depth int) (node, error) {
+type decoder struct {
+	*json.Decoder
+	text []byte
+}
+
+// since is the span of what was read after an offset, without the separators in front of it.
+func (d decoder) since(offset int64) Span {
+	end := int(d.InputOffset())
+	return Span{end - len(bytes.TrimLeft(d.text[offset:end], " \t\r\n,:")), end}
+}
+
+func readNode(d decoder, depth int) (node, error) {
+	offset := d.InputOffset()
+	n, err := readValue(d, depth)
+	n.span = d.since(offset)
+	return n, err
+}
+
+func readValue(d decoder, depth int) (node, error) {
 	t, err := d.Token()
 	if err != nil || depth > depthMax {
 		return node{}, malformed("Policies must be valid JSON and the first byte must be '{'")
@@ -65,13 +86,15 @@ func readNode(d *json.Decoder, depth int) (node, error) {
 	seen := map[string]bool{}
 	for d.More() {
 		var name string
+		var span Span
 		if n.kind == '{' {
+			offset := d.InputOffset()
 			t, err := d.Token()
 			if err != nil {
 				return node{}, err
 			}
-			if name = t.(string); seen[name] {
-				return node{}, malformed("Duplicate element %q in policy", name)
+			if name, span = t.(string), d.since(offset); seen[name] {
+				return node{}, span.blame(malformed("Duplicate element %q in policy", name))
 			}
 			seen[name] = true
 		}
@@ -80,7 +103,7 @@ func readNode(d *json.Decoder, depth int) (node, error) {
 			return node{}, err
 		}
 		if n.kind == '{' {
-			n.members = append(n.members, member{name, v})
+			n.members = append(n.members, member{name, v, span})
 		} else {
 			n.list = append(n.list, v)
 		}

@@ -11,6 +11,7 @@ type Problem struct {
 	Message string
 	// Unsupported is true if MinIO refuses a policy with this problem.
 	Unsupported bool
+	Span        Span // of the action or condition key
 }
 
 // Lint finds misspelled actions and condition keys, and statements that never apply to one of their
@@ -32,6 +33,7 @@ func Lint(text []byte, others []string) []Problem {
 		if sid := n.field("Sid").text; sid != "" {
 			l.where = fmt.Sprintf("statement %q", sid)
 		}
+		l.current = n
 		l.statement(n)
 	}
 	return l.found
@@ -50,14 +52,17 @@ func (n node) field(name string) node {
 type linter struct {
 	actions []string // all that are spelled correctly
 	where   string
+	current node // the statement
 	found   []Problem
 }
 
 // problemsMax bounds the report, and the searches for similar names that one policy can cause.
 const problemsMax = 20
 
-func (l *linter) report(unsupported bool, format string, a ...any) {
-	l.found = append(l.found, Problem{l.where + ": " + fmt.Sprintf(format, a...), unsupported})
+// report adds a problem. The first argument is the action or condition key that has it.
+func (l *linter) report(unsupported bool, format, subject string, a ...any) {
+	message := l.where + ": " + fmt.Sprintf(format, append([]any{subject}, a...)...)
+	l.found = append(l.found, Problem{message, unsupported, member{value: l.current}.quoted(subject)})
 }
 
 func (l *linter) statement(n node) {

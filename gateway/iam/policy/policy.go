@@ -9,11 +9,14 @@ import (
 const BytesMax = 20480
 
 // Error says what is wrong with a policy.
-type Error struct{ Message string }
+type Error struct {
+	Message string
+	Span    Span // of the mistake; empty: the policy as a whole
+}
 
 func (e *Error) Error() string { return e.Message }
 
-func malformed(format string, a ...any) error { return &Error{fmt.Sprintf(format, a...)} }
+func malformed(format string, a ...any) error { return &Error{Message: fmt.Sprintf(format, a...)} }
 
 // Policy is one that was read. Not changed by anybody.
 type Policy struct {
@@ -36,6 +39,7 @@ type statement struct {
 	arns       []pattern    // whole ones, that may mean other services
 	others     otherActions // of other services
 	minio      otherActions // of MinIO's admin API, which have no resources
+	span       Span
 }
 
 // kind of a policy: to whom or what it belongs.
@@ -71,17 +75,17 @@ func parse(text []byte, k kind) (*Policy, error) {
 		switch m := &root.members[i]; m.name {
 		case "Version":
 			if m.value.kind != '"' || m.value.text != "2012-10-17" && m.value.text != "2008-10-17" {
-				return nil, malformed("The policy must contain a valid version string")
+				return nil, m.value.span.blame(malformed("The policy must contain a valid version string"))
 			}
 			variables = m.value.text == "2012-10-17"
 		case "Id":
 			if m.value.kind != '"' {
-				return nil, malformed("Id must be a string")
+				return nil, m.value.span.blame(malformed("Id must be a string"))
 			}
 		case "Statement":
 			statements = &m.value
 		default:
-			return nil, malformed("Unknown field %s", m.name)
+			return nil, m.span.blame(malformed("Unknown field %s", m.name))
 		}
 	}
 	if statements == nil {
@@ -92,17 +96,17 @@ func parse(text []byte, k kind) (*Policy, error) {
 		list = []node{*statements}
 	}
 	if len(list) == 0 {
-		return nil, malformed("Could not parse the policy: Statement is empty!")
+		return nil, statements.span.blame(malformed("Could not parse the policy: Statement is empty!"))
 	}
 	sids := map[string]bool{}
 	p.statements, p.heads = make([]statement, 0, len(list)), make([]head, 0, len(list))
 	for _, n := range list {
 		s, err := parseStatement(n, k, variables)
 		if err != nil {
-			return nil, err
+			return nil, n.span.blame(err)
 		}
 		if s.sid != "" && sids[s.sid] {
-			return nil, malformed("Statement IDs (SID) in a single policy must be unique: %s", s.sid)
+			return nil, n.field("Sid").span.blame(malformed("Statement IDs (SID) in a single policy must be unique: %s", s.sid))
 		}
 		sids[s.sid] = true
 		p.statements, p.heads = append(p.statements, s), append(p.heads, headOf(&s))
@@ -114,6 +118,7 @@ func parseStatement(n node, k kind, variables bool) (s statement, err error) {
 	if n.kind != '{' {
 		return s, malformed("Statement must be an object or a list of objects")
 	}
+	s.span = n.span
 	has := map[string]bool{}
 	actions := 0
 	for _, m := range n.members {
@@ -121,12 +126,12 @@ func parseStatement(n node, k kind, variables bool) (s statement, err error) {
 		switch m.name {
 		case "Sid":
 			if m.value.kind != '"' {
-				return s, malformed("Sid must be a string")
+				return s, m.value.span.blame(malformed("Sid must be a string"))
 			}
 			s.sid = m.value.text
 		case "Effect":
 			if m.value.text != "Allow" && m.value.text != "Deny" {
-				return s, malformed("Invalid effect: %s", m.value.text)
+				return s, m.value.span.blame(malformed("Invalid effect: %s", m.value.text))
 			}
 			s.deny = m.value.text == "Deny"
 		case "Principal", "NotPrincipal":
@@ -135,7 +140,7 @@ func parseStatement(n node, k kind, variables bool) (s statement, err error) {
 		case "Action", "NotAction":
 			values, ok := m.value.texts()
 			if !ok || len(values) == 0 {
-				return s, malformed("Policy has invalid action")
+				return s, m.value.span.blame(malformed("Policy has invalid action"))
 			}
 			actions = len(values)
 			if s.actions, err = parseActions(values, k != ofBucket); m.name == "NotAction" {
@@ -163,7 +168,7 @@ func parseStatement(n node, k kind, variables bool) (s statement, err error) {
 			err = malformed("Unknown field %s", m.name)
 		}
 		if err != nil {
-			return s, err
+			return s, m.quoted(err.Error()).blame(err)
 		}
 	}
 	switch k {
@@ -237,7 +242,7 @@ func (p *Policy) Check(bucket string) error {
 			steps := stepsMax
 			itself, objects := r.anyFilled().match(bucket, &steps), r.matchesBelow(bucket+"/")
 			if !itself && !objects {
-				return malformed("Policy has invalid resource")
+				return s.span.blame(malformed("Policy has invalid resource"))
 			}
 			for i := range apply {
 				if itself {
@@ -249,7 +254,7 @@ func (p *Policy) Check(bucket string) error {
 			}
 		}
 		if !s.notResource && !s.actions.meets(&apply) {
-			return malformed("Action does not apply to any resource(s) in statement")
+			return s.span.blame(malformed("Action does not apply to any resource(s) in statement"))
 		}
 	}
 	return nil

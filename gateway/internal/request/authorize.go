@@ -38,7 +38,7 @@ func (r *Request) facts() facts.Request {
 func (r *Request) IdentityAsk(conditionKey func(string) []string, decode func(any) error) identity.Ask {
 	ask := identity.Ask{Who: r.Account, Facts: conditionKey, Heard: r.Trail.Identity, Decode: decode}
 	if r.Found != nil {
-		ask.Key, ask.Secret = r.Found.AccessKey, r.Found.Secret
+		ask.Key, ask.Secret, ask.Session = r.Found.AccessKey, r.Found.Secret, r.Found.Session()
 	}
 	return ask
 }

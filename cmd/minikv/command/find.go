@@ -1,0 +1,137 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/client"
+	"minikv/internal/bulk"
+	"minikv/internal/units"
+)
+
+func newFind(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "find BUCKET[/PREFIX]", Short: "Search a bucket by name, size or time", Args: oneArg("BUCKET[/PREFIX]"),
+		Long: "Search the current objects below a prefix. The server filters the keys, and requires " +
+			"s3:ListBucket for the prefix. Each line of the output has the time, the size in bytes and " +
+			"the key, separated by tabs; with --json, each line is one JSON object.",
+		Example: "  minikv find photos --name '*.jpg' --after 7d\n  minikv find photos/2026/ --sort largest --limit 10\n  minikv find photos/2026/ --sum",
+	}
+	var (
+		conn                            connection
+		q                               bulk.FindRequest
+		minSize, maxSize, after, before string
+	)
+	conn.add(c, e)
+	f := c.Flags()
+	f.StringVar(&q.Name, "name", "", "text that the key contains, in any case; with * or ?, a pattern for the file name")
+	f.StringVar(&minSize, "min-size", "", "smallest size, such as 10MiB")
+	f.StringVar(&maxSize, "max-size", "", "largest size")
+	f.StringVar(&after, "after", "", "earliest modification time: 2026-01-31, an RFC 3339 time, or an age such as 7d")
+	f.StringVar(&before, "before", "", "time that the objects were modified before, in the same forms")
+	f.StringVar(&q.Sort, "sort", "key", "order: key, largest, smallest, newest or oldest")
+	limit := f.Int("limit", 0, "maximum number of objects (default: all, or 1000 in another order than key)")
+	f.BoolVar(&q.Shallow, "shallow", false, "skip keys that have a slash after the prefix")
+	f.BoolVar(&q.SumOnly, "sum", false, "print only the number and total size of the matching objects")
+	typeFlags(c, "size", "min-size", "max-size")
+	typeFlags(c, "time", "after", "before")
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		q.Bucket, q.Prefix, _ = strings.Cut(args[0], "/")
+		least, err1 := sizeFlag("min-size", cmp.Or(minSize, "0"))
+		most, err2 := sizeFlag("max-size", cmp.Or(maxSize, "0"))
+		from, err3 := timeFlag("after", after)
+		until, err4 := timeFlag("before", before)
+		if err := cmp.Or(err1, err2, err3, err4); err != nil {
+			return err
+		}
+		if q.MinSize, q.ModifiedAfter, q.ModifiedBefore, q.Limit = least, from, until, *limit; maxSize != "" {
+			q.MaxSize = &most
+		}
+		if q.SumOnly && (*limit != 0 || q.Sort != "key") {
+			return usagef("--sum cannot be combined with --limit or --sort")
+		}
+		if q.Sort == "key" {
+			q.Limit = min(*limit, bulk.FindLimitMax)
+		}
+		if _, err := bulk.NewSearch(q); err != nil {
+			return usageError{err}
+		}
+		cl, err := conn.open()
+		if err != nil {
+			return err
+		}
+		return runFind(cmd.Context(), e, cl, q, *limit)
+	}
+	return c
+}
+
+func sizeFlag(name, text string) (uint64, error) {
+	n, err := units.ParseSize(text)
+	if err != nil {
+		return 0, usagef("--%s: %w", name, err)
+	}
+	return uint64(n), nil
+}
+
+// timeFlag reads a date (UTC), a time or an age. "" is the zero time.
+func timeFlag(name, text string) (time.Time, error) {
+	for _, layout := range []string{time.RFC3339, time.DateOnly} {
+		if t, err := time.Parse(layout, text); err == nil || text == "" {
+			return t, nil
+		}
+	}
+	age, err := units.ParseDuration(text)
+	if err != nil {
+		return time.Time{}, usagef("--%s is %q; allowed: 2026-01-31, 2026-01-31T12:00:00Z, or an age such as 7d", name, text)
+	}
+	return time.Now().Add(-age), nil
+}
+
+// runFind does all steps of a search. In the order of keys, it prints each step at once.
+func runFind(ctx context.Context, e *env, cl *client.Client, q bulk.FindRequest, limit int) error {
+	var best []bulk.FoundObject
+	var count, size uint64
+	for left := limit; ; {
+		var step bulk.FindResponse
+		if err := askOf(ctx, cl, "objects/find", q, &step); err != nil {
+			return err
+		}
+		count, size, q.Cursor = count+step.Matched, size+step.MatchedBytes, step.Cursor
+		if q.Sort != "key" {
+			best = bulk.Best(append(best, step.Objects...), q.Sort, cmp.Or(limit, bulk.FindLimitMax))
+		} else if err := printFound(e, step.Objects); err != nil {
+			return err
+		} else if left -= len(step.Objects); limit > 0 {
+			if q.Limit = min(left, bulk.FindLimitMax); left == 0 {
+				return nil
+			}
+		}
+		if step.Cursor == "" {
+			break
+		}
+	}
+	switch {
+	case !q.SumOnly:
+		return printFound(e, best)
+	case e.json:
+		return printJSON(e.out, map[string]uint64{"matched": count, "matched_bytes": size})
+	}
+	_, err := fmt.Fprintf(e.out, "objects  %d\nsize     %s (%d bytes)\n", count, bytesText(size), size)
+	return err
+}
+
+func printFound(e *env, objects []bulk.FoundObject) (err error) {
+	for i := 0; i < len(objects) && err == nil; i++ {
+		if o := objects[i]; e.json {
+			err = printJSON(e.out, o)
+		} else {
+			_, err = fmt.Fprintf(e.out, "%s\t%d\t%s\n", o.Modified.Format(time.RFC3339), o.Size, printable(o.Key))
+		}
+	}
+	return err
+}

@@ -1,0 +1,94 @@
+package iam
+
+import (
+	"regexp"
+	"strings"
+
+	"minikv/gateway/iam/policy"
+)
+
+// Statement finds the statement that made a decision about the request, in a policy of the caller
+// or of the bucket. The policy is nil if no such statement decided.
+func (r *Request) Statement(d Decision) (p *policy.Policy, index int, at policy.Span) {
+	var candidates []*policy.Policy
+	switch d.By {
+	case ByPolicy:
+		candidates = append(candidates, r.Bucket.Rules.Policy)
+	case ByIdentity:
+		for _, held := range r.Who.Rights().Policies {
+			if held.Name == d.Policy {
+				candidates = append(candidates, held.Policy)
+			}
+		}
+	}
+	for _, p := range candidates {
+		if index, at = p.Deciding(r.query()); index >= 0 {
+			return p, index, at
+		}
+	}
+	return nil, -1, policy.Span{}
+}
+
+// Places lists the parts of the request's bucket that the caller's own policies mention, and those
+// that the bucket's policy mentions for the caller.
+func (r *Request) Places() (own, granted []policy.Place) {
+	q := r.query()
+	if x := r.Who.Rights(); x != nil {
+		for _, p := range x.Policies {
+			own = append(own, p.Places(q, r.Bucket.Name)...)
+		}
+		for _, p := range x.Limits {
+			own = append(own, p.Places(q, r.Bucket.Name)...)
+		}
+	}
+	if rules := r.Bucket.Rules; rules != nil && rules.Policy != nil {
+		granted = rules.Policy.Places(q, r.Bucket.Name)
+	}
+	return own, granted
+}
+
+var principalARN = regexp.MustCompile(`^arn:aws:(?:iam|sts)::([0-9]{12}):(root|user|role|assumed-role)(?:/(?:.*/)?([^/]+))?$`)
+
+// Simulated makes up a caller, to test a policy of owner's. name is "anonymous", "owner", a
+// 12-digit account ID, or the ARN of an account, user, role or session; else the result is nil.
+// A caller of owner's account has no policies, and one of another account is allowed everything by
+// its own.
+func Simulated(name string, owner *Account) *Account {
+	switch {
+	case name == "anonymous":
+		return Anonymous
+	case name == "owner":
+		return owner
+	case !strings.HasPrefix(name, "arn:"):
+		name = "arn:aws:iam::" + name + ":root"
+	}
+	m := principalARN.FindStringSubmatch(name)
+	if m == nil || (m[2] == "root") != (m[3] == "") {
+		return nil
+	}
+	who := *owner
+	if m[1] != owner.AccountID {
+		who = Account{CanonicalID: m[1], AccountID: m[1]}
+	}
+	rights := &Rights{ARN: name}
+	switch m[2] {
+	case "root":
+		return &who
+	case "user":
+		rights.Name = m[3]
+	case "role":
+		rights.Role = name
+	case "assumed-role":
+		role, _, _ := strings.Cut(name[strings.Index(name, "/")+1:], "/")
+		rights.Role = "arn:aws:iam::" + m[1] + ":role/" + role
+	}
+	if who.CanonicalID != owner.CanonicalID {
+		all, err := policy.ParseIdentity([]byte(allowAll("*")))
+		if err != nil {
+			panic(err)
+		}
+		rights.Policies = []Held{{Policy: all}}
+	}
+	who.Stored = NewStored(rights)
+	return &who
+}

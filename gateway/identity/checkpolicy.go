@@ -1,0 +1,263 @@
+package identity
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"minikv/gateway/facts"
+	"minikv/gateway/iam"
+	"minikv/gateway/iam/policy"
+)
+
+// PolicyProblem is a mistake in a policy.
+type PolicyProblem struct {
+	Severity string // error if the policy would be refused, or warning
+	Message  string
+	Line     int // from 1
+	Column   int // from 1, in characters
+	Offset   int // from the start of the document, in UTF-16 code units
+	Length   int // in UTF-16 code units
+}
+
+// PolicyReport is the answer of CheckPolicy.
+type PolicyReport struct {
+	Valid    bool // whether the policy would be accepted
+	Problems []PolicyProblem
+	Public   bool          `json:",omitempty"` // whether a bucket policy allows something to everybody
+	Results  []CheckResult `json:",omitempty"` // in the order of Checks; absent if the policy is not valid
+
+	Actions            []string `json:",omitempty"` // returned with Vocabulary
+	ConditionKeys      []string `json:",omitempty"` // returned with Vocabulary
+	ConditionOperators []string `json:",omitempty"` // returned with Vocabulary
+}
+
+type checkPolicyRequest struct {
+	PolicyDocument, Kind, Bucket, Principal, PolicySourceArn string
+	Checks                                                   []Check
+	Vocabulary                                               bool
+}
+
+// The kinds of policies.
+const (
+	identityPolicy = "identity"
+	bucketPolicy   = "bucket"
+	trustPolicy    = "trust"
+)
+
+var checkPolicyVerb = verb("CheckPolicy", func(d *Draft, q *checkPolicyRequest) (any, error) {
+	if err := checkCount(q.Checks, 0); err != nil {
+		return nil, err
+	}
+	report := &PolicyReport{Valid: true, Problems: []PolicyProblem{}}
+	if q.Vocabulary {
+		report.Actions, report.ConditionKeys, report.ConditionOperators = policy.Vocabulary()
+		report.Actions = slices.Concat(report.Actions, ownActions, storeActions, []string{"kms:Decrypt", "kms:GenerateDataKey", "sts:TagSession"})
+	}
+	var err error
+	switch {
+	case q.PolicySourceArn != "" && q.PolicyDocument+q.Kind+q.Bucket+q.Principal != "":
+		err = fail(ValidationError, "PolicySourceArn cannot be combined with PolicyDocument, Kind, Bucket or Principal.")
+	case q.PolicySourceArn != "":
+		report.Results, err = d.checkStored(q)
+	case q.PolicyDocument != "" || !q.Vocabulary || len(q.Checks) > 0:
+		err = d.checkDraft(q, report)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return report, nil
+})
+
+// checkStored decides requests of an existing user, group or role.
+func (d *Draft) checkStored(q *checkPolicyRequest) (results []CheckResult, err error) {
+	if d.x.decider == nil || d.x.objects == nil {
+		return nil, fail(NotImplemented, "PolicySourceArn is not implemented here.")
+	}
+	d.action = "iam:SimulatePrincipalPolicy"
+	d.rule = simulatedRule(iam.Action(d.action))
+	who, err := d.source(q.PolicySourceArn)
+	if err != nil {
+		return nil, err
+	}
+	buckets := bucketCache{}
+	for i := range q.Checks {
+		c := &q.Checks[i]
+		r, err := c.request(who)
+		if err == nil && onS3(&r) {
+			r.Bucket, err = buckets.get(d, r.Name)
+		}
+		if err != nil {
+			return nil, err
+		}
+		r.Bucket = cmp.Or(r.Bucket, standIn(r.Name, who))
+		has := &facts.Simulation{Who: who}
+		if owner := d.x.settings.ByID(r.Bucket.Owner); owner != nil {
+			has.Owner = owner.AccountID
+		}
+		decision := c.simulate(&r, has)
+		if r.Bucket != nil && r.Bucket.Owner != who.CanonicalID { // another account's policy stays private
+			decision.Sid = ""
+			results = append(results, c.result(decision))
+			continue
+		}
+		res := c.result(decision)
+		res.MissingContextValues = has.Missing
+		res.locate(r.Statement(decision))
+		results = append(results, res)
+	}
+	return results, nil
+}
+
+// simulate decides a request that has only the condition keys of the check and of has.
+func (c *Check) simulate(r *iam.Request, has *facts.Simulation) iam.Decision {
+	r.Facts, r.Missing = c.facts(r, has.Value), has.Miss
+	defer func() { r.Missing = nil }()
+	switch {
+	case !onS3(r):
+		r.Bucket = nil
+		return simulatedRule(r.Action).decide(*r)
+	case r.Action == iam.CreateBucket || r.Action == iam.ListAllMyBuckets:
+		r.Bucket = nil
+	case policy.OnObjects(c.Action):
+		r.Key = cmp.Or(r.Key, anyKey)
+	}
+	return iam.Decide(r)
+}
+
+// locate adds the position of the deciding statement. p is nil if there is none.
+func (res *CheckResult) locate(p *policy.Policy, index int, at policy.Span) {
+	if p == nil || index < 0 {
+		return
+	}
+	text := string(p.Text())
+	res.Statement, res.Line, res.EndLine = &index, 1+strings.Count(text[:at.From], "\n"), 1+strings.Count(text[:at.To], "\n")
+	if res.Sid == "" {
+		res.Reason = strings.Replace(res.Reason, " by ", fmt.Sprintf(" by statement %d of ", index+1), 1)
+	}
+}
+
+// checkDraft validates a policy that is not stored, and decides requests by it alone.
+func (d *Draft) checkDraft(q *checkPolicyRequest, report *PolicyReport) error {
+	kind, text := cmp.Or(q.Kind, identityPolicy), q.PolicyDocument
+	switch {
+	case kind != identityPolicy && kind != bucketPolicy && kind != trustPolicy:
+		return fail(ValidationError, "Kind is %q; allowed: identity, bucket or trust.", kind)
+	case kind != bucketPolicy && q.Bucket != "":
+		return fail(ValidationError, "Bucket requires the Kind bucket.")
+	}
+	p, err := d.parseDraft(kind, text, q.Bucket)
+	if err != nil {
+		message, at := err.Error(), policy.Span{}
+		if e, ok := errors.AsType[*policy.Error](err); ok {
+			at = e.Span
+		} else if e, ok := errors.AsType[*Error](err); ok {
+			message = e.Message
+		}
+		report.Valid, report.Problems = false, append(report.Problems, problemAt(text, at, "error", message))
+	}
+	if len(text) <= policy.BytesMax {
+		for _, x := range LintPolicy(text) {
+			report.Problems = append(report.Problems, problemAt(text, x.Span, "warning", x.Message))
+		}
+	}
+	if !report.Valid {
+		return nil
+	}
+	report.Public = kind == bucketPolicy && p.Public()
+	for i := range q.Checks {
+		res, err := d.tryDraft(p, kind, q.Principal, &q.Checks[i])
+		if err != nil {
+			return err
+		}
+		report.Results = append(report.Results, res)
+	}
+	return nil
+}
+
+// parseDraft refuses what storing the policy would, as far as that depends on its text alone.
+func (d *Draft) parseDraft(kind, text, bucket string) (*policy.Policy, error) {
+	if len(text) > policy.BytesMax {
+		return nil, fail(LimitExceeded, "A policy has at most %d bytes; this one has %d.", policy.BytesMax, len(text))
+	}
+	parse := map[string]func([]byte) (*policy.Policy, error){identityPolicy: policy.ParseIdentity, bucketPolicy: policy.Parse, trustPolicy: policy.ParseTrust}
+	p, err := parse[kind]([]byte(text))
+	switch {
+	case err != nil || kind == trustPolicy:
+	case kind == identityPolicy:
+		err = d.checkNewPolicy(text)
+	case p.Unanswered() != "":
+		err = fail(NotImplemented, "The condition key %s is not implemented.", p.Unanswered())
+	case bucket != "":
+		err = p.Check(bucket)
+	}
+	return p, err
+}
+
+func problemAt(text string, at policy.Span, severity, message string) PolicyProblem {
+	for at.From > 0 && at.From < len(text) && !utf8.RuneStart(text[at.From]) {
+		at.From--
+	}
+	before := text[:at.From]
+	units := func(s string) int { return len(utf16.Encode([]rune(s))) }
+	return PolicyProblem{
+		Severity: severity, Message: message, Offset: units(before), Length: units(text[at.From:at.To]),
+		Line: 1 + strings.Count(before, "\n"), Column: 1 + utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]),
+	}
+}
+
+// draftName is the name of a draft in decisions.
+const draftName = "under test"
+
+// tryDraft decides a request as if the draft were the only policy of a user, bucket or role of the
+// caller's account.
+func (d *Draft) tryDraft(p *policy.Policy, kind, principal string, c *Check) (CheckResult, error) {
+	owner := &iam.Account{CanonicalID: d.ask.Who.CanonicalID, AccountID: d.ask.Who.AccountID}
+	if kind == identityPolicy {
+		principal = cmp.Or(principal, d.ARN("user", "/", "example"))
+	}
+	federated := kind == trustPolicy && strings.Contains(principal, ":oidc-provider/")
+	who := iam.Anonymous
+	if !federated {
+		who = iam.Simulated(cmp.Or(principal, "anonymous"), owner)
+	}
+	if who == nil || kind == identityPolicy && who.Rights() == nil {
+		return CheckResult{}, fail(InvalidInput, "Principal is %q; allowed: the ARN of a user or role, and for a bucket or "+
+			"trust policy also anonymous, owner or a 12-digit account ID.", principal)
+	}
+	r, err := c.request(who)
+	if err != nil {
+		return CheckResult{}, err
+	}
+	has := &facts.Simulation{Who: who, Owner: owner.AccountID}
+	var res CheckResult
+	if kind == trustPolicy {
+		q := &policy.Request{Who: who.Principal(), Action: c.Action, Values: c.facts(&r, has.Value), Missing: has.Miss}
+		if federated {
+			q.Who = &policy.Principal{Provider: principal}
+		}
+		v := p.Decide(q)
+		allowed := v.Effect == policy.Allow && (federated && v.Named == policy.Itself || !federated && who != iam.Anonymous)
+		res = c.result(iam.Decision{Allowed: allowed, Denied: v.Effect == policy.Deny, By: iam.ByIdentity, Policy: draftName, Sid: v.Sid})
+		if index, at := p.Deciding(q); allowed || v.Effect == policy.Deny {
+			res.locate(p, index, at)
+		}
+	} else {
+		if r.Bucket = standIn(r.Name, owner); kind == bucketPolicy {
+			r.Bucket.Rules = &iam.Rules{Policy: p}
+		} else {
+			r.Bucket.Owner, who.Rights().Policies = who.CanonicalID, []iam.Held{{Name: draftName, Policy: p}}
+		}
+		decision := c.simulate(&r, has)
+		res = c.result(decision)
+		if decision.By == iam.ByPolicy || kind == identityPolicy {
+			res.locate(r.Statement(decision))
+		}
+	}
+	res.Policy, res.MissingContextValues = "", has.Missing
+	return res, nil
+}

@@ -1,0 +1,223 @@
+package identity
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/iam/policy"
+	"minikv/internal/errs"
+	"minikv/proto/metapb"
+)
+
+// Check asks whether an action would be allowed.
+type Check struct {
+	Action   string
+	Resource string              `json:",omitempty"` // BUCKET, BUCKET/KEY or an ARN; the default is *
+	Context  map[string][]string `json:",omitempty"` // values of condition keys
+}
+
+// CheckResult is the answer to a Check.
+type CheckResult struct {
+	Action, Resource string
+	Allowed          bool
+	Decision         string // allowed, explicitDeny or implicitDeny
+	Reason           string // the decision as a sentence
+	Policy           string `json:",omitempty"` // name of the identity policy that decided
+	Sid              string `json:",omitempty"` // ID of the statement that decided
+	Statement        *int   `json:",omitempty"` // index of that statement, from 0; only from CheckPolicy
+	Line             int    `json:",omitempty"` // first line of that statement; only from CheckPolicy
+	EndLine          int    `json:",omitempty"` // last line of that statement; only from CheckPolicy
+	// MissingContextValues are the condition keys that had no value; only from CheckPolicy.
+	MissingContextValues []string `json:",omitempty"`
+}
+
+const s3ARNPrefix = "arn:aws:s3:::"
+
+// request parses the check. A request for an action of S3 has the bucket's name and no Bucket yet.
+func (c *Check) request(who *iam.Account) (iam.Request, error) {
+	r := iam.Request{Who: who, Action: iam.Action(c.Action), Name: cmp.Or(c.Resource, "*")}
+	service, name, _ := strings.Cut(c.Action, ":")
+	if service == "" || name == "" || strings.ContainsAny(c.Action, "*?") || strings.EqualFold(service, "s3") && !policy.Known(c.Action) {
+		return r, fail(InvalidInput, "The action %q is unknown. Name one action as AWS spells it, such as s3:GetObject.", c.Action)
+	}
+	for key := range c.Context {
+		if !policy.KnownKey(policy.KeyName(key)) && (!strings.Contains(key, ":") || onS3(&r)) {
+			return r, fail(InvalidInput, "The condition key %q is unknown.", key)
+		}
+	}
+	if onS3(&r) {
+		r.Name, r.Key, _ = strings.Cut(strings.TrimPrefix(r.Name, s3ARNPrefix), "/")
+	}
+	return r, nil
+}
+
+func onS3(r *iam.Request) bool { return policy.Known(string(r.Action)) }
+
+// facts gives the values of the check's context, and else those of fallback. The key of a listing
+// is its prefix.
+func (c *Check) facts(r *iam.Request, fallback func(key string) []string) func(string) []string {
+	prefix := ""
+	if onS3(r) && !policy.OnObjects(c.Action) {
+		prefix, r.Key = r.Key, ""
+	}
+	return func(key string) []string {
+		for name, values := range c.Context {
+			if strings.EqualFold(name, key) {
+				return values
+			}
+		}
+		if key == "s3:prefix" && prefix != "" {
+			return []string{prefix}
+		}
+		return fallback(key)
+	}
+}
+
+func (c *Check) result(d iam.Decision) CheckResult {
+	res := CheckResult{Action: c.Action, Resource: cmp.Or(c.Resource, "*"), Allowed: d.Allowed, Decision: "implicitDeny", Policy: d.Policy, Sid: d.Sid}
+	by := map[iam.Layer]string{
+		iam.ByIdentity: "the policy " + d.Policy, iam.ByPolicy: "the bucket policy", iam.ByACL: "an ACL",
+		iam.BySession: "the policy that restricts the key or session",
+		iam.ByOwner:   "the rights of the account's root user", iam.ByAccount: "the rights of the account's root user",
+	}[d.By]
+	if d.Sid != "" {
+		by = "statement " + strconv.Quote(d.Sid) + " of " + by
+	}
+	switch {
+	case d.Allowed:
+		res.Decision, res.Reason = "allowed", "Allowed by "+by+"."
+	case d.Denied:
+		res.Decision, res.Reason = "explicitDeny", "Denied by "+cmp.Or(by, "a policy")+"."
+	case d.By == iam.BySession:
+		res.Reason = fmt.Sprintf("The policy that restricts the key or session does not allow %s on %s.", c.Action, res.Resource)
+	default:
+		res.Reason = fmt.Sprintf("No policy allows %s on %s.", c.Action, res.Resource)
+	}
+	return res
+}
+
+func checkCount(checks []Check, least int) error {
+	if len(checks) < least || len(checks) > simulateMax {
+		return fail(ValidationError, "Checks has %d entries; allowed are %d to %d.", len(checks), least, simulateMax)
+	}
+	return nil
+}
+
+// bucketCache reads each bucket of a request once. A bucket that does not exist is nil.
+type bucketCache map[string]*iam.Bucket
+
+func (all bucketCache) get(d *Draft, name string) (b *iam.Bucket, err error) {
+	b, known := all[name]
+	if !known && name != "*" {
+		if b, err = d.x.objects.Ruled(d.ctx, name); errs.Is(err, errs.NoSuchBucket) {
+			err = nil
+		}
+		all[name] = b
+	}
+	return b, err
+}
+
+// standIn is a bucket of an account that has no rules.
+func standIn(name string, owner *iam.Account) *iam.Bucket {
+	return &iam.Bucket{Name: name, Owner: owner.CanonicalID}
+}
+
+var checkPermissionsVerb = verb("CheckPermissions", func(d *Draft, q *struct{ Checks []Check }) (any, error) {
+	if err := cmp.Or(checkCount(q.Checks, 1), d.needsObjects()); err != nil {
+		return nil, err
+	}
+	if _, err := d.query(new(metapb.IdentitiesQuery)); err != nil { // refreshes the caller's rights
+		return nil, err
+	}
+	results, buckets := make([]CheckResult, len(q.Checks)), bucketCache{}
+	for i := range q.Checks {
+		c := &q.Checks[i]
+		r, err := c.request(d.ask.Who)
+		if err != nil {
+			return nil, err
+		}
+		for key := range c.Context {
+			// These would let the caller ask what others may do.
+			if k := strings.ToLower(key); strings.HasPrefix(k, "aws:") && k != "aws:tagkeys" && !strings.HasPrefix(k, "aws:requesttag/") {
+				return nil, fail(InvalidInput, "The condition key %s has the value of this request; remove it from Context.", key)
+			}
+		}
+		if !onS3(&r) {
+			results[i] = d.checkOwnAction(c, r)
+			continue
+		}
+		b, err := buckets.get(d, r.Name)
+		if err != nil {
+			return nil, err
+		}
+		results[i] = c.result(d.checkOwnS3Action(c, r, b))
+	}
+	return struct{ Results []CheckResult }{results}, nil
+})
+
+// checkOwnS3Action decides a request of the caller, and hides what the caller may not know about
+// the bucket. A bucket that does not exist counts as one that the account has just created.
+func (d *Draft) checkOwnS3Action(c *Check, r iam.Request, b *iam.Bucket) iam.Decision {
+	bare := standIn(r.Name, r.Who)
+	p := d.probe(cmp.Or(b, bare))
+	r.Facts = c.facts(&r, p.facts)
+	if r.Action != iam.CreateBucket && r.Action != iam.ListAllMyBuckets {
+		r.Bucket = p.bucket
+	}
+	if r.Key == "" && policy.OnObjects(c.Action) { // on some key
+		places, _ := p.places()
+		i := slices.IndexFunc(places, func(at policy.Place) bool { return p.allows(r.Action, at.Sample) })
+		r.Key = cmp.Or(places[max(i, 0)].Sample, anyKey)
+	}
+	decision := iam.Decide(&r)
+	if decision.By != iam.ByPolicy || p.allows(iam.GetBucketPolicy, "") {
+		return decision
+	}
+	decision.Sid = ""
+	if r.Bucket = bare; decision.Denied && !iam.Decide(&r).Allowed { // as if there were no such bucket
+		return iam.Decision{}
+	}
+	return decision
+}
+
+// checkOwnAction decides an action of another service than S3.
+func (d *Draft) checkOwnAction(c *Check, r iam.Request) CheckResult {
+	r.Facts = c.facts(&r, d.fact)
+	service, name, _ := strings.Cut(c.Action, ":")
+	refused := func(reason string) CheckResult {
+		res := c.result(iam.Decision{})
+		res.Reason = reason
+		return res
+	}
+	if service == Keyring || service == IAM && slices.ContainsFunc(accountVerbs, func(v Verb) bool { return v.Name == name }) {
+		if !r.Who.Operator() {
+			return refused(c.Action + " requires root credentials.")
+		}
+		return c.result(iam.Decision{Allowed: true, By: iam.ByOwner})
+	}
+	if account := d.x.settings.Configured(r.Who.CanonicalID); slices.Contains(storeActions, c.Action) && (account == nil || !account.Root) {
+		return refused(c.Action + " is available only in the account of the store's root user.")
+	}
+	decision := simulatedRule(r.Action).decide(r)
+	isVerb := slices.Contains(ownActions, c.Action)
+	if service == KMS && isVerb {
+		decision = rule{denies: adminActions(r.Action)}.decide(r)
+	}
+	changes := isVerb && (service == IAM || service == KMS) &&
+		!slices.ContainsFunc([]string{"Get", "List", "Describe", "Simulate", "Check"}, func(p string) bool { return strings.HasPrefix(name, p) })
+	switch x := r.Who.Rights(); {
+	case !decision.Allowed || !changes:
+	case x != nil && len(x.Limits) > 0:
+		return refused("Credentials that a policy restricts cannot change identities or keys.")
+	case service == IAM && d.refuseOwnSession() != nil:
+		return refused("Temporary credentials that are not from a role cannot change identities.")
+	}
+	return c.result(decision)
+}
+
+// storeActions are about the whole store, not about an account.
+var storeActions = []string{"admin:ServerInfo", "admin:ServerTrace", "admin:ConsoleLog", "admin:Prometheus"}

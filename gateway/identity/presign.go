@@ -1,0 +1,180 @@
+package identity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"mime"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"time"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/objects"
+	"minikv/internal/object"
+	"minikv/sigv4"
+)
+
+// Lifetimes of presigned URLs, in seconds.
+const (
+	presignDefault = 3600
+	presignMax     = 7 * 24 * 3600 // the limit of Signature Version 4
+)
+
+// PresignedURL is the answer of Presign.
+type PresignedURL struct {
+	Url        string
+	Expiration Time   // when the URL stops working
+	LimitedBy  string `json:",omitempty"` // key or session, if the URL expires with it, earlier than requested
+}
+
+type presignRequest struct {
+	Bucket, Key, VersionId, Method, Endpoint string
+	DurationSeconds                          int
+	Download                                 bool
+}
+
+var presignVerb = verb("Presign", func(d *Draft, q *presignRequest) (any, error) {
+	target, err := q.target()
+	if err = cmp.Or(err, d.needsObjects()); err == nil {
+		err = d.mayPresign(q)
+	}
+	if err != nil {
+		return nil, err
+	}
+	with, err := d.signingKey()
+	if err != nil {
+		return nil, err
+	}
+	begins := time.Now().Truncate(time.Second)
+	ends, limitedBy := begins.Add(time.Duration(q.DurationSeconds)*time.Second), ""
+	if !with.expires.IsZero() && with.expires.Before(ends) {
+		ends, limitedBy = with.expires.Truncate(time.Second), with.kind
+	}
+	if !ends.After(begins) {
+		return nil, fail(ExpiredToken, "The %s has expired.", with.kind)
+	}
+	if with.token != "" {
+		target += "&X-Amz-Security-Token=" + sigv4.EncodeQuery(with.token)
+	}
+	signer := sigv4.Signer{AccessKey: with.key, SecretKey: with.secret, Region: cmp.Or(d.x.region, "us-east-1")}
+	signed, err := signer.Presign(q.Method, strings.Replace(target, "?&", "?", 1), nil, ends.Sub(begins), begins)
+	if err != nil {
+		return nil, fail(ValidationError, "Cannot sign the URL: %s", err)
+	}
+	unsigned, _, _ := strings.Cut(target, "?") // keeps its escapes
+	return &PresignedURL{unsigned + signed[strings.IndexByte(signed, '?'):], Time(ends.UnixMilli()), limitedBy}, nil
+})
+
+// target checks the request, fills in its defaults, and returns the unsigned URL. Its query follows
+// "?", and each parameter begins with "&".
+func (q *presignRequest) target() (string, error) {
+	q.Method, q.DurationSeconds = cmp.Or(q.Method, http.MethodGet), cmp.Or(q.DurationSeconds, presignDefault)
+	u, err := url.Parse(q.Endpoint)
+	_, keyErr := object.ParseKey(q.Key)
+	switch {
+	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.TrimSuffix(q.Endpoint, "/") != u.Scheme+"://"+u.Host:
+		return "", fail(ValidationError, "Endpoint is %q; allowed: the URL of the S3 API without a path, such as https://s3.example.com.", q.Endpoint)
+	case q.Bucket == "" || keyErr != nil:
+		return "", fail(ValidationError, "Bucket and Key are required, and a key has at most %d bytes.", object.KeyBytesMax)
+	case q.Method != http.MethodGet && q.Method != http.MethodPut:
+		return "", fail(ValidationError, "Method is %q; allowed: GET or PUT.", q.Method)
+	case q.Method == http.MethodPut && (q.VersionId != "" || q.Download):
+		return "", fail(ValidationError, "VersionId and Download require the Method GET.")
+	case q.DurationSeconds < 0 || q.DurationSeconds > presignMax:
+		return "", fail(ValidationError, "DurationSeconds is %d; allowed: 1 to %d (7 days).", q.DurationSeconds, presignMax)
+	}
+	// Clients leave out a default port, and the host is signed.
+	host := strings.TrimSuffix(strings.ToLower(u.Host), map[string]string{"http": ":80", "https": ":443"}[u.Scheme])
+	name := sigv4.EncodeQuery(q.Bucket + "/" + q.Key)
+	if segments := "/" + q.Key + "/"; !strings.Contains(segments, "/./") && !strings.Contains(segments, "/../") {
+		name = strings.ReplaceAll(name, "%2F", "/") // else browsers would resolve the dots
+	}
+	target := u.Scheme + "://" + host + "/" + name + "?"
+	if q.VersionId != "" {
+		target += "&versionId=" + sigv4.EncodeQuery(q.VersionId)
+	}
+	if q.Download {
+		disposition := mime.FormatMediaType("attachment", map[string]string{"filename": path.Base(q.Key)})
+		target += "&response-content-disposition=" + sigv4.EncodeQuery(disposition)
+	}
+	return target, nil
+}
+
+// mayPresign refuses a URL that would be refused now. Each use of the URL is authorized again.
+func (d *Draft) mayPresign(q *presignRequest) (err error) {
+	ask := objects.Ask{
+		Who: d.ask.Who, Action: iam.GetObject, Bucket: object.Bucket(q.Bucket), Key: object.Key(q.Key), Version: q.VersionId,
+		Accounts: d.x.settings,
+		Facts: func(key string) []string {
+			if value, ok := presignedFacts[key]; ok {
+				return []string{value}
+			}
+			return d.fact(key)
+		},
+	}
+	if q.Method == http.MethodPut {
+		ask.Action = iam.PutObject
+		_, err = d.x.objects.Allow(d.ctx, ask)
+	} else {
+		_, err = d.x.objects.Stat(d.ctx, ask, objects.GetRequest{Version: q.VersionId})
+	}
+	arn := s3ARNPrefix + q.Bucket + "/" + q.Key
+	if denied, ok := errors.AsType[*objects.Denied](err); ok && !denied.Decision.Allowed {
+		return d.report(ask.Action, arn, denied.Decision)
+	}
+	if err != nil {
+		return err
+	}
+	return d.report(iam.Action(d.action), arn, iam.Decision{Allowed: true})
+}
+
+// presignedFacts are the condition keys in which a use of the URL differs from the request for it.
+var presignedFacts = map[string]string{
+	"s3:authtype": "REST-QUERY-STRING", "s3:signatureversion": "AWS4-HMAC-SHA256", "s3:signatureage": "0",
+	"s3:x-amz-content-sha256": sigv4.UnsignedPayload, "s3:objectcreationoperation": "true",
+}
+
+// signingKey is the credentials that sign a URL.
+type signingKey struct {
+	kind               string // key or session
+	key, secret, token string
+	expires            time.Time // zero: never
+}
+
+// signingKey chooses credentials with the caller's rights that last no longer than the caller's.
+func (d *Draft) signingKey() (signingKey, error) {
+	with, session := signingKey{kind: "key", key: d.ask.Key, secret: d.ask.Secret}, d.ask.Session
+	switch {
+	case session != nil:
+		with.key = session.Base
+	case with.key == "": // a server for development lets in who has no key
+		with.key = d.ask.Who.AccessKey
+		with.secret, _ = d.x.settings.Secret(with.key)
+	}
+	if with.key != "" {
+		rows, err := d.Keys(with.key)
+		if err != nil {
+			return with, err
+		}
+		if len(rows) == 1 && rows[0].ExpiresMs != 0 {
+			with.expires = time.UnixMilli(rows[0].ExpiresMs)
+		}
+	}
+	if session == nil {
+		return with, nil
+	}
+	// A copy of the session with a secret that nobody learns, so that the URL does not contain the
+	// caller's own token.
+	twin := *session
+	twin.AccessKey, twin.Secret = newID("ASIA"), newSecret()
+	if ends := time.Unix(twin.Expires, 0); with.expires.IsZero() || ends.Before(with.expires) {
+		with.kind, with.expires = "session", ends
+	}
+	var err error
+	with.key, with.secret = twin.AccessKey, twin.Secret
+	with.token, err = twin.Token(context.WithoutCancel(d.ctx), d.x.ring)
+	return with, err
+}

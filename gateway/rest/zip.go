@@ -1,0 +1,205 @@
+package rest
+
+import (
+	"archive/zip"
+	"bufio"
+	"cmp"
+	"compress/flate"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/gateway/door"
+	"minikv/gateway/iam"
+	"minikv/gateway/objects"
+	"minikv/gateway/payload"
+	"minikv/gateway/trail"
+	"minikv/internal/bulk"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// An archive's directory stays in memory until its end. An entry is charged zipEntryBytes and twice
+// its key, so one archive holds about 200,000 objects. All archives together have twice as much.
+const (
+	zipMemoryMax  = 128 << 20
+	zipEntryBytes = 512
+)
+
+// archive is a zip download.
+type archive struct {
+	*call
+	store   *objects.Objects
+	entries []bulk.Entry
+	memory  int64           // taken from Server.archives
+	named   map[string]bool // keys that the request names
+}
+
+// zipObjects streams an archive. It selects and authorizes all objects before the first byte, so
+// that the usual failures get an error response. A later failure breaks the connection.
+func zipObjects(c *call) error {
+	var q bulk.ZipRequest
+	store, err := c.bulkRequest(&q, &q.Bucket)
+	if err != nil {
+		return err
+	}
+	if len(q.Keys)+len(q.Prefixes) == 0 {
+		return badRequest(`keys and prefixes are both empty; the prefix "" selects the whole bucket.`)
+	}
+	a := &archive{call: c, store: store, named: map[string]bool{}}
+	defer func() { c.s.archives.Release(a.memory) }()
+	c.Trail.Names = true
+	if err := a.addKeys(q.Keys); err != nil {
+		return err
+	}
+	if err := a.addPrefixes(q.Prefixes); err != nil {
+		return err
+	}
+	if len(a.entries) == 0 {
+		return newError(http.StatusNotFound, "NoSuchKey", "No key begins with one of the prefixes.")
+	}
+	slices.SortFunc(a.entries, func(x, y bulk.Entry) int { return strings.Compare(x.Key, y.Key) })
+	bulk.NameEntries(a.entries, q.Base)
+
+	h := c.w.Header()
+	h.Set("Content-Type", "application/zip")
+	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": cmp.Or(q.Name, q.Bucket+".zip")}))
+	h.Set("Cache-Control", "private, no-store")
+	h.Set("X-Accel-Buffering", "no")
+	return a.write()
+}
+
+func (a *archive) add(key string, size uint64) error {
+	n := int64(zipEntryBytes + 2*len(key))
+	if a.memory+n > zipMemoryMax {
+		return newError(http.StatusRequestEntityTooLarge, "EntityTooLarge",
+			fmt.Sprintf("The selection has more than %d objects, which is too many for one archive. Download it in parts, or with an S3 client.", len(a.entries)))
+	}
+	if !a.s.archives.TryAcquire(n) {
+		return newError(http.StatusServiceUnavailable, "SlowDown", "Other large archives are being downloaded; try again later.")
+	}
+	a.memory += n
+	a.entries = append(a.entries, bulk.Entry{Key: strings.Clone(key), Empty: size == 0})
+	return nil
+}
+
+// check refuses an object that the caller cannot read, and names it.
+func (a *archive) check(bucket *metapb.BucketRow, e objects.ListEntry) error {
+	err := a.store.MayRead(a.ctx(), a.ask(iam.GetObject, ""), bucket, e)
+	if why := closed(err); why != "" && !errs.Is(err, errs.AccessDenied) {
+		return errors.Join(newError(http.StatusBadRequest, "InvalidRequest", fmt.Sprintf("The object %q cannot be archived: %s.", e.Key, why)), err)
+	}
+	return refusal(err, iam.GetObject, a.bucket, e.Key)
+}
+
+func (a *archive) addKeys(keys []string) error {
+	for _, name := range keys {
+		key, err := object.ParseKey(name)
+		if err != nil {
+			return keyError(name, err)
+		}
+		if a.named[name] {
+			continue
+		}
+		obj, err := a.store.Stat(a.ctx(), a.ask(iam.GetObject, key), objects.GetRequest{})
+		if err != nil {
+			return refusal(err, iam.GetObject, a.bucket, name)
+		}
+		if obj.Row == nil || obj.Row.DeleteMarker {
+			return newError(http.StatusNotFound, "NoSuchKey", fmt.Sprintf("The key %q does not exist.", name))
+		}
+		a.named[name] = true
+		if err := cmp.Or(a.check(obj.Bucket, objects.ListEntry{Key: name, Row: obj.Row}), a.add(name, obj.Size)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *archive) addPrefixes(prefixes []string) error {
+	slices.Sort(prefixes)
+	outer := ""
+	for i, prefix := range prefixes {
+		if len(prefix) > object.KeyBytesMax {
+			return badRequest("A prefix has %d bytes; at most %d are allowed.", len(prefix), object.KeyBytesMax)
+		}
+		if i > 0 && strings.HasPrefix(prefix, outer) {
+			continue
+		}
+		outer = prefix
+		query := &metapb.ListObjectsQuery{Prefix: prefix, Limit: listPage}
+		for more := true; more; {
+			ask := a.askList(query)
+			ask.Heard = nil // a listing tries other actions on each key
+			page, err := a.store.List(a.ctx(), ask, query)
+			if err != nil {
+				return refusal(err, iam.ListBucket, a.bucket, prefix)
+			}
+			for _, e := range page.Entries {
+				if query.After = e.Key; a.named[e.Key] {
+					continue
+				}
+				if err := cmp.Or(a.check(page.Bucket, e), a.add(e.Key, e.Row.GetSize())); err != nil {
+					return err
+				}
+			}
+			more = page.Truncated
+		}
+	}
+	return nil
+}
+
+func (a *archive) write() error {
+	buffered := bufio.NewWriterSize(a.w, 64<<10)
+	out := zip.NewWriter(buffered)
+	// Deflate without compression costs no CPU time, and unlike Store it lets readers that do not
+	// seek find the end of an entry.
+	deflate, err := flate.NewWriter(nil, flate.NoCompression)
+	if err != nil {
+		return err
+	}
+	out.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) {
+		deflate.Reset(w)
+		return deflate, nil
+	})
+	for _, e := range a.entries {
+		if e.Name == "" {
+			continue
+		}
+		// A key of a prefix that was deleted meanwhile is left out, as a later listing would.
+		if err := a.writeEntry(out, e); err != nil && (a.named[e.Key] || !errs.Is(err, errs.NoSuchKey)) {
+			return err
+		}
+	}
+	if err := out.Close(); err != nil {
+		return err
+	}
+	return buffered.Flush()
+}
+
+func (a *archive) writeEntry(out *zip.Writer, e bulk.Entry) error {
+	req := objects.GetRequest{WantBody: true, ReadOptions: payload.ReadOptions{Account: a.Account.ID(), Interrupt: a.w.interrupt}}
+	req.Unsent = func() int64 { return door.Unsent(a.ctx()) }
+	obj, body, err := a.store.Open(a.ctx(), a.ask(iam.GetObject, object.Key(e.Key)), req, func(obj *objects.Object) (off, n uint64, err error) {
+		if obj.Row == nil || obj.Row.DeleteMarker {
+			return 0, 0, errs.E("rest.zip", errs.NoSuchKey, "%s", e.Key)
+		}
+		return 0, obj.Size, obj.Unlock(nil)
+	})
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	a.Trail.Done(trail.Key{Name: object.Key(e.Key)})
+	w, err := out.CreateHeader(&zip.FileHeader{Name: e.Name, Method: zip.Deflate, Modified: time.UnixMilli(obj.Row.ModifiedMs).UTC()})
+	if err == nil {
+		_, err = body.WriteTo(w)
+	}
+	return err
+}

@@ -1,0 +1,162 @@
+// Package bulk defines the operations of the admin API that act on many objects of a bucket:
+// objects/find and objects/zip. It has their requests, and the logic that needs no store.
+package bulk
+
+import (
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"minikv/internal/object"
+)
+
+// FindLimitMax is the largest number of objects in one response.
+const FindLimitMax = 1000
+
+// FindRequest selects objects of a bucket.
+type FindRequest struct {
+	Bucket  string `json:"bucket"`
+	Prefix  string `json:"prefix,omitempty"`
+	Shallow bool   `json:"shallow,omitempty"` // whether to skip keys that have a slash after the prefix
+	// Text that the key contains after the prefix, in any case. With * or ? it is a pattern for the
+	// last path element, or for everything after the prefix if it has a slash.
+	Name           string    `json:"name,omitempty"`
+	MinSize        uint64    `json:"min_size,omitempty"`
+	MaxSize        *uint64   `json:"max_size,omitempty"`
+	ModifiedAfter  time.Time `json:"modified_after,omitzero"`  // inclusive
+	ModifiedBefore time.Time `json:"modified_before,omitzero"` // exclusive
+	Sort           string    `json:"sort,omitempty"`           // key (the default), largest, smallest, newest or oldest
+	Limit          int       `json:"limit,omitempty"`          // objects in the response, up to 1000 (the default)
+	SumOnly        bool      `json:"sum_only,omitempty"`       // whether to return the totals without objects
+	Cursor         string    `json:"cursor,omitempty"`         // from the previous step's response
+}
+
+// FoundObject is an object that matches a search.
+type FoundObject struct {
+	Key      string    `json:"key"`
+	Size     uint64    `json:"size"`
+	Modified time.Time `json:"modified"`
+	ETag     string    `json:"etag"`
+}
+
+// FindResponse is one step of a search.
+type FindResponse struct {
+	Objects      []FoundObject `json:"objects"`
+	Scanned      uint64        `json:"scanned"`          // keys that this step examined
+	Matched      uint64        `json:"matched"`          // keys of this step that match, also those beyond the limit
+	MatchedBytes uint64        `json:"matched_bytes"`    // total size of those objects
+	Cursor       string        `json:"cursor,omitempty"` // continues the search; absent after the last step
+}
+
+// orders are the values of Sort besides key. Ties are broken by key.
+var orders = map[string]func(a, b FoundObject) int{
+	"largest":  func(a, b FoundObject) int { return cmp.Compare(b.Size, a.Size) },
+	"smallest": func(a, b FoundObject) int { return cmp.Compare(a.Size, b.Size) },
+	"newest":   func(a, b FoundObject) int { return b.Modified.Compare(a.Modified) },
+	"oldest":   func(a, b FoundObject) int { return a.Modified.Compare(b.Modified) },
+}
+
+// Search collects the objects that match a request. They must be offered in the order of keys.
+type Search struct {
+	// After is the key that the search continues after.
+	After string
+
+	q       FindRequest
+	part    string         // in lower case
+	pattern *regexp.Regexp // nil: the name has no wildcards
+	order   func(a, b FoundObject) int
+	cut     bool // found.Objects begins with the best Limit of those offered until it was last sorted
+	found   FindResponse
+}
+
+// NewSearch checks a request.
+func NewSearch(q FindRequest) (*Search, error) {
+	q.Limit = cmp.Or(q.Limit, FindLimitMax)
+	after, err := base64.RawURLEncoding.DecodeString(q.Cursor)
+	s := &Search{q: q, After: string(after), part: strings.ToLower(q.Name), order: orders[q.Sort]}
+	switch {
+	case q.Bucket == "":
+		return nil, errors.New("bucket is required")
+	case len(q.Prefix) > object.KeyBytesMax || len(q.Name) > object.KeyBytesMax || !utf8.ValidString(q.Prefix+q.Name):
+		return nil, fmt.Errorf("prefix and name must be UTF-8 of at most %d bytes each", object.KeyBytesMax)
+	case s.order == nil && q.Sort != "" && q.Sort != "key":
+		return nil, fmt.Errorf("sort is %q; allowed: key, largest, smallest, newest or oldest", q.Sort)
+	case q.Limit < 0 || q.Limit > FindLimitMax:
+		return nil, fmt.Errorf("limit is %d; allowed: 1 to %d", q.Limit, FindLimitMax)
+	case q.MaxSize != nil && *q.MaxSize < q.MinSize:
+		return nil, fmt.Errorf("the maximum size %d is below the minimum size %d", *q.MaxSize, q.MinSize)
+	case err != nil || len(after) > object.KeyBytesMax || !utf8.Valid(after) || q.Cursor != "" && !strings.HasPrefix(s.After, q.Prefix):
+		return nil, errors.New("the cursor does not belong to this search; start again without it")
+	}
+	if strings.ContainsAny(q.Name, "*?") {
+		expr := strings.NewReplacer(`\\`, `\\`, `\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(s.part))
+		if s.pattern, err = regexp.Compile("(?s)^" + expr + "$"); err != nil {
+			return nil, fmt.Errorf("name: %w", err)
+		}
+	}
+	s.found.Objects = []FoundObject{}
+	return s, nil
+}
+
+// Offer examines an object. etag is called only if the object is kept.
+func (s *Search) Offer(o FoundObject, etag func() string) {
+	s.After = o.Key
+	s.found.Scanned++
+	if !s.matches(&o) {
+		return
+	}
+	s.found.Matched++
+	s.found.MatchedBytes += o.Size
+	if s.q.SumOnly || s.cut && s.order(o, s.found.Objects[s.q.Limit-1]) >= 0 {
+		return
+	}
+	o.ETag = etag()
+	if s.found.Objects = append(s.found.Objects, o); s.order != nil && len(s.found.Objects) == 2*s.q.Limit {
+		s.found.Objects, s.cut = Best(s.found.Objects, s.q.Sort, s.q.Limit), true
+	}
+}
+
+func (s *Search) matches(o *FoundObject) bool {
+	q := &s.q
+	if o.Size < q.MinSize || q.MaxSize != nil && o.Size > *q.MaxSize || o.Modified.Before(q.ModifiedAfter) ||
+		!q.ModifiedBefore.IsZero() && !o.Modified.Before(q.ModifiedBefore) {
+		return false
+	}
+	if q.Name == "" {
+		return true
+	}
+	name := strings.TrimPrefix(o.Key, q.Prefix)
+	if s.pattern == nil {
+		return strings.Contains(strings.ToLower(name), s.part)
+	}
+	if !strings.Contains(q.Name, "/") {
+		name = o.Key[strings.LastIndexByte(o.Key, '/')+1:]
+	}
+	return s.pattern.MatchString(strings.ToLower(name))
+}
+
+// Full reports whether the step must end, since a further match would not fit into its response.
+func (s *Search) Full() bool { return s.order == nil && len(s.found.Objects) == s.q.Limit }
+
+// Response ends the step. more says that keys may follow.
+func (s *Search) Response(more bool) *FindResponse {
+	s.found.Objects = Best(s.found.Objects, s.q.Sort, s.q.Limit)
+	if more {
+		s.found.Cursor = base64.RawURLEncoding.EncodeToString([]byte(s.After))
+	}
+	return &s.found
+}
+
+// Best sorts objects in place, and returns the first limit of them. It also merges steps.
+func Best(objects []FoundObject, sort string, limit int) []FoundObject {
+	if order := orders[sort]; order != nil {
+		slices.SortFunc(objects, func(a, b FoundObject) int { return cmp.Or(order(a, b), strings.Compare(a.Key, b.Key)) })
+	}
+	return objects[:min(len(objects), limit)]
+}
