@@ -14,6 +14,7 @@ export interface Operations {
   "rebalance/resume": { request: None; response: RebalanceAnswer };
   "rebalance/limit": { request: RebalanceLimitRequest; response: RebalanceAnswer };
   "rebalance/status": { request: None; response: RebalanceAnswer };
+  "rebalance/plan": { request: None; response: RebalancePlanAnswer };
   "raft/list": { request: None; response: RaftMembers };
   "raft/add": { request: RaftAddRequest; response: RaftMembers };
   "raft/remove": { request: RaftRemoveRequest; response: RaftMembers };
@@ -403,10 +404,39 @@ export type RebalanceAnswer = {
   percent: number;
   eta_seconds: number;
   shards: Array<RebalanceShard>;
+  auto: boolean;
+  load: boolean;
+  reasons?: Array<RebalanceReason>;
+  notes?: Array<string>;
+  volumes?: Array<RebalanceVolume>;
 };
 
 export type RebalanceLimitRequest = {
   bytes_per_second: number;
+};
+
+export type RebalanceMove = {
+  shard: number;
+  joining: Array<number>;
+  leaving: Array<number>;
+  bytes: number;
+  reason: string;
+  detail: string;
+};
+
+export type RebalancePlanAnswer = {
+  moves: Array<RebalanceMove>;
+  blocked: number;
+  bytes: number;
+  eta_seconds: number;
+  notes?: Array<string>;
+  volumes: Array<RebalanceVolume>;
+};
+
+export type RebalanceReason = {
+  reason: string;
+  detail: string;
+  moves: number;
 };
 
 export type RebalanceShard = {
@@ -416,6 +446,22 @@ export type RebalanceShard = {
   phase: string;
   bytes: number;
   total_bytes: number;
+  reason: string;
+  detail: string;
+};
+
+export type RebalanceVolume = {
+  volume: number;
+  node: string;
+  shards: number;
+  planned_shards: number;
+  bytes: number;
+  planned_bytes: number;
+  disk_percent: number;
+  busy_percent: number;
+  slow: boolean;
+  overloaded: boolean;
+  share_percent: number;
 };
 
 export type RepairAnswer = {
@@ -500,6 +546,7 @@ export type StatusAnswer = {
   coordinators: Array<StatusCoordinator>;
   volumes: Array<StatusVolume>;
   nodes: Array<StatusNode>;
+  rebalance?: RebalanceAnswer;
 };
 
 export type StatusCertificate = {
@@ -617,6 +664,7 @@ export type StatusVolume = {
   free: number;
   capacity: number;
   full: boolean;
+  slow?: boolean;
   space_lacking?: number;
   damaged: number;
   in_doubt: number;
