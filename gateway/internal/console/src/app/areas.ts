@@ -7,4 +7,4 @@ import { objects } from "../pages/objects";
 import { overview } from "../pages/overview";
 
 /** The order is that of the menu entries within a section. */
-export const areas: Area[] = [overview, buckets, objects, access, live, cluster];
+export const areas: Area[] = [overview, buckets, objects, access, cluster, live];

@@ -6,6 +6,11 @@ import { href } from "../../lib/router";
 export const buckets: Area = {
   routes: {
     buckets: async () => (await import("./Buckets")).Buckets,
+    "buckets/*/settings": async () => (await import("./Settings")).Settings,
+    "buckets/*/access": async () => (await import("./Access")).Access,
+    "buckets/*/lifecycle": async () => (await import("./Lifecycle")).Lifecycle,
+    "buckets/*/web": async () => (await import("./Web")).Web,
+    "buckets/*/uploads": async () => (await import("./Uploads")).Uploads,
   },
   menu: [{ section: "Storage", label: "Buckets", icon: Database, path: "buckets" }],
   destinations: async (signal) => [

@@ -1,0 +1,343 @@
+import { Globe, Lock, Pencil, Plus, ScrollText, X } from "lucide";
+import { useState } from "preact/hooks";
+import { findBucket } from "../../lib/buckets";
+import { plural } from "../../lib/format";
+import { useQuery } from "../../lib/query";
+import { session } from "../../lib/session";
+import { Button } from "../../ui/Button";
+import { CodeBlock } from "../../ui/Command";
+import { openDialog } from "../../ui/Dialog";
+import { Checkbox, Choice, Field, Input, Select, TextArea } from "../../ui/Field";
+import { Card } from "../../ui/Page";
+import { Empty, Loaded, Notice } from "../../ui/States";
+import { Badge, Status } from "../../ui/Values";
+import * as docs from "./documents";
+import { type Current, EditDialog, Off, Row, RowValue, SettingRow, useSetting } from "./Editor";
+import { SettingsTab } from "./SettingsTab";
+
+interface Statement {
+  Effect?: string;
+  Principal?: unknown;
+  NotPrincipal?: unknown;
+}
+
+function parsePolicy(text: string | undefined): { Version?: string; Statement: Statement[] } {
+  if (!text) return { Version: "2012-10-17", Statement: [] };
+  const policy = JSON.parse(text) as { Statement: Statement | Statement[] };
+  return { ...policy, Statement: [policy.Statement].flat() };
+}
+
+const pretty = (text: string): string => JSON.stringify(JSON.parse(text), null, 2);
+
+const allowsEveryone = (s: Statement): boolean =>
+  s.Effect === "Allow" && (!!s.NotPrincipal || JSON.stringify(s.Principal ?? "").includes('"*"'));
+
+function MakePublic({ current }: { current: Current<string> }) {
+  const [prefix, setPrefix] = useState("");
+  const [listing, setListing] = useState(false);
+  const next = () => {
+    const policy = parsePolicy(current.value);
+    // These characters are wildcards and variables in a policy, and must match only themselves here.
+    const pattern = `${prefix.replace(/[*?$]/g, (c) => `\${${c}}`)}*`;
+    if (pattern !== `${prefix}*` && policy.Version !== "2012-10-17")
+      throw new Error("This policy's version cannot express * ? or $.");
+    const [everyone, arn] = [{ Effect: "Allow", Principal: "*" }, `arn:aws:s3:::${current.bucket}`];
+    const Condition = prefix ? { StringLike: { "s3:prefix": pattern } } : undefined;
+    const added = [
+      { ...everyone, Action: "s3:GetObject", Resource: `${arn}/${pattern}` },
+      { ...everyone, Action: "s3:ListBucket", Resource: arn, Condition },
+    ];
+    return JSON.stringify({ ...policy, Statement: [...policy.Statement, ...added.slice(0, listing ? 2 : 1)] }, null, 2);
+  };
+  return (
+    <EditDialog title="Make public" submit="Make public" current={current} next={next}>
+      <Notice tone="warn">
+        Anyone who can reach {session().s3_url} can then download these objects without credentials.
+      </Notice>
+      <Field label="Only keys that start with" hint="Leave it empty for the whole bucket. End a folder with a slash.">
+        <Input value={prefix} onChange={setPrefix} placeholder="public/" />
+      </Field>
+      <Checkbox label="Also let anyone list the keys" value={listing} onChange={setListing} />
+    </EditDialog>
+  );
+}
+
+function MakePrivate({ current }: { current: Current<string> }) {
+  const policy = parsePolicy(current.value);
+  const [removed, kept] = [policy.Statement.filter(allowsEveryone), policy.Statement.filter((s) => !allowsEveryone(s))];
+  const next = () => (kept.length > 0 ? JSON.stringify({ ...policy, Statement: kept }, null, 2) : undefined);
+  return (
+    <EditDialog title="Make private" submit="Make private" current={current} next={next}>
+      <p>This removes {plural(removed.length, "statement")} from the bucket policy:</p>
+      <CodeBlock text={JSON.stringify(removed, null, 2)} />
+      <p class="hint">Objects with a public ACL stay public. To prevent that, turn on Block Public Access.</p>
+    </EditDialog>
+  );
+}
+
+function EditPolicy({ current }: { current: Current<string> }) {
+  const [text, setText] = useState(current.value ? pretty(current.value) : "");
+  return (
+    <EditDialog title="Bucket policy" wide current={current} next={() => text.trim() || undefined}>
+      <TextArea label="Policy" value={text} onChange={setText} />
+    </EditDialog>
+  );
+}
+
+function DeletePolicy({ current }: { current: Current<string> }) {
+  return (
+    <EditDialog
+      title="Delete the bucket policy"
+      submit="Delete policy"
+      danger
+      confirm={current.bucket}
+      current={current}
+      next={() => undefined}
+    >
+      <p>Whatever only this policy allows is denied afterwards, and what it denies may become allowed.</p>
+    </EditDialog>
+  );
+}
+
+const blocks = {
+  BlockPublicAcls: "Refuse new public ACLs",
+  IgnorePublicAcls: "Ignore existing public ACLs",
+  BlockPublicPolicy: "Refuse a new public bucket policy",
+  RestrictPublicBuckets: "Limit a public bucket policy to this account",
+};
+
+function EditBlock({ current }: { current: Current<Record<string, boolean>> }) {
+  const [on, setOn] = useState(current.value ?? {});
+  const next = () => Object.fromEntries(Object.keys(blocks).map((name) => [name, !!on[name]]));
+  return (
+    <EditDialog title="Block Public Access" current={current} next={next}>
+      {Object.entries(blocks).map(([name, label]) => (
+        <Checkbox
+          key={name}
+          label={label}
+          hint={name}
+          value={!!on[name]}
+          onChange={(value) => setOn({ ...on, [name]: value })}
+        />
+      ))}
+    </EditDialog>
+  );
+}
+
+function blockSummary(value: Record<string, boolean> | undefined) {
+  const on = Object.keys(blocks).filter((name) => value?.[name]).length;
+  if (on === 0) return <Off />;
+  return <Status tone={on === 4 ? "good" : "info"}>{on === 4 ? "All blocked" : `${on} of 4 blocks`}</Status>;
+}
+
+const owners = [
+  ["BucketOwnerEnforced", "Bucket owner enforced", "This account owns all objects, and ACLs are disabled."],
+  [
+    "BucketOwnerPreferred",
+    "Bucket owner preferred",
+    "This account owns uploads with the ACL bucket-owner-full-control.",
+  ],
+  ["ObjectWriter", "Object writer", "The account that writes an object owns it."],
+  ["", "Not set", "In buckets created by this version, the same as Object writer."],
+] as const;
+
+function EditOwnership({ current }: { current: Current<{ Rules: { ObjectOwnership: string }[] }> }) {
+  const [owner, setOwner] = useState(current.value?.Rules[0]?.ObjectOwnership ?? "");
+  return (
+    <EditDialog
+      title="Object ownership"
+      current={current}
+      next={() => (owner ? { Rules: [{ ObjectOwnership: owner }] } : undefined)}
+    >
+      <Choice<string>
+        label="Owner of objects that other accounts write"
+        value={owner}
+        onChange={setOwner}
+        options={[...owners]}
+      />
+    </EditDialog>
+  );
+}
+
+const groups: Record<string, string> = {
+  "http://acs.amazonaws.com/groups/global/AllUsers": "Everyone",
+  "http://acs.amazonaws.com/groups/global/AuthenticatedUsers": "All accounts",
+  "http://acs.amazonaws.com/groups/s3/LogDelivery": "Log delivery",
+};
+const permissions = {
+  READ: "List objects",
+  WRITE: "Write and delete",
+  READ_ACP: "Read the ACL",
+  WRITE_ACP: "Change the ACL",
+  FULL_CONTROL: "Full control",
+};
+
+function EditACL({ current }: { current: Current<docs.ACL> }) {
+  const acl = current.value as docs.ACL;
+  const [grants, setGrants] = useState(acl.AccessControlList);
+  return (
+    <EditDialog title="Access control list" wide current={current} next={() => ({ ...acl, AccessControlList: grants })}>
+      {grants.map((grant, i) => {
+        const change = (to: Partial<docs.Grant>) => setGrants(grants.with(i, { ...grant, ...to }));
+        const { URI, ID = "" } = grant.Grantee;
+        return (
+          <div class="row grant" key={i}>
+            <Select
+              label={`Grantee ${i + 1}`}
+              value={URI ?? ""}
+              onChange={(to) => change({ Grantee: to ? { URI: to } : { ID: "" } })}
+              options={[["", ID === acl.Owner.ID ? "Bucket owner" : "An account"], ...Object.entries(groups)]}
+            />
+            {!URI && (
+              <Input
+                label={`Canonical ID of grantee ${i + 1}`}
+                placeholder="Canonical ID"
+                mono
+                required
+                value={ID}
+                onChange={(to) => change({ Grantee: { ID: to.trim() } })}
+              />
+            )}
+            <Select
+              label={`Permission ${i + 1}`}
+              value={grant.Permission}
+              onChange={(to) => change({ Permission: to })}
+              options={Object.entries(permissions)}
+            />
+            <Button
+              kind="quiet"
+              icon={X}
+              label={`Remove grant ${i + 1}`}
+              onClick={() => setGrants(grants.toSpliced(i, 1))}
+            />
+          </div>
+        );
+      })}
+      <div>
+        <Button icon={Plus} onClick={() => setGrants([...grants, { Grantee: { ID: "" }, Permission: "READ" }])}>
+          Add grant
+        </Button>
+      </div>
+    </EditDialog>
+  );
+}
+
+function aclSummary(acl: docs.ACL | undefined) {
+  const others = acl?.AccessControlList.filter((g) => g.Grantee.ID !== acl.Owner.ID) ?? [];
+  if (others.length === 0) return <Off>Only the owner</Off>;
+  return others.map(({ Grantee: { URI = "" }, Permission }, i) => (
+    <Badge key={i} tone={URI.includes("global") ? "warn" : undefined}>
+      {groups[URI] ?? "Another account"}: {Permission}
+    </Badge>
+  ));
+}
+
+function Policy({ bucket }: { bucket: string }) {
+  const query = useSetting(bucket, docs.policy);
+  const info = useQuery((signal) => findBucket(bucket, signal), [bucket]);
+  const current = query.data;
+  const needs = { action: docs.policy.action, resource: bucket };
+  const open = (Edit: typeof EditPolicy) => () => current && openDialog(<Edit current={current} />);
+  const byPolicy = parsePolicy(current?.value).Statement.some(allowsEveryone);
+  const state = () => {
+    if (info.data?.Public)
+      return <Status tone="warn">{byPolicy ? "Public by its policy" : "Public by its ACL"}</Status>;
+    return byPolicy ? (
+      <Status tone="info">The policy has statements for everyone</Status>
+    ) : (
+      <Status tone="good">Private</Status>
+    );
+  };
+  return (
+    <>
+      <Card title="Who can use this bucket" flush>
+        <Row
+          title="Public access"
+          about="Lets anyone download objects without credentials."
+          value={<RowValue query={query}>{state}</RowValue>}
+        >
+          <Button
+            icon={byPolicy ? Lock : Globe}
+            needs={needs}
+            disabled={!current}
+            onClick={open(byPolicy ? MakePrivate : MakePublic)}
+          >
+            {byPolicy ? "Make private" : "Make public"}
+          </Button>
+        </Row>
+        <SettingRow
+          bucket={bucket}
+          setting={docs.accessBlock}
+          Edit={EditBlock}
+          title="Block Public Access"
+          about="Overrides policies and ACLs that would make data public."
+          summary={blockSummary}
+        />
+        <SettingRow
+          bucket={bucket}
+          setting={docs.ownership}
+          Edit={EditOwnership}
+          title="Object ownership"
+          about="Decides who owns objects that other accounts write."
+          summary={(v) => (v ? owners.find(([name]) => name === v.Rules[0]?.ObjectOwnership)?.[1] : <Off>Not set</Off>)}
+        />
+        <SettingRow
+          bucket={bucket}
+          setting={docs.acl}
+          Edit={EditACL}
+          title="Access control list"
+          about="Grants other accounts or everyone access to the bucket."
+          summary={aclSummary}
+        />
+      </Card>
+      <Card
+        title="Bucket policy"
+        description="Allows or denies requests by user, account, key prefix and condition."
+        actions={
+          current?.value && (
+            <>
+              <Button icon={Pencil} needs={needs} onClick={open(EditPolicy)}>
+                Edit and test
+              </Button>
+              <Button
+                class="bad"
+                needs={{ action: "s3:DeleteBucketPolicy", resource: bucket }}
+                onClick={open(DeletePolicy)}
+              >
+                Delete
+              </Button>
+            </>
+          )
+        }
+      >
+        <Loaded query={query} rows={3}>
+          {({ value }) =>
+            value ? (
+              <CodeBlock text={pretty(value)} label="Copy policy" />
+            ) : (
+              <Empty
+                icon={ScrollText}
+                title="No bucket policy"
+                action={
+                  <Button icon={Plus} needs={needs} onClick={open(EditPolicy)}>
+                    Write a policy
+                  </Button>
+                }
+              >
+                The policies of this account's users and the ACLs decide every request.
+              </Empty>
+            )
+          }
+        </Loaded>
+      </Card>
+    </>
+  );
+}
+
+export function Access({ name }: { name: string }) {
+  return (
+    <SettingsTab name={name}>
+      <Policy bucket={name} />
+    </SettingsTab>
+  );
+}

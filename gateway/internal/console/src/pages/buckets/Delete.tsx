@@ -1,0 +1,52 @@
+import { Eraser, Trash2 } from "lucide";
+import { aws } from "../../lib/command";
+import { href, navigate } from "../../lib/router";
+import { s3 } from "../../lib/s3";
+import { Button } from "../../ui/Button";
+import { FormDialog, openDialog } from "../../ui/Dialog";
+import { Row } from "./Editor";
+
+function DeleteBucket({ bucket }: { bucket: string }) {
+  const remove = async () => {
+    await s3({ method: "DELETE", bucket });
+    navigate(href(["buckets"]));
+  };
+  return (
+    <FormDialog
+      title="Delete bucket"
+      submit="Delete bucket"
+      danger
+      confirm={bucket}
+      done={`Deleted ${bucket}`}
+      onSubmit={remove}
+      command={aws(["s3api", "delete-bucket"], { bucket })}
+    >
+      <p>
+        The bucket, its policy and its settings are deleted for good, and anybody can then take its name. It must be
+        empty.
+      </p>
+    </FormDialog>
+  );
+}
+
+export function DeleteRows({ bucket }: { bucket: string }) {
+  return (
+    <>
+      <Row title="Empty the bucket" about="Deletes all objects, with all their versions.">
+        <Button icon={Eraser} class="bad" needs={{ action: "s3:DeleteObject", resource: bucket }}>
+          Empty
+        </Button>
+      </Row>
+      <Row title="Delete the bucket" about="Deletes the empty bucket and its settings.">
+        <Button
+          icon={Trash2}
+          class="bad"
+          needs={{ action: "s3:DeleteBucket", resource: bucket }}
+          onClick={() => openDialog(<DeleteBucket bucket={bucket} />)}
+        >
+          Delete
+        </Button>
+      </Row>
+    </>
+  );
+}

@@ -1,0 +1,138 @@
+// Shows one setting of a bucket, and edits it in a dialog.
+import { Pencil } from "lucide";
+import type { ComponentChildren } from "preact";
+import { useRef, useState } from "preact/hooks";
+import { isDenied, messageOf } from "../../lib/http";
+import { type Query, useQuery } from "../../lib/query";
+import { Button } from "../../ui/Button";
+import { CodeBlock } from "../../ui/Command";
+import { FormDialog, openDialog } from "../../ui/Dialog";
+import { Field, Input } from "../../ui/Field";
+import { Loaded } from "../../ui/States";
+import type { Setting } from "./documents";
+
+/** A setting of one bucket, with the value that the user has seen. */
+export interface Current<T> {
+  bucket: string;
+  setting: Setting<T>;
+  value: T | undefined;
+}
+
+export const useSetting = <T,>(bucket: string, setting: Setting<T>): Query<Current<T>> =>
+  useQuery(async (signal) => ({ bucket, setting, value: await setting.load(bucket, signal) }), [bucket]);
+
+interface EditProps<T> {
+  current: Current<T>;
+  title: string;
+  /** Makes the new value from the form. It throws if the form is not valid. */
+  next: () => T | undefined;
+  submit?: string;
+  danger?: boolean;
+  confirm?: string;
+  wide?: boolean;
+  children: ComponentChildren;
+}
+
+/** Reads the setting again before it saves. If somebody else has changed it, it shows their value first. */
+export function EditDialog<T>({
+  current: { bucket, setting, value },
+  next,
+  submit = "Save",
+  children,
+  ...rest
+}: EditProps<T>) {
+  const seen = useRef(value);
+  const [theirs, setTheirs] = useState<string>();
+  const save = async () => {
+    const wanted = next();
+    const now = await setting.load(bucket);
+    if (JSON.stringify(now) !== JSON.stringify(seen.current)) {
+      seen.current = now;
+      setTheirs(typeof now === "string" ? now : (JSON.stringify(now, null, 2) ?? "(removed)"));
+      throw new Error("Somebody else changed this setting to the value above. Submit again to replace it, or cancel.");
+    }
+    await setting.save(bucket, wanted);
+  };
+  return (
+    <FormDialog {...rest} submit={submit} onSubmit={save} done="Saved" command={() => setting.command(bucket, next())}>
+      {children}
+      {theirs && <CodeBlock text={theirs} />}
+    </FormDialog>
+  );
+}
+
+interface RowProps<T> {
+  bucket: string;
+  setting: Setting<T>;
+  title: string;
+  about: string;
+  summary: (value: T | undefined) => ComponentChildren;
+  Edit: (props: { current: Current<T> }) => ComponentChildren;
+}
+
+/** A line in a list of settings: what it is for, its value, and a button that edits it. */
+export function SettingRow<T>({ bucket, setting, title, about, summary, Edit }: RowProps<T>) {
+  const query = useSetting(bucket, setting);
+  const current = query.data;
+  return (
+    <Row title={title} about={about} value={<RowValue query={query}>{({ value }) => summary(value)}</RowValue>}>
+      <Button
+        icon={Pencil}
+        label={`Edit ${title.toLowerCase()}`}
+        disabled={!current}
+        needs={{ action: setting.action, resource: bucket }}
+        onClick={() => current && openDialog(<Edit current={current} />)}
+      >
+        Edit
+      </Button>
+    </Row>
+  );
+}
+
+export function RowValue<T>({ query, children }: { query: Query<T>; children: (data: T) => ComponentChildren }) {
+  if (isDenied(query.error)) return <span class="muted small">No permission: {messageOf(query.error)}</span>;
+  return (
+    <Loaded query={query} rows={1}>
+      {children}
+    </Loaded>
+  );
+}
+
+export function Row(props: { title: string; about: string; value?: ComponentChildren; children: ComponentChildren }) {
+  return (
+    <div class="setting">
+      <div>
+        <h3>{props.title}</h3>
+        <p class="hint">{props.about}</p>
+      </div>
+      <div class="setting-value">{props.value}</div>
+      <div class="row wrap">{props.children}</div>
+    </div>
+  );
+}
+
+export const Off = ({ children = "Off" }: { children?: string }) => <span class="muted">{children}</span>;
+
+interface NumberProps {
+  label: string;
+  hint?: string;
+  min?: number;
+  required?: boolean;
+  value: number | undefined;
+  onChange: (value: number | undefined) => void;
+}
+
+/** A whole number. An empty field is undefined. */
+export function NumberField({ label, hint, min = 1, required, value, onChange }: NumberProps) {
+  return (
+    <Field label={label} hint={hint}>
+      <Input
+        type="number"
+        min={min}
+        required={required}
+        value={String(value ?? "")}
+        onChange={(v) => onChange(v ? Number(v) : undefined)}
+      />
+    </Field>
+  );
+}

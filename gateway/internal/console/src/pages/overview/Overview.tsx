@@ -1,0 +1,201 @@
+import { Boxes, Database, HardDrive, KeyRound, Plug, Server, Upload } from "lucide";
+import { op } from "../../lib/admin";
+import { type Bucket, listBuckets } from "../../lib/buckets";
+import { aws, minikv } from "../../lib/command";
+import { bytes, count, duration, plural } from "../../lib/format";
+import { healthOf, useStatus } from "../../lib/health";
+import { isDenied } from "../../lib/http";
+import type { HistoryAnswer, StatusAnswer } from "../../lib/ops.gen";
+import { useQuery } from "../../lib/query";
+import { href } from "../../lib/router";
+import { session } from "../../lib/session";
+import { Button, LinkButton } from "../../ui/Button";
+import { CommandBlock } from "../../ui/Command";
+import { Icon } from "../../ui/Icon";
+import { Card, Page } from "../../ui/Page";
+import { Loaded } from "../../ui/States";
+import { Badge, Copyable, Facts, Meter, Size, Stat } from "../../ui/Values";
+import { createBucket } from "../buckets/CreateBucket";
+import { Charts, MissingNodes, useHistory } from "../cluster/Charts";
+import { Health } from "../cluster/Health";
+import { JobTable } from "../cluster/Jobs";
+import { MoveProgress } from "../cluster/Rebalance";
+import "./overview.css";
+
+/** Extrapolates the growth of the last day. It needs an hour of history. */
+function secondsUntilFull({ times, total, incomplete }: HistoryAnswer): number | undefined {
+  const points = times.flatMap((time, i) => {
+    const [used, free] = [total.used_bytes[i], total.free_bytes[i]];
+    return typeof used === "number" && typeof free === "number" && !incomplete[i] ? { time, used, free } : [];
+  });
+  const [first, last] = [points[0], points.at(-1)];
+  if (!first || !last || last.time - first.time < 3600 || last.used <= first.used) return undefined;
+  return (last.free * (last.time - first.time)) / (last.used - first.used);
+}
+
+function Totals({ status: { counts, volumes, nodes, leader, replication } }: { status: StatusAnswer }) {
+  const day = useQuery((signal) => op("metrics/history", { seconds: 86400, points: 288 }, signal), []);
+  const left = day.data && secondsUntilFull(day.data);
+  const up = volumes.filter((v) => v.up);
+  const [used, free] = [up.reduce((sum, v) => sum + v.used, 0), up.reduce((sum, v) => sum + v.free, 0)];
+  const unknown = "Unknown without a leader";
+  return (
+    <div class="stats">
+      <Stat label="Stored" icon={Database} value={counts ? bytes(counts.bytes) : "–"}>
+        {counts
+          ? `in ${plural(counts.buckets, "bucket")}, ${plural(replication, "copy", "copies")} of each object`
+          : unknown}
+      </Stat>
+      <Stat label="Objects" icon={Boxes} value={counts ? count(counts.objects) : "–"}>
+        {counts ? plural(counts.uploads, "incomplete upload") : unknown}
+      </Stat>
+      <Stat label="Free disk space" icon={HardDrive} value={up.length > 0 ? bytes(free) : "–"}>
+        <Meter value={used} max={used + free} label="Disk space in use" warn />
+        {bytes(used)} used{up.length < volumes.length && " on reachable volumes"}
+        {left !== undefined && left < 365 * 86400 && `; full in about ${duration(left)}`}
+      </Stat>
+      <Stat label="Nodes up" icon={Server} value={`${nodes.filter((n) => n.up).length} of ${nodes.length}`}>
+        {nodes.length === 1 ? "One process" : leader ? `${leader} is the leader` : "No leader"}
+      </Stat>
+    </div>
+  );
+}
+
+function FirstSteps({ bucket }: { bucket?: string }) {
+  const steps = [
+    {
+      icon: Database,
+      title: "Create a bucket",
+      text: "A bucket holds objects.",
+      action: (
+        <Button kind={bucket ? "plain" : "primary"} onClick={createBucket}>
+          Create bucket
+        </Button>
+      ),
+    },
+    {
+      icon: Upload,
+      title: "Upload files",
+      text: "Drop files or folders into a bucket.",
+      action: <LinkButton href={href(bucket ? ["buckets", bucket] : ["buckets"])}>Open buckets</LinkButton>,
+    },
+    {
+      icon: KeyRound,
+      title: "Create an access key",
+      text: "Give each application a user of its own.",
+      action: <LinkButton href={href(["users"])}>Open users</LinkButton>,
+    },
+  ];
+  return (
+    <Card title="Get started">
+      <ol class="steps">
+        {steps.map(({ icon, title, text, action }) => (
+          <li key={title}>
+            <span class="empty-icon">
+              <Icon icon={icon} size={20} />
+            </span>
+            <div class="stack tight">
+              <div>
+                <h3>{title}</h3>
+                <p class="hint">{text}</p>
+              </div>
+              <div>{action}</div>
+            </div>
+          </li>
+        ))}
+      </ol>
+    </Card>
+  );
+}
+
+function Largest({ buckets }: { buckets: Bucket[] }) {
+  const sized = buckets.map((b) => ({ name: b.Name, size: b.Usage?.Bytes ?? 0 })).sort((a, b) => b.size - a.size);
+  if (sized.length === 0) return <p class="muted">There are no buckets yet.</p>;
+  return (
+    <div class="largest">
+      {sized.slice(0, 5).map(({ name, size }) => (
+        <div key={name}>
+          <a href={href(["buckets", name])}>{name}</a>
+          <Meter value={size} max={sized[0]?.size ?? 0} label={`Size of ${name}`} />
+          <Size value={size} />
+        </div>
+      ))}
+    </div>
+  );
+}
+
+export function Overview() {
+  const status = useStatus();
+  const history = useHistory(3600);
+  const buckets = useQuery(listBuckets, [], { poll: 30_000 });
+  const jobs = useQuery((signal) => op("job/list", {}, signal), [], { poll: 5000 });
+  const running = jobs.data?.jobs.filter((job) => job.state === "running") ?? [];
+  const moves = status.data?.rebalance;
+  const health = healthOf(status);
+  const { s3_url, region } = session();
+  return (
+    <Page
+      title="Overview"
+      command={minikv(["status"])}
+      badges={status.data && <Badge tone={health.tone}>{health.word}</Badge>}
+    >
+      <Loaded query={status} rows={3}>
+        {(s) => (
+          <>
+            <Health status={s} />
+            <Totals status={s} />
+            {s.counts?.objects === 0 && <FirstSteps bucket={buckets.data?.[0]?.Name} />}
+          </>
+        )}
+      </Loaded>
+      {moves && moves.moving + moves.planned > 0 && (
+        <Card title="Moving data" actions={<LinkButton href={href(["rebalance"])}>Details</LinkButton>}>
+          <MoveProgress moves={moves} />
+        </Card>
+      )}
+      {running.length > 0 && (
+        <Card title="Running jobs" flush>
+          <JobTable jobs={running} />
+        </Card>
+      )}
+      {!isDenied(history.error) && (
+        <Loaded query={history} rows={4}>
+          {(h) => (
+            <>
+              <MissingNodes missing={h.missing} />
+              <Charts history={h} series={h.total} names={["Requests", "Throughput", "Latency", "Errors"]} />
+            </>
+          )}
+        </Loaded>
+      )}
+      <div class="columns">
+        <Card
+          title="Largest buckets"
+          actions={
+            <LinkButton kind="quiet" href={href(["buckets"])}>
+              All buckets
+            </LinkButton>
+          }
+        >
+          <Loaded query={buckets}>{(all) => <Largest buckets={all} />}</Loaded>
+        </Card>
+        <Card
+          title="Connect a client"
+          actions={
+            <LinkButton kind="quiet" icon={Plug} href={href(["keys"])}>
+              Access keys
+            </LinkButton>
+          }
+        >
+          <Facts
+            rows={[
+              ["S3 endpoint", <Copyable key="s3" value={s3_url} label="the endpoint" />],
+              ["Region", <code key="region">{region || "us-east-1"}</code>],
+            ]}
+          />
+          <CommandBlock command={aws(["s3", "ls"])} />
+        </Card>
+      </div>
+    </Page>
+  );
+}
