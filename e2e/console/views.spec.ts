@@ -59,7 +59,7 @@ const overflowing = () =>
 
 for (const { seed, views } of [buckets, objects, access, live, cluster]) {
   let seeded: Promise<unknown> | undefined;
-  for (const view of views) {
+  for (const view of views.filter(({ extra }) => !extra || full || pictures)) {
     test(view.name, async () => {
       seeded ??= seed?.(store);
       await seeded;

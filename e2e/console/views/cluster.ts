@@ -1,3 +1,56 @@
+import type { Page } from "@playwright/test";
+import type { Store } from "../harness/store";
+import { expect } from "../harness/test";
 import type { Views } from "./view";
 
-export const cluster: Views = { views: [] };
+const click = (name: string) => (page: Page) => page.getByRole("button", { name }).first().click();
+
+async function seed(store: Store): Promise<void> {
+  await store.admin("job/start", { operation: "verify", request: { deep: true } });
+  await store.admin("job/start", { operation: "compact" });
+  await store.s3Request("DELETE", "backups", "postgres/orders-2026-11-10.dump.zst", {
+    as: { accessKey: "stranger", secretKey: "unknown" },
+  });
+  await expect.poll(() => store.s3("GET", "audit-log")).toContain(".jsonl");
+}
+
+export const cluster: Views = {
+  seed,
+  views: [
+    { name: "overview", route: "#/", shows: "Largest buckets" },
+    { name: "nodes", route: "#/nodes", shows: "In service" },
+    { name: "node-add", route: "#/nodes", shows: "In service", open: click("Add node"), extra: true },
+    { name: "rebalance", route: "#/rebalance", shows: "Balance of the volumes" },
+    { name: "maintenance", route: "#/maintenance", shows: "Objects checked" },
+    {
+      name: "job",
+      route: "#/maintenance",
+      shows: "Objects checked",
+      open: (page) => page.getByRole("link", { name: "Verification" }).click(),
+      extra: true,
+    },
+    { name: "metrics", route: "#/metrics", shows: "Cores in use" },
+    { name: "settings", route: "#/settings", shows: "audit.bucket" },
+    { name: "audit", route: "#/audit", shows: "PutObject" },
+    {
+      name: "nodes-denied",
+      route: "#/nodes",
+      shows: "You do not have permission",
+      before: (page) =>
+        page.route("**/api/status", (route) =>
+          route.fulfill({
+            status: 403,
+            json: { code: "AccessDenied", message: "You need the permission admin:ServerInfo." },
+          }),
+        ),
+    },
+    // This view is the last, because it stops a node.
+    {
+      name: "overview-degraded",
+      route: "#/",
+      shows: "What to do",
+      before: async (_, store) => store.nodes[2]?.kill(),
+      extra: true,
+    },
+  ],
+};

@@ -12,6 +12,8 @@ export interface View {
   before?: (page: Page, store: Store) => Promise<unknown>;
   /** Brings the loaded page into the state, for example by opening a dialog. */
   open?: (page: Page, store: Store) => Promise<unknown>;
+  /** Leaves the view out of the default run, to save time. */
+  extra?: boolean;
 }
 
 export interface Views {
