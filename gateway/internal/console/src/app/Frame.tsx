@@ -102,7 +102,7 @@ export function Frame() {
             </span>
           )}
           {areas.map(({ TopBar }, i) => TopBar && <TopBar key={i} />)}
-          <button type="button" class="search" aria-label="Search" aria-keyshortcuts="Control+K" onClick={openPalette}>
+          <button type="button" class="search" aria-keyshortcuts="Control+K" onClick={openPalette}>
             <Icon icon={Search} />
             <span>Search</span>
             <kbd>Ctrl K</kbd>
