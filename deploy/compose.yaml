@@ -1,4 +1,5 @@
-# A cluster of three nodes behind a load balancer, with Prometheus. See docs/guides/containers.md.
+# A cluster of three nodes behind a load balancer, with Prometheus, Grafana and Jaeger. See
+# docs/guides/containers.md.
 # Its one machine is a single point of failure; docs/guides/cluster.md describes three hosts.
 #
 #   make image && docker load -i bin/minikv-image-amd64.tar
@@ -22,6 +23,9 @@ x-settings: &settings
   # All clients connect through the load balancer.
   MINIKV_TRUSTED_PROXIES: &inside 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
   MINIKV_CONNECTIONS_EXEMPT: *inside
+  OTEL_EXPORTER_OTLP_ENDPOINT: http://jaeger:4318
+  OTEL_TRACES_SAMPLER: parentbased_traceidratio
+  OTEL_TRACES_SAMPLER_ARG: ${TRACE_RATIO:-0.1} # the share of the requests that is traced
 
 services:
   node1:
@@ -47,8 +51,36 @@ services:
   prometheus:
     image: prom/prometheus:v3.8.0
     restart: unless-stopped
+    command:
+      - --config.file=/etc/prometheus/prometheus.yml
+      - --storage.tsdb.path=/prometheus
+      - --enable-feature=exemplar-storage
     ports: ["127.0.0.1:9090:9090"]
-    volumes: ["./compose/prometheus.yml:/etc/prometheus/prometheus.yml:ro", "prometheus:/prometheus"]
+    volumes:
+      - ./compose/prometheus.yml:/etc/prometheus/prometheus.yml:ro
+      - ./prometheus/rules.yaml:/etc/prometheus/rules.yaml:ro
+      - prometheus:/prometheus
+
+  grafana: # read-only, without sign-in
+    image: grafana/grafana:12.3.0
+    restart: unless-stopped
+    depends_on: [prometheus]
+    ports: ["127.0.0.1:3000:3000"]
+    environment:
+      GF_AUTH_ANONYMOUS_ENABLED: "true"
+      GF_AUTH_DISABLE_LOGIN_FORM: "true"
+      GF_AUTH_BASIC_ENABLED: "false"
+      GF_ANALYTICS_REPORTING_ENABLED: "false"
+      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/dashboards/minikv.json
+    volumes:
+      - ./compose/grafana-datasources.yaml:/etc/grafana/provisioning/datasources/minikv.yaml:ro
+      - ./compose/grafana-dashboards.yaml:/etc/grafana/provisioning/dashboards/minikv.yaml:ro
+      - ./grafana/minikv.json:/etc/grafana/dashboards/minikv.json:ro
+
+  jaeger: # keeps the latest traces in memory
+    image: jaegertracing/jaeger:2.12.0
+    restart: unless-stopped
+    ports: ["127.0.0.1:16686:16686"]
 
 volumes:
   node1:

@@ -1,5 +1,7 @@
 global:
   scrape_interval: 15s
+  evaluation_interval: 15s
+rule_files: [../prometheus/rules.yaml] # relative to this file, here and in the container
 scrape_configs:
   - job_name: minikv
     static_configs:

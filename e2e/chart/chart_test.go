@@ -28,6 +28,8 @@ clusterTLS: {secretName: minikv-nodes}
 service: {type: LoadBalancer, annotations: {a: b}}
 ingress: {enabled: true, className: nginx, annotations: {a: b}, hosts: [s3.example.com], tlsSecretName: web}
 serviceMonitor: {enabled: true, labels: {release: prometheus}}
+prometheusRule: {enabled: true, labels: {release: prometheus}}
+grafanaDashboard: {enabled: true, annotations: {grafana_folder: Storage}}
 antiAffinity: hard
 nodeSelector: {disk: nvme}
 tolerations: [{key: storage, operator: Exists}]

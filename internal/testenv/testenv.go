@@ -29,6 +29,8 @@ var sources = map[string]string{
 	"mkfs.ext4":      "apt install e2fsprogs",
 	"nginx":          "apt install nginx",
 	"openssl":        "apt install openssl",
+	"jaeger":         "go build github.com/jaegertracing/jaeger/cmd/jaeger in e2e/jaeger",
+	"prometheus":     "apt install prometheus",
 	"promtool":       "apt install prometheus",
 	"rclone":         "apt install rclone",
 	"s3cmd":          "apt install s3cmd",

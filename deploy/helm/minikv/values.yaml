@@ -65,6 +65,13 @@ serviceMonitor:
   enabled: false          # for the Prometheus operator; /metrics is then open to the whole cluster
   interval: 30s
   labels: {}
+prometheusRule:
+  enabled: false          # alerting rules for the Prometheus operator; they need the ServiceMonitor
+  labels: {}
+grafanaDashboard:
+  enabled: false          # a ConfigMap that Grafana's dashboard sidecar finds by its label
+  labels: {grafana_dashboard: "1"}
+  annotations: {}
 
 resources:
   requests: {cpu: 100m, memory: 512Mi}

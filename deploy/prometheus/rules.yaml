@@ -1,0 +1,182 @@
+# Alerting rules for minikv. See docs/guides/monitoring.md.
+#
+# They apply to every scrape job whose name contains "minikv", and assume one job for each cluster.
+# The Helm chart replaces that matcher with the job of its release, so every selector must have it.
+# rules_test.yaml fires each alert: promtool test rules deploy/prometheus/rules_test.yaml
+groups:
+  - name: minikv
+    rules:
+      - alert: MinikvNodeDown
+        expr: up{job=~".*minikv.*"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A node does not answer scrapes.
+          remedy: >-
+            Start the node, or check its network. "minikv status" on another node names the cause.
+      - alert: MinikvNoTargets
+        expr: absent(up{job=~".*minikv.*"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus has no minikv target.
+          remedy: Add the nodes to a scrape job whose name contains "minikv".
+      - alert: MinikvNodeUnreachable
+        # Also covers a node that has disappeared from service discovery.
+        expr: max by (job, role) (minikv_cluster_nodes{job=~".*minikv.*",state="down"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The Raft leader gets no heartbeats from a node.
+          remedy: >-
+            "minikv node list" shows the node. Start it, or remove it with "minikv node remove".
+      - alert: MinikvNoLeader
+        expr: max by (job) (minikv_raft_leader{job=~".*minikv.*"}) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: There is no Raft leader. All reads and writes fail.
+          remedy: Start a majority of the coordinators, and check the network between them.
+      - alert: MinikvHighErrorRate
+        # 501 is the answer to an operation that minikv does not implement.
+        expr: |
+          sum by (job) (
+            rate(minikv_s3_requests_total{job=~".*minikv.*",status=~"5..",status!="501"}[5m])
+          ) / sum by (job) (rate(minikv_s3_requests_total{job=~".*minikv.*"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: More than 5 % of S3 requests fail with a server error.
+          remedy: >-
+            "minikv trace --errors" shows the requests, and "minikv status" the state of the nodes.
+      - alert: MinikvHighLatency
+        # GetObject and PutObject are left out: their time depends on the size and on the client.
+        expr: |
+          histogram_quantile(0.99, sum by (job, operation, le) (rate(
+            minikv_s3_request_seconds_bucket{job=~".*minikv.*",
+              operation=~"HeadObject|DeleteObject|ListObjects.*"}[5m]
+          ))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The 99th percentile latency of a metadata operation is above 1 s.
+          remedy: >-
+            Look for a slow disk or node in the dashboard, or open the trace of a slow request.
+      - alert: MinikvDiskFull
+        expr: |
+          minikv_coordinator_storage_full{job=~".*minikv.*"} == 1
+          or minikv_volume_full{job=~".*minikv.*"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: A disk is full and rejects writes.
+          remedy: Delete objects and run "minikv compact", enlarge the disk, or add a node.
+      - alert: MinikvDiskFillingUp
+        expr: predict_linear(minikv_volume_free_bytes{job=~".*minikv.*"}[6h], 4 * 86400) < 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: At the rate of the last 6 hours, a disk will be full within 4 days.
+          remedy: Enlarge the disk, add a node, or expire objects with lifecycle rules.
+      - alert: MinikvUnrepairableData
+        expr: minikv_repair_unrepairable{job=~".*minikv.*"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: No volume has an intact copy of a blob.
+          remedy: Start all volumes that are down. "minikv verify" lists the affected objects.
+      - alert: MinikvRepairStalled
+        expr: |
+          minikv_meta_under_replicated{job=~".*minikv.*"} > 0
+          and delta(minikv_meta_under_replicated{job=~".*minikv.*"}[10m]) >= 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Replicas are missing, and their number is not falling.
+          remedy: Start or replace the volume that is down or full, then run "minikv repair".
+      - alert: MinikvCorruptBlobs
+        expr: minikv_volume_bad_blobs{job=~".*minikv.*"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Corrupt replicas are not being repaired.
+          remedy: Run "minikv repair", and check the disk.
+      - alert: MinikvScrubOverdue
+        # Two rounds. A round reads the volume at 4 MiB/s, then pauses for an hour.
+        expr: |
+          time() - (minikv_volume_scrub_last_round_timestamp_seconds{job=~".*minikv.*"} > 0)
+          > 2 * (minikv_volume_segment_bytes{job=~".*minikv.*"} / 4194304 + 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: A volume is not being checked for bit rot.
+          remedy: >-
+            Look for read errors in the log of the node, and check whether its disk is overloaded.
+      - alert: MinikvGarbageCollectionStalled
+        expr: |
+          (minikv_volume_in_doubt_oldest_epoch{job=~".*minikv.*"} > 0)
+          < minikv_volume_horizon_epoch{job=~".*minikv.*"}
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Orphaned blobs are not being deleted.
+          remedy: >-
+            Check that the volume reaches the coordinators. After a restore, run "minikv resume".
+      - alert: MinikvRebalanceBlocked
+        expr: minikv_moves_blocked{job=~".*minikv.*"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Shards need to move and cannot, because volumes are down, full or too few.
+          remedy: >-
+            "minikv rebalance status" gives the reason. Start the volumes, or add a node.
+      - alert: MinikvVolumeSlow
+        expr: minikv_rebalance_volume_slow{job=~".*minikv.*"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Requests avoid a volume because it is much slower than the others.
+          remedy: Check its disk and network. To replace the disk, run "minikv node drain" first.
+      - alert: MinikvMetadataDiffers
+        expr: minikv_coordinator_metadata_differs{job=~".*minikv.*"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The metadata of a coordinator differs from that of the others.
+          remedy: Take a backup, then replace the coordinator that "minikv status" names.
+      - alert: MinikvSettingsDiffer
+        # Choose a duration that is longer than a rolling restart.
+        expr: minikv_cluster_setting_differs{job=~".*minikv.*"} == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Nodes disagree on a setting that must be the same.
+          remedy: >-
+            "minikv status" names the nodes. Correct the setting and restart them.
+      - alert: MinikvCertificateExpiring
+        expr: minikv_certificate_expiry_seconds{job=~".*minikv.*"} < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: A TLS certificate expires within 30 days.
+          remedy: Replace the file with a renewed certificate.
+      - alert: MinikvClockSkew
+        expr: abs(minikv_node_clock_ahead_seconds{job=~".*minikv.*"}) > 60
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of a node is wrong.
+          remedy: Synchronize the clock with NTP.
+      - alert: MinikvOldMultipartUploads
+        expr: minikv_meta_upload_oldest_seconds{job=~".*minikv.*"} > 3 * 86400
+        labels: {severity: info}
+        annotations:
+          summary: Incomplete multipart uploads are occupying space.
+          remedy: Abort them, or add a lifecycle rule with AbortIncompleteMultipartUpload.
+      - alert: MinikvAuditRecordsLost
+        expr: increase(minikv_audit_lines_total{job=~".*minikv.*",result!="written"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Audit log records were dropped or could not be delivered.
+          remedy: Check the file, webhook or bucket that the label "sink" names.
+      - alert: MinikvSpansLost
+        expr: rate(minikv_tracing_spans_total{job=~".*minikv.*",result!="exported"}[5m]) > 0
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: Trace spans do not reach the collector.
+          remedy: Check the collector, or lower OTEL_TRACES_SAMPLER_ARG.

@@ -1,0 +1,367 @@
+# Fires each alert of rules.yaml, and checks that a healthy job does not:
+# promtool test rules deploy/prometheus/rules_test.yaml
+rule_files: [rules.yaml]
+evaluation_interval: 15m # keeps the run short
+tests:
+  - name: MinikvNodeDown
+    interval: 1m
+    input_series:
+      - series: 'up{job="minikv",instance="n1"}'
+        values: 0x200
+      - series: 'up{job="minikv-healthy",instance="n1"}'
+        values: 1x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvNodeDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv, instance: n1}
+            exp_annotations:
+              summary: A node does not answer scrapes.
+              remedy: >-
+                Start the node, or check its network. "minikv status" on another node names the
+                cause.
+  - name: MinikvNoTargets
+    interval: 1m
+    input_series:
+      - series: 'up{job="minikv",instance="n1"}'
+        values: 1x100 stale
+    alert_rule_test:
+      - {eval_time: 90m, alertname: MinikvNoTargets, exp_alerts: []}
+      - eval_time: 3h
+        alertname: MinikvNoTargets
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Prometheus has no minikv target.
+              remedy: Add the nodes to a scrape job whose name contains "minikv".
+  - name: MinikvNodeUnreachable
+    interval: 1m
+    input_series:
+      - series: 'minikv_cluster_nodes{job="minikv",instance="n1",role="volume",state="down"}'
+        values: 1x200
+      - series: 'minikv_cluster_nodes{job="minikv-healthy",instance="n1",role="volume",state="down"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvNodeUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, role: volume}
+            exp_annotations:
+              summary: The Raft leader gets no heartbeats from a node.
+              remedy: >-
+                "minikv node list" shows the node. Start it, or remove it with "minikv node remove".
+  - name: MinikvNoLeader
+    interval: 1m
+    input_series:
+      - series: 'minikv_raft_leader{job="minikv",instance="n1"}'
+        values: 0x200
+      - series: 'minikv_raft_leader{job="minikv-healthy",instance="n1"}'
+        values: 1x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv}
+            exp_annotations:
+              summary: There is no Raft leader. All reads and writes fail.
+              remedy: Start a majority of the coordinators, and check the network between them.
+  - name: MinikvHighErrorRate
+    interval: 1m
+    input_series:
+      - series: 'minikv_s3_requests_total{job="minikv",instance="n1",status="503"}'
+        values: 0+10x200
+      - series: 'minikv_s3_requests_total{job="minikv-healthy",instance="n1",status="503"}'
+        values: 0+1x200
+      - series: 'minikv_s3_requests_total{job="minikv",instance="n1",status="200"}'
+        values: 0+90x200
+      - series: 'minikv_s3_requests_total{job="minikv-healthy",instance="n1",status="200"}'
+        values: 0+99x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvHighErrorRate
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv}
+            exp_annotations:
+              summary: More than 5 % of S3 requests fail with a server error.
+              remedy: >-
+                "minikv trace --errors" shows the requests, and "minikv status" the state of the
+                nodes.
+  - name: MinikvHighLatency
+    interval: 1m
+    input_series:
+      - series: 'minikv_s3_request_seconds_bucket{job="minikv",instance="n1",operation="HeadObject",le="1"}'
+        values: 0+90x200
+      - series: 'minikv_s3_request_seconds_bucket{job="minikv-healthy",instance="n1",operation="HeadObject",le="1"}'
+        values: 0+100x200
+      - series: 'minikv_s3_request_seconds_bucket{job="minikv",instance="n1",operation="HeadObject",le="2.5"}'
+        values: 0+100x200
+      - series: 'minikv_s3_request_seconds_bucket{job="minikv-healthy",instance="n1",operation="HeadObject",le="2.5"}'
+        values: 0+100x200
+      - series: 'minikv_s3_request_seconds_bucket{job="minikv",instance="n1",operation="HeadObject",le="+Inf"}'
+        values: 0+100x200
+      - series: 'minikv_s3_request_seconds_bucket{job="minikv-healthy",instance="n1",operation="HeadObject",le="+Inf"}'
+        values: 0+100x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvHighLatency
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, operation: HeadObject}
+            exp_annotations:
+              summary: The 99th percentile latency of a metadata operation is above 1 s.
+              remedy: >-
+                Look for a slow disk or node in the dashboard, or open the trace of a slow request.
+  - name: MinikvDiskFull
+    interval: 1m
+    input_series:
+      - series: 'minikv_volume_full{job="minikv",instance="n1"}'
+        values: 1x200
+      - series: 'minikv_volume_full{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvDiskFull
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv, instance: n1}
+            exp_annotations:
+              summary: A disk is full and rejects writes.
+              remedy: Delete objects and run "minikv compact", enlarge the disk, or add a node.
+  - name: MinikvDiskFillingUp
+    interval: 1m
+    input_series:
+      - series: 'minikv_volume_free_bytes{job="minikv",instance="n1"}'
+        values: 5000-1x200
+      - series: 'minikv_volume_free_bytes{job="minikv-healthy",instance="n1"}'
+        values: 9000-1x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvDiskFillingUp
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: At the rate of the last 6 hours, a disk will be full within 4 days.
+              remedy: Enlarge the disk, add a node, or expire objects with lifecycle rules.
+  - name: MinikvUnrepairableData
+    interval: 1m
+    input_series:
+      - series: 'minikv_repair_unrepairable{job="minikv",instance="n1"}'
+        values: 1x200
+      - series: 'minikv_repair_unrepairable{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvUnrepairableData
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv, instance: n1}
+            exp_annotations:
+              summary: No volume has an intact copy of a blob.
+              remedy: Start all volumes that are down. "minikv verify" lists the affected objects.
+  - name: MinikvRepairStalled
+    interval: 1m
+    input_series:
+      - series: 'minikv_meta_under_replicated{job="minikv",instance="n1"}'
+        values: 500x200
+      - series: 'minikv_meta_under_replicated{job="minikv-healthy",instance="n1"}'
+        values: 500-1x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvRepairStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: Replicas are missing, and their number is not falling.
+              remedy: Start or replace the volume that is down or full, then run "minikv repair".
+  - name: MinikvCorruptBlobs
+    interval: 1m
+    input_series:
+      - series: 'minikv_volume_bad_blobs{job="minikv",instance="n1"}'
+        values: 2x200
+      - series: 'minikv_volume_bad_blobs{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvCorruptBlobs
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: Corrupt replicas are not being repaired.
+              remedy: Run "minikv repair", and check the disk.
+  - name: MinikvScrubOverdue
+    interval: 1m
+    input_series:
+      - series: 'minikv_volume_scrub_last_round_timestamp_seconds{job="minikv",instance="n1"}'
+        values: 1x200
+      - series: 'minikv_volume_scrub_last_round_timestamp_seconds{job="minikv-healthy",instance="n1"}'
+        values: 9000x200
+      - series: 'minikv_volume_segment_bytes{job="minikv",instance="n1"}'
+        values: 4194304x200
+      - series: 'minikv_volume_segment_bytes{job="minikv-healthy",instance="n1"}'
+        values: 4194304x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvScrubOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: A volume is not being checked for bit rot.
+              remedy: >-
+                Look for read errors in the log of the node, and check whether its disk is
+                overloaded.
+  - name: MinikvGarbageCollectionStalled
+    interval: 1m
+    input_series:
+      - series: 'minikv_volume_in_doubt_oldest_epoch{job="minikv",instance="n1"}'
+        values: 3x200
+      - series: 'minikv_volume_in_doubt_oldest_epoch{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+      - series: 'minikv_volume_horizon_epoch{job="minikv",instance="n1"}'
+        values: 5x200
+      - series: 'minikv_volume_horizon_epoch{job="minikv-healthy",instance="n1"}'
+        values: 5x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvGarbageCollectionStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: Orphaned blobs are not being deleted.
+              remedy: >-
+                Check that the volume reaches the coordinators. After a restore, run "minikv
+                resume".
+  - name: MinikvRebalanceBlocked
+    interval: 1m
+    input_series:
+      - series: 'minikv_moves_blocked{job="minikv",instance="n1"}'
+        values: 4x200
+      - series: 'minikv_moves_blocked{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvRebalanceBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: Shards need to move and cannot, because volumes are down, full or too few.
+              remedy: >-
+                "minikv rebalance status" gives the reason. Start the volumes, or add a node.
+  - name: MinikvVolumeSlow
+    interval: 1m
+    input_series:
+      - series: 'minikv_rebalance_volume_slow{job="minikv",instance="n1"}'
+        values: 1x200
+      - series: 'minikv_rebalance_volume_slow{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvVolumeSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: Requests avoid a volume because it is much slower than the others.
+              remedy: >-
+                Check its disk and network. To replace the disk, run "minikv node drain" first.
+  - name: MinikvMetadataDiffers
+    interval: 1m
+    input_series:
+      - series: 'minikv_coordinator_metadata_differs{job="minikv",instance="n1"}'
+        values: 1x200
+      - series: 'minikv_coordinator_metadata_differs{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvMetadataDiffers
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv, instance: n1}
+            exp_annotations:
+              summary: The metadata of a coordinator differs from that of the others.
+              remedy: Take a backup, then replace the coordinator that "minikv status" names.
+  - name: MinikvSettingsDiffer
+    interval: 1m
+    input_series:
+      - series: 'minikv_cluster_setting_differs{job="minikv",instance="n1"}'
+        values: 1x200
+      - series: 'minikv_cluster_setting_differs{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvSettingsDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: Nodes disagree on a setting that must be the same.
+              remedy: >-
+                "minikv status" names the nodes. Correct the setting and restart them.
+  - name: MinikvCertificateExpiring
+    interval: 1m
+    input_series:
+      - series: 'minikv_certificate_expiry_seconds{job="minikv",instance="n1"}'
+        values: 86400x200
+      - series: 'minikv_certificate_expiry_seconds{job="minikv-healthy",instance="n1"}'
+        values: 7776000x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: A TLS certificate expires within 30 days.
+              remedy: Replace the file with a renewed certificate.
+  - name: MinikvClockSkew
+    interval: 1m
+    input_series:
+      - series: 'minikv_node_clock_ahead_seconds{job="minikv",instance="n1"}'
+        values: -90x200
+      - series: 'minikv_node_clock_ahead_seconds{job="minikv-healthy",instance="n1"}'
+        values: 2x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvClockSkew
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: The clock of a node is wrong.
+              remedy: Synchronize the clock with NTP.
+  - name: MinikvOldMultipartUploads
+    interval: 1m
+    input_series:
+      - series: 'minikv_meta_upload_oldest_seconds{job="minikv",instance="n1"}'
+        values: 300000x200
+      - series: 'minikv_meta_upload_oldest_seconds{job="minikv-healthy",instance="n1"}'
+        values: 3600x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvOldMultipartUploads
+        exp_alerts:
+          - exp_labels: {severity: info, job: minikv, instance: n1}
+            exp_annotations:
+              summary: Incomplete multipart uploads are occupying space.
+              remedy: Abort them, or add a lifecycle rule with AbortIncompleteMultipartUpload.
+  - name: MinikvAuditRecordsLost
+    interval: 1m
+    input_series:
+      - series: 'minikv_audit_lines_total{job="minikv",instance="n1",result="failed"}'
+        values: 0+1x200
+      - series: 'minikv_audit_lines_total{job="minikv-healthy",instance="n1",result="failed"}'
+        values: 7x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvAuditRecordsLost
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1, result: failed}
+            exp_annotations:
+              summary: Audit log records were dropped or could not be delivered.
+              remedy: Check the file, webhook or bucket that the label "sink" names.
+  - name: MinikvSpansLost
+    interval: 1m
+    input_series:
+      - series: 'minikv_tracing_spans_total{job="minikv",instance="n1",result="dropped"}'
+        values: 0+1x200
+      - series: 'minikv_tracing_spans_total{job="minikv-healthy",instance="n1",result="dropped"}'
+        values: 7x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvSpansLost
+        exp_alerts:
+          - exp_labels: {severity: info, job: minikv, instance: n1, result: dropped}
+            exp_annotations:
+              summary: Trace spans do not reach the collector.
+              remedy: Check the collector, or lower OTEL_TRACES_SAMPLER_ARG.

@@ -1,0 +1,48 @@
+package chart
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	monitoring "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
+	"github.com/stretchr/testify/require"
+	"helm.sh/helm/v3/pkg/chart/loader"
+	"helm.sh/helm/v3/pkg/chartutil"
+	corev1 "k8s.io/api/core/v1"
+)
+
+// TestAlertsAndDashboard: the chart offers the files of deploy/, with the rules limited to the
+// release's own job.
+func TestAlertsAndDashboard(t *testing.T) {
+	all := install(t, everything, nil)
+	dashboard, err := os.ReadFile("../../deploy/grafana/minikv.json")
+	require.NoError(t, err)
+	configMap := one[*corev1.ConfigMap](t, all, "minikv-dashboard")
+	require.JSONEq(t, string(dashboard), configMap.Data["minikv.json"])
+	require.Equal(t, "1", configMap.Labels["grafana_dashboard"])
+
+	source, err := os.ReadFile("../../deploy/prometheus/rules.yaml")
+	require.NoError(t, err)
+	rules := one[*monitoring.PrometheusRule](t, all, "").Spec.Groups[0].Rules
+	require.Len(t, rules, strings.Count(string(source), "- alert: "))
+	for _, r := range rules {
+		require.Contains(t, r.Expr.String(), `job="minikv",namespace="default"`, r.Alert)
+		require.NotContains(t, r.Expr.String(), "job=~", r.Alert)
+	}
+
+	// A package has the files themselves, not the links.
+	c, err := loader.LoadDir(chartDir)
+	require.NoError(t, err)
+	archive, err := chartutil.Save(c, filepath.Join(t.TempDir(), "out"))
+	require.NoError(t, err)
+	c, err = loader.LoadFile(archive)
+	require.NoError(t, err)
+	packaged := map[string][]byte{}
+	for _, f := range c.Files {
+		packaged[f.Name] = f.Data
+	}
+	require.Equal(t, source, packaged["files/rules.yaml"])
+	require.Equal(t, dashboard, packaged["files/minikv.json"])
+}
