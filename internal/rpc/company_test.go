@@ -21,10 +21,14 @@ type companions struct {
 	ran     *atomic.Int64               // ever began there
 	count   func() (waiting, calls int) // by the client
 	call    func(ctx context.Context, i int) error
+	observe func(context.Context) // sees each one in the peer; may be nil
 }
 
 // inPeer counts what runs there until the gate opens or the call ends.
 func (c *companions) inPeer(ctx context.Context) error {
+	if c.observe != nil {
+		c.observe(ctx)
+	}
 	c.ran.Add(1)
 	c.running.Add(1)
 	defer c.running.Add(-1)

@@ -1,0 +1,193 @@
+package tracing
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/testenv"
+)
+
+// Sizes of objects that take different ways to the volumes.
+const (
+	small  = 1 << 10
+	medium = 64 << 10      // the largest blob that shares a call
+	large  = 5<<20 + 12345 // two blobs, over data connections
+)
+
+// Paths of spans.
+const (
+	propose = "PutObject > metadata.write > raft.propose"
+	prepare = "PutObject > blob.write > volume.prepare"
+	read    = "GetObject > blob.read > volume.read"
+)
+
+// putPaths are the spans of a PUT whose blobs must be on so many volumes.
+func putPaths(volumes int) map[string]int {
+	return map[string]int{
+		"PutObject > authenticate": 1, "PutObject > authorize": 1,
+		propose + " > raft.queue": 1, propose + " > raft.commit": 1, propose + " > raft.fsync": 1, propose + " > raft.apply": 1,
+		prepare + " > volume.write": volumes, prepare + " > volume.fsync": volumes,
+	}
+}
+
+func getPaths() map[string]int {
+	return map[string]int{"GetObject > authenticate": 1, "GetObject > authorize": 1, "GetObject > metadata.read > raft.read": 1, read: 1}
+}
+
+// startFleet runs three nodes with all roles, and a gateway that has to call others for everything.
+// They use both protocols.
+func startFleet(t *testing.T, b backend, release ...string) *harness.Fleet {
+	return harness.StartFleet(t, harness.Plan{Nodes: 3, Gateways: 1, Change: func(name string, o *harness.Options) {
+		maps.Copy(o.Env, b.environment(map[bool]string{true: "grpc", false: "http/protobuf"}[name == "n2" || name == "g1"]))
+		if name == "n3" {
+			o.Env["OTEL_EXPORTER_OTLP_COMPRESSION"] = "gzip"
+		}
+		o.Release = slices.Contains(release, name)
+	}})
+}
+
+func TestCluster(t *testing.T) {
+	t.Parallel()
+	checkCluster(t, startReceiver(t))
+}
+
+// checkCluster follows a small PUT, a large PUT and a GET through a cluster.
+func checkCluster(t *testing.T, b backend) {
+	f := startFleet(t, b)
+	bucket := f.Nodes["g1"].Bucket(t)
+	follower := "n1"
+	if f.Leader().Name == follower {
+		follower = "n2"
+	}
+	for _, gateway := range []string{"g1", follower} {
+		c := f.Nodes[gateway].AWS(harness.Retries)
+		// A small object may be acknowledged from the Raft log, and reach the volumes later.
+		for size, volumes := range map[int]int{small: 0, medium: 2, large: 2} {
+			key := fmt.Sprint(gateway, "/", size)
+			all := await(t, b, put(t, c, bucket, key, size), putPaths(volumes))
+			root := all.at("PutObject")[0]
+			require.Equal(t, clientSpan, root.parent)
+			require.Subset(t, root.attributes, map[string]string{
+				"service.name": "minikv", "service.instance.id": gateway, "aws.s3.bucket": bucket, "aws.s3.key": key, "http.request.method": "PUT",
+			})
+			shared(t, b, withLinks(all.at(propose))[0], "raft.entry")
+			for _, s := range withLinks(all.at(prepare)) {
+				shared(t, b, s, "volume.group_commit")
+			}
+			require.GreaterOrEqual(t, len(withLinks(all.at(prepare))), volumes)
+			if size > small {
+				all = await(t, b, get(t, c, bucket, key, size), getPaths())
+				require.Equal(t, []string{gateway}, all.at("GetObject").nodes())
+				require.NotContains(t, all.at(read).nodes(), "g1")
+			}
+		}
+	}
+	checkSharedWork(t, b, f.Nodes["g1"].AWS(harness.Retries), bucket)
+}
+
+func withLinks(all spans) spans { return all.where(func(s span) bool { return len(s.links) > 0 }) }
+
+// shared returns the span of the work that a member shared with others, and checks that the two
+// link to each other.
+func shared(t *testing.T, b backend, member span, name string) span {
+	t.Helper()
+	require.Len(t, member.links, 1)
+	require.NotEqual(t, member.traceID, member.links[0].traceID)
+	s := await(t, b, member.links[0].traceID, map[string]int{name: 1}).at(name)[0]
+	require.Equal(t, member.links[0], s.ref)
+	require.Contains(t, s.links, member.ref)
+	require.Equal(t, member.node(), s.node())
+	require.Equal(t, member.attributes["minikv.raft.index"], s.attributes["minikv.raft.index"])
+	require.Equal(t, name == "raft.entry", s.attributes["minikv.raft.index"] != "")
+	size, err := strconv.Atoi(member.attributes["minikv.group.size"])
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, size, len(s.links))
+	return s
+}
+
+// checkSharedWork sends PUTs at the same time, every other one traced, until an entry and an fsync
+// have served two traced ones. Calls between the nodes are then shared too.
+func checkSharedWork(t *testing.T, b backend, c *s3.Client, bucket string) {
+	body := string(harness.Noise(2, medium/2))
+	var entry, fsync bool
+	harness.Eventually(t, time.Minute, "shared entries and fsyncs", func() error {
+		var ids []string
+		var wg sync.WaitGroup
+		for i := range 16 {
+			var options []func(*s3.Options)
+			if id, option := traced(); i%2 == 0 {
+				ids, options = append(ids, id), append(options, option)
+			}
+			wg.Go(func() {
+				in := &s3.PutObjectInput{Bucket: &bucket, Key: aws.String(fmt.Sprint("shared/", i)), Body: strings.NewReader(body)}
+				if _, err := c.PutObject(t.Context(), in, options...); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		for _, id := range ids {
+			all := await(t, b, id, putPaths(2))
+			for _, write := range all.at("PutObject > blob.write") {
+				nodes := all.where(func(s span) bool { return s.parent == write.spanID }).nodes()
+				require.LessOrEqual(t, len(nodes), 1, "the spans of another request: %v", all)
+			}
+			entry = len(shared(t, b, withLinks(all.at(propose))[0], "raft.entry").links) > 1 || entry
+			fsync = len(shared(t, b, withLinks(all.at(prepare))[0], "volume.group_commit").links) > 1 || fsync
+		}
+		if !entry || !fsync {
+			return errors.New("none has served two traced requests")
+		}
+		return nil
+	})
+}
+
+// TestNodesOfTheLastRelease serve traced requests, whatever their role, and have no spans.
+func TestNodesOfTheLastRelease(t *testing.T) {
+	testenv.Part(t, "tracing")
+	r := startReceiver(t)
+	f := startFleet(t, r, "n1", "n2", "n3")
+	c, bucket := f.Nodes["g1"].AWS(harness.Retries), f.Nodes["g1"].Bucket(t)
+	for _, upgraded := range []string{"", "n3"} {
+		want := map[string]int{"PutObject > metadata.write": 1, "PutObject > blob.write": 1}
+		if n := f.Nodes[upgraded]; n != nil {
+			require.NoError(t, n.Stop())
+			n.SetRelease(false)
+			n.Run()
+		}
+		t.Run("upgraded="+upgraded, func(t *testing.T) {
+			for i := range 12 {
+				t.Run(strconv.Itoa(i), func(t *testing.T) {
+					t.Parallel()
+					size := []int{small, medium, large}[i%3]
+					all := await(t, r, put(t, c, bucket, t.Name(), size), want)
+					require.Empty(t, all.at("PutObject").where(func(s span) bool { return s.failed }))
+					get(t, c, bucket, t.Name(), size)
+					get(t, f.Nodes["n1"].AWS(harness.Retries), bucket, t.Name(), size)
+				})
+			}
+		})
+	}
+	harness.Eventually(t, time.Minute, "spans of the upgraded volume", func() error {
+		put(t, c, bucket, "large", large)
+		if nodes := r.all().where(func(s span) bool { return s.name == "volume.prepare" }).nodes(); !slices.Equal(nodes, []string{"n3"}) {
+			return fmt.Errorf("spans of %v", nodes)
+		}
+		return nil
+	})
+	for _, name := range f.Names() {
+		require.NotContains(t, f.Nodes[name].Log(), "a call was refused", name)
+	}
+}

@@ -1,0 +1,130 @@
+package tracing
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/testenv"
+)
+
+// TestJaeger is TestCluster with a real Jaeger, which e2e/jaeger builds.
+func TestJaeger(t *testing.T) {
+	testenv.Part(t, "jaeger")
+	checkCluster(t, startJaeger(t))
+}
+
+// jaegerConfig has only OTLP, storage in memory and queries. Jaeger's own metrics are off.
+const jaegerConfig = `
+service:
+  extensions: [jaeger_storage, jaeger_query]
+  pipelines:
+    traces: {receivers: [otlp], exporters: [jaeger_storage_exporter]}
+  telemetry:
+    metrics: {level: none}
+receivers:
+  otlp:
+    protocols:
+      http: {endpoint: %q}
+      grpc: {endpoint: %q}
+exporters:
+  jaeger_storage_exporter: {trace_storage: memory}
+extensions:
+  jaeger_storage:
+    backends:
+      memory:
+        memory: {max_traces: 10000}
+  jaeger_query:
+    storage: {traces: memory}
+    http: {endpoint: %q}
+    grpc: {endpoint: %q}
+`
+
+type jaeger struct {
+	endpoints
+	query string
+}
+
+func startJaeger(t *testing.T) *jaeger {
+	web, grpc, query := harness.FreePort(t), harness.FreePort(t), harness.FreePort(t)
+	config := filepath.Join(t.TempDir(), "jaeger.yaml")
+	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, jaegerConfig, web, grpc, query, harness.FreePort(t)), 0o600))
+	var log bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), testenv.Need(t, "jaeger"), "--config", config)
+	cmd.Env = []string{"OTEL_TRACES_SAMPLER=always_off"} // it does not trace itself
+	cmd.Stdout, cmd.Stderr = &log, &log
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Wait() // the end of the test's context has killed it
+		if t.Failed() {
+			t.Logf("log of Jaeger:\n%s", &log)
+		}
+	})
+	j := &jaeger{endpoints{"http://" + web, "http://" + grpc}, "http://" + query}
+	harness.Eventually(t, time.Minute, "Jaeger", func() error { return j.get("/api/v3/services", new(any)) })
+	return j
+}
+
+func (j *jaeger) get(path string, into any) error {
+	resp, err := http.Get(j.query + path)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s, %v: %s", path, resp.Status, err, body)
+	}
+	return json.Unmarshal(body, into)
+}
+
+func (j *jaeger) trace(id string) (all spans, err error) {
+	type attribute struct {
+		Key   string
+		Value struct{ StringValue, IntValue string }
+	}
+	var answer struct {
+		Result struct {
+			ResourceSpans []struct {
+				Resource   struct{ Attributes []attribute }
+				ScopeSpans []struct {
+					Spans []struct {
+						TraceID, SpanID, ParentSpanID, Name string
+						Attributes                          []attribute
+						Links                               []struct{ TraceID, SpanID string }
+						Status                              struct{ Code int }
+					}
+				}
+			}
+		}
+	}
+	if err := j.get("/api/v3/traces/"+id, &answer); err != nil {
+		return nil, err
+	}
+	for _, resource := range answer.Result.ResourceSpans {
+		for _, scope := range resource.ScopeSpans {
+			for _, s := range scope.Spans {
+				got := span{ref: ref{s.TraceID, s.SpanID}, parent: s.ParentSpanID, name: s.Name, attributes: map[string]string{}, failed: s.Status.Code == statusError}
+				for _, a := range slices.Concat(resource.Resource.Attributes, s.Attributes) {
+					got.attributes[a.Key] = a.Value.StringValue + a.Value.IntValue
+				}
+				for _, l := range s.Links {
+					got.links = append(got.links, ref{l.TraceID, l.SpanID})
+				}
+				all = append(all, got)
+			}
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,215 @@
+package tracing
+
+import (
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+)
+
+// fetch makes a GET without credentials, with headers as pairs, and returns the body.
+func fetch(t *testing.T, url string, headers ...string) string {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	require.NoError(t, err)
+	for i := 0; i < len(headers); i += 2 {
+		req.Header.Set(headers[i], headers[i+1])
+	}
+	resp, err := http.DefaultClient.Do(req)
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	return string(body)
+}
+
+// awaitText waits until what read returns contains a text.
+func awaitText(t *testing.T, read func() string, text string) {
+	t.Helper()
+	harness.Eventually(t, 30*time.Second, text, func() error {
+		if got := read(); !strings.Contains(got, text) {
+			return fmt.Errorf("not in %s", got)
+		}
+		return nil
+	})
+}
+
+const openMetrics = "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5"
+
+// TestOneProcess records the same tree as a cluster, and connects it with logs and metrics.
+func TestOneProcess(t *testing.T) {
+	t.Parallel()
+	r := startReceiver(t)
+	audit := filepath.Join(t.TempDir(), "audit.jsonl")
+	env := r.environment("grpc")
+	maps.Copy(env, map[string]string{
+		"OTEL_TRACES_SAMPLER": "", "OTEL_SERVICE_NAME": "photos", "OTEL_RESOURCE_ATTRIBUTES": "team=a%20b",
+		"OTEL_EXPORTER_OTLP_HEADERS": "x-tenant=hunter2", "OTEL_METRICS_EXPORTER": "otlp",
+	})
+	n := harness.Start(t, harness.Options{Env: env, Args: []string{
+		"--log-format", "json", "--audit.file", audit, "--blob.size", "64KiB", "--customer-keys-plaintext",
+	}})
+	c, bucket := n.AWS(), n.Bucket(t)
+
+	t.Run("settings", func(t *testing.T) {
+		all := await(t, r, put(t, c, bucket, "small", small), putPaths(0))
+		require.Subset(t, all[0].attributes, map[string]string{"service.name": "photos", "team": "a b"})
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		require.Equal(t, "hunter2", r.tenants[0])
+		require.Contains(t, n.Log(), "does not support these variables: OTEL_METRICS_EXPORTER")
+		require.NotContains(t, n.Log(), "hunter2")
+	})
+	t.Run("logs and exemplars", func(t *testing.T) {
+		id := put(t, c, bucket, "medium", medium)
+		all := await(t, r, id, putPaths(1))
+		shared(t, r, all.at(propose)[0], "raft.entry")
+		shared(t, r, all.at(prepare)[0], "volume.group_commit")
+		await(t, r, get(t, c, bucket, "medium", medium), getPaths())
+		awaitText(t, n.Log, `"trace_id":"`+id+`"`)
+		require.Contains(t, n.Log(), `"request_id":"`+all.at("PutObject")[0].attributes["aws.request_id"]+`"`)
+		awaitText(t, func() string { b, _ := os.ReadFile(audit); return string(b) }, `"trace_id":"`+id+`"`)
+		require.Regexp(t, `minikv_s3_request_seconds_bucket\{operation="PutObject",le="[^"]+"\} \d+ # \{trace_id="`+id+`"\}`,
+			fetch(t, n.REST+"/metrics", "Accept", openMetrics))
+	})
+	t.Run("blobs past the first 64 are summed", func(t *testing.T) {
+		all := await(t, r, put(t, c, bucket, "long", 70*medium), putPaths(1))
+		require.Len(t, all.at(prepare), 64)
+		require.Subset(t, all.at("PutObject")[0].attributes, map[string]string{
+			"minikv.omitted.blob_calls": "6", "minikv.omitted.blob_bytes": fmt.Sprint(6 * medium),
+		})
+	})
+	t.Run("a client's error is no failure", func(t *testing.T) {
+		id, option := traced()
+		_, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: aws.String("missing")}, option)
+		harness.RequireStatus(t, err, 404, "NoSuchKey")
+		root := await(t, r, id, map[string]int{"GetObject": 1}).at("GetObject")[0]
+		require.False(t, root.failed)
+		require.Subset(t, root.attributes, map[string]string{"http.response.status_code": "404", "minikv.error.code": "NoSuchKey"})
+	})
+	t.Run("no secrets and no probes", func(t *testing.T) {
+		const secret = "hunter2-hunter2-hunter2-hunter2!"
+		key, sum := base64.StdEncoding.EncodeToString([]byte(secret)), md5.Sum([]byte(secret))
+		_, err := c.PutObject(t.Context(), &s3.PutObjectInput{
+			Bucket: &bucket, Key: aws.String("encrypted"), Body: strings.NewReader(secret), Tagging: aws.String("a=hunter2"),
+			ContentType: aws.String("text/hunter2"), Metadata: map[string]string{"a": secret}, SSECustomerAlgorithm: aws.String("AES256"),
+			SSECustomerKey: &key, SSECustomerKeyMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
+		})
+		require.NoError(t, err)
+		_, err = c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: aws.String(secret)})
+		require.NoError(t, err)
+		_, err = n.AWSAs("hunter2", secret).ListBuckets(t.Context(), nil)
+		require.Error(t, err)
+		link, err := s3.NewPresignClient(c).PresignGetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: aws.String("small")})
+		require.NoError(t, err)
+		id, _ := traced()
+		fetch(t, link.URL, "traceparent", "00-"+id+"-"+clientSpan+"-01", "tracestate", "a=hunter2", "baggage", "a=hunter2",
+			"User-Agent", secret, "Cookie", "a=hunter2", "Referer", "http://localhost/hunter2")
+		fetch(t, n.S3+"/"+bucket+"/%ff%fe") // invalid UTF-8 must not cost the batch
+		harness.RESTAsRoot(t, n, http.MethodGet, "/admin/status", "")
+		for _, probe := range []string{n.REST + "/health/live", n.REST + "/health/ready", n.REST + "/metrics", n.S3 + "/minio/health/ready"} {
+			fetch(t, probe)
+		}
+		await(t, r, id, map[string]int{"GetObject": 1})
+		await(t, r, put(t, c, bucket, "last", small), putPaths(0))
+		require.Zero(t, harness.Metric(t, n, `minikv_tracing_spans_total{result="failed"}`))
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, text := range []string{"hunter2", key, "X-Amz-", harness.RootUser, harness.RootPassword, "/health/", "/metrics"} {
+			require.False(t, strings.Contains(string(r.raw), text), "a span has %q", text)
+		}
+	})
+}
+
+// TestShutdownSendsTheLastSpans, here to a collector with TLS.
+func TestShutdownSendsTheLastSpans(t *testing.T) {
+	t.Parallel()
+	r := &receiver{}
+	server := httptest.NewTLSServer(r)
+	t.Cleanup(server.Close)
+	r.http = server.URL
+	env := r.environment("http/protobuf")
+	env["OTEL_BSP_SCHEDULE_DELAY"], env["OTEL_EXPORTER_OTLP_CERTIFICATE"] = "3600000", filepath.Join(t.TempDir(), "ca.pem")
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	require.NoError(t, os.WriteFile(env["OTEL_EXPORTER_OTLP_CERTIFICATE"], certificate, 0o600))
+	n := harness.Start(t, harness.Options{Env: env})
+	id := put(t, n.AWS(), n.Bucket(t), "key", medium)
+	require.Empty(t, r.all())
+	require.NoError(t, n.Stop())
+	await(t, r, id, putPaths(1))
+}
+
+// TestADeadCollectorDelaysNothing is T6. This one takes connections and never responds, and the
+// exporter would wait an hour for it.
+func TestADeadCollectorDelaysNothing(t *testing.T) {
+	t.Parallel()
+	for _, protocol := range []string{"http/protobuf", "grpc"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			require.NoError(t, err)
+			defer l.Close()
+			url := "http://" + l.Addr().String()
+			env := endpoints{url, url}.environment(protocol)
+			maps.Copy(env, map[string]string{"OTEL_BSP_MAX_QUEUE_SIZE": "16", "OTEL_BSP_EXPORT_TIMEOUT": "3600000", "OTEL_EXPORTER_OTLP_TIMEOUT": "3600000"})
+			n := harness.Start(t, harness.Options{Env: env})
+			c, bucket := n.AWS(), n.Bucket(t)
+			for range 20 {
+				put(t, c, bucket, "key", small)
+			}
+			require.Greater(t, harness.Metric(t, n, `minikv_tracing_spans_total{result="dropped"}`), 100.0)
+			require.Zero(t, harness.Metric(t, n, `minikv_tracing_spans_total{result="exported"}`))
+			require.NoError(t, n.Stop())
+			require.Contains(t, n.Log(), "the collector did not take the last spans")
+		})
+	}
+}
+
+func TestARefusingCollectorIsCountedAndLogged(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(server.Close)
+	n := harness.Start(t, harness.Options{Env: endpoints{http: server.URL}.environment("http/protobuf")})
+	put(t, n.AWS(), n.Bucket(t), "key", small)
+	awaitText(t, n.Log, "cannot export spans")
+	require.Positive(t, harness.Metric(t, n, `minikv_tracing_spans_total{result="failed"}`))
+}
+
+// TestOff leaves logs and metrics as they are without tracing.
+func TestOff(t *testing.T) {
+	t.Parallel()
+	r := startReceiver(t)
+	env := r.environment("http/protobuf")
+	env["OTEL_SDK_DISABLED"] = "true"
+	n := harness.Start(t, harness.Options{Env: env})
+	id := put(t, n.AWS(), n.Bucket(t), "key", medium)
+	metrics := fetch(t, n.REST+"/metrics", "Accept", openMetrics)
+	require.NotContains(t, metrics, "minikv_tracing")
+	require.Contains(t, metrics, `le="1"}`)
+	require.NoError(t, n.Stop())
+	require.NotContains(t, n.Log(), id)
+	require.Empty(t, r.all())
+}
+
+func TestAnUnsupportedValueStopsTheStart(t *testing.T) {
+	t.Parallel()
+	out := harness.ServeFails(t, []string{"OTEL_EXPORTER_OTLP_ENDPOINT=http://" + harness.FreePort(t), "OTEL_EXPORTER_OTLP_PROTOCOL=http/json"},
+		"--data", t.TempDir(), "--s3", harness.FreePort(t), "--rest", harness.FreePort(t))
+	require.Contains(t, out, `OTEL_EXPORTER_OTLP_PROTOCOL: "http/json" is not supported; use one of http/protobuf, grpc`)
+}
