@@ -18,7 +18,7 @@ const steps =
   async (dialog: Locator) => {
     for (const action of actions) await action(dialog);
   };
-const type = (label: string, text: string) => (dialog: Locator) => dialog.getByLabel(label).fill(text);
+const type = (label: string | RegExp, text: string) => (dialog: Locator) => dialog.getByLabel(label).fill(text);
 const check = (label: string | RegExp) => (dialog: Locator) => dialog.getByLabel(label).check();
 const press = (name: string) => (dialog: Locator) => dialog.getByRole("button", { name }).first().click();
 
@@ -47,7 +47,7 @@ async function createTwins(page: Page, store: Store, bucket: string): Promise<vo
   await dialog.getByLabel("Name").fill(bucket);
   const command = await shownCommand(dialog);
   await dialog.getByRole("button", { name: "Create bucket" }).click();
-  await expect(page.getByRole("heading", { name: bucket, level: 1 })).toBeVisible();
+  await expect(page).toHaveURL(new RegExp(`#/buckets/${bucket}$`));
   await store.run(command.replaceAll(bucket, `${bucket}-twin`));
 }
 
@@ -76,7 +76,7 @@ test("make a bucket public and add a lifecycle rule", async ({ page, store }) =>
       type("Rule name", "<old> logs"),
       type("Keys that start with", "logs/"),
       type("Larger than", "1 MiB"),
-      type("Delete after days", "30"),
+      type(/^Delete after days$/, "30"),
     ),
     query: "lifecycle",
     has: "<And><Prefix>logs/</Prefix><ObjectSizeGreaterThan>1048576",

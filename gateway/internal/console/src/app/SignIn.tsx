@@ -95,7 +95,10 @@ export function SignInPage({ failure }: { failure: string }) {
         <SignInForm failure={failure} />
       </div>
       {session().key_sign_in && (
-        <p class="muted small">First time here? The server printed the root user's keys when it first started.</p>
+        <p class="muted small">
+          First time here? The root user's keys are MINIKV_ROOT_USER and MINIKV_ROOT_PASSWORD, or in credentials.json in
+          the data directory.
+        </p>
       )}
     </main>
   );

@@ -54,6 +54,7 @@ export function Page({ title, parents = [], badges, description, actions, comman
           {command && (
             <Button
               kind="quiet"
+              class="page-command"
               icon={Terminal}
               label="Show command"
               onClick={() => showCommands([{ label: title, command }])}

@@ -30,7 +30,7 @@ const tabs = {
   access: "Access",
   lifecycle: "Lifecycle",
   web: "Web",
-  uploads: "Incomplete uploads",
+  uploads: "Uploads",
 };
 
 interface Props {

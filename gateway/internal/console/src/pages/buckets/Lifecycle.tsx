@@ -201,7 +201,7 @@ function EditRule({ current, rule: before, withRule }: RuleProps<Configuration, 
         <legend>Earlier versions</legend>
         <div class="columns fields">
           <NumberField
-            label="Delete days after replacement"
+            label="Delete after days (since replaced)"
             value={old?.NoncurrentDays}
             onChange={(NoncurrentDays) =>
               set({ NoncurrentVersionExpiration: NoncurrentDays ? { ...old, NoncurrentDays } : undefined })

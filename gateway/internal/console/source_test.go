@@ -1,0 +1,43 @@
+package console_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The bundle records a hash of its source, which src/build.mjs computes in the same way. This test
+// needs no Node.js; CI also bundles the source again and compares the result.
+func TestBundleMatchesSource(t *testing.T) {
+	source := os.DirFS("src")
+	var files []string
+	require.NoError(t, fs.WalkDir(source, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
+		}
+		ignored := entry.Name() == "node_modules" || strings.HasPrefix(entry.Name(), ".")
+		switch {
+		case entry.IsDir() && ignored:
+			return fs.SkipDir
+		case !entry.IsDir() && !ignored && !strings.HasSuffix(name, ".gen.ts"):
+			files = append(files, name)
+		}
+		return nil
+	}))
+	slices.Sort(files)
+	hash := sha256.New()
+	for _, name := range files {
+		content, err := fs.ReadFile(source, name)
+		require.NoError(t, err)
+		fmt.Fprintf(hash, "%x %s\n", sha256.Sum256(content), name)
+	}
+	recorded, err := os.ReadFile("dist/source.sha256")
+	require.NoError(t, err)
+	require.Equal(t, fmt.Sprintf("%x\n", hash.Sum(nil)), string(recorded), "the bundle is out of date: run `make console`")
+}
