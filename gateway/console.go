@@ -46,9 +46,20 @@ func (g *Gateway) newConsole(meter *door.Meter) *console.Server {
 		Callers: g.Callers, Root: opt.Accounts.Root, Region: opt.Region,
 		Admin: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { g.rest.ServeHTTP(w, r) }),
 		URL:   own.URL, S3URL: own.S3URL, S3: address(opt.S3), REST: address(opt.REST), TLS: opt.TLS, Proxies: opt.TrustedProxies,
-		Dev: opt.RESTAnonymousRoot, Plaintext: own.Plaintext, OIDC: console.OIDC(own.OIDC),
+		Dev: opt.RESTAnonymousRoot, Plaintext: own.Plaintext, OIDC: console.OIDC{
+			Issuer: own.OIDC.Issuer, Label: own.OIDC.Label, Scopes: own.OIDC.Scopes, Roles: own.OIDC.Roles,
+		},
 		SessionDuration: own.SessionDuration, IdleTimeout: opt.IdleTimeout,
 		Log: g.log.Named("console"), Audit: opt.Audit, Meter: meter,
+	})
+}
+
+// openConsole gives the console the parts that need the store.
+func (g *Gateway) openConsole() {
+	provider := &g.opt.Console.OIDC
+	g.console.Open(console.Backend{
+		S3: http.HandlerFunc(g.s3.serveAPI), Identities: g.Identities,
+		OIDC: g.issuers.NewClient(provider.Issuer, provider.ClientID, provider.ClientSecret),
 	})
 }
 

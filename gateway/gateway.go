@@ -21,10 +21,10 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
+	"minikv/gateway/oidc"
 	"minikv/gateway/origin"
 	"minikv/gateway/rest"
 	"minikv/internal/object"
-	"minikv/internal/reach"
 )
 
 // Gateway is a running gateway: the S3 and REST servers, the parts behind them and the background
@@ -45,7 +45,7 @@ type Gateway struct {
 	s3      *Server // nil without the gateway role
 	rest    *rest.Server
 	console *console.Server // nil if it is off
-	issuers *reach.Client   // calls OIDC providers
+	issuers *oidc.Verifier
 
 	serving sync.WaitGroup // the accept loops
 	failed  chan error

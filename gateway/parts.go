@@ -35,10 +35,11 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.AccessLogs = accesslog.New(accesslog.Config{Objects: g.Objects, Accounts: directory, Every: opt.LogInterval, Log: g.log.Named("access-logs")})
 	g.onClose(g.AccessLogs.Close)
 
-	g.issuers = reach.New(reach.Options{Allowed: opt.ReachAllow})
-	g.onClose(g.issuers.Close)
+	issuers := reach.New(reach.Options{Allowed: opt.ReachAllow})
+	g.onClose(issuers.Close)
+	g.issuers = oidc.New(issuers)
 	g.Identities = identity.NewWithOptions(meta, g.Ring, directory, identity.Options{
-		Region: opt.Region, Issuers: oidc.New(g.issuers), DataKeys: g.Keys, Objects: g.Objects,
+		Region: opt.Region, Issuers: g.issuers, DataKeys: g.Keys, Objects: g.Objects,
 		Decider: &identity.Decider{Principal: g.Callers.Principal, Bucket: g.Objects.Ruled},
 	})
 

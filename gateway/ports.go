@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"minikv/gateway/door"
-	"minikv/gateway/internal/console"
 	"minikv/gateway/kms"
 	"minikv/gateway/rest"
 	"minikv/internal/object"
@@ -62,7 +61,7 @@ func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) 
 		consoleURL:    g.consoleURL(),
 	})
 	if err == nil && g.console != nil {
-		g.console.Open(console.Backend{S3: http.HandlerFunc(g.s3.serveAPI), Identities: g.Identities, Issuers: g.issuers})
+		g.openConsole()
 	}
 	if err == nil && opt.S3 != nil {
 		g.accept(g.s3.Serve, opt.S3)

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"errors"
+	"maps"
 	"strings"
 	"time"
 
@@ -57,7 +58,7 @@ var webVerb = verb(WithWebIdentity, func(d *Draft, q *webRequest) (any, error) {
 		return nil, err
 	}
 	said := saidBy(provider, claims)
-	trusted := role != nil && d.trusts(role, digits, provider, claims, q)
+	trusted := role != nil && d.trusts(role, digits, provider, claims, q.RoleSessionName, emailVerified(claims, true))
 	if d.ask.Heard != nil {
 		d.ask.Heard(iam.Action(d.action), q.RoleArn, iam.Decision{Allowed: trusted})
 	}
@@ -88,8 +89,8 @@ func (d *Draft) issuer(name string) (*metapb.IdentityRow, error) {
 }
 
 // trusts asks the role's trust policy, which must name the provider: that it names everybody is not
-// enough.
-func (d *Draft) trusts(role *metapb.IdentityRow, digits string, provider *metapb.IdentityRow, c *oidc.Claims, q *webRequest) bool {
+// enough. An email address that is not verified can match a Deny, but no Allow may depend on it.
+func (d *Draft) trusts(role *metapb.IdentityRow, digits string, provider *metapb.IdentityRow, c *oidc.Claims, session string, verifiedEmail bool) bool {
 	trust, err := policy.ParseTrust([]byte(role.Trust))
 	if err != nil {
 		return false
@@ -107,7 +108,7 @@ func (d *Draft) trusts(role *metapb.IdentityRow, digits string, provider *metapb
 	}
 	d.about = role
 	defer func() { d.about = nil }()
-	v := trust.Decide(&policy.Request{
+	r := &policy.Request{
 		Who:    &policy.Principal{Provider: providerARN(digits, provider.Name)},
 		Action: "sts:" + WithWebIdentity,
 		Values: func(key string) []string {
@@ -115,14 +116,24 @@ func (d *Draft) trusts(role *metapb.IdentityRow, digits string, provider *metapb
 			case said[key] != nil:
 				return said[key]
 			case key == "sts:rolesessionname":
-				return oneOrNone(q.RoleSessionName)
+				return oneOrNone(session)
 			case key == "aws:resourceaccount":
 				return []string{digits}
 			}
 			return d.fact(key)
 		},
-	})
-	return v.Effect == policy.Allow && v.Named == policy.Itself
+	}
+	allowed := func() bool {
+		v := trust.Decide(r)
+		return v.Effect == policy.Allow && v.Named == policy.Itself
+	}
+	if !allowed() {
+		return false
+	}
+	if !verifiedEmail {
+		maps.DeleteFunc(said, func(key string, _ []string) bool { return strings.EqualFold(key, provider.Name+":email") })
+	}
+	return allowed()
 }
 
 // sessionClaims are the claims that a session keeps, so that all policies can use them.

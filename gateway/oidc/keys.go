@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -42,15 +41,9 @@ func (k *keys) named(id string) (found []jose.JSONWebKey) {
 
 // read asks an issuer for its keys.
 func (v *Verifier) read(ctx context.Context, issuer string) (*keys, error) {
-	var about struct {
-		Issuer string `json:"issuer"`
-		Keys   string `json:"jwks_uri"`
-	}
-	if err := v.get(ctx, strings.TrimSuffix(issuer, "/")+"/.well-known/openid-configuration", &about); err != nil {
+	about, err := v.discover(ctx, issuer)
+	if err != nil {
 		return nil, err
-	}
-	if about.Issuer != issuer {
-		return nil, fmt.Errorf("%s identifies itself as the issuer %q", issuer, about.Issuer)
 	}
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`

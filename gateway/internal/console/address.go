@@ -37,6 +37,12 @@ func httpURL(text string) *url.URL {
 	return u
 }
 
+// originOf returns the origin of a URL as a browser writes it.
+func originOf(u *url.URL) string {
+	defaultPort := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
+	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
+}
+
 func (c *call) client() *facts.Request {
 	return &facts.Request{Request: c.HTTP, Proxies: c.s.cfg.Proxies}
 }
@@ -60,11 +66,10 @@ func isLoopbackHost(host string) bool {
 func (c *call) checkOrigin() error {
 	r := *c.HTTP
 	forwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
-	hosts := []string{r.Host, cmp.Or(forwarded, r.Host)}
-	if c.s.cfg.URL != nil {
-		hosts = append(hosts, c.s.cfg.URL.Host)
+	if c.s.cfg.URL != nil && r.Header.Get("Origin") == originOf(c.s.cfg.URL) {
+		return nil
 	}
-	for _, r.Host = range hosts {
+	for _, r.Host = range []string{r.Host, cmp.Or(forwarded, r.Host)} {
 		if c.s.origins.Check(&r) == nil {
 			return nil
 		}

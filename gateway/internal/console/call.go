@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"minikv/gateway/audit"
 	"minikv/gateway/door"
 	"minikv/gateway/internal/request"
 	"minikv/gateway/s3"
@@ -107,6 +108,14 @@ func restrict(h http.Header) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "private, no-store")
+}
+
+// Describe implements request.Handler. A failed single sign-on is a redirect, but not a success.
+func (c *call) Describe(r audit.Record) audit.Record {
+	if c.Cause != nil {
+		r.Status = failureOf(c.Cause).status
+	}
+	return r
 }
 
 func failureOf(err error) failure {

@@ -33,7 +33,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/request"
-	"minikv/internal/reach"
+	"minikv/gateway/oidc"
 )
 
 // RESTPath is the path of the console on the REST port.
@@ -65,17 +65,17 @@ type Config struct {
 
 // OIDC configures sign-in by OpenID Connect, which is off without an Issuer.
 type OIDC struct {
-	Issuer, ClientID, ClientSecret string
-	Label                          string   // the provider's name on the sign-in page
-	Scopes                         []string // requested in addition to openid
-	Roles                          []string // names or ARNs to try in order; empty: all roles of root's account
+	Issuer string
+	Label  string   // the provider's name on the sign-in page
+	Scopes []string // requested in addition to openid
+	Roles  []string // names or ARNs to try in order; empty: all roles of root's account
 }
 
 // Backend is what the console needs from a store that has finished opening.
 type Backend struct {
 	S3         http.Handler // the S3 API alone, without the other protocols of its port
 	Identities *identity.Directory
-	Issuers    *reach.Client // calls the OIDC provider
+	OIDC       *oidc.Client // for the issuer of Config.OIDC
 }
 
 // Server is the console. Safe for concurrent use.
@@ -159,6 +159,8 @@ var routes = []route{
 	{path: "assets/", methods: fileMethods},
 	{path: "session", needsProof: true, methods: map[string]func(*call) error{
 		http.MethodGet: (*call).getSession, http.MethodPost: (*call).signIn, http.MethodDelete: (*call).signOut}},
+	{path: "oidc/start", needsProof: true, methods: map[string]func(*call) error{http.MethodPost: (*call).startOIDC}},
+	{path: callbackPath, methods: map[string]func(*call) error{http.MethodGet: (*call).finishOIDC}},
 	{path: "ticket", needsProof: true, methods: map[string]func(*call) error{http.MethodPost: (*call).issueTicket}},
 	{path: downloadPath, forward: (*call).download},
 	{path: "api/", needsProof: true, forward: (*call).forwardAdmin},

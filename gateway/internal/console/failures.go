@@ -2,9 +2,12 @@ package console
 
 import (
 	"maps"
+	"net/http"
 	"net/netip"
 	"sync"
 	"time"
+
+	"minikv/gateway/rates"
 )
 
 // An address may fail to sign in failuresMax times within failureWindow.
@@ -13,6 +16,18 @@ const (
 	failureWindow = time.Minute
 	addressesMax  = 1 << 16 // limits the memory of the counts to a few MiB
 )
+
+// reserveAttempt refuses a client that has failed too often. The attempt counts as a failure unless
+// release is called.
+func (c *call) reserveAttempt() (release func(), err error) {
+	address := c.client().Address()
+	if wait := c.s.failures.reserve(address, time.Now()); wait > 0 {
+		seconds := rates.RetryAfter(wait)
+		c.Header().Set("Retry-After", seconds)
+		return nil, fail(http.StatusTooManyRequests, "TooManyFailures", "Too many sign-ins from %s have failed. Try again in %s seconds.", address, seconds)
+	}
+	return func() { c.s.failures.release(address) }, nil
+}
 
 // failures counts failed sign-ins by client address. The zero value is ready. Safe for concurrent
 // use.

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"minikv/gateway/rates"
 	"minikv/internal/buildinfo"
 )
 
@@ -106,10 +105,9 @@ func (c *call) signIn() error {
 	if form.AccessKey == "" || form.SecretKey == "" {
 		return badRequest("Enter an access key and its secret key.")
 	}
-	address := c.client().Address()
-	if wait := c.s.failures.reserve(address, time.Now()); wait > 0 {
-		c.Header().Set("Retry-After", rates.RetryAfter(wait))
-		return fail(http.StatusTooManyRequests, "TooManyFailures", "Too many sign-ins from %s have failed. Try again in %s seconds.", address, rates.RetryAfter(wait))
+	release, err := c.reserveAttempt()
+	if err != nil {
+		return err
 	}
 	opened := c.s.backend.Load() != nil
 	found, err := c.s.cfg.Callers.Current(c.HTTP.Context(), form.AccessKey, "")
@@ -119,7 +117,7 @@ func (c *call) signIn() error {
 	if err == nil && !found.Holds(form.SecretKey) {
 		return fail(http.StatusUnauthorized, "InvalidCredentials", "The access key or the secret key is wrong, or the key is disabled or has expired.")
 	}
-	c.s.failures.release(address)
+	release()
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,197 @@
+// Package consoleserver tests the web console's server over HTTP, without a browser. The tests of
+// the page are in e2e/console.
+package consoleserver
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"minikv/e2e/harness"
+	"minikv/e2e/internal/inproc"
+	"minikv/gateway"
+	"minikv/gateway/audit"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+const notSignedIn = "401 NotSignedIn"
+
+// site is a gateway with a console, over a store in this process.
+type site struct {
+	*inproc.Store
+	t        *testing.T
+	s3, rest string // URLs without a final slash
+	own      string // the URL of the console's own port
+	page     string // the URL of the console on the REST port
+}
+
+func start(t *testing.T, change ...func(*gateway.Options)) *site {
+	t.Parallel()
+	return open(t, inproc.Start(t), change...)
+}
+
+func open(t *testing.T, store *inproc.Store, change ...func(*gateway.Options)) *site {
+	s := &site{Store: store, t: t}
+	listen := func(url *string) net.Listener {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		*url = "http://" + l.Addr().String()
+		return l
+	}
+	store.OpenGateway(append([]func(*gateway.Options){func(o *gateway.Options) {
+		o.S3, o.REST, o.RESTBucket = listen(&s.s3), listen(&s.rest), "rest"
+		o.Console = &gateway.ConsoleOptions{Listener: listen(&s.own)}
+	}}, change...)...)
+	s.own, s.page = s.own+"/", s.rest+"/console/"
+	return s
+}
+
+// withAudit returns an option for an audit log, and a function that reads its records.
+func withAudit(t *testing.T) (func(*gateway.Options), func() []audit.Record) {
+	file := filepath.Join(t.TempDir(), "audit")
+	log, err := audit.Open(audit.Options{File: file, Log: zap.NewNop()})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = log.Close() })
+	return func(o *gateway.Options) { o.Audit = log }, func() (records []audit.Record) {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for line := range strings.Lines(string(text)) {
+			var r audit.Record
+			if json.Unmarshal([]byte(line), &r) == nil { // the last line may be incomplete
+				records = append(records, r)
+			}
+		}
+		return records
+	}
+}
+
+// browser sends what the page would send.
+type browser struct {
+	t      *testing.T
+	page   string
+	proof  string
+	client *http.Client
+}
+
+func newBrowser(t *testing.T, page string) *browser {
+	jar, err := cookiejar.New(nil)
+	require.NoError(t, err)
+	transport := &http.Transport{DisableCompression: true}
+	t.Cleanup(transport.CloseIdleConnections)
+	return &browser{t: t, page: page, proof: rand.Text() + rand.Text(), client: &http.Client{
+		Jar: jar, Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+}
+
+func (s *site) signedIn(who inproc.Caller) *browser {
+	b := newBrowser(s.t, s.page)
+	b.signIn(who).expect("200")
+	return b
+}
+
+func (b *browser) signIn(who inproc.Caller, header ...string) *response {
+	return b.send("POST", "session", jsonOf(map[string]string{"access_key": who.Key, "secret_key": who.Secret}), header...)
+}
+
+func jsonOf(v any) string {
+	text, _ := json.Marshal(v) // the tests pass only maps and strings
+	return string(text)
+}
+
+type response struct {
+	*http.Response
+	t    *testing.T
+	body string
+}
+
+// send is a request of the page's script. Headers are names and values; an empty value removes one.
+func (b *browser) send(method, target, body string, header ...string) *response {
+	b.t.Helper()
+	return b.navigate(method, target, body, append([]string{"X-Minikv-Proof", b.proof}, header...)...)
+}
+
+// navigate is a request without the proof, as of a link or an image.
+func (b *browser) navigate(method, target, body string, header ...string) *response {
+	b.t.Helper()
+	if !strings.HasPrefix(target, "http") {
+		target = b.page + target
+	}
+	r, err := http.NewRequestWithContext(b.t.Context(), method, target, strings.NewReader(body))
+	require.NoError(b.t, err)
+	for i := 0; i < len(header); i += 2 {
+		if r.Header.Set(header[i], header[i+1]); header[i+1] == "" {
+			r.Header.Del(header[i])
+		}
+	}
+	if host := r.Header.Get("Host"); host != "" {
+		r.Host = host
+	}
+	res, err := b.client.Do(r)
+	require.NoError(b.t, err)
+	defer res.Body.Close()
+	text, err := io.ReadAll(res.Body)
+	require.NoError(b.t, err)
+	return &response{res, b.t, string(text)}
+}
+
+// outcome is the status and the code of an error.
+func (r *response) outcome() string {
+	var e struct{ Code string }
+	if r.StatusCode >= 400 && json.Unmarshal([]byte(r.body), &e) != nil {
+		_ = xml.Unmarshal([]byte(r.body), &e) // without a body, there is no code
+	}
+	return strings.TrimSpace(fmt.Sprint(r.StatusCode, " ", e.Code))
+}
+
+func (r *response) expect(outcome string) *response {
+	r.t.Helper()
+	require.Equal(r.t, outcome, r.outcome(), "%s %s: %s", r.Request.Method, r.Request.URL, r.body)
+	return r
+}
+
+func decode[T any](r *response) (v T) {
+	r.t.Helper()
+	require.NoError(r.t, json.Unmarshal([]byte(r.expect("200").body), &v))
+	return v
+}
+
+type sessionInfo struct {
+	User *struct {
+		Name, ARN, Kind, Expires string
+		Root                     bool
+	}
+	KeySignIn bool `json:"key_sign_in"`
+	Plaintext bool
+	S3URL     string `json:"s3_url"`
+	RESTURL   string `json:"rest_url"`
+}
+
+func (b *browser) session(header ...string) sessionInfo {
+	b.t.Helper()
+	return decode[sessionInfo](b.send("GET", "session", "", header...))
+}
+
+// cookies returns those that the browser would send to a path below the page.
+func (b *browser) cookies(path string) []*http.Cookie {
+	u, err := url.Parse(b.page + path)
+	require.NoError(b.t, err)
+	return b.client.Jar.Cookies(u)
+}
+
+func object(bucket, key string) string {
+	return "s3/" + bucket + "?x-key=" + strings.ReplaceAll(url.QueryEscape(key), "+", "%20")
+}

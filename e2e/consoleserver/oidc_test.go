@@ -1,0 +1,224 @@
+package consoleserver
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/e2e/internal/inproc"
+	"minikv/gateway"
+)
+
+type claims = map[string]any
+
+// provider is an OpenID Connect provider on loopback. It checks the client and PKCE.
+type provider struct {
+	t     *testing.T
+	URL   string
+	key   ed25519.PrivateKey
+	codes sync.Map // from a code to its grant
+}
+
+type grant struct {
+	request url.Values
+	token   string
+}
+
+const clientID, clientSecret = "console", "s3cret/+ &"
+
+func newProvider(t *testing.T) *provider {
+	p := &provider{t: t, key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var body any = claims{"issuer": p.URL, "jwks_uri": p.URL + "/keys", "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token"}
+		switch r.URL.Path {
+		case "/keys":
+			body = jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: p.key.Public()}}}
+		case "/token":
+			found, _ := p.codes.LoadAndDelete(r.FormValue("code"))
+			g, _ := found.(grant)
+			id, secret, _ := r.BasicAuth()
+			challenge := sha256.Sum256([]byte(r.FormValue("code_verifier")))
+			body = claims{"id_token": g.token}
+			if id != clientID || secret != url.QueryEscape(clientSecret) || r.FormValue("redirect_uri") != g.request.Get("redirect_uri") ||
+				base64.RawURLEncoding.EncodeToString(challenge[:]) != g.request.Get("code_challenge") {
+				w.WriteHeader(http.StatusBadRequest)
+				body = claims{"error": "invalid_grant"}
+			}
+		}
+		_ = json.NewEncoder(w).Encode(body)
+	}))
+	t.Cleanup(server.Close)
+	p.URL = server.URL
+	return p
+}
+
+func (p *provider) sign(person claims) string {
+	all := claims{"iss": p.URL, "sub": "u-1", "aud": clientID, "exp": time.Now().Add(time.Minute).Unix()}
+	maps.Copy(all, person)
+	key := p.key
+	if person["forged"] != nil {
+		_, key, _ = ed25519.GenerateKey(nil)
+	}
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: key}, nil)
+	require.NoError(p.t, err)
+	token, err := jwt.Signed(signer).Claims(all).Serialize()
+	require.NoError(p.t, err)
+	return token
+}
+
+// authorize begins a sign-in and returns the URL to which the provider sends the person.
+func (p *provider) authorize(b *browser, returnTo string, person claims) string {
+	location, err := url.Parse(decode[ticket](b.send("POST", "oidc/start", jsonOf(claims{"return_to": returnTo}))).URL)
+	require.NoError(p.t, err)
+	request := location.Query()
+	require.Equal(p.t, []string{"code", "S256", "openid groups"}, []string{request.Get("response_type"), request.Get("code_challenge_method"), request.Get("scope")})
+	all := claims{"nonce": request.Get("nonce")}
+	maps.Copy(all, person)
+	code := "code-" + request.Get("nonce")
+	p.codes.Store(code, grant{request, p.sign(all)})
+	return request.Get("redirect_uri") + "?" + url.Values{"code": {code}, "state": {request.Get("state")}}.Encode()
+}
+
+// follow opens the callback and returns the route of the page that it leads to.
+func (b *browser) follow(callback string) string {
+	b.t.Helper()
+	route, ok := strings.CutPrefix(b.navigate("GET", callback, "").expect("303").Header.Get("Location"), "../")
+	require.True(b.t, ok)
+	route, err := url.PathUnescape(route)
+	require.NoError(b.t, err)
+	return route
+}
+
+func (p *provider) option(roles ...string) func(*gateway.Options) {
+	return func(o *gateway.Options) {
+		o.Console.OIDC = gateway.ConsoleOIDC{Issuer: p.URL, ClientID: clientID, ClientSecret: clientSecret, Scopes: []string{"groups"}, Roles: roles}
+	}
+}
+
+func (p *provider) register(s *site) {
+	require.Empty(s.t, s.IAM(inproc.Root, nil, "CreateOpenIDConnectProvider", "Url", p.URL, "ClientIDList.member.1", clientID))
+}
+
+// addRole creates a role for the people who have a value in a claim.
+func (p *provider) addRole(s *site, name, claim, value, actions string) {
+	host := strings.TrimPrefix(p.URL, "http://")
+	require.Empty(s.t, s.IAM(inproc.Root, nil, "CreateRole", "RoleName", name, "AssumeRolePolicyDocument", jsonOf(claims{
+		"Version": "2012-10-17", "Statement": claims{
+			"Effect": "Allow", "Action": "sts:AssumeRoleWithWebIdentity", "Principal": claims{"Federated": "arn:aws:iam::111111111111:oidc-provider/" + host},
+			"Condition": claims{"ForAnyValue:StringEquals": claims{host + ":" + claim: value}},
+		}})))
+	require.Empty(s.t, s.IAM(inproc.Root, nil, "PutRolePolicy", "RoleName", name, "PolicyName", "p", "PolicyDocument", inproc.Allows(actions, "*")))
+}
+
+func TestOIDCChoosesRoleByGroup(t *testing.T) {
+	p := newProvider(t)
+	audited, records := withAudit(t)
+	s := start(t, p.option(), audited)
+	p.addRole(s, "admins", "groups", "ops", "*")
+	p.addRole(s, "readers", "groups", "staff", "s3:List*")
+	ann := claims{"groups": []string{"staff"}, "email": "ann@example.org", "email_verified": true}
+	b := newBrowser(t, s.page)
+	require.Contains(t, b.follow(p.authorize(b, "#/", ann)), "An administrator must register it")
+	p.register(s)
+
+	// Another gateway finishes what the first one began.
+	other := open(t, s.Store, p.option("missing", "arn:aws:iam::111111111111:role/readers", "admins"))
+	require.Equal(t, "#/buckets/x?prefix=a", b.follow(strings.Replace(p.authorize(b, "#/buckets/x?prefix=a", ann), s.page, other.page, 1)))
+	user := b.session().User
+	require.Equal(t, []string{"role", "ann@example.org", "arn:aws:sts::111111111111:assumed-role/readers/ann@example.org"}, []string{user.Kind, user.Name, user.ARN})
+	expires, err := time.Parse(time.RFC3339, user.Expires)
+	require.NoError(t, err)
+	require.WithinDuration(t, time.Now().Add(time.Hour), expires, 5*time.Minute, "the role's maximum")
+	b.send("GET", "s3/", "").expect("200")
+	b.send("PUT", "s3/new", "").expect("403 AccessDenied")
+	b.send("DELETE", "session", "").expect("204")
+	require.Empty(t, b.cookies("oidc/callback"))
+
+	both := claims{"groups": []string{"staff", "ops"}, "preferred_username": "Bob Ü"}
+	for page, role := range map[string]string{s.own: "admins", other.own: "readers"} {
+		b = newBrowser(t, page)
+		require.Equal(t, "#/", b.follow(p.authorize(b, "//elsewhere.test/", both)))
+		require.Equal(t, "arn:aws:sts::111111111111:assumed-role/"+role+"/Bob--", b.session().User.ARN)
+		s.signedIn(inproc.Root).send("POST", "api/iam/DeleteRole", `{"RoleName":"`+role+`","Force":true}`).expect("200")
+		b.send("GET", "s3/", "").expect(notSignedIn)
+		p.addRole(s, role, "groups", map[string]string{"admins": "ops", "readers": "staff"}[role], "*")
+	}
+
+	harness.Eventually(t, time.Minute, "the audit log has the failed and the successful sign-in", func() error {
+		var signIns []string
+		for _, r := range records() {
+			if r.Operation == "console-sign-in" && r.AccessKey != inproc.RootKey {
+				signIns = append(signIns, fmt.Sprint(r.Allowed, " ", r.Code, r.Caller))
+			}
+		}
+		if got := strings.Join(signIns, ", "); got != "false InvalidIdentityToken, true arn:aws:sts::111111111111:assumed-role/admins/Bob--" {
+			return errors.New(got)
+		}
+		return nil
+	})
+}
+
+func TestOIDCFailureNamesItsCheck(t *testing.T) {
+	p := newProvider(t)
+	s := start(t, p.option())
+	p.register(s)
+	p.addRole(s, "ann", "email", "ann@example.org", "s3:*")
+	b := newBrowser(t, s.page)
+	refused := func(callback, reason string) {
+		t.Helper()
+		route := b.follow(callback)
+		require.True(t, strings.HasPrefix(route, "#/sign-in?error="), route)
+		require.Contains(t, route, reason)
+		require.Nil(t, b.session().User)
+	}
+	ann := func(name string, value any) claims {
+		person := claims{"email": "ann@example.org", "email_verified": true}
+		person[name] = value
+		return person
+	}
+	for reason, person := range map[string]claims{
+		"nonce": ann("nonce", "another"), "audience": ann("aud", "another"), "issuer": ann("iss", p.URL+"/another"),
+		"expired": ann("exp", 1), "signature": ann("forged", true),
+		"No role trusts u-1": ann("email_verified", false), "No role trusts u-1 (groups: none": ann("email_verified", nil),
+	} {
+		refused(p.authorize(b, "#/", person), reason)
+	}
+	good := ann("sub", "u-1")
+	refused(p.authorize(newBrowser(t, s.page), "#/", good), "state")
+	refused(p.authorize(b, "#/", good)+"&iss=https://another.test", "another.test")
+	refused(p.authorize(b, "#/", good)+"&error=access_denied", "access_denied")
+	// PKCE: a code is of no use in another sign-in.
+	code, _, _ := strings.Cut(p.authorize(newBrowser(t, s.page), "#/", good), "&state=")
+	_, state, _ := strings.Cut(p.authorize(b, "#/", good), "&state=")
+	refused(code+"&state="+state, "invalid_grant")
+
+	callback := p.authorize(b, "#/", good)
+	require.Equal(t, "#/", b.follow(callback))
+	require.Contains(t, b.follow(callback), "state")
+
+	// STS accepts a token without email_verified, as issuers for workloads make them.
+	for verified, want := range map[any]string{true: "200", nil: "200", false: "403", "false": "403"} {
+		form := url.Values{"Action": {"AssumeRoleWithWebIdentity"}, "RoleArn": {"arn:aws:iam::111111111111:role/ann"}, "RoleSessionName": {"ann"},
+			"WebIdentityToken": {p.sign(ann("email_verified", verified))}}
+		b.navigate("POST", s.s3+"/", form.Encode(), "Content-Type", "application/x-www-form-urlencoded").expect(want)
+	}
+
+	private := newBrowser(t, open(t, s.Store, p.option(), func(o *gateway.Options) { o.ReachAllow = nil }).page)
+	require.Contains(t, private.send("POST", "oidc/start", "{}").expect("502 IDPCommunicationError").body, "reach.allow")
+}

@@ -1,0 +1,143 @@
+package identity
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"strings"
+	"time"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/oidc"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// WebSignIn asks for a role for a person whose ID token has been verified.
+type WebSignIn struct {
+	Claims  *oidc.Claims
+	Account string   // the 12 digits of the account whose roles are meant by name
+	Roles   []string // names or ARNs, in the order of preference; empty: all roles of Account
+	// Duration is how long the session should last. The role's maximum shortens it.
+	Duration time.Duration
+}
+
+// AssumeFirstRole is AssumeRoleWithWebIdentity for the first role that trusts the token. Of ask, it
+// uses Facts and Heard. Unlike in that action, a token without email_verified has an unverified
+// email address.
+func (x *Directory) AssumeFirstRole(ctx context.Context, ask Ask, q WebSignIn) (*Credentials, error) {
+	ask.Who = iam.Anonymous
+	assume := Verb{Name: WithWebIdentity, do: func(d *Draft, _ func(any) error) (any, error) { return d.assumeFirstRole(&q) }}
+	credentials, err := x.run(ctx, assume, STS+":"+WithWebIdentity, ask)
+	if err != nil {
+		return nil, err
+	}
+	return credentials.(*Credentials), nil
+}
+
+func (d *Draft) assumeFirstRole(q *WebSignIn) (*Credentials, error) {
+	roles, err := d.candidateRoles(q)
+	if err != nil {
+		return nil, err
+	}
+	name := sessionNameOf(q.Claims)
+	providers := map[string]*metapb.IdentityRow{} // by account
+	for _, role := range roles {
+		account := d.x.settings.ByID(role.Account)
+		if account == nil { // it was removed from the settings just now
+			continue
+		}
+		digits := account.AccountID
+		if providers[digits] == nil {
+			if providers[digits], err = d.inAccount(digits).registered(q.Claims, digits); err != nil {
+				return nil, err
+			}
+		}
+		if !d.trusts(role, digits, providers[digits], q.Claims, name, emailVerified(q.Claims, false)) {
+			continue
+		}
+		if d.ask.Heard != nil {
+			d.ask.Heard(iam.Action(d.action), iam.ARN(digits, "role", role.Path, role.Name), iam.Decision{Allowed: true})
+		}
+		seconds := min(max(int(q.Duration.Seconds()), sessionMin), int(role.SessionMaxS))
+		a, err := d.assume(role, digits, &assumeRequest{RoleSessionName: name, DurationSeconds: seconds}, saidBy(providers[digits], q.Claims))
+		if err != nil {
+			return nil, err
+		}
+		return a.Credentials, nil
+	}
+	groups, _ := q.Claims.Values("groups")
+	return nil, fail(AccessDenied, "No role trusts %s (groups: %s). Ask an administrator to allow your group in a role's trust policy.",
+		name, cmp.Or(strings.Join(groups, ", "), "none in the ID token"))
+}
+
+// candidateRoles reads the roles to try. One that does not exist is left out, so that deleting a
+// role does not lock out the users of the others.
+func (d *Draft) candidateRoles(q *WebSignIn) (roles []*metapb.IdentityRow, err error) {
+	own := d.inAccount(q.Account)
+	for _, name := range q.Roles {
+		var role *metapb.IdentityRow
+		if roleARN.MatchString(name) {
+			role, _, err = d.role(name)
+		} else {
+			role, err = own.Named(object.KindRole, name)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if role != nil {
+			roles = append(roles, role)
+		}
+	}
+	for after, more := "", len(q.Roles) == 0; more; {
+		var page []*metapb.IdentityRow
+		if page, more, err = own.Page(object.KindRole, after, pageMax); err != nil {
+			return nil, err
+		}
+		for _, role := range page {
+			roles, after = append(roles, role), role.Name
+		}
+	}
+	d.index = max(d.index, own.index)
+	if len(roles) == 0 && len(q.Roles) > 0 {
+		return nil, fail(AccessDenied, "None of the roles for single sign-on exists: %s.", strings.Join(q.Roles, ", "))
+	}
+	return roles, nil
+}
+
+// registered returns the account's provider for a token's issuer and client.
+func (d *Draft) registered(c *oidc.Claims, digits string) (*metapb.IdentityRow, error) {
+	_, host, _ := strings.Cut(c.Issuer, "://")
+	row, err := d.Named(object.KindProvider, host)
+	if err == nil && (row == nil || row.Path+row.Name != c.Issuer || c.Client(row.ClientIds) == "") {
+		err = fail(InvalidIdentityToken, "The account %s has no OpenID Connect provider with the URL %s and the client ID %s. An administrator must register it.",
+			digits, c.Issuer, strings.Join(c.Clients(), " or "))
+	}
+	return row, err
+}
+
+var notInSessionName = regexp.MustCompile(`[^\w+=,.@-]`)
+
+// sessionNameOf names a person in the console and in logs.
+func sessionNameOf(c *oidc.Claims) string {
+	name := c.Subject
+	if names, _ := c.Values("preferred_username"); len(names) == 1 && names[0] != "" {
+		name = names[0]
+	}
+	if emails, _ := c.Values("email"); len(emails) == 1 && emails[0] != "" && emailVerified(c, false) {
+		name = emails[0]
+	}
+	if name = notInSessionName.ReplaceAllString(name, "-"); len(name) < 2 {
+		name = "user-" + name
+	}
+	return name[:min(len(name), 64)]
+}
+
+// emailVerified reports whether the issuer has verified the token's email claim.
+func emailVerified(c *oidc.Claims, byDefault bool) bool {
+	values, ok := c.Values("email_verified")
+	if ok && len(values) == 0 {
+		return byDefault
+	}
+	return len(values) == 1 && strings.EqualFold(values[0], "true")
+}

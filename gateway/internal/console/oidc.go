@@ -1,0 +1,177 @@
+package console
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"minikv/gateway/identity"
+	"minikv/gateway/oidc"
+)
+
+const (
+	callbackPath = "oidc/callback"
+	loginMax     = 10 * time.Minute // how long a person may take at the provider
+	returnToMax  = 2 << 10          // bytes; leaves room in the cookie for the rest
+	messageMax   = 1 << 10          // bytes of an error that is passed in a URL
+)
+
+// pendingLogin is the content of the cookie that lasts while the person is at the provider. It is
+// not signed: changing it only breaks the client's own sign-in.
+type pendingLogin struct {
+	oidc.Login
+	Binding  string
+	ReturnTo string
+}
+
+// loginCookie is named after the state, so that several tabs can sign in at once. It is Lax because
+// the browser returns from another site.
+func loginCookie(state string) *http.Cookie {
+	return &http.Cookie{Name: "minikv-oidc-" + state, HttpOnly: true, SameSite: http.SameSiteLaxMode}
+}
+
+func (c *call) oidcBackend() (*Backend, error) {
+	if c.s.cfg.OIDC.Issuer == "" {
+		return nil, fail(http.StatusNotFound, "NotFound", "Single sign-on is not configured. Set console.oidc.issuer and console.oidc.client-id.")
+	}
+	if backend := c.s.backend.Load(); backend != nil {
+		return backend, nil
+	}
+	return nil, errStarting
+}
+
+func (c *call) startOIDC() error {
+	backend, err := c.oidcBackend()
+	if err != nil {
+		return err
+	}
+	var q struct {
+		ReturnTo string `json:"return_to"`
+	}
+	if err := c.readJSON(&q, shortBodyMax); err != nil {
+		return err
+	}
+	page := c.pageURL()
+	if public := c.s.cfg.URL; public != nil {
+		if httpURL(c.HTTP.Header.Get("Origin")) != nil && originOf(page) != originOf(public) {
+			return badRequest("Single sign-on works only at the address in console.url. Open %s instead.", public)
+		}
+		page = public
+	}
+	login, location, err := backend.OIDC.Begin(c.HTTP.Context(), page.String()+callbackPath, c.s.cfg.OIDC.Scopes)
+	if err != nil {
+		return providerFailure(err)
+	}
+	cookie := loginCookie(login.State)
+	cookie.Value = base64URL.EncodeToString(marshal(pendingLogin{login, c.binding.String(), pageRoute(q.ReturnTo)}))
+	cookie.MaxAge, cookie.Secure = int(loginMax.Seconds()), page.Scheme == "https"
+	http.SetCookie(c, cookie)
+	return c.sendJSON(http.StatusOK, map[string]string{"url": location})
+}
+
+// pageRoute returns the fragment if it is a route of the page that fits into the cookie, and else
+// the start page.
+func pageRoute(fragment string) string {
+	unescaped := strings.ContainsFunc(fragment, func(r rune) bool { return r <= ' ' || r > '~' })
+	if !strings.HasPrefix(fragment, "#/") || len(fragment) > returnToMax || unescaped {
+		return "#/"
+	}
+	return fragment
+}
+
+func providerFailure(err error) error {
+	return fail(http.StatusBadGateway, "IDPCommunicationError", "Single sign-on failed: %v.", err)
+}
+
+// finishOIDC sends the browser back to the page, which also shows a failure.
+func (c *call) finishOIDC() error {
+	c.Operation = "console-sign-in"
+	fragment, err := c.completeLogin()
+	if err != nil {
+		f := failureOf(err)
+		c.Code, c.Cause = f.Code, err
+		message := strings.ToValidUTF8(f.Message[:min(len(f.Message), messageMax)], "")
+		fragment = "#/sign-in?error=" + strings.ReplaceAll(url.QueryEscape(message), "+", "%20")
+	}
+	c.Header().Set("Location", "../"+fragment)
+	c.Header().Set("Referrer-Policy", "no-referrer") // the URL has the code
+	c.WriteHeader(http.StatusSeeOther)
+	return nil
+}
+
+func (c *call) completeLogin() (returnTo string, err error) {
+	backend, err := c.oidcBackend()
+	if err != nil {
+		return "", err
+	}
+	cfg, query := &c.s.cfg, c.HTTP.URL.Query()
+	login, page, ok := c.takeLogin(query.Get("state"))
+	switch issuer := query.Get("iss"); { // RFC 9207
+	case !ok:
+		return "", badRequest("Single sign-on failed: the state matches no sign-in that this browser began in the last %.0f minutes. Try again.", loginMax.Minutes())
+	case issuer != "" && issuer != cfg.OIDC.Issuer:
+		return "", badRequest("Single sign-on failed: the response comes from the issuer %q instead of %q.", issuer, cfg.OIDC.Issuer)
+	case query.Has("error"):
+		reason := strings.TrimSpace(query.Get("error") + " " + query.Get("error_description"))
+		return "", fail(http.StatusForbidden, "AccessDenied", "The provider refused the sign-in: %s", reason)
+	}
+	release, err := c.reserveAttempt() // invented codes must not become a flood of requests to the provider
+	if err != nil {
+		return "", err
+	}
+	claims, err := backend.OIDC.Finish(c.HTTP.Context(), login.Login, query.Get("code"))
+	if err != nil {
+		return "", providerFailure(err)
+	}
+	release()
+	u, err := c.assumeRole(backend.Identities, claims)
+	if err != nil {
+		return "", err
+	}
+	// The cookie gets the path that a browser derives from the URL of session.
+	path := page.EscapedPath()
+	if path != "/" {
+		path = strings.TrimSuffix(path, "/")
+	}
+	return pageRoute(login.ReturnTo), c.startSession(u, path, page.Scheme == "https")
+}
+
+// assumeRole returns a user with the temporary credentials of the first role that trusts a token.
+func (c *call) assumeRole(identities *identity.Directory, claims *oidc.Claims) (*user, error) {
+	ctx, cfg := c.HTTP.Context(), &c.s.cfg
+	credentials, err := identities.AssumeFirstRole(ctx, c.IdentityAsk(c.ConditionKey, nil), identity.WebSignIn{
+		Claims: claims, Account: cfg.Root().AccountID, Roles: cfg.OIDC.Roles, Duration: cfg.SessionDuration,
+	})
+	if err != nil {
+		return nil, err
+	}
+	u := &user{binding: c.binding, session: session{
+		AccessKey: credentials.AccessKeyId, Token: credentials.SessionToken,
+		Expires: min(int64(credentials.Expiration), time.Now().Add(cfg.SessionDuration).UnixMilli()),
+	}}
+	if u.found, err = cfg.Callers.Current(ctx, u.AccessKey, u.Token); err == nil && u.found == nil {
+		err = fail(http.StatusForbidden, "AccessDenied", "The role or its account is disabled.")
+	}
+	return u, err
+}
+
+// takeLogin reads and removes the cookie of the sign-in with a state, and sets the binding. It also
+// returns the URL of the page that began the sign-in.
+func (c *call) takeLogin(state string) (login pendingLogin, page *url.URL, ok bool) {
+	removed := loginCookie(state)
+	cookie, err := c.HTTP.Cookie(removed.Name)
+	if err != nil {
+		return login, nil, false
+	}
+	removed.MaxAge = -1
+	http.SetCookie(c, removed)
+	content, err := base64URL.DecodeString(cookie.Value)
+	if err != nil || json.Unmarshal(content, &login) != nil || login.State != state {
+		return login, nil, false
+	}
+	c.binding, ok = parseBinding(login.Binding)
+	page = httpURL(strings.TrimSuffix(login.RedirectURI, callbackPath))
+	return login, page, ok && page != nil
+}

@@ -1,0 +1,170 @@
+package oidc
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Client obtains ID tokens for people from one issuer, by the authorization code flow with PKCE.
+// Safe for concurrent use.
+// Source: OpenID Connect Core 1.0, section 3.1, and RFC 7636.
+type Client struct {
+	v                  *Verifier
+	issuer, id, secret string
+
+	mu        sync.Mutex
+	endpoints *endpoints
+	failed    error
+	asked     time.Time
+}
+
+// NewClient returns a Client. The secret of a public client is empty.
+func (v *Verifier) NewClient(issuer, clientID, secret string) *Client {
+	return &Client{v: v, issuer: issuer, id: clientID, secret: secret}
+}
+
+// endpoints is an issuer's discovery document.
+type endpoints struct {
+	Issuer        string   `json:"issuer"`
+	Keys          string   `json:"jwks_uri"`
+	Authorization string   `json:"authorization_endpoint"`
+	Token         string   `json:"token_endpoint"`
+	AuthMethods   []string `json:"token_endpoint_auth_methods_supported"`
+}
+
+func (v *Verifier) discover(ctx context.Context, issuer string) (*endpoints, error) {
+	e := new(endpoints)
+	if err := v.get(ctx, strings.TrimSuffix(issuer, "/")+"/.well-known/openid-configuration", e); err != nil {
+		return nil, err
+	}
+	if e.Issuer != issuer {
+		return nil, fmt.Errorf("%s identifies itself as the issuer %q", issuer, e.Issuer)
+	}
+	return e, nil
+}
+
+// discover caches the document and also a failure, since anybody can begin a sign-in.
+func (c *Client) discover(ctx context.Context) (*endpoints, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if age := c.v.now().Sub(c.asked); age >= freshFor || c.failed != nil && age >= retryEvery {
+		c.endpoints, c.failed = c.v.discover(context.WithoutCancel(ctx), c.issuer)
+		if c.failed == nil {
+			c.failed = cmp.Or(CheckURL(c.endpoints.Authorization), CheckURL(c.endpoints.Token))
+		}
+		c.asked = c.v.now()
+	}
+	if c.failed != nil {
+		return nil, fmt.Errorf("discovery failed: %w", c.failed)
+	}
+	return c.endpoints, nil
+}
+
+// Login is one sign-in between its two steps. Only the browser that began it may hold it.
+type Login struct {
+	State, Nonce, CodeVerifier, RedirectURI string
+}
+
+// Begin returns a new Login and the URL at which the person signs in.
+func (c *Client) Begin(ctx context.Context, redirectURI string, scopes []string) (Login, string, error) {
+	e, err := c.discover(ctx)
+	if err != nil {
+		return Login{}, "", err
+	}
+	l := Login{State: rand.Text(), Nonce: rand.Text(), CodeVerifier: rand.Text() + rand.Text(), RedirectURI: redirectURI}
+	challenge := sha256.Sum256([]byte(l.CodeVerifier))
+	if !slices.Contains(scopes, "openid") {
+		scopes = append([]string{"openid"}, scopes...)
+	}
+	u, _ := url.Parse(e.Authorization) // CheckURL has parsed it
+	query := u.Query()
+	for name, value := range map[string]string{
+		"response_type": "code", "client_id": c.id, "redirect_uri": redirectURI, "scope": strings.Join(scopes, " "),
+		"state": l.State, "nonce": l.Nonce,
+		"code_challenge": base64.RawURLEncoding.EncodeToString(challenge[:]), "code_challenge_method": "S256",
+	} {
+		query.Set(name, value)
+	}
+	u.RawQuery = query.Encode()
+	return l, u.String(), nil
+}
+
+// Finish exchanges the code that the issuer has sent to the redirect URI for an ID token, and
+// verifies that token.
+func (c *Client) Finish(ctx context.Context, l Login, code string) (*Claims, error) {
+	text, err := c.exchange(ctx, l, code)
+	if err != nil {
+		return nil, err
+	}
+	token, err := Parse(text, c.v.now())
+	if err != nil {
+		return nil, err
+	}
+	if token.Issuer() != c.issuer {
+		return nil, refuse(ErrInvalid, "its issuer is %q instead of %q", token.Issuer(), c.issuer)
+	}
+	if !token.claims.Audience.Contains(c.id) {
+		return nil, refuse(ErrInvalid, "its audience is %q instead of %q", []string(token.claims.Audience), c.id)
+	}
+	claims, err := c.v.Verify(ctx, token, []string{c.id})
+	if err != nil {
+		return nil, err
+	}
+	if nonce, _ := claims.all["nonce"].(string); nonce == "" || nonce != l.Nonce {
+		return nil, refuse(ErrInvalid, "its nonce is not that of this sign-in")
+	}
+	return claims, nil
+}
+
+func (c *Client) exchange(ctx context.Context, l Login, code string) (idToken string, err error) {
+	e, err := c.discover(ctx)
+	if err != nil {
+		return "", err
+	}
+	form := url.Values{"grant_type": {"authorization_code"}, "code": {code}, "redirect_uri": {l.RedirectURI}, "code_verifier": {l.CodeVerifier}}
+	basic := c.secret != "" && (len(e.AuthMethods) == 0 || slices.Contains(e.AuthMethods, "client_secret_basic"))
+	if !basic {
+		form.Set("client_id", c.id)
+		if c.secret != "" {
+			form.Set("client_secret", c.secret)
+		}
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, e.Token, strings.NewReader(form.Encode()))
+	if err != nil {
+		return "", err
+	}
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	r.Header.Set("Accept", "application/json")
+	if basic {
+		r.SetBasicAuth(url.QueryEscape(c.id), url.QueryEscape(c.secret)) // RFC 6749, section 2.3.1
+	}
+	response, err := c.v.client.Do(r, answerMax)
+	if err != nil {
+		return "", fmt.Errorf("the token request failed: %w", err)
+	}
+	var body struct {
+		IDToken     string `json:"id_token"`
+		Error       string `json:"error"`
+		Description string `json:"error_description"`
+	}
+	_ = json.Unmarshal(response.Body, &body) // other content has no token
+	switch {
+	case response.Status != http.StatusOK:
+		reason := strings.TrimSpace(cmp.Or(body.Error, "no reason given") + " " + body.Description)
+		return "", fmt.Errorf("the token request failed with status %d: %s", response.Status, reason)
+	case body.IDToken == "":
+		return "", fmt.Errorf("the response of %s has no id_token", e.Token)
+	}
+	return body.IDToken, nil
+}
