@@ -138,7 +138,8 @@ func (o *options) run(ctx context.Context) error {
 		}
 		return grow(ctx, own[0], o.dir, o.grow)
 	}
-	return o.compare(ctx, own)
+	stopCollector := startCollector(own)
+	return errors.Join(o.compare(ctx, own), stopCollector())
 }
 
 // compare measures the rows and prints the tables.
