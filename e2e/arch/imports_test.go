@@ -90,7 +90,7 @@ var only = map[string][]string{
 	"github.com/spf13/cobra":              {"minikv/cmd"},
 	"github.com/knadh/koanf":              {"minikv/cmd", "minikv/internal/config"},
 	"github.com/gorilla/mux":              {"minikv/gateway/rest"},
-	"google.golang.org/grpc":              {"minikv/internal/rpc", "minikv/cmd"},
+	"google.golang.org/grpc":              {"minikv/internal/rpc", "minikv/internal/tracing/otlp", "minikv/cmd"},
 	"go.opentelemetry.io":                 {"minikv/internal/tracing"},
 	"minikv/internal/tracing/otlp":        {"minikv/cmd/minikv/node"},
 	"github.com/aws/aws-sdk-go-v2":        {"minikv/cmd", "minikv/internal/s3client"},

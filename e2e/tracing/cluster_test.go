@@ -51,7 +51,7 @@ func getPaths() map[string]int {
 func startFleet(t *testing.T, b backend, release ...string) *harness.Fleet {
 	return harness.StartFleet(t, harness.Plan{Nodes: 3, Gateways: 1, Change: func(name string, o *harness.Options) {
 		maps.Copy(o.Env, b.environment(map[bool]string{true: "grpc", false: "http/protobuf"}[name == "n2" || name == "g1"]))
-		if name == "n3" {
+		if name == "n2" || name == "n3" {
 			o.Env["OTEL_EXPORTER_OTLP_COMPRESSION"] = "gzip"
 		}
 		o.Release = slices.Contains(release, name)

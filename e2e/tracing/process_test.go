@@ -2,6 +2,8 @@ package tracing
 
 import (
 	"crypto/md5"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
 	"fmt"
@@ -19,6 +21,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/require"
+	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
+	"google.golang.org/grpc"
 
 	"minikv/e2e/harness"
 )
@@ -137,22 +141,41 @@ func TestOneProcess(t *testing.T) {
 	})
 }
 
-// TestShutdownSendsTheLastSpans, here to a collector with TLS.
+// TestShutdownSendsTheLastSpans, here to a collector that requires mutual TLS and a header.
 func TestShutdownSendsTheLastSpans(t *testing.T) {
 	t.Parallel()
-	r := &receiver{}
-	server := httptest.NewTLSServer(r)
-	t.Cleanup(server.Close)
-	r.http = server.URL
-	env := r.environment("http/protobuf")
-	env["OTEL_BSP_SCHEDULE_DELAY"], env["OTEL_EXPORTER_OTLP_CERTIFICATE"] = "3600000", filepath.Join(t.TempDir(), "ca.pem")
-	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	require.NoError(t, os.WriteFile(env["OTEL_EXPORTER_OTLP_CERTIFICATE"], certificate, 0o600))
-	n := harness.Start(t, harness.Options{Env: env})
-	id := put(t, n.AWS(), n.Bucket(t), "key", medium)
-	require.Empty(t, r.all())
-	require.NoError(t, n.Stop())
-	await(t, r, id, putPaths(1))
+	for _, protocol := range []string{"http/protobuf", "grpc"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			r := &receiver{}
+			server := httptest.NewUnstartedServer(r)
+			if server.EnableHTTP2 = protocol == "grpc"; server.EnableHTTP2 {
+				g := grpc.NewServer()
+				collector.RegisterTraceServiceServer(g, r)
+				server.Config.Handler = g
+			}
+			server.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert}
+			server.StartTLS()
+			t.Cleanup(server.Close)
+			key, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
+			require.NoError(t, err)
+			file := filepath.Join(t.TempDir(), "both.pem")
+			require.NoError(t, os.WriteFile(file, append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}),
+				pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...), 0o600))
+
+			env := endpoints{server.URL, server.URL}.environment(protocol)
+			maps.Copy(env, map[string]string{
+				"OTEL_BSP_SCHEDULE_DELAY": "3600000", "OTEL_EXPORTER_OTLP_HEADERS": "X-Tenant=a%20b", "OTEL_EXPORTER_OTLP_CERTIFICATE": file,
+				"OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE": file, "OTEL_EXPORTER_OTLP_CLIENT_KEY": file,
+			})
+			n := harness.Start(t, harness.Options{Env: env})
+			id := put(t, n.AWS(), n.Bucket(t), "key", medium)
+			require.Empty(t, r.all())
+			require.NoError(t, n.Stop())
+			await(t, r, id, putPaths(1))
+			require.Equal(t, []string{"a b"}, r.tenants)
+		})
+	}
 }
 
 // TestADeadCollectorDelaysNothing is T6. This one takes connections and never responds, and the

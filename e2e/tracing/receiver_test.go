@@ -17,6 +17,7 @@ import (
 	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	common "go.opentelemetry.io/proto/otlp/common/v1"
 	"google.golang.org/grpc"
+	_ "google.golang.org/grpc/encoding/gzip" // the receiver accepts it
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 )

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"golang.org/x/net/http/httpguts"
@@ -19,8 +20,8 @@ import (
 	"minikv/internal/tracing"
 )
 
-// The SDK reads most variables itself, but it skips a value that it cannot parse. This file checks
-// all of them first.
+// The SDK reads the variables of the resource, the batches and the span limits itself, but it skips
+// a value that it cannot parse. This file checks those first, and reads the others.
 
 const (
 	protocolHTTP = "http/protobuf"
@@ -34,6 +35,10 @@ const queueMax = 1 << 20
 type settings struct {
 	endpoint string // a complete URL; "": tracing is off
 	protocol string
+	tls      *tls.Config
+	headers  map[string]string
+	gzip     bool
+	timeout  time.Duration // of one attempt to export
 	sampling tracing.Sampling
 	queue    int
 	warnings []string
@@ -129,15 +134,14 @@ func (s *settings) readExporter(v *variables, endpointName, endpoint string) {
 		s.warnings = append(s.warnings, fmt.Sprintf("%s=%s has no effect: the scheme of %s selects TLS or plaintext", name, value, endpointName))
 	}
 	s.readEndpoint(v, endpointName, endpoint)
-	checkCertificates(v, plaintext)
+	s.tls = readCertificates(v, plaintext)
 
-	if name, value = v.exporter("COMPRESSION"); v.choice(name, value, "none", "gzip") == "gzip" && value != "gzip" {
-		v.refuse(name, "write %q in lower case", value)
-	}
+	name, value = v.exporter("COMPRESSION")
+	s.gzip = v.choice(name, value, "none", "gzip") == "gzip"
 	name, value = v.exporter("TIMEOUT")
-	v.number(name, value, 1, millisecondsMax)
+	s.timeout = time.Duration(cmp.Or(v.number(name, value, 1, millisecondsMax), 10000)) * time.Millisecond
 	name, value = v.exporter("HEADERS")
-	checkPairs(v, name, value, func(key, value string) bool {
+	s.headers = readPairs(v, name, value, func(key, value string) bool {
 		return httpguts.ValidHeaderFieldName(key) && httpguts.ValidHeaderFieldValue(value)
 	})
 }
@@ -161,48 +165,59 @@ func (s *settings) readEndpoint(v *variables, name, endpoint string) {
 	}
 }
 
-func checkCertificates(v *variables, plaintext bool) {
+func readCertificates(v *variables, plaintext bool) *tls.Config {
+	config := &tls.Config{}
 	authorityName, authority := v.exporter("CERTIFICATE")
 	certName, cert := v.exporter("CLIENT_CERTIFICATE")
 	keyName, key := v.exporter("CLIENT_KEY")
 	if authority != "" {
+		config.RootCAs = x509.NewCertPool()
 		switch pem, err := os.ReadFile(authority); {
 		case plaintext:
 			v.refuse(authorityName, "a certificate needs an https endpoint")
 		case err != nil:
 			v.refuse(authorityName, "%v", err)
-		case !x509.NewCertPool().AppendCertsFromPEM(pem):
+		case !config.RootCAs.AppendCertsFromPEM(pem):
 			v.refuse(authorityName, "%q has no certificate in PEM format", authority)
 		}
 	}
-	switch pair := strings.TrimSuffix(certName, "CERTIFICATE") + "KEY"; {
+	switch {
 	case cert == "" && key == "":
 	case plaintext:
 		v.refuse(certName, "a client certificate needs an https endpoint")
 	case cert == "":
 		v.refuse(keyName, "it needs %sCERTIFICATE", strings.TrimSuffix(keyName, "KEY"))
-	case key == "" || keyName != pair:
-		v.refuse(certName, "it needs %s", pair)
+	case key == "":
+		v.refuse(certName, "it needs %sKEY", strings.TrimSuffix(certName, "CERTIFICATE"))
 	default:
-		if _, err := tls.LoadX509KeyPair(cert, key); err != nil {
+		// Each connection reads the files again, so that a renewed certificate takes effect.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			pair, err := tls.LoadX509KeyPair(cert, key)
+			return &pair, err
+		}
+		if _, err := config.GetClientCertificate(nil); err != nil {
 			v.refuse(certName, "%v", err)
 		}
 	}
+	return config
 }
 
-// checkPairs checks a list such as "a=1,b=2". Its error does not quote the list, which may hold a
+// readPairs parses a list such as "a=1,b=2". Its error does not quote the list, which may hold a
 // secret.
-func checkPairs(v *variables, name, list string, valid func(key, value string) bool) {
+func readPairs(v *variables, name, list string, valid func(key, value string) bool) map[string]string {
 	if list == "" {
-		return
+		return nil
 	}
+	pairs := map[string]string{}
 	for i, pair := range strings.Split(list, ",") {
 		key, escaped, found := strings.Cut(pair, "=")
 		value, err := url.PathUnescape(escaped)
 		if key = strings.TrimSpace(key); !found || key == "" || err != nil || !valid(key, value) {
 			v.refuse(name, "entry %d is not NAME=VALUE with a percent-encoded value", i+1)
 		}
+		pairs[key] = strings.TrimSpace(value)
 	}
+	return pairs
 }
 
 func (s *settings) readSampler(v *variables) {
@@ -247,7 +262,7 @@ func (s *settings) readLimits(v *variables) {
 // readRest checks the resource, and names the variables that have no effect.
 func (s *settings) readRest(v *variables) {
 	v.take("OTEL_SERVICE_NAME")
-	checkPairs(v, "OTEL_RESOURCE_ATTRIBUTES", v.take("OTEL_RESOURCE_ATTRIBUTES"), func(_, _ string) bool { return true })
+	readPairs(v, "OTEL_RESOURCE_ATTRIBUTES", v.take("OTEL_RESOURCE_ATTRIBUTES"), func(_, _ string) bool { return true })
 	if p := v.take("OTEL_PROPAGATORS"); p != "" && !strings.EqualFold(p, "tracecontext") {
 		s.warnings = append(s.warnings, fmt.Sprintf("OTEL_PROPAGATORS=%q has no effect: minikv always reads the traceparent header, and no other", p))
 	}

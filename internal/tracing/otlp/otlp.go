@@ -7,6 +7,7 @@ package otlp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -16,8 +17,7 @@ import (
 	"github.com/go-logr/logr"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/zap"
@@ -61,12 +61,7 @@ func Start(p Process, log *zap.Logger) (*Exporter, error) {
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(error) {}))
 
 	q := &queue{limit: int64(s.queue), log: log}
-	if s.protocol == protocolGRPC {
-		q.client, err = otlptracegrpc.New(context.Background(), otlptracegrpc.WithEndpointURL(s.endpoint))
-	} else {
-		q.client, err = otlptracehttp.New(context.Background(), otlptracehttp.WithEndpointURL(s.endpoint))
-	}
-	if err != nil {
+	if q.client, err = otlptrace.New(context.Background(), &client{settings: s}); err != nil {
 		return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_ENDPOINT: %w", err)
 	}
 	q.SpanProcessor = sdktrace.NewBatchSpanProcessor(counted{q})
@@ -157,7 +152,12 @@ func (c counted) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan)
 		c.exported.Add(n)
 		return nil
 	}
-	failed := c.failed.Add(n)
+	lost := n
+	if part := (rejected{}); errors.As(err, &part) {
+		lost = min(part.spans, n)
+	}
+	c.exported.Add(n - lost)
+	failed := c.failed.Add(lost)
 	if now, _ := c.seldom.Tell(); now {
 		c.log.Warn("cannot export spans; requests are not affected", zap.Error(err), zap.Int64("spans_lost", failed+c.dropped.Load()))
 	}
