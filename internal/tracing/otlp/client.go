@@ -15,6 +15,7 @@ import (
 
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -63,7 +64,11 @@ func (c *client) Start(context.Context) error {
 	if u.Scheme == "https" {
 		security = credentials.NewTLS(c.tls)
 	}
-	options := []grpc.DialOption{grpc.WithTransportCredentials(security), grpc.WithUserAgent(userAgent), grpc.WithDisableServiceConfig()}
+	reconnect := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: c.timeout}
+	reconnect.Backoff.MaxDelay = 5 * time.Second // the default would lose spans for 2 minutes after an outage
+	options := []grpc.DialOption{
+		grpc.WithTransportCredentials(security), grpc.WithConnectParams(reconnect), grpc.WithUserAgent(userAgent), grpc.WithDisableServiceConfig(),
+	}
 	if c.gzip {
 		//lint:ignore SA1019 its replacement is the registration for the whole process
 		options = append(options, grpc.WithCompressor(grpc.NewGZIPCompressor()), grpc.WithDecompressor(grpc.NewGZIPDecompressor()))
@@ -104,7 +109,7 @@ func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpan
 		send = c.sendGRPC
 	}
 	batch := &tracepb.TracesData{ResourceSpans: spans} // encoded like ExportTraceServiceRequest
-	for attempt, backoff := 1, firstBackoff; ; attempt, backoff = attempt+1, 2*backoff {
+	for attempt, pause := 1, firstBackoff; ; attempt, pause = attempt+1, 2*pause {
 		limited, cancel := context.WithTimeout(ctx, c.timeout)
 		response, err := send(limited, batch)
 		cancel()
@@ -112,7 +117,7 @@ func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpan
 			return partialSuccess(response)
 		}
 		var t temporary
-		if !errors.As(err, &t) || attempt == attemptsMax || pace.Sleep(ctx, max(t.after, backoff+rand.N(backoff/4))) != nil {
+		if !errors.As(err, &t) || attempt == attemptsMax || pace.Sleep(ctx, max(t.after, pause+rand.N(pause/4))) != nil {
 			return err
 		}
 	}

@@ -1,0 +1,64 @@
+package tracing
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/testenv"
+)
+
+// TestBackgroundWorkHasItsOwnTraces: repair, shard moves and lifecycle rules.
+func TestBackgroundWorkHasItsOwnTraces(t *testing.T) {
+	testenv.Part(t, "tracing")
+	r := startReceiver(t)
+	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--lifecycle.day", "1s"}, Change: func(_ string, o *harness.Options) {
+		maps.Copy(o.Env, r.environment("grpc"))
+		o.Env["OTEL_TRACES_SAMPLER"] = "always_on"
+	}})
+	awaitPath := func(root, below string) {
+		t.Helper()
+		harness.Eventually(t, 2*time.Minute, root, func() error {
+			for _, s := range r.all().where(func(s span) bool { return s.name == root && s.parent == "" }) {
+				if all, _ := r.trace(s.traceID); len(all.at(root+below)) > 0 {
+					return nil
+				}
+			}
+			return fmt.Errorf("no span %s%s", root, below)
+		})
+	}
+	n := f.Nodes["n1"]
+	c, bucket := n.AWS(harness.Retries), n.Bucket(t)
+	require.NoError(t, f.Nodes["n3"].Stop())
+	for i := range 30 {
+		put(t, c, bucket, fmt.Sprint(i), medium)
+	}
+	f.Nodes["n3"].Run()
+	awaitPath("repair.batch", " > volume.read")
+	awaitPath("repair.batch", " > volume.prepare > volume.fsync")
+
+	f.Join("v4", "volume")
+	harness.Eventually(t, time.Minute, "the new volume", func() error {
+		if volumes := harness.VolumesByNode(t, n); len(volumes) < 4 {
+			return fmt.Errorf("%v", volumes)
+		}
+		return nil
+	})
+	require.Zero(t, n.CLI(t, "rebalance", "start").Code)
+	awaitPath("rebalance.move", " > volume.prepare")
+
+	_, err := c.PutBucketLifecycleConfiguration(t.Context(), &s3.PutBucketLifecycleConfigurationInput{
+		Bucket: &bucket, LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
+			Status: types.ExpirationStatusEnabled, Filter: &types.LifecycleRuleFilter{}, Expiration: &types.LifecycleExpiration{Days: aws.Int32(1)},
+		}}},
+	})
+	require.NoError(t, err)
+	awaitPath("lifecycle.page", " > raft.propose")
+}
