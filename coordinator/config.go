@@ -15,6 +15,7 @@ import (
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
+	"minikv/proto/volumepb"
 )
 
 // Defaults.
@@ -81,8 +82,11 @@ type Config struct {
 	Unread     func(decided uint64) uint64
 	// Moves moves blobs between volumes; nil: shards stay where they are.
 	Moves rebalance.Volumes
-	// Spread spreads shards whenever volumes, weights or zones have changed, without being asked.
-	Spread bool
+	// Spread rebalances the shards whenever the volumes are unevenly full, by the policy Balance.
+	Spread  bool
+	Balance rebalance.Policy
+	// Probe asks a volume for its load; nil: no volume counts as slow.
+	Probe func(ctx context.Context, volume uint32) (*volumepb.StatsReply, error)
 	// Care asks volumes to fetch and check blobs; nil: nothing is repaired.
 	Care repair.Volumes
 	// RepairRate bounds what is copied, in bytes per second. 0: 64 MiB, negative: no bound.

@@ -78,6 +78,9 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	c.clock.started, c.clock.startedAt = cfg.Clock.Now().Round(0), cfg.Clock.Elapsed()
 	c.repair, c.compare = c.newRepair(), c.newCompare()
 	c.Topology = &Topology{cfg: &c.cfg, meta: c, heard: &c.heard.Volumes}
+	if cfg.LevelOf != nil {
+		c.Topology.upgraded = func(ctx context.Context) error { return c.allKnow(ctx, "coordinator.Rebalance", object.LevelWorkers) }
+	}
 	if c.compare != nil {
 		c.Topology.started = c.compare.StartedAt
 	}

@@ -164,7 +164,7 @@ func (c *Coordinator) joinedVolumes() []*metapb.VolumeRow {
 	return rows
 }
 
-// placedShards spreads the shards over failure domains.
+// placedShards spreads the shards evenly over the volumes and their failure domains.
 func placedShards(p Pool, rows []*metapb.VolumeRow) []*metapb.ShardRow {
 	volumes := make([]placement.Volume, len(rows))
 	for i, r := range rows {
@@ -175,5 +175,6 @@ func placedShards(p Pool, rows []*metapb.VolumeRow) []*metapb.ShardRow {
 		slices.Sort(members)
 		shards[i] = &metapb.ShardRow{Shard: uint32(i), Epoch: 1, Members: members}
 	}
+	rebalance.EvenOut(&metapb.Layout{Pools: []*metapb.PoolRow{{Shards: p.Shards, Replication: p.Replication}}, Shards: shards, Volumes: rows})
 	return shards
 }

@@ -55,7 +55,7 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 	c.noticeLost(ctx, r)
 	c.heard.Volumes.Heard(r, c.cfg.Clock.Now())
 	reply.Differences = register.DifferencesOf(c.heard.Nodes.Differences(c.cfg.Clock.Now()), r.Node)
-	reply.Predecessors = predecessors(l, r)
+	reply.Predecessors, reply.Slow = predecessors(l, r), c.slowVolumes()
 	reply.Decided, reply.Held = c.node.Applied(), c.HeldIfShort()
 	if id := r.Info.GetCoordinator(); id != "" && id != c.ID() {
 		reply.Readers = c.heard.Readers.Tell(c.cfg.Clock.Now())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -11,12 +12,19 @@ import (
 	"minikv/coordinator/rebalance"
 	"minikv/coordinator/repair"
 	"minikv/internal/errs"
+	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
 
 // move carries out moves of shards until ctx ends, and waits for what runs.
 func (t *Topology) move(ctx context.Context) {
-	cfg := rebalance.Config{Log: t.cfg.Log.Named("moves"), Clock: t.cfg.Clock, Up: t.up, Started: t.started, Spread: t.cfg.Spread}
+	cfg := rebalance.Config{
+		Log: t.cfg.Log.Named("moves"), Clock: t.cfg.Clock, Up: t.up, Started: t.started, Spread: t.cfg.Spread, Policy: t.cfg.Balance,
+		Report: t.report, Probe: t.cfg.Probe, Upgraded: t.upgraded,
+	}
+	if t.cfg.Care != nil {
+		cfg.Digests = t.cfg.Care.Digests
+	}
 	m := rebalance.New(t.meta, t.cfg.Moves, cfg)
 	t.mover.Store(m)
 	defer t.mover.Store(nil)
@@ -33,6 +41,41 @@ func (t *Topology) up(number uint32) bool {
 		}
 	}
 	return false
+}
+
+// report returns the last heartbeat of a volume. One in this process sends none.
+func (t *Topology) report(row *metapb.VolumeRow) (*coordpb.NodeVolume, time.Time) {
+	if row.Address == "" {
+		return &coordpb.NodeVolume{}, time.Time{}
+	}
+	now := t.cfg.Clock.Now()
+	_, v := t.heard.Silent(row.Id, now)
+	if now.Sub(v.At) > t.cfg.DownAfter { // of an earlier term
+		return nil, v.At
+	}
+	return v.Last, v.At
+}
+
+// slowVolumes returns the volumes that gateways should avoid.
+func (t *Topology) slowVolumes() []uint32 {
+	if m := t.mover.Load(); m != nil {
+		return m.Slow()
+	}
+	return nil
+}
+
+// RebalancePlan returns the moves that a rebalancing would make. A single process has none.
+func (t *Topology) RebalancePlan(ctx context.Context) (rebalance.Preview, error) {
+	const op = "coordinator.RebalancePlan"
+	l, err := t.meta.layout(ctx)
+	if err != nil || t.cfg.Moves == nil {
+		return rebalance.Preview{}, errs.Wrap(op, err)
+	}
+	m := t.mover.Load()
+	if m == nil {
+		return rebalance.Preview{}, errs.E(op, errs.Unavailable, "leadership has just changed: try again")
+	}
+	return m.Preview(ctx, l)
 }
 
 // Moves tells how far moves are; false: this coordinator does not lead, or moves nothing.

@@ -18,7 +18,9 @@ type Topology struct {
 	meta    topologyMeta
 	heard   *register.Volumes
 	started func(volume uint32) (time.Time, bool) // tells when a volume's process started; nil: nobody does
-	mover   atomic.Pointer[rebalance.Mover]       // while this coordinator leads
+	// upgraded returns nil if all coordinators know the format level of automatic rebalancing.
+	upgraded func(context.Context) error
+	mover    atomic.Pointer[rebalance.Mover] // while this coordinator leads
 }
 
 // topologyMeta is the coordinator, as far as it is needed.

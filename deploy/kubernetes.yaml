@@ -133,8 +133,6 @@ spec:
               value: "auto"
             - name: MINIKV_DATA
               value: "/data/minikv"
-            - name: MINIKV_REBALANCE_AUTO
-              value: "true"
             - name: MINIKV_REPLICATION
               value: "3"
             - name: MINIKV_REST

@@ -113,6 +113,7 @@ type Backend struct {
 	Ready        func(context.Context) error        // for readiness checks
 	Status       func(context.Context) (any, error) // the "store" of /admin/status
 	Distance     func(*metapb.VolumeRow) int        // see objects.Options
+	Slow         func(volume uint32) bool           // see objects.Options
 	OnBadReplica func(volume uint32, blob object.BlobID, err error)
 }
 

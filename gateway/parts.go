@@ -61,7 +61,7 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 		Origin: g.Origins, Keys: g.Keys, Encrypt: encrypt,
 		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax,
 		WriteLimit: opt.WriteLimit, Day: opt.LifecycleDay,
-		OnBadReplica: backend.OnBadReplica, Distance: backend.Distance,
+		OnBadReplica: backend.OnBadReplica, Distance: backend.Distance, Slow: backend.Slow,
 		OnInlineRefused: func(err error) {
 			g.log.Warn("small objects are stored on volumes until all coordinators support inline.max", zap.Error(err))
 		},

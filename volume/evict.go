@@ -15,6 +15,9 @@ type Placement struct {
 	// Horizon is the cluster's: younger blobs stay, for a write that they confirm may be decided yet,
 	// by a row that this volume is in again.
 	Horizon uint64
+	// Short means that the disk is short of space. Then younger blobs go too if they are committed:
+	// their write is decided.
+	Short bool
 }
 
 // Evict forgets the blobs of below the horizon of shards that are not this volume's (invariant 4)
@@ -38,7 +41,8 @@ func (s *Server) Evict(ctx context.Context, p Placement) (int, error) {
 		}
 		strays := map[uint32][]object.BlobID{}
 		for i := range page {
-			if shard := page[i].ID.Shard(uint32(len(p.Mine))); !p.Mine[shard] && page[i].Epochs.Cluster < p.Horizon {
+			decided := page[i].Epochs.Cluster < p.Horizon || p.Short && page[i].State == object.BlobCommitted
+			if shard := page[i].ID.Shard(uint32(len(p.Mine))); !p.Mine[shard] && decided {
 				strays[shard] = append(strays[shard], page[i].ID)
 			}
 		}

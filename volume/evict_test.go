@@ -50,3 +50,23 @@ func TestEvictsWhatIsNotItsOwn(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, n, "they have been prepared by later epochs of their shards")
 }
+
+// TestShortDiskEvictsCommittedBlobs of any age, but none whose write may still be decided.
+func TestShortDiskEvictsCommittedBlobs(t *testing.T) {
+	s, err := Open("/v", Config{Store: store.Options{FS: vfs.NewMem(), Tidy: -1, Ballast: -1}})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, s.Close()) })
+	committed, undecided := object.NewRunBase(0, [12]byte{1}).Blob(0), object.NewRunBase(0, [12]byte{2}).Blob(0)
+	for _, id := range []object.BlobID{committed, undecided} {
+		_, err := s.Prepare(t.Context(), id, object.Epochs{Cluster: 5, Shard: 1}, [][]byte{id[:]})
+		require.NoError(t, err)
+	}
+	require.NoError(t, s.Commit(t.Context(), committed))
+	for want, short := range []bool{false, true} {
+		n, err := s.Evict(t.Context(), Placement{Epochs: []uint64{3}, Mine: []bool{false}, Horizon: 2, Short: short})
+		require.NoError(t, err)
+		require.Equal(t, want, n)
+	}
+	_, err = s.Stat(undecided)
+	require.NoError(t, err)
+}

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/meta"
+	"minikv/coordinator/register"
 	"minikv/proto/metapb"
 )
 
@@ -15,6 +16,7 @@ type Placement struct {
 	Epochs  []uint64
 	Mine    []bool
 	Horizon uint64
+	Short   bool
 }
 
 // evictEvery is how often a volume looks for what moves have left behind although the layout did
@@ -28,10 +30,15 @@ const (
 func (n *Node) evict() {
 	var clean, horizon uint64 // the layout by which nothing was left to be forgotten
 	var next time.Time
+	var wasShort bool
 	for n.pause(n.ctx, n.cfg.CollectInterval) {
 		number := n.Volume.Number()
 		now := n.Layout.Known().GetCluster()
-		if number == 0 || now.GetKeep() || now.GetLayoutIndex() == clean && now.GetHorizon() <= horizon && time.Now().Before(next) {
+		if number == 0 || now.GetKeep() {
+			continue
+		}
+		short := register.DiskOf(n.Volume.Told()).Short()
+		if now.GetLayoutIndex() == clean && now.GetHorizon() <= horizon && time.Now().Before(next) && (wasShort || !short) {
 			continue
 		}
 		l, err := n.Leader.Layout(n.ctx)
@@ -43,12 +50,14 @@ func (n *Node) evict() {
 			continue
 		}
 		p, kept := placementOf(l, lacks.GetMissingCounts().GetCounts(), number)
+		p.Short = short && !l.GetCluster().GetKeep()
 		forgotten, err := n.Volume.Evict(n.ctx, p)
 		switch {
 		case err != nil && n.ctx.Err() == nil:
 			n.log.Warn("cannot delete replicas of moved shards", zap.Error(err))
 		case err == nil && forgotten == 0:
 			row := l.GetCluster()
+			wasShort = short
 			clean, horizon, next = row.GetLayoutIndex(), row.GetHorizon(), time.Now().Add(evictEvery)
 			if kept {
 				next = time.Now().Add(evictAgain)

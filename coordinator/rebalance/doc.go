@@ -21,10 +21,24 @@
 //     missing row.
 //  5. Release, an entry: volumes that left keep their blobs readable until the horizon has passed
 //     the flip and no member lacks a blob. Then they forget the blobs, without tombstones, because
-//     the shard may return. They also keep shards with a member that is out or removed.
+//     the shard may return. They also keep shards with a member that is out or removed. A volume
+//     that is short of space is released early, without waiting for the horizon. It then forgets
+//     the blobs that are committed or older than the horizon: no decision can count on those.
 //
 // Readers do not fail: a gateway with an old table asks volumes that still have the blobs. If none
 // gives a blob, it reads the table again, once.
+//
+// # The planner
+//
+// Required moves take replicas off volumes that are not in, and adjust their number. While a
+// rebalancing runs, optional moves empty volumes of weight 0, separate replicas that share a
+// failure domain, and even out the fill: the bytes of a volume's shards, divided by its room. Each
+// move of the last kind reduces the sum of bytes²/room, so they end. No move takes a disk above
+// 90 %, and one whose target gets there anyway is canceled. The leader plans again at every step,
+// from the layout, the heartbeats and the shard sizes that it has measured (sizes.go).
+//
+// auto.go starts a rebalancing when the volumes stay uneven, and load.go finds slow and overloaded
+// volumes. Nothing here raises the format level.
 //
 // # Another number of replicas
 //

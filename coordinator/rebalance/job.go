@@ -11,7 +11,6 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -31,6 +30,8 @@ type job struct {
 	row   *metapb.ShardRow
 	pool  *metapb.PoolRow
 	epoch uint64 // of the cluster, to prepare under
+
+	cancel context.CancelFunc
 
 	// Guarded by m.mu.
 	phase string
@@ -67,9 +68,7 @@ func (m *Mover) stopped() error {
 }
 
 // run does what is left of the move; after an error it can be done again, by any leader.
-func (j *job) run(ctx context.Context) (err error) {
-	ctx, span := tracing.StartRoot(ctx, "rebalance.move")
-	defer func() { span.Int("minikv.shard", int64(j.row.Shard)).End(err) }()
+func (j *job) run(ctx context.Context) error {
 	j.enter("waiting for the epoch")
 	sources, err := j.fence(ctx)
 	if err != nil {
@@ -83,6 +82,11 @@ func (j *job) run(ctx context.Context) (err error) {
 		return err
 	}
 	j.enter("ending")
+	j.m.mu.Lock()
+	for _, v := range j.row.Joining { // before the flip, so that every plan counts these bytes
+		j.m.receipts = append(j.m.receipts, receipt{v, j.at.bytes, j.m.cfg.Clock.Now()})
+	}
+	j.m.mu.Unlock()
 	if err := j.steady(); err != nil {
 		return err
 	}
@@ -244,7 +248,7 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 	if err != nil {
 		return err
 	}
-	size := int64(0)
+	size, slow := int64(0), j.m.Slow()
 	var wants []object.Want
 	for i, x := range batch {
 		if worth[i] == useless {
@@ -255,7 +259,7 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 		// would pass the copy first, and the volume would drop it, although it may have confirmed a
 		// write that can still be decided.
 		epochs := object.Epochs{Cluster: max(j.epoch, x.Epoch), Shard: j.row.Epoch}
-		wants = append(wants, object.Want{ID: x.ID, Length: x.Length, Epochs: epochs, From: j.from(x, sources)})
+		wants = append(wants, object.Want{ID: x.ID, Length: x.Length, Epochs: epochs, From: j.from(x, sources, slow)})
 	}
 	if len(wants) == 0 {
 		return nil
@@ -276,8 +280,8 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 }
 
 // from are the volumes that have the blob. Which one comes first depends on the blob, so that load
-// spreads.
-func (j *job) from(x lists.Blob, sources []uint32) []uint32 {
+// spreads, and it is not a slow one.
+func (j *job) from(x lists.Blob, sources, slow []uint32) []uint32 {
 	var out []uint32
 	first := int(x.ID.Hash() >> 32 % uint64(len(sources)))
 	for i := range sources {
@@ -285,6 +289,9 @@ func (j *job) from(x lists.Blob, sources []uint32) []uint32 {
 		if x.From>>k&1 != 0 {
 			out = append(out, sources[k])
 		}
+	}
+	if i := slices.IndexFunc(out, func(v uint32) bool { return !slices.Contains(slow, v) }); i > 0 {
+		out[0], out[i] = out[i], out[0]
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package rebalance
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -14,7 +15,9 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/pace"
+	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
+	"minikv/proto/volumepb"
 )
 
 // Volumes is what the mover needs of volumes, by their numbers.
@@ -37,8 +40,18 @@ type Config struct {
 	Up    func(volume uint32) bool // it was heard of lately
 	// Started tells when a volume's process started, by Clock; false, or nil: it has not told.
 	Started func(volume uint32) (time.Time, bool)
-	// Spread begins to spread the shards whenever they are not where placement would have them.
+	// Spread starts a rebalancing whenever the volumes are unevenly full.
 	Spread bool
+	Policy Policy
+	// Report returns a volume's last heartbeat and its time by Clock; nil if there was none. Without
+	// the function, all disks have space.
+	Report func(*metapb.VolumeRow) (*coordpb.NodeVolume, time.Time)
+	// Digests returns what a volume holds of each shard. Without it, shards are of equal size.
+	Digests func(ctx context.Context, volume *metapb.VolumeRow, shards uint32) ([]object.ShardDigest, error)
+	// Probe asks a volume for its load. Without it, no volume is slow.
+	Probe func(ctx context.Context, volume uint32) (*volumepb.StatsReply, error)
+	// Upgraded returns nil if all coordinators have this planner. Without it, they do.
+	Upgraded func(context.Context) error
 	// MovesMax is how many shards move at once. 0: 8
 	MovesMax int
 }
@@ -72,8 +85,18 @@ type Mover struct {
 	progress Progress
 	rate     rate
 	cleared  *metapb.MissingRow // where clearing goes on
+	measured measurement
+	loads    loads
+	receipts []receipt
+	fresh    map[uint32]bool // volumes that had no shards when the current rebalancing began
+	// As of the last step.
+	rows    []*metapb.VolumeRow
+	missing counts
+	notes   []string
+	pending bool // an automatic rebalancing is about to start
+	limit   int64
 
-	noticed uint64 // the layout by which the shards were where they belong. Only Step uses it
+	trigger trigger
 }
 
 // failedMove is a move that is to be tried again.
@@ -94,7 +117,14 @@ func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 	if cfg.MovesMax == 0 {
 		cfg.MovesMax = movesMaxDefault
 	}
+	if cfg.Report == nil {
+		cfg.Report = func(*metapb.VolumeRow) (*coordpb.NodeVolume, time.Time) { return &coordpb.NodeVolume{}, time.Time{} }
+	}
+	cfg.Policy.Delay = cmp.Or(cfg.Policy.Delay, 10*time.Minute)
+	cfg.Policy.SlowWindow = cmp.Or(cfg.Policy.SlowWindow, time.Minute)
+	cfg.Policy.LoadWindow = cmp.Or(cfg.Policy.LoadWindow, time.Hour)
 	return &Mover{
+		loads: loads{}, fresh: map[uint32]bool{}, limit: BytesPerSecondDefault,
 		m: m, v: v, cfg: cfg, pace: pace.New(cfg.Clock, BytesPerSecondDefault), wake: make(chan struct{}, 1), jobs: map[uint32]*job{}, failed: map[uint32]failedMove{},
 	}
 }
@@ -102,6 +132,9 @@ func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 // Run moves what is to be moved until ctx ends, and waits for what runs.
 func (m *Mover) Run(ctx context.Context) {
 	defer m.wg.Wait()
+	if m.cfg.Probe != nil {
+		m.wg.Go(func() { m.watchLoad(ctx) })
+	}
 	for {
 		if err := m.Step(ctx); err != nil && ctx.Err() == nil {
 			m.cfg.Log.Debug("cannot move shards now", zap.Error(err))
@@ -129,29 +162,42 @@ func (m *Mover) Step(ctx context.Context) error {
 	}
 	m.settings(l.GetRebalance())
 	m.healthy(l, counts)
-	if err := m.endHopeless(ctx, l); err != nil {
+	m.observe(ctx, l, counts)
+	f := m.facts(l)
+	if err := m.endHopeless(ctx, f); err != nil {
 		return errs.Wrap(op, err)
 	}
-	if err := m.notice(ctx, l); err != nil {
+	notes, err := m.adjustShares(ctx, f)
+	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	if err := m.begin(ctx, l); err != nil {
+	waiting, err := m.startIfUneven(ctx, f)
+	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	if err := m.release(ctx, l, counts); err != nil {
+	if waiting != "" {
+		notes = append(notes, waiting)
+	}
+	m.mu.Lock()
+	m.notes, m.pending = append(notes, keptNotes(f)...), waiting != ""
+	m.mu.Unlock()
+	if err := m.begin(ctx, f); err != nil {
+		return errs.Wrap(op, err)
+	}
+	if err := m.release(ctx, f); err != nil {
 		return errs.Wrap(op, err)
 	}
 	return errs.Wrap(op, m.clearStrangers(ctx, l, counts))
 }
 
+func limitOf(r *metapb.RebalanceRow) int64 {
+	return int64(min(cmp.Or(r.GetBytesPerSecond(), BytesPerSecondDefault), math.MaxInt64))
+}
+
 func (m *Mover) settings(r *metapb.RebalanceRow) {
-	limit := r.GetBytesPerSecond()
-	if limit == 0 {
-		limit = BytesPerSecondDefault
-	}
-	m.pace.Set(int64(min(limit, math.MaxInt64)))
+	m.pace.Set(limitOf(r))
 	m.mu.Lock()
-	m.paused = r.GetPaused()
+	m.paused, m.limit = r.GetPaused(), limitOf(r)
 	m.mu.Unlock()
 }
 
@@ -164,12 +210,12 @@ func (m *Mover) propose(ctx context.Context, c *metapb.Command) (*metapb.Result,
 	return upkeep.Propose(ctx, m.m, "rebalance.Mover", c)
 }
 
-// endHopeless gives up moves of which a target is not in or not up, and those that lead away from
-// the number of replicas that the pool asks for.
-func (m *Mover) endHopeless(ctx context.Context, l *metapb.Layout) error {
-	usable := map[uint32]bool{}
+// endHopeless gives up moves of which a target is not in or not up, those to a disk that has become
+// too full, and those that lead away from the number of replicas that the pool asks for.
+func (m *Mover) endHopeless(ctx context.Context, f *facts) error {
+	l, usable := f.layout, map[uint32]bool{}
 	for _, v := range l.Volumes {
-		usable[v.Number] = v.State == meta.VolumeIn && m.cfg.Up(v.Number)
+		usable[v.Number] = v.State == meta.VolumeIn && !f.volumes[v.Number].down
 	}
 	for _, row := range l.Shards {
 		if !meta.Moving(row) {
@@ -177,6 +223,7 @@ func (m *Mover) endHopeless(ctx context.Context, l *metapb.Layout) error {
 		}
 		must := (&job{row: row}).targets()
 		wanted := meta.Towards(len(row.Members), len(meta.Next(row)), l.Pools[0].Replication)
+		wanted = wanted && !slices.ContainsFunc(row.Joining, func(v uint32) bool { return f.volumes[v].disk.Short() })
 		if wanted && !slices.ContainsFunc(must, func(v uint32) bool { return !usable[v] }) {
 			continue
 		}
@@ -186,34 +233,18 @@ func (m *Mover) endHopeless(ctx context.Context, l *metapb.Layout) error {
 		}
 		m.cfg.Log.Info("a shard move was canceled", zap.Uint32("shard", row.Shard), zap.Uint32s("joining", row.Joining), zap.Uint32s("leaving", row.Leaving))
 		l.Shards[row.Shard] = r.GetShard()
+		m.mu.Lock()
+		if j := m.jobs[row.Shard]; j != nil {
+			j.cancel()
+		}
+		m.mu.Unlock()
 	}
-	return nil
-}
-
-// notice asks for a spread, as an operator would, when volumes, weights or zones have changed and
-// Config.Spread says so.
-func (m *Mover) notice(ctx context.Context, l *metapb.Layout) error {
-	asked, now := l.GetRebalance(), l.GetCluster().GetLayoutIndex()
-	if !m.cfg.Spread || asked.GetRunning() || asked.GetPaused() || m.noticed == now {
-		return nil
-	}
-	if len(Plan(l, true, always)) == len(Plan(l, false, always)) {
-		m.noticed = now
-		return nil
-	}
-	running := true
-	r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_SetRebalance{SetRebalance: &metapb.SetRebalance{Running: &running}}})
-	if err != nil {
-		return err
-	}
-	m.cfg.Log.Info("volumes, weights or zones have changed: rebalancing the shards")
-	l.Rebalance = r.GetRebalance()
 	return nil
 }
 
 // begin goes on with the moves in the layout, and begins planned ones while there is room.
-func (m *Mover) begin(ctx context.Context, l *metapb.Layout) error {
-	moving := 0
+func (m *Mover) begin(ctx context.Context, f *facts) error {
+	l, moving := f.layout, 0
 	for _, row := range l.Shards {
 		if meta.Moving(row) {
 			moving++
@@ -221,12 +252,13 @@ func (m *Mover) begin(ctx context.Context, l *metapb.Layout) error {
 		}
 	}
 	spread := l.GetRebalance().GetRunning()
-	moves, blocked := Due(l, m.cfg.Up)
-	m.plan(len(moves), blocked, moving, l.GetRebalance())
+	p := f.plan(spread)
+	moves := p.ready()
+	m.planned(p, l.GetRebalance())
 	if l.GetRebalance().GetPaused() {
 		return nil
 	}
-	if spread && moving == 0 && len(moves) == 0 && len(Plan(l, true, always)) == 0 {
+	if spread && moving == 0 && len(moves) == 0 && !p.unfinished {
 		done := false
 		_, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_SetRebalance{SetRebalance: &metapb.SetRebalance{Running: &done}}})
 		m.cfg.Log.Info("the shards are balanced")
@@ -242,6 +274,8 @@ func (m *Mover) begin(ctx context.Context, l *metapb.Layout) error {
 		if err != nil {
 			return err
 		}
+		m.cfg.Log.Debug("a shard move has started", zap.Uint32("shard", move.Shard), zap.Uint32s("joining", move.Joining),
+			zap.Uint32s("leaving", move.Leaving), zap.String("reason", move.Reason.Detail))
 		m.start(ctx, l, r.GetShard())
 	}
 	return nil
@@ -260,7 +294,9 @@ func (m *Mover) start(ctx context.Context, l *metapb.Layout, row *metapb.ShardRo
 		j.at = failed.at
 	}
 	m.jobs[row.Shard] = j
+	ctx, j.cancel = context.WithCancel(ctx)
 	m.wg.Go(func() {
+		defer j.cancel()
 		err := j.run(ctx)
 		m.ended(ctx, j, err)
 	})

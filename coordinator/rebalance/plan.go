@@ -5,6 +5,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
+	"minikv/coordinator/register"
 	"minikv/proto/metapb"
 )
 
@@ -15,6 +16,11 @@ type Move struct {
 	Epoch   uint64 // of the row that it was planned by
 	Joining []uint32
 	Leaving []uint32
+	Bytes   int64 // to copy, as last measured
+	Reason  Reason
+
+	later bool    // another move must finish first
+	gap   float64 // by which share its source is fuller than its target; 0 unless that is why it moves
 }
 
 // VolumeOf is a volume's row as placement sees it: it weighs as an operator said, or by its
@@ -27,217 +33,276 @@ func VolumeOf(r *metapb.VolumeRow) placement.Volume {
 	return placement.Volume{Number: r.Number, Weight: float64(weight), Node: r.Node, Zone: r.Zone}
 }
 
-// Plan says which moves bring the shards where they belong, in the order of shards, at most one for
-// each shard that is not moving. Shards get as many members as their pool asks for, and replicas
-// leave volumes that are not in. With spread, replicas also move to where placement would have
-// them. Only volumes for which up is true get replicas, or are left with fewer others. Plan depends
-// on its arguments alone. An empty plan means that nothing is left that could be moved.
+// Plan returns the moves that can start now, at most one for each shard that is not moving, for
+// shards of equal size on disks that have space. Shards get as many members as their pool asks for,
+// and replicas leave volumes that are not in. With spread, replicas also move until the volumes are
+// equally full. Only volumes for which up is true get replicas, or are left with fewer others. Plan
+// depends on its arguments alone. An empty plan means that nothing is left that could be moved.
 func Plan(l *metapb.Layout, spread bool, up func(volume uint32) bool) []Move {
-	if len(l.GetPools()) == 0 {
-		return nil
-	}
-	p := planner{l: l, replication: int(l.Pools[0].Replication), in: map[uint32]placement.Volume{}}
-	for _, r := range l.Volumes {
-		if r.State != meta.VolumeIn {
-			continue
-		}
-		p.all = append(p.all, VolumeOf(r))
-		p.in[r.Number] = VolumeOf(r)
-		if up(r.Number) {
-			p.usable = append(p.usable, VolumeOf(r))
-		}
-	}
-	var target [][]uint32
-	if spread {
-		target = placement.Table(l.Pools[0].Shards, l.Pools[0].Replication, p.all)
-	}
-	var moves []Move
-	for i, row := range l.Shards {
-		if meta.Moving(row) {
-			continue
-		}
-		m, ok := p.resize(row)
-		if !ok {
-			m, ok = p.forced(row)
-		}
-		if !ok && spread && len(row.Members) == p.replication {
-			m, ok = p.spread(row, target[i])
-		}
-		if ok {
-			m.Shard, m.Epoch = row.Shard, row.Epoch
-			moves = append(moves, m)
-		}
-	}
-	return moves
+	return factsOf(l, up).plan(spread).ready()
 }
-
-func always(uint32) bool { return true }
 
 // Due is the plan of a layout as its operator asks for it, and the number of shards that should
 // move and cannot: their volumes are down, or too few are in.
 func Due(l *metapb.Layout, up func(volume uint32) bool) (moves []Move, blocked int) {
-	spread := l.GetRebalance().GetRunning()
-	moves = Plan(l, spread, up)
-	replication := 0
-	if len(l.GetPools()) > 0 {
-		replication = int(l.Pools[0].Replication)
+	p := factsOf(l, up).plan(l.GetRebalance().GetRunning())
+	return p.ready(), p.blocked
+}
+
+// EvenOut changes the shard table of a cluster that has no data yet, so that it starts balanced.
+func EvenOut(l *metapb.Layout) {
+	for _, m := range factsOf(l, always).plan(true).moves {
+		row := l.Shards[m.Shard]
+		row.Members = meta.Next(&metapb.ShardRow{Members: row.Members, Joining: m.Joining, Leaving: m.Leaving})
+		slices.Sort(row.Members)
 	}
-	in, due, planned := map[uint32]bool{}, map[uint32]bool{}, map[uint32]bool{}
-	for _, v := range l.Volumes {
-		in[v.Number] = v.State == meta.VolumeIn
+}
+
+func always(uint32) bool { return true }
+
+// facts are everything that a plan depends on.
+type facts struct {
+	layout  *metapb.Layout
+	volumes map[uint32]condition
+	sizes   []int64 // bytes of each shard; nil: none has any
+	missing counts
+	// measuring means that the sizes are not known yet. Only required moves are planned.
+	measuring bool
+}
+
+// condition is what the leader knows of a volume besides its row.
+type condition struct {
+	down       bool
+	unreported bool // it has not reported its disk to this leader yet
+	slow       bool
+	fresh      bool // it had no shards when the current rebalancing began
+	disk       register.Disk
+	received   int64 // bytes that moves have copied to it and that disk may not include yet
+}
+
+func factsOf(l *metapb.Layout, up func(volume uint32) bool) *facts {
+	f := &facts{layout: l, volumes: map[uint32]condition{}}
+	for _, r := range l.GetVolumes() {
+		f.volumes[r.Number] = condition{down: !up(r.Number)}
 	}
-	for _, m := range moves {
-		planned[m.Shard] = true
+	return f
+}
+
+func (f *facts) size(shard uint32) int64 {
+	if int(shard) < len(f.sizes) {
+		return f.sizes[shard]
 	}
-	for _, m := range Plan(l, spread, always) {
-		due[m.Shard] = true
+	return 0
+}
+
+// plan is all the moves that lead from a layout to its goal, in order.
+type plan struct {
+	moves        []Move
+	running      []Move // the moves that are in the layout
+	blocked      int    // moves that are needed and cannot start
+	blockedBytes int64
+	causes       []string // of the blocked moves, each once
+	volumes      []*volume
+	unfinished   bool // a rebalancing has more to do once an obstacle is gone
+}
+
+// ready returns the moves that can start now.
+func (p *plan) ready() []Move {
+	return slices.DeleteFunc(slices.Clone(p.moves), func(m Move) bool { return m.later })
+}
+
+func (p *plan) block(bytes int64, cause string) {
+	p.blocked++
+	p.blockedBytes += bytes
+	if !slices.Contains(p.causes, cause) {
+		p.causes = append(p.causes, cause)
+	}
+}
+
+// Why moves are blocked.
+const (
+	causeDown      = "a volume is down"
+	causeFew       = "too few volumes accept shards: add a node"
+	causeFull      = "they would fill a disk above 90 %: add a node, or free disk space"
+	causeMissing   = "replicas must be repaired first"
+	causeMeasuring = "the leader is still measuring the disks and shards"
+)
+
+// plan returns the required moves, and with even also those that even out the volumes.
+func (f *facts) plan(even bool) *plan {
+	if len(f.layout.GetPools()) == 0 {
+		return &plan{}
+	}
+	p := newPlanner(f)
+	p.required()
+	if !even {
+		return &p.plan
+	}
+	required, cause := len(p.moves), p.obstacle()
+	if cause == "" {
+		p.optional()
+		switch {
+		case len(p.moves) > required:
+			return &p.plan
+		case len(f.missing) > 0:
+			cause = causeMissing
+		case slices.ContainsFunc(p.plan.volumes, func(v *volume) bool { return v.received > 0 }):
+			cause = causeMeasuring
+		default:
+			return &p.plan
+		}
+	}
+	// The work is not done if there would be moves without the obstacle.
+	ideal := &facts{layout: f.layout, sizes: f.sizes, volumes: map[uint32]condition{}}
+	for n, c := range f.volumes {
+		ideal.volumes[n] = condition{slow: c.slow || c.down && p.byNumber[n].held == 0, disk: c.disk}
+	}
+	q := newPlanner(ideal)
+	q.required()
+	required = len(q.moves)
+	q.optional()
+	for _, m := range q.moves[required:] {
+		p.block(m.Bytes, cause)
+	}
+	p.unfinished = len(q.moves) > required || p.obstacle() == causeMeasuring
+	return &p.plan
+}
+
+// volume is a volume as it will be after the moves that are planned so far.
+type volume struct {
+	condition
+	row        *metapb.VolumeRow
+	zone, node int      // equal for the volumes of one failure domain
+	room       float64  // its share of the data is in proportion to it; 0: it takes no shards
+	shards     []uint32 // sorted
+	bytes      int64    // of the shards
+	headroom   int64    // bytes that moves may still add
+	held       int      // shards that it is a member of in the layout
+	heldBytes  int64
+}
+
+func (v *volume) in() bool { return v.row.State == meta.VolumeIn }
+
+// roomOf returns a volume's weight, reduced by the space that other files take from it and by its
+// load steps. A weight need not be a number of bytes.
+func roomOf(row *metapb.VolumeRow, disk register.Disk) float64 {
+	room := VolumeOf(row).Weight
+	if row.State != meta.VolumeIn || room == 0 {
+		return 0
+	}
+	if disk.Size > 0 && row.Capacity > 0 {
+		room *= min(1, float64(max(disk.Available(), 1))/min(room, float64(row.Capacity)))
+	}
+	return room * float64(10-min(row.LoadSteps, meta.LoadStepsMax)) / 10
+}
+
+// planner simulates moves on a copy of the shard table.
+type planner struct {
+	plan
+	*facts
+	replication int
+	byNumber    map[uint32]*volume
+	members     [][]*volume // of each shard
+	busy        []bool      // the shard is moving, or has a planned move
+	stalled     bool        // an optional move has to wait, and so do those after it
+}
+
+func newPlanner(f *facts) *planner {
+	l := f.layout
+	p := &planner{
+		facts: f, replication: int(l.Pools[0].Replication), byNumber: map[uint32]*volume{},
+		members: make([][]*volume, len(l.Shards)), busy: make([]bool, len(l.Shards)),
+	}
+	zones, nodes := map[string]int{}, map[string]int{}
+	domain := func(known map[string]int, name string, otherwise int) int {
+		if name == "" {
+			return otherwise
+		}
+		if known[name] == 0 {
+			known[name] = len(zones) + len(nodes) + 1
+		}
+		return known[name]
+	}
+	for i, row := range l.Volumes {
+		c := f.volumes[row.Number]
+		v := &volume{condition: c, row: row, room: roomOf(row, c.disk), headroom: c.disk.Headroom() - c.received}
+		v.node = domain(nodes, row.Node, -i-1)
+		v.zone = domain(zones, row.Zone, v.node)
+		p.plan.volumes, p.byNumber[row.Number] = append(p.plan.volumes, v), v
 	}
 	for _, row := range l.Shards {
-		stays := len(row.Members) == replication && !slices.ContainsFunc(row.Members, func(v uint32) bool { return !in[v] })
-		if !meta.Moving(row) && !planned[row.Shard] && (due[row.Shard] || !stays) {
-			blocked++
+		p.members[row.Shard] = p.lookup(row.Members)
+		for _, v := range p.members[row.Shard] {
+			v.shards, v.bytes = append(v.shards, row.Shard), v.bytes+f.size(row.Shard)
+			v.held, v.heldBytes = v.held+1, v.bytes
 		}
 	}
-	return moves, blocked
+	for _, row := range l.Shards {
+		if meta.Moving(row) {
+			leaving := slices.DeleteFunc(p.lookup(row.Leaving), func(v *volume) bool { return !slices.Contains(row.Members, v.row.Number) })
+			p.running = append(p.running, p.apply(row.Shard, p.lookup(row.Joining), leaving))
+		}
+	}
+	return p
 }
 
-type planner struct {
-	l           *metapb.Layout
-	replication int
-	all, usable []placement.Volume // that are in; of these, that are up
-	in          map[uint32]placement.Volume
+func (p *planner) lookup(numbers []uint32) (out []*volume) {
+	for _, n := range numbers {
+		if v := p.byNumber[n]; v != nil {
+			out = append(out, v)
+		}
+	}
+	return out
 }
 
-// resize gives a shard the number of members that its pool asks for, as far as there are volumes.
-func (p *planner) resize(row *metapb.ShardRow) (Move, bool) {
-	if lacks := p.replication - len(row.Members); lacks > 0 {
-		joining := p.more(row, p.staying(row), lacks)
-		return Move{Joining: joining}, len(joining) > 0
+// apply simulates a move. A source gets no headroom back, because it keeps its blobs for a while.
+func (p *planner) apply(shard uint32, joining, leaving []*volume) Move {
+	size, next := p.size(shard), replaced(p.members[shard], joining, leaving)
+	m := Move{
+		Shard: shard, Epoch: p.layout.Shards[shard].Epoch, Bytes: size * int64(len(joining)), later: p.busy[shard],
+		Reason: p.reasonOf(p.members[shard], next, joining, leaving),
 	}
-	return p.lower(row)
+	for _, v := range joining {
+		i, _ := slices.BinarySearch(v.shards, shard)
+		v.shards, v.bytes, v.headroom = slices.Insert(v.shards, i, shard), v.bytes+size, v.headroom-size
+		m.Joining = append(m.Joining, v.row.Number)
+	}
+	for _, v := range leaving {
+		i, _ := slices.BinarySearch(v.shards, shard)
+		v.shards, v.bytes = slices.Delete(v.shards, i, i+1), v.bytes-size
+		m.Leaving = append(m.Leaving, v.row.Number)
+	}
+	p.members[shard], p.busy[shard] = next, true
+	return m
 }
 
-// lower lets go of members that are too many: those that are not in or not up, and those that
-// placement would take last. The members that stay are all in and up, since with fewer of them each
-// counts for more. If there are not enough such members, nothing happens.
-func (p *planner) lower(row *metapb.ShardRow) (Move, bool) {
-	if len(row.Members) <= p.replication {
-		return Move{}, false
-	}
-	var sound []placement.Volume
-	for _, v := range p.usable {
-		if slices.Contains(row.Members, v.Number) {
-			sound = append(sound, v)
-		}
-	}
-	stay := placement.Shard(row.Shard, uint32(p.replication), sound)
-	for _, v := range sound { // of weight 0
-		if len(stay) < p.replication && !slices.Contains(stay, v.Number) {
-			stay = append(stay, v.Number)
-		}
-	}
-	if len(stay) < p.replication {
-		return Move{}, false
-	}
-	if p.crowded(stay) { // one that is to go may be replaced from another failure domain first
-		if m, ok := p.forced(row); ok && !p.near(m.Joining[0], p.staying(row)) {
-			return m, true
-		}
-	}
-	var m Move
-	for _, v := range row.Members {
-		if !slices.Contains(stay, v) {
-			m.Leaving = append(m.Leaving, v)
-		}
-	}
-	return m, true
+func replaced(members, joining, leaving []*volume) []*volume {
+	return slices.DeleteFunc(slices.Concat(members, joining), func(v *volume) bool { return slices.Contains(leaving, v) })
 }
 
-// crowded says that two volumes share a failure domain.
-func (p *planner) crowded(volumes []uint32) bool {
+// accepts reports whether a volume can get a replica of a shard now.
+func (p *planner) accepts(v *volume, shard uint32) bool {
+	return v.room > 0 && !v.down && !v.unreported && v.headroom >= p.size(shard) && !slices.Contains(p.members[shard], v)
+}
+
+// diversity ranks a set of replicas by its number of zones, and then by its number of nodes.
+func diversity(volumes []*volume) (score int) {
 	for i, v := range volumes {
-		if p.near(v, volumes[:i]) {
-			return true
-		}
+		score += gain(v, volumes[:i], nil)
 	}
-	return false
+	return score
 }
 
-// near says that a volume shares a failure domain with one of others.
-func (p *planner) near(v uint32, others []uint32) bool {
-	a := p.in[v]
-	return slices.ContainsFunc(others, func(w uint32) bool { return sameNode(a, p.in[w]) || sameZone(a, p.in[w]) })
-}
-
-func sameNode(a, b placement.Volume) bool { return a.Node != "" && a.Node == b.Node }
-func sameZone(a, b placement.Volume) bool { return a.Zone != "" && a.Zone == b.Zone }
-
-// staying are the members that are on volumes that are in.
-func (p *planner) staying(row *metapb.ShardRow) (stay []uint32) {
-	for _, v := range row.Members {
-		if _, ok := p.in[v]; ok {
-			stay = append(stay, v)
+// gain is what v adds to the diversity of others without the volume except.
+func gain(v *volume, others []*volume, except *volume) int {
+	zone, node := 1<<8, 1
+	for _, w := range others {
+		if w != except && w.zone == v.zone {
+			zone = 0
+		}
+		if w != except && w.node == v.node {
+			node = 0
 		}
 	}
-	return stay
-}
-
-// forced moves a replica off a volume that is not in.
-func (p *planner) forced(row *metapb.ShardRow) (Move, bool) {
-	stay := p.staying(row)
-	i := slices.IndexFunc(row.Members, func(v uint32) bool { return !slices.Contains(stay, v) })
-	if i < 0 {
-		return Move{}, false
-	}
-	joining := p.more(row, stay, 1)
-	return Move{Joining: joining, Leaving: row.Members[i : i+1]}, len(joining) > 0
-}
-
-// more are up to n volumes to be added to those that stay. Staying volumes count for failure
-// domains whether they are up or not.
-func (p *planner) more(row *metapb.ShardRow, stay []uint32, n int) (joining []uint32) {
-	usable := slices.Clone(p.usable)
-	for _, v := range stay {
-		if !slices.ContainsFunc(usable, func(u placement.Volume) bool { return u.Number == v }) {
-			usable = append(usable, p.in[v])
-		}
-	}
-	for _, v := range placement.Fill(row.Shard, uint32(len(stay)+n), usable, stay) {
-		if !slices.Contains(stay, v) {
-			joining = append(joining, v)
-		}
-	}
-	return joining
-}
-
-// spread moves a replica to where placement has it. If there is a replica in the same node or zone,
-// it replaces that one, so that no two share a failure domain meanwhile.
-func (p *planner) spread(row *metapb.ShardRow, target []uint32) (Move, bool) {
-	var surplus []uint32
-	for _, v := range row.Members {
-		if !slices.Contains(target, v) {
-			surplus = append(surplus, v)
-		}
-	}
-	for _, v := range target {
-		if slices.Contains(row.Members, v) || !slices.ContainsFunc(p.usable, func(u placement.Volume) bool { return u.Number == v }) {
-			continue
-		}
-		if len(surplus) == 0 {
-			break
-		}
-		return Move{Joining: []uint32{v}, Leaving: []uint32{p.nearest(p.in[v], surplus)}}, true
-	}
-	return Move{}, false
-}
-
-func (p *planner) nearest(to placement.Volume, from []uint32) uint32 {
-	for _, same := range []func(a, b placement.Volume) bool{sameNode, sameZone} {
-		for _, v := range from {
-			if same(p.in[v], to) {
-				return v
-			}
-		}
-	}
-	return from[0]
+	return zone + node
 }

@@ -45,7 +45,7 @@ func carryOut(l *metapb.Layout, moves []Move) {
 
 // settle plans and carries out until nothing is left, and counts the replicas that moved.
 func settle(t require.TestingT, l *metapb.Layout, spread bool, check func(row *metapb.ShardRow)) (moved int) {
-	for range 20 {
+	for range 100 {
 		moves := Plan(l, spread, everyone)
 		require.Equal(t, moves, Plan(proto.CloneOf(l), spread, everyone), "it is deterministic")
 		if len(moves) == 0 {
@@ -62,8 +62,7 @@ func settle(t require.TestingT, l *metapb.Layout, spread bool, check func(row *m
 }
 
 // TestPlans: for any topology, a plan ends; afterwards no replica is on a volume that is not in,
-// shards are where placement has them when they were to be spread, failure domains are kept at each
-// step, and no replica moved that need not.
+// replicas are on different nodes when they were to be spread, and no replica moved that need not.
 func TestPlans(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		replication := uint32(rapid.IntRange(1, 3).Draw(t, "replication"))
@@ -90,11 +89,9 @@ func TestPlans(t *testing.T) {
 		spread := rapid.Bool().Draw(t, "spread")
 		byNumber := map[uint32]*metapb.VolumeRow{}
 		nodes := map[string]bool{}
-		var in []placement.Volume
 		for _, r := range l.Volumes {
 			byNumber[r.Number] = r
 			if r.State == meta.VolumeIn {
-				in = append(in, VolumeOf(r))
 				nodes[r.Node] = true
 			}
 		}
@@ -112,11 +109,6 @@ func TestPlans(t *testing.T) {
 			for _, v := range row.Members {
 				require.EqualValues(t, meta.VolumeIn, byNumber[v].State)
 				used[byNumber[v].Node] = true
-			}
-			if spread {
-				target := placement.Shard(row.Shard, replication, in)
-				slices.Sort(target)
-				require.Equal(t, target, row.Members)
 			}
 			if len(nodes) >= int(replication) && spread {
 				require.Len(t, used, int(replication), "two replicas on one node")
@@ -150,8 +142,9 @@ func TestPlanLeavesAloneWhatItShould(t *testing.T) {
 	for _, m := range Plan(l, true, func(v uint32) bool { return v != 5 }) {
 		require.Equal(t, []uint32{4}, m.Joining)
 	}
-	l.Shards[moves[0].Shard].Joining = []uint32{4}
-	require.Equal(t, moves[1:], Plan(l, true, everyone))
+	moving := l.Shards[moves[0].Shard]
+	moving.Joining, moving.Leaving = moves[0].Joining, moves[0].Leaving
+	require.False(t, slices.ContainsFunc(Plan(l, true, everyone), func(m Move) bool { return m.Shard == moving.Shard }))
 
 	l = layoutOf(64, 3, row(1), row(2), row(3))
 	l.Volumes[2].State = meta.VolumeOut

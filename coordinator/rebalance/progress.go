@@ -2,7 +2,10 @@ package rebalance
 
 import (
 	"cmp"
+	"fmt"
+	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"minikv/coordinator/meta"
@@ -15,7 +18,7 @@ type Progress struct {
 	Planning       bool          // what is due has not been taken up yet
 	Moving         int           // shards on their way
 	Planned        int           // further moves that are due and can begin
-	Blocked        int           // further moves that are due and can't begin: volumes are down, or too few are in
+	Blocked        int           // further moves that are due and can't begin: volumes are down, full or too few
 	Moved          int           // moves that ended in this term
 	CopiedBytes    int64         // in this term
 	RemainingBytes int64         // of the moves on their way, and as an estimate of the planned ones
@@ -26,7 +29,12 @@ type Progress struct {
 	// UnderReplicated are the shards with a member that lacks a blob, is down, out or removed, or with
 	// fewer members than the pool asks for.
 	UnderReplicated int
+	Reasons         []ReasonCount // of the running and planned moves
+	Notes           []string      // for operators
+	Volumes         []VolumeProgress
+	Auto, Load      bool // Config.Spread and Policy.Load
 
+	plan                    *plan
 	movedBytes              int64 // of the moves that ended
 	idleMoved               int   // Moved and movedBytes when there last was nothing to do
 	idleMovedBytes, started int64 // when the rebalance began that a plan was made for, ms
@@ -38,6 +46,22 @@ type ShardProgress struct {
 	Joining, Leaving  []uint32
 	Phase             string
 	Bytes, TotalBytes int64 // looked at, and copied where needed; an estimate until all are
+	Reason            Reason
+}
+
+// ReasonCount is the number of moves that have a reason.
+type ReasonCount struct {
+	Reason
+	Moves int
+}
+
+// VolumeProgress is a volume's data before and after the moves, and its load.
+type VolumeProgress struct {
+	Row                   *metapb.VolumeRow
+	Shards, PlannedShards int
+	Bytes, PlannedBytes   int64
+	Fill, Busy            float64 // from 0 to 1
+	Slow, Overloaded      bool
 }
 
 // Progress is taken without waiting, by the plan that was made last.
@@ -49,43 +73,53 @@ func (m *Mover) Progress() Progress {
 
 // ProgressOf is taken by what is due in this layout, whether it has been taken up or not.
 func (m *Mover) ProgressOf(l *metapb.Layout) Progress {
-	moves, blocked := Due(l, m.cfg.Up)
-	moving := 0
-	for _, row := range l.Shards {
-		if meta.Moving(row) {
-			moving++
-		}
-	}
+	due := m.facts(l).plan(l.GetRebalance().GetRunning())
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.progress
 	idle := p.Planned+p.Moving+p.Blocked == 0
-	p.Planned, p.Moving, p.Blocked = len(moves), moving, blocked
+	p.take(due)
 	p.Planning = l.GetRebalance().GetRunning() && p.started != l.GetRebalance().GetStartedMs() || idle && p.Planned+p.Moving+p.Blocked > 0
+	m.limit = limitOf(l.GetRebalance())
 	return m.measure(p)
+}
+
+func (p *Progress) take(due *plan) {
+	p.plan, p.Planned, p.Moving, p.Blocked = due, len(due.moves), len(due.running), due.blocked
 }
 
 // measure adds what running jobs tell. m.mu is held.
 func (m *Mover) measure(p Progress) Progress {
 	now := m.cfg.Clock.Now()
 	p.Paused, p.BytesPerSecond = m.paused, m.rate.at(now)
-	seen, sized := p.movedBytes, p.Moved
+	p.Auto, p.Load = m.cfg.Spread, m.cfg.Policy.Load
+	due := cmp.Or(p.plan, &plan{})
+	p.Volumes, p.Notes, p.RemainingBytes = m.volumesOf(due), m.notesOf(due), due.blockedBytes
 	done := p.movedBytes - p.idleMovedBytes
-	for _, j := range m.jobs {
-		total := j.at.total()
-		p.RemainingBytes += total - j.at.bytes
-		done += j.at.bytes
-		if total > 0 || j.at.whole {
-			seen, sized = seen+total, sized+1
+	for _, move := range slices.Concat(due.running, due.moves) {
+		i := slices.IndexFunc(p.Reasons, func(r ReasonCount) bool { return r.Reason == move.Reason })
+		if i < 0 {
+			i, p.Reasons = len(p.Reasons), append(p.Reasons, ReasonCount{Reason: move.Reason})
 		}
+		p.Reasons[i].Moves++
+		j := m.jobs[move.Shard]
+		if j == nil || move.later {
+			p.RemainingBytes += move.Bytes
+			continue
+		}
+		targets := int64(max(1, len(move.Joining)))
+		total := max(j.at.bytes, move.Bytes/targets)
+		if j.at.whole || move.Bytes == 0 {
+			total = j.at.total()
+		}
+		p.RemainingBytes += (total - j.at.bytes) * targets
+		done += j.at.bytes
 		p.Shards = append(p.Shards, ShardProgress{
-			Shard: j.row.Shard, Joining: j.row.Joining, Leaving: j.row.Leaving, Phase: j.phase, Bytes: j.at.bytes, TotalBytes: total,
+			Shard: move.Shard, Joining: move.Joining, Leaving: move.Leaving, Phase: j.phase, Bytes: j.at.bytes, TotalBytes: total,
+			Reason: move.Reason,
 		})
 	}
 	slices.SortFunc(p.Shards, func(a, b ShardProgress) int { return cmp.Compare(a.Shard, b.Shard) })
-	if sized > 0 {
-		p.RemainingBytes += seen / int64(sized) * int64(p.Planned+p.Blocked)
-	}
 	switch left := p.Planned + p.Moving + p.Blocked; {
 	case left == 0 && p.Planning:
 		p.Percent = 0
@@ -97,20 +131,56 @@ func (m *Mover) measure(p Progress) Progress {
 		moved := p.Moved - p.idleMoved
 		p.Percent = 100 * float64(moved) / float64(moved+left)
 	}
-	if p.BytesPerSecond > 0 {
-		p.ETA = time.Duration(float64(p.RemainingBytes) / p.BytesPerSecond * float64(time.Second)).Round(time.Second)
+	if speed := min(cmp.Or(p.BytesPerSecond, float64(m.limit)), float64(m.limit)); !p.Paused && p.Planned+p.Moving > 0 {
+		p.ETA = max(time.Second, timeFor(p.RemainingBytes, speed))
 	}
 	return p
 }
 
-// plan notes how many moves are due, besides those that are on their way, and for which
-// rebalance that was found.
-func (m *Mover) plan(due, blocked, moving int, r *metapb.RebalanceRow) {
+// timeFor is the time that a copy takes, in whole seconds.
+func timeFor(bytes int64, perSecond float64) time.Duration {
+	return time.Duration(min(math.Ceil(float64(bytes)/perSecond), math.MaxInt32)) * time.Second
+}
+
+// volumesOf describes the volumes of a plan. m.mu is held.
+func (m *Mover) volumesOf(p *plan) (out []VolumeProgress) {
+	for _, v := range p.volumes {
+		if v.row.State == meta.VolumeRemoved && v.held == 0 {
+			continue
+		}
+		load := cmp.Or(m.loads[v.row.Number], &volumeLoad{})
+		out = append(out, VolumeProgress{
+			Row: v.row, Shards: v.held, PlannedShards: len(v.shards), Bytes: v.heldBytes, PlannedBytes: v.bytes,
+			Fill: v.disk.Fill(), Busy: load.busy, Slow: load.slow, Overloaded: load.overloaded,
+		})
+	}
+	return out
+}
+
+// notesOf returns what operators should know besides the numbers. m.mu is held.
+func (m *Mover) notesOf(p *plan) (notes []string) {
+	for _, v := range m.volumesOf(p) {
+		if v.Slow {
+			notes = append(notes, nameOf(v.Row)+" is slow: reads use other replicas, and writes do not wait for it")
+		}
+		if steps := v.Row.LoadSteps; steps > 0 && v.Row.State == meta.VolumeIn {
+			notes = append(notes, fmt.Sprintf("%s gets %d %% of its share of the data, because it was overloaded", nameOf(v.Row), 100-10*steps))
+		}
+	}
+	if p.blocked > 0 {
+		notes = append(notes, fmt.Sprintf("%d shard moves are blocked: %s", p.blocked, strings.Join(p.causes, "; ")))
+	}
+	return append(notes, m.notes...)
+}
+
+// planned notes the moves that are due, and for which rebalance they were found.
+func (m *Mover) planned(due *plan, r *metapb.RebalanceRow) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := &m.progress
-	p.Planned, p.Blocked, p.Moving, p.started = due, blocked, moving, r.GetStartedMs()
-	if due+blocked+moving+len(m.jobs) == 0 {
+	p.take(due)
+	p.started = r.GetStartedMs()
+	if p.Planned+p.Blocked+p.Moving+len(m.jobs) == 0 {
 		p.idleMoved, p.idleMovedBytes = p.Moved, p.movedBytes
 	}
 }

@@ -29,9 +29,10 @@ func (m *Mover) missingCounts(ctx context.Context) (counts, error) {
 }
 
 // release lets volumes that left a shard drop its blobs: once the horizon has passed the flip and
-// no member lacks a blob, or at once if they were removed.
-func (m *Mover) release(ctx context.Context, l *metapb.Layout, missing counts) error {
-	removed := map[uint32]bool{}
+// no member lacks a blob, or at once if they were removed. A volume that is short of space does not
+// wait for the horizon, if the format level allows that.
+func (m *Mover) release(ctx context.Context, f *facts) error {
+	l, missing, removed := f.layout, f.missing, map[uint32]bool{}
 	for _, v := range l.Volumes {
 		removed[v.Number] = v.State == meta.VolumeRemoved
 	}
@@ -41,20 +42,38 @@ func (m *Mover) release(ctx context.Context, l *metapb.Layout, missing counts) e
 			continue
 		}
 		whole := !slices.ContainsFunc(row.Members, func(v uint32) bool { return missing[row.Shard][v] > 0 })
+		early := false
 		if l.GetCluster().GetHorizon() <= row.FlippedEpoch || !whole {
-			volumes = slices.DeleteFunc(volumes, func(v uint32) bool { return !removed[v] })
+			short := func(v uint32) bool { return f.volumes[v].disk.Short() }
+			early = whole && l.GetCluster().GetLevel() >= object.LevelWorkers && slices.ContainsFunc(volumes, short)
+			volumes = slices.DeleteFunc(volumes, func(v uint32) bool { return !removed[v] && !(early && short(v)) })
 		}
 		if len(volumes) == 0 {
 			continue
 		}
 		_, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_ReleaseShard{ReleaseShard: &metapb.ReleaseShard{
-			Shard: row.Shard, Epoch: row.Epoch, Volumes: volumes,
+			Shard: row.Shard, Epoch: row.Epoch, Volumes: volumes, Early: early,
 		}}})
 		if err != nil && !errs.Is(err, errs.Conflict) && !errs.Is(err, errs.Unavailable) { // the row has changed: next time
 			return err
 		}
 	}
 	return nil
+}
+
+// keptNotes names the volumes that only an older format level keeps from freeing space.
+func keptNotes(f *facts) (notes []string) {
+	if f.layout.GetCluster().GetLevel() >= object.LevelWorkers {
+		return nil
+	}
+	for _, v := range f.layout.Volumes {
+		keeps := func(row *metapb.ShardRow) bool { return slices.Contains(gone(row), v.Number) }
+		if f.volumes[v.Number].disk.Short() && slices.ContainsFunc(f.layout.Shards, keeps) {
+			notes = append(notes, nameOf(v)+" is almost full and keeps the shards that have left it for epoch.lag epochs; "+
+				"after minikv format raise, it deletes them at once")
+		}
+	}
+	return notes
 }
 
 // stranger says that a volume is no replica of a shard.

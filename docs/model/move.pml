@@ -12,11 +12,12 @@
  *   MOVES  moves from a member to another volume, one after the other, so that a volume may come back; with RESIZE, moves that add some
  *          members or give some up instead, as the pool's replication is raised and lowered;
  *   EPOCHS the cluster's epochs; the horizon follows LAG behind;
+ *   EARLY  releases, of volumes that are short of space: they do not wait for the horizon, and drop committed blobs of any age;
  *   RESTARTS of volumes, which forget the shard's epoch, so that no promise may rest on it.
  *
  * Safety does not rest on the shard's epoch in a decision, which is checked against the row's sets in any case, nor on what volumes
  * refuse: both keep writers from going on with an old table. What it rests on: lists of N-W+1 members,
- * missing rows for joining replicas, and releases that wait for the horizon. A flip that waits for repair
+ * missing rows for joining replicas, and volumes that keep blobs whose write may still be decided. A flip that waits for repair
  * and a quorum of the next members do the same job twice.
  *
  * After every step:
@@ -100,6 +101,13 @@ byte missing = 0;              /* set of volumes with a missing row */
 #define OLD (first != 0 && first < horizon)
 #endif
 #endif
+/* What a volume drops after an early release. It has a commit hint only for a blob that is published. */
+#ifdef MUTATE_EARLY_DROPS_UNDECIDED
+#define EARLY
+#define DECIDED true
+#else
+#define DECIDED (OLD || published)
+#endif
 /* Of how many members the mover must have lists, and when it may flip. */
 #ifdef MUTATE_FEW_LISTS
 #define LISTS (SIZE(members) - MAJORITY(members))
@@ -137,6 +145,8 @@ bool never_reached = true;
 #define REACHED (moves == 2 && !MOVING && SIZE(members) == 3 && published && fshard == 1)
 #elif defined(REACH_DOWN)        /* lowered to one, that did not confirm the write */
 #define REACHED (!MOVING && SIZE(members) == 1 && published && fshard == 1 && (members & ~facked))
+#elif defined(REACH_EARLY)       /* a volume that confirmed the write has dropped the blob before the horizon has moved */
+#define REACHED (published && horizon == 0 && (facked & ~blobs))
 #elif defined(REACH_ANEW)        /* prepared under the old table, published under the new one */
 #define REACHED (published && fshard == 3 && moves == 1 && HAS(facked, 0))
 #else
@@ -246,6 +256,12 @@ end:
         SOME(leaving & ~members, v);
         leaving = leaving & ~(1 << v);
         if :: OLD -> blobs = blobs & ~(1 << v) :: else -> skip fi; CHECK }
+#if defined(EARLY) || defined(REACH_EARLY)
+    :: atomic { !MOVING && (leaving & ~members) && (missing & members) == 0 ->
+        SOME(leaving & ~members, v);
+        leaving = leaving & ~(1 << v);
+        if :: DECIDED -> blobs = blobs & ~(1 << v) :: skip fi; CHECK }
+#endif
 
     /* ---- time, and volumes that forget */
     :: atomic { epoch < EPOCHS ->

@@ -56,7 +56,7 @@ func TestClusterTLS(t *testing.T) {
 // coordination to the founders.
 func TestClusterWithoutCertificates(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, "--cluster-tls", "auto", "--roles", "auto", "--rebalance.auto", "--shards", "12")
+	c := harness.StartCluster(t, 3, nil, "--cluster-tls", "auto", "--roles", "auto", "--rebalance.delay", "1s", "--shards", "12")
 	n1 := c.Nodes[0]
 	bucket := n1.Bucket(t)
 	require.NoError(t, harness.PutKey(t.Context(), n1.AWS(harness.Retries), bucket, "k", []byte("v")))

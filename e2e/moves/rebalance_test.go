@@ -261,7 +261,7 @@ func awaitRepaired(t *testing.T, n *harness.Node) {
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	testenv.Part(t, "moves")
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24"}})
+	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24", "--rebalance.auto=false"}})
 	n1, n2, n3 := f.Nodes["n1"], f.Nodes["n2"], f.Nodes["n3"]
 	x := startTraffic(t, n1.Bucket(t), true, n1, n2, n3)
 	v4, v5 := f.Join("v4", "volume"), f.Join("v5", "volume")

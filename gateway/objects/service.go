@@ -41,6 +41,8 @@ type Options struct {
 	Origin Origin
 	// Distance says how far away a volume is; reads begin at the nearest. nil: all are alike.
 	Distance func(*metapb.VolumeRow) int
+	// Slow reports whether requests should avoid a volume. nil: none is slow.
+	Slow func(volume uint32) bool
 }
 
 // Objects does with objects what a gateway does. Safe for concurrent use.
@@ -80,6 +82,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 			VolumeTimeout: opt.VolumeTimeout,
 			OnBadReplica:  opt.OnBadReplica,
 			Distance:      opt.Distance,
+			Slow:          opt.Slow,
 		}),
 	}
 }

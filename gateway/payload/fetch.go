@@ -63,7 +63,7 @@ func (s *Store) order(l *metapb.Layout, volumes []uint32, p piece) []uint32 {
 	first := int((p.id.Hash()>>32 + uint64(p.off)/chunkLarge) % uint64(len(volumes)))
 	for i := range volumes {
 		v := volumes[(first+i)%len(volumes)]
-		if s.suspected(v) {
+		if s.suspected(v) || s.slow(v) {
 			late = append(late, v)
 			continue
 		}

@@ -136,6 +136,8 @@ func (s *Store) suspected(volume uint32) bool {
 	return ok
 }
 
+func (s *Store) slow(volume uint32) bool { return s.opt.Slow != nil && s.opt.Slow(volume) }
+
 func (s *Store) report(volume uint32, id object.BlobID, err error) {
 	if s.opt.OnBadReplica != nil {
 		s.opt.OnBadReplica(volume, id, err)

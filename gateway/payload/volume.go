@@ -31,4 +31,7 @@ type Options struct {
 	OnBadReplica  func(volume uint32, blob object.BlobID, err error)
 	// Distance says how far away a volume is; reads begin at the nearest. nil: all are alike.
 	Distance func(*metapb.VolumeRow) int
+	// Slow reports whether the leader has found a volume to be slow. Reads ask it last, and writes do
+	// not wait for it once they have a quorum. nil: none is.
+	Slow func(volume uint32) bool
 }

@@ -3,6 +3,7 @@ package payload
 import (
 	"context"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -248,7 +249,7 @@ func (w *Write) linger(ctx context.Context) {
 	w.mu.Lock()
 	worth := false
 	for _, l := range w.lanes {
-		worth = worth || l.pending > 0 && !w.s.suspected(l.number)
+		worth = worth || l.pending > 0 && !w.s.suspected(l.number) && (!w.s.slow(l.number) || w.moving())
 	}
 	if !worth {
 		w.mu.Unlock()
@@ -273,6 +274,12 @@ func (w *Write) linger(ctx context.Context) {
 			w.s.suspect(l.number)
 		}
 	}
+}
+
+// moving reports whether a blob went to a shard that is moving. Such a move cannot finish while a
+// replica lacks blobs. The caller holds mu.
+func (w *Write) moving() bool {
+	return slices.ContainsFunc(w.attempts, func(a *attempt) bool { return a != nil && len(a.row.Joining) > 0 })
 }
 
 // Size is the body's length in bytes.

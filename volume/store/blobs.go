@@ -259,7 +259,9 @@ func (st *Store) ReadAt(ctx context.Context, id object.BlobID, dst []byte, off i
 	if s == nil {
 		return 0, st.missing(op, id, err)
 	}
+	st.meter.begin(&st.meter.Reads)
 	n, err := s.ReadAt(id, e.Off(), e.Length(), dst, off)
+	st.meter.end(&st.meter.Reads, n)
 	s.Release()
 	st.counters.reads.Add(1)
 	if err != nil {

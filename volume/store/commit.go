@@ -34,6 +34,8 @@ func (l *log) commit(g *batch) (durable bool, err error) {
 
 // write puts the group into the active segment, or a new one, and says whether it is on disk.
 func (l *log) write(g *batch) (durable bool, err error) {
+	l.st.meter.begin(&l.st.meter.Writes)
+	defer l.st.meter.end(&l.st.meter.Writes, g.used)
 	if l.active == nil || l.active.Room() < int64(g.used)+markSpace {
 		if err := l.rotate(int64(g.used)); err != nil {
 			return false, err

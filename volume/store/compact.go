@@ -230,13 +230,18 @@ func (st *Store) deadEnough() float64 {
 }
 
 // roomForCopies is what a compaction may take until it gives its segment back: deletes, and the
-// metadata beside the volume, need the rest.
+// metadata beside the volume, need the rest. Where the reserve is too small for half of it to hold
+// a segment, they get only a few short segments.
 func (st *Store) roomForCopies() int64 {
 	u, err := st.o.FS.GetDiskUsage(st.dir)
 	if err != nil {
 		return math.MaxInt64
 	}
-	return int64(min(u.AvailBytes/2, math.MaxInt64))
+	free := int64(min(u.AvailBytes, math.MaxInt64))
+	if reserve := int64(st.o.reserve(u.TotalBytes)); reserve > 0 && reserve < 4*smallDiskSegment {
+		return max(free/2, min(free-2*shortSegment, smallDiskSegment))
+	}
+	return free / 2
 }
 
 // compact is compactNext of a segment that mostDead gave; false if nothing came of it.

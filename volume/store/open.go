@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
@@ -30,6 +31,7 @@ func Open(dir string, o Options) (*Store, error) {
 	st := &Store{o: o, dir: dir, lock: lock, index: index.New(nil), help: make(chan *summing), away: map[uint64]bool{}}
 	st.segments.Store(&map[uint32]*seg{})
 	st.flights.init()
+	st.meter.opened = time.Now()
 	st.small = newLog(st, segment.Small, o.smallGroup())
 	st.large = newLog(st, segment.Large, o.largeGroup())
 	st.janitor.init(st)

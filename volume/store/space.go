@@ -157,8 +157,8 @@ const spaceShare = 4
 const shortSegment = mib
 
 // smallDiskSegment and smallDiskShare bound segments where the reserve is small: what is alive in
-// one must fit into half of it, or nothing could be compacted once the disk is full. On a large
-// disk that would be too many files.
+// one must fit into half of what is left of it, or nothing could be compacted once the disk is
+// full. On a large disk that would be too many files.
 const (
 	smallDiskSegment = 16 * mib
 	smallDiskShare   = 1024
@@ -173,7 +173,7 @@ func (st *Store) room() (free, most int64, err error) {
 	}
 	reserve := int64(st.o.reserve(u.TotalBytes))
 	if most = math.MaxInt64; reserve > 0 {
-		most = max(reserve/2, int64(u.TotalBytes/smallDiskShare), smallDiskSegment)
+		most = max(reserve/4, int64(u.TotalBytes/smallDiskShare), smallDiskSegment)
 	}
 	return max(0, int64(u.AvailBytes)-reserve), most, nil
 }
@@ -190,7 +190,13 @@ func (st *Store) makeSegment(_ context.Context, kind segment.Kind, group int64) 
 	}
 	least := segment.HeaderLen + group + sealSpace
 	if room, most, err := st.room(); err == nil {
-		capacity = max(least, min(capacity, most, max(room/spaceShare, shortSegment)))
+		// Compaction has made sure that its copies fit. In short segments, whose ends stay unused,
+		// they could take more space than it frees.
+		copies := int64(0)
+		if c := &st.compaction; c.segment.Load() != 0 {
+			copies = c.total.Load() - c.done.Load() + least - group
+		}
+		capacity = max(least, min(capacity, most, max(room/spaceShare, shortSegment, copies)))
 	}
 	f, err := st.create(kind, capacity, 0, nil)
 	if !errs.Is(err, errs.StorageFull) {

@@ -60,6 +60,7 @@ type Store struct {
 	tight      atomic.Bool // the disk is full or will be soon
 	closing    atomic.Bool
 	counters   counters
+	meter      loadMeter
 	background sync.WaitGroup
 	janitor    janitor
 	scrub      scrubber

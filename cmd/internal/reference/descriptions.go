@@ -15,7 +15,7 @@ var storeOperations = map[string]string{
 	"node/set-weight":      "Sets the weight that determines a node's share of the shards. It moves no data.",
 	"pool/list":            "Lists the pools and the replication state of their shards.",
 	"pool/set-replication": "Changes the replication factor. The shards are adjusted in the background.",
-	"rebalance/start":      "Starts spreading the shards across all volumes in service.",
+	"rebalance/start":      "Starts evening out the volumes, without waiting for automatic rebalancing.",
 	"rebalance/pause":      "Pauses all shard moves, including those off drained and lost volumes.",
 	"rebalance/resume":     "Resumes paused shard moves.",
 	"rebalance/limit":      "Sets the bandwidth limit of all shard moves together.",

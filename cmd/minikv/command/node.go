@@ -4,14 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
 	"minikv/internal/config"
 	"minikv/internal/ops"
-	"minikv/internal/units"
 )
 
 func newNode(e *env) *cobra.Command {
@@ -35,8 +33,8 @@ func newNode(e *env) *cobra.Command {
 		nodeCommand(e, "add NODE", "Return a drained, lost or removed node to service",
 			"Return a drained, lost or removed node to service. New nodes do not need this command: "+
 				"they join when they start.\n\n"+
-				"The node receives shards when other volumes are drained or lost, and when you run minikv "+
-				"rebalance start.", nodeChange(ops.NodeAdd)),
+				"The node receives shards when other volumes are drained or lost, and by the next "+
+				"rebalancing.", nodeChange(ops.NodeAdd)),
 		nodeCommand(e, "drain NODE", "Move all data off a node",
 			"Move all shards off a node, so that it can be removed. The node keeps serving until it is "+
 				"empty. Follow the progress with minikv rebalance status, or use --wait.", nodeChange(ops.NodeDrain)),
@@ -60,10 +58,10 @@ func nodeWeight(e *env) *cobra.Command {
 		"Set the weight that determines the share of shards on a node's volumes. WEIGHT is a "+
 			"number, a size such as 4TiB, or auto for the capacity. It is relative to the weights of "+
 			"the other volumes, which default to their capacity in bytes.\n\n"+
-			"Changing a weight moves no data. New placements follow the weight, and minikv rebalance "+
-			"start moves existing shards.\n\n"+
-			"With weight 0, the node receives no new shards and keeps its current ones until the next "+
-			"minikv rebalance start. Unlike a drained node, it stays in service.",
+			"The shards follow the new weight automatically. If rebalance.auto is false, run minikv "+
+			"rebalance start.\n\n"+
+			"With weight 0, the node receives no new shards and rebalancing empties "+
+			"it. Unlike a drained node, it stays in service.",
 		func(ctx context.Context, cl *client.Client, r *ops.NodeRequest) (*ops.NodeListAnswer, error) {
 			return ops.Call(ctx, cl, ops.NodeWeight, &ops.NodeWeightRequest{Node: r.Node, Weight: weight}, nil)
 		})
@@ -171,60 +169,6 @@ func weightText(v *ops.NodeVolume) string {
 	return share + " (" + number(*v.WeightSet) + ")"
 }
 
-func newRebalance(e *env) *cobra.Command {
-	c := &cobra.Command{
-		Use: "rebalance", Short: "Spread shards across volumes and control shard moves",
-		Long: "Control the moves of shards between volumes. Shards move off drained and lost volumes " +
-			"automatically. A new volume receives shards when you run minikv rebalance start. These " +
-			"commands require root credentials.\n\n" +
-			"The state is planning, rebalancing, moving (off drained or lost volumes), paused or idle. " +
-			"The percentage counts the bytes of the current work and restarts when the leader changes. " +
-			"Blocked moves cannot start because volumes are down or there are too few of them.",
-		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	var limit ops.RebalanceLimitRequest
-	none := func(op ops.Op[ops.None, ops.RebalanceAnswer]) rebalanceCall {
-		return func(ctx context.Context, cl *client.Client, _ []string) (*ops.RebalanceAnswer, error) {
-			return ops.Call(ctx, cl, op, &ops.None{}, nil)
-		}
-	}
-	var wait bool
-	start := rebalanceCommand(e, "start", "Spread the shards across all volumes in service", func(ctx context.Context, cl *client.Client, _ []string) (*ops.RebalanceAnswer, error) {
-		a, err := ops.Call(ctx, cl, ops.RebalanceStart, &ops.None{}, nil)
-		if err == nil && wait {
-			return afterMoves(ctx, e, cl, "rebalancing", ops.RebalanceStatus)
-		}
-		return a, err
-	})
-	start.Flags().BoolVar(&wait, "wait", false, waitHelp)
-	c.AddCommand(
-		start,
-		rebalanceCommand(e, "pause", "Pause all moves, including those off drained and lost volumes", none(ops.RebalancePause)),
-		rebalanceCommand(e, "resume", "Resume paused moves", none(ops.RebalanceResume)),
-		rebalanceCommand(e, "status", "Show the progress of shard moves", none(ops.RebalanceStatus)),
-		rebalanceCommand(e, "limit BYTES", "Limit all moves to BYTES per second, such as 64MiB (0: the default)", func(ctx context.Context, cl *client.Client, args []string) (*ops.RebalanceAnswer, error) {
-			n, err := units.ParseSize(args[0])
-			if err != nil {
-				return nil, usagef("%w; allowed: 0, or a size such as 64MiB", err)
-			}
-			limit.BytesPerSecond = uint64(n)
-			return ops.Call(ctx, cl, ops.RebalanceLimit, &limit, nil)
-		}),
-	)
-	return c
-}
-
-type rebalanceCall func(ctx context.Context, cl *client.Client, args []string) (*ops.RebalanceAnswer, error)
-
-func rebalanceCommand(e *env, use, short string, do rebalanceCall) *cobra.Command {
-	c := &cobra.Command{Use: use, Short: short, Long: short + ".", Args: noArgs}
-	if strings.HasSuffix(use, " BYTES") {
-		c.Args = oneArg("number of bytes")
-	}
-	runCall(e, c, do, func(a *ops.RebalanceAnswer) error { return printRebalance(e, a) })
-	return c
-}
-
 // runCall makes a command of one call to a running cluster, and shows its answer: as JSON if
 // asked, otherwise by show.
 func runCall[A any](e *env, c *cobra.Command, do func(ctx context.Context, cl *client.Client, args []string) (A, error), show func(A) error) {
@@ -244,31 +188,4 @@ func runCall[A any](e *env, c *cobra.Command, do func(ctx context.Context, cl *c
 		}
 		return show(a)
 	}
-}
-
-func printRebalance(e *env, a *ops.RebalanceAnswer) error {
-	eta := "-"
-	if a.ETASeconds > 0 {
-		eta = (time.Duration(a.ETASeconds) * time.Second).String()
-	}
-	w := e.out
-	fmt.Fprintf(w, "state      %s\n", a.State)
-	blocked := ""
-	if a.Blocked > 0 {
-		blocked = fmt.Sprintf(", %d blocked (volumes are down, or too few are in)", a.Blocked)
-	}
-	fmt.Fprintf(w, "progress   %.1f%%, %d shards moving, %d planned%s, %d moved\n", a.Percent, a.Moving, a.Planned, blocked, a.Moved)
-	fmt.Fprintf(w, "copied     %s, %s left, %s/s of at most %s/s, ETA %s\n", bytesText(uint64(a.CopiedBytes)), bytesText(uint64(a.RemainingBytes)),
-		bytesText(uint64(a.BytesPerSecond)), bytesText(a.LimitBytes), eta)
-	if len(a.Shards) == 0 {
-		return nil
-	}
-	fmt.Fprintln(w)
-	var rows [][]string
-	for _, s := range a.Shards {
-		rows = append(rows, []string{
-			number(s.Shard), fmt.Sprint(s.Leaving), fmt.Sprint(s.Joining), bytesText(uint64(s.Bytes)), bytesText(uint64(s.TotalBytes)), s.Phase,
-		})
-	}
-	return table(w, "SHARD FROM TO COPIED BYTES PHASE", rows)
 }

@@ -70,6 +70,7 @@ func printStatus(e *env, st *ops.StatusAnswer) error {
 	if l := st.Lifecycle; l != nil {
 		fmt.Fprintf(w, "expired  %s\n", lifecycleText(l))
 	}
+	printMoves(w, st.Rebalance)
 	fmt.Fprintf(w, "in doubt %s\n", inDoubtText(&st.InDoubt))
 	fmt.Fprintln(w)
 	if err := printNodeTable(w, st.Nodes); err != nil {
@@ -86,6 +87,9 @@ func printStatus(e *env, st *ops.StatusAnswer) error {
 	fmt.Fprintln(w)
 	rows = nil
 	for _, v := range st.Volumes {
+		if v.Slow {
+			v.State += ",slow"
+		}
 		rows = append(rows, []string{
 			number(v.Number), v.Node, orDash(v.Zone), v.State, number(v.Shards), number(v.Blobs), bytesText(v.Bytes), bytesText(v.Used),
 			bytesText(v.Free), number(v.Damaged), number(v.InDoubt),

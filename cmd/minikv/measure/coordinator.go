@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"minikv/cmd/minikv/operate"
@@ -146,9 +147,20 @@ func moveSamples(coord *coordinator.Coordinator) []telemetry.Sample {
 	out := []telemetry.Sample{
 		telemetry.MovesRunning.Sample(float64(p.Moving)),
 		telemetry.MovesPlanned.Sample(float64(p.Planned)),
+		telemetry.MovesBlocked.Sample(float64(p.Blocked)),
+		telemetry.MovesRemainingBytes.Sample(float64(p.RemainingBytes)),
+		telemetry.MovesRemainingSeconds.Sample(p.ETA.Seconds()),
 		telemetry.Moves.Sample(float64(p.Moved)),
 		telemetry.MovedBytes.Sample(float64(p.CopiedBytes)),
 		telemetry.ShardsUnderReplicated.Sample(float64(p.UnderReplicated)),
+	}
+	for _, v := range p.Volumes {
+		label := strconv.FormatUint(uint64(v.Row.Number), 10)
+		out = append(out,
+			telemetry.RebalanceDiskUsedRatio.Sample(v.Fill, label),
+			telemetry.RebalanceSlow.Sample(one(v.Slow), label),
+			telemetry.RebalanceBusyRatio.Sample(v.Busy, label),
+			telemetry.RebalanceShareRatio.Sample(float64(10-v.Row.LoadSteps)/10, label))
 	}
 	counts := coord.VolumeCounts()
 	for _, state := range slices.Sorted(maps.Keys(counts)) {

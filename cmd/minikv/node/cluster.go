@@ -13,6 +13,7 @@ import (
 	"minikv/cmd/minikv/operate"
 	"minikv/coordinator"
 	"minikv/coordinator/member"
+	"minikv/coordinator/rebalance"
 	"minikv/gateway/objects"
 	"minikv/internal/certs"
 	"minikv/internal/config"
@@ -170,7 +171,10 @@ func (c *cluster) openCoordinator(ctx context.Context, dir *datadir.Dir, log *za
 	}
 	cc.DownAfter, cc.OutAfter = c.cfg.DownAfter, c.cfg.OutAfter
 	cc.Blobs, cc.Moves, cc.Care, cc.RepairRate, cc.CompareEvery = c.volumes, c.volumes, c.care(), orNone(c.cfg.RepairRate), c.cfg.CompareInterval
-	cc.Spread = c.cfg.RebalanceAuto
+	cc.Spread, cc.Probe = c.cfg.RebalanceAuto, c.VolumeStats
+	cc.Balance = rebalance.Policy{
+		Delay: c.cfg.RebalanceDelay, SlowWindow: c.cfg.RebalanceSlowWindow, LoadWindow: c.cfg.RebalanceLoadWindow, Load: c.cfg.RebalanceLoad,
+	}
 	cc.LevelOf, cc.StatusOf = c.member.LevelOf, c.member.StatusOf
 	cc.Raft.Transport = raftnet.Opener(c.ports.Raft, raftnet.Config{
 		Security: c.security, Advertise: raftnet.JoinAddresses(c.ports.RPCAddress, c.ports.RaftAddress), Log: log.Named("raft"),

@@ -22,7 +22,7 @@ func (v *volumePart) incarnation() string {
 }
 
 func (v *volumePart) statsReply() *volumepb.StatsReply {
-	st, doubt := v.Stats(), v.InDoubt()
+	st, doubt, load := v.Stats(), v.InDoubt(), v.Load()
 	counted := int64(-1)
 	if !doubt.At.IsZero() {
 		counted = time.Since(doubt.At).Milliseconds()
@@ -33,6 +33,11 @@ func (v *volumePart) statsReply() *volumepb.StatsReply {
 		SegmentBytes: uint64(st.SegmentBytes), IndexBytes: uint64(st.IndexBytes), Damaged: uint64(st.Damaged), Horizon: st.Horizon,
 		Prepares: uint64(st.Prepares), Deletes: uint64(st.Deletes), Reads: uint64(st.Reads), ReadErrors: uint64(st.ReadErrors),
 		Groups: uint64(st.Groups), Syncs: uint64(st.Syncs), BytesWritten: uint64(st.BytesWritten), WriteFailures: uint64(st.WriteFailures),
+		Load: &volumepb.DiskLoad{
+			OpenNs: int64(load.Open), BusyNs: int64(load.Busy),
+			Reads: load.Reads.Count, ReadNs: int64(load.Reads.Time), ReadBytes: load.Reads.Bytes,
+			Writes: load.Writes.Count, WriteNs: int64(load.Writes.Time), WriteBytes: load.Writes.Bytes,
+		},
 	}
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ type front struct {
 	decided atomic.Uint64                   // an entry that the leader says is decided
 	newest  atomic.Pointer[heardEntry]      // the newest one that any leader of the cluster said is
 	room    atomic.Pointer[coordpb.Held]    // nil: there is room
+	slow    atomic.Pointer[[]uint32]        // volumes that the leader has found to be slow
 }
 
 // heardEntry is an entry of a cluster's log. Another cluster may answer at the same addresses
@@ -32,6 +34,7 @@ func (f *front) heard(r *coordpb.JoinReply) {
 		f.newest.Store(&heardEntry{r.Cluster, r.Decided})
 	}
 	f.room.Store(r.Held)
+	f.slow.Store(&r.Slow)
 }
 
 // unread is what this node tells: see coordpb.NodeInfo.
@@ -52,6 +55,11 @@ func (f *front) unreadAt(decided uint64) uint64 {
 func (c *cluster) serves(o *objects.Objects) { c.front.objects.Store(o) }
 
 func (c *cluster) held() *coordpb.Held { return c.front.room.Load() }
+
+func (c *cluster) slow(volume uint32) bool {
+	slow := c.front.slow.Load()
+	return slow != nil && slices.Contains(*slow, volume)
+}
 
 // comesBack is what a client that is refused for want of space is told besides.
 func (n *Node) comesBack() string {

@@ -88,7 +88,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 			operator.Serves(g.Objects, operate.Origins{Store: g.Origins, Owner: n.users[0].CanonicalID, Region: n.cfg.Region})
 		},
 		Volumes: store, Operations: operator, Ready: store.ready, Status: n.status,
-		Distance: store.distance, OnBadReplica: store.badReplica,
+		Distance: store.distance, Slow: store.slow, OnBadReplica: store.badReplica,
 	}, nil
 }
 

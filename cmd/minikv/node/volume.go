@@ -27,6 +27,7 @@ var (
 // volumePart is the volume of this process.
 type volumePart struct {
 	*volume.Server
+	dir string
 }
 
 func openVolume(cfg *config.Config, dir string, log *zap.Logger) (*volumePart, error) {
@@ -45,7 +46,7 @@ func openVolume(cfg *config.Config, dir string, log *zap.Logger) (*volumePart, e
 	if err != nil {
 		return nil, err
 	}
-	return &volumePart{srv}, nil
+	return &volumePart{srv, dir}, nil
 }
 
 // row is what a new cluster learns of the volume.

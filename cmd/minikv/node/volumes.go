@@ -266,10 +266,13 @@ func (v ownVolume) Number() uint32 { return v.number.Load() }
 // Told is the volume as the leader is told.
 func (v ownVolume) Told() *coordpb.NodeVolume {
 	id, st := v.here.ID(), v.here.Stats()
-	disk, _ := vfs.OS().GetDiskUsage(v.cfg.Data) // without it, every volume weighs the same
+	disk, err := vfs.OS().GetDiskUsage(v.here.dir)
+	if err != nil { // without a size, every volume weighs the same
+		disk.AvailBytes = uint64(st.FreeBytes)
+	}
 	return &coordpb.NodeVolume{
-		DiskTotal:   disk.TotalBytes,
-		Incarnation: id[:], Number: v.number.Load(), Address: v.address, DiskFree: uint64(st.FreeBytes), Used: uint64(st.SegmentBytes),
+		DiskTotal: disk.TotalBytes, DiskUsed: disk.UsedBytes, Reserve: new(v.here.Reserve(disk.TotalBytes)),
+		Incarnation: id[:], Number: v.number.Load(), Address: v.address, DiskFree: disk.AvailBytes, Used: uint64(st.SegmentBytes),
 		Blobs: uint64(st.Blobs), Full: st.Full, Weight: v.cfg.VolumeWeight,
 	}
 }

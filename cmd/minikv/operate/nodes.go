@@ -5,8 +5,6 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
-	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -14,7 +12,6 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/rebalance"
 	"minikv/internal/config"
-	"minikv/internal/errs"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )
@@ -50,6 +47,7 @@ func nodeOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 			return n.list(ctx)
 		}),
 		ops.RebalanceStatus.Handle(set(&metapb.SetRebalance{})),
+		ops.RebalancePlan.Handle(n.plan),
 		ops.RebalanceStart.Handle(set(&metapb.SetRebalance{Running: proto.Bool(true), Paused: proto.Bool(false)})),
 		ops.RebalancePause.Handle(set(&metapb.SetRebalance{Paused: proto.Bool(true)})),
 		ops.RebalanceResume.Handle(set(&metapb.SetRebalance{Paused: proto.Bool(false)})),
@@ -145,41 +143,4 @@ func noteSuccessors(all []ops.NodeVolume) {
 			}
 		}
 	}
-}
-
-// rebalance changes what is asked of moves and tells how far they are.
-func (n nodeOperator) rebalance(ctx context.Context, change *metapb.SetRebalance) (*ops.RebalanceAnswer, error) {
-	row, p, err := n.coord.Rebalance(ctx, change)
-	if errs.Is(err, errs.Unsupported) && proto.Equal(change, &metapb.SetRebalance{}) { // a process alone has nothing to move
-		return &ops.RebalanceAnswer{State: "idle", Percent: 100, LimitBytes: rebalance.BytesPerSecondDefault, Shards: []ops.RebalanceShard{}}, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	a := &ops.RebalanceAnswer{
-		LimitBytes: row.GetBytesPerSecond(), Moving: p.Moving, Planned: p.Planned, Blocked: p.Blocked, Moved: p.Moved, CopiedBytes: p.CopiedBytes,
-		RemainingBytes: p.RemainingBytes, BytesPerSecond: p.BytesPerSecond, Percent: p.Percent,
-		ETASeconds: p.ETA.Round(time.Second).Seconds(), Shards: []ops.RebalanceShard{},
-	}
-	if a.LimitBytes == 0 {
-		a.LimitBytes = rebalance.BytesPerSecondDefault
-	}
-	switch {
-	case row.GetPaused():
-		a.State = "paused"
-	case p.Planning:
-		a.State = "planning"
-	case row.GetRunning():
-		a.State = "rebalancing"
-	case p.Moving+p.Planned+p.Blocked > 0:
-		a.State = "moving"
-	default:
-		a.State = "idle"
-	}
-	for _, s := range p.Shards {
-		a.Shards = append(a.Shards, ops.RebalanceShard{
-			Shard: s.Shard, Joining: slices.Clone(s.Joining), Leaving: slices.Clone(s.Leaving), Phase: s.Phase, Bytes: s.Bytes, TotalBytes: s.TotalBytes,
-		})
-	}
-	return a, nil
 }

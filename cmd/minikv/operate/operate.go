@@ -49,7 +49,7 @@ func New(p Parts) *Operator {
 	if p.Remote != nil {
 		o.remote, group.statusOf = p.Remote, p.Remote.StatusOf
 	}
-	all := statusOps(p.View, p.Config)
+	all := statusOps(p.View, p.Config, o.moves)
 	if p.Coordinator != nil {
 		all = slices.Concat(all, nodeOps(p.Coordinator, p.View), poolOps(p.Coordinator), repairOps(p.Coordinator, p.Volumes),
 			group.handlers(), backupOps(p.Coordinator), clockOps(p.Coordinator), formatOps(p.Coordinator))

@@ -33,9 +33,15 @@ type View interface {
 	Certificates() []*coordpb.Certificate                   // of this node, which no leader needs to tell
 }
 
-func statusOps(v View, cfg *config.Config) []ops.Handler {
+func statusOps(v View, cfg *config.Config, moves func(context.Context) *ops.RebalanceAnswer) []ops.Handler {
 	return []ops.Handler{ops.Status.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StatusAnswer, error) {
-		return statusNow(ctx, v, cfg), nil
+		call, cancel := context.WithTimeout(ctx, 2*statusMax)
+		defer cancel()
+		answer := make(chan *ops.RebalanceAnswer, 1)
+		go func() { answer <- moves(call) }()
+		a := statusNow(ctx, v, cfg)
+		describeMoves(a, <-answer)
+		return a, nil
 	})}
 }
 

@@ -36,7 +36,6 @@ storage:
 # into extraEnv.
 settings:
   shutdown-delay: 10s     # time for load balancers to notice that a pod is terminating
-  rebalance.auto: true    # move data to new nodes automatically
 
 # TLS for clients, on both ports.
 tls:

@@ -1,0 +1,251 @@
+package rebalance
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/coordinator/meta"
+	"minikv/coordinator/register"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// Policy holds the periods of automatic rebalancing. Zero values mean the defaults in brackets.
+type Policy struct {
+	Delay      time.Duration // for which volumes must be uneven before shards move [10 min]
+	SlowWindow time.Duration // for which a volume must lag before it is avoided [1 min]
+	LoadWindow time.Duration // for most of which it must be strained to be overloaded [1 h]
+	Load       bool          // overloaded volumes give up shards
+}
+
+const (
+	// promptPart is the part of Policy.Delay that a rebalancing waits after a change of the topology,
+	// or for a full disk: enough for volumes that start together to register.
+	promptPart = 20
+	// An overloaded volume loses a step at most once in stepWindows load windows, and regains one
+	// after quietWindows of them. None is lost while a disk is fuller than stepFillMax.
+	stepWindows  = 24
+	quietWindows = 7 * 24
+	stepFillMax  = 0.8
+
+	upgradedTimeout = 2 * time.Second
+)
+
+// trigger decides when a rebalancing starts by itself. Only Step uses it.
+type trigger struct {
+	topology string // of the volumes, when the mover last looked
+	changed  bool   // since the volumes were last even
+	uneven   bool
+	since    time.Duration // when they became uneven
+}
+
+// topologyOf describes what operators change. It leaves out the capacity, which drifts on some file
+// systems.
+func topologyOf(l *metapb.Layout) string {
+	s := fmt.Append(nil, l.Pools[0].Replication)
+	for _, v := range l.Volumes {
+		s = fmt.Appendln(s, v.Number, v.State, v.Node, v.Zone, v.Weight != nil, v.GetWeight(), v.LoadSteps)
+	}
+	return string(s)
+}
+
+// wait returns the time until a rebalancing starts, and its first move; nil if none is needed.
+func (t *trigger) wait(now, delay time.Duration, l *metapb.Layout, p *plan) (left time.Duration, first *Move) {
+	if topology := topologyOf(l); topology != t.topology {
+		t.topology, t.changed = topology, t.changed || t.topology != ""
+	}
+	prompt := t.changed
+	for i := range p.moves {
+		m := &p.moves[i]
+		if m.Reason.required() {
+			continue
+		}
+		urgent := m.Reason.Kind != ReasonFill && m.Reason.Kind != ReasonOverloaded
+		if first == nil && (t.changed || urgent || m.gap > startGap) {
+			first = m
+		}
+		prompt = prompt || urgent
+	}
+	if first == nil {
+		t.uneven, t.changed = false, t.changed && p.blocked+len(p.moves)+len(p.running) > 0
+		return 0, nil
+	}
+	if !t.uneven {
+		t.uneven, t.since = true, now
+	}
+	if prompt {
+		delay /= promptPart
+	}
+	return max(0, t.since+delay-now), first
+}
+
+// startIfUneven starts a rebalancing, as an operator would, when the volumes have been uneven for
+// long enough. It returns what the rebalancing waits for.
+func (m *Mover) startIfUneven(ctx context.Context, f *facts) (note string, err error) {
+	l := f.layout
+	if !m.cfg.Spread || l.GetRebalance().GetRunning() || l.GetRebalance().GetPaused() {
+		m.trigger.uneven = false
+		return "", nil
+	}
+	left, first := m.trigger.wait(m.cfg.Clock.Elapsed(), m.cfg.Policy.Delay, l, f.plan(true))
+	if first == nil {
+		return "", nil
+	}
+	if left > 0 {
+		return fmt.Sprintf("automatic rebalancing starts in %v, because %s", max(time.Second, left.Round(time.Second)), first.Reason.Detail), nil
+	}
+	// An older leader would move the shards back, to where its own planner wants them.
+	if l.GetCluster().GetLevel() < object.LevelWorkers && m.cfg.Upgraded != nil {
+		call, cancel := context.WithTimeout(ctx, upgradedTimeout)
+		defer cancel()
+		if err := m.cfg.Upgraded(call); err != nil {
+			return "automatic rebalancing waits until all coordinators are reachable and run this version; minikv rebalance start does not wait", nil
+		}
+	}
+	r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_SetRebalance{SetRebalance: &metapb.SetRebalance{Running: new(true)}}})
+	if err != nil {
+		return "", err
+	}
+	m.cfg.Log.Info("rebalancing the shards", zap.String("reason", first.Reason.Detail))
+	l.Rebalance = r.GetRebalance()
+	return "", nil
+}
+
+// adjustShares reduces the share of overloaded volumes by a step, and restores that of quiet ones.
+// It returns notes about the overloaded volumes that keep their share.
+func (m *Mover) adjustShares(ctx context.Context, f *facts) (notes []string, err error) {
+	l, policy := f.layout, m.cfg.Policy
+	for i, row := range l.Volumes {
+		var overloaded, quiet bool
+		m.mu.Lock()
+		if v := m.loads[row.Number]; v != nil {
+			overloaded, quiet = v.overloaded, m.cfg.Clock.Elapsed()-v.quietSince >= quietWindows*policy.LoadWindow
+		}
+		m.mu.Unlock()
+		steps, age := row.LoadSteps, m.cfg.Clock.Now().Sub(time.UnixMilli(row.LoadChangedMs)).Abs()
+		switch {
+		case steps > 0 && !policy.Load:
+			steps = 0
+		case overloaded && row.State == meta.VolumeIn:
+			if why := m.keepsShare(f, row); why != "" {
+				notes = append(notes, nameOf(row)+" is overloaded; "+why)
+			} else if age >= stepWindows*policy.LoadWindow && !l.GetRebalance().GetRunning() && !slices.ContainsFunc(l.Shards, meta.Moving) {
+				steps++ // not during moves, which are load themselves
+			}
+		case steps > 0 && quiet && age >= quietWindows*policy.LoadWindow:
+			steps--
+		}
+		if steps == row.LoadSteps || l.GetRebalance().GetPaused() {
+			continue
+		}
+		r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_SetLoadSteps{SetLoadSteps: &metapb.SetLoadSteps{Number: row.Number, Steps: steps}}})
+		if err != nil {
+			return nil, errs.Wrap("rebalance.adjustShares", err)
+		}
+		m.cfg.Log.Info("the share of a volume was changed because of its load", zap.Uint32("volume", row.Number), zap.String("node", row.Node),
+			zap.Uint32("percent", 100-10*steps))
+		l.Volumes[i] = r.GetVolume()
+	}
+	return notes, nil
+}
+
+// keepsShare returns why an overloaded volume cannot lose a step, or "".
+func (m *Mover) keepsShare(f *facts, row *metapb.VolumeRow) string {
+	switch {
+	case !canMove(f.layout):
+		return "no other volume can take its shards: add a node"
+	case !m.cfg.Policy.Load:
+		return "with rebalance.load, it would give up shards"
+	case f.layout.GetCluster().GetLevel() < object.LevelWorkers:
+		return "it gives up shards only after minikv format raise"
+	case row.LoadSteps >= meta.LoadStepsMax:
+		return "it has already given up half of its share: check its disk, or drain it"
+	case slices.ContainsFunc(f.layout.Volumes, func(v *metapb.VolumeRow) bool {
+		return v.State == meta.VolumeIn && f.volumes[v.Number].disk.Fill() >= stepFillMax
+	}):
+		return "it keeps its shards while a disk is 80 % full"
+	}
+	return ""
+}
+
+// receipt is a finished copy, which the last heartbeat of its target may not include.
+type receipt struct {
+	volume uint32
+	bytes  int64
+	at     time.Time
+}
+
+// Bounds on the age of a heartbeat's numbers when it arrives, and on that of receipts.
+const (
+	reportLag  = time.Second
+	receiptMax = time.Minute
+)
+
+// facts gathers what a plan for the layout depends on.
+func (m *Mover) facts(l *metapb.Layout) *facts {
+	f := factsOf(l, m.cfg.Up)
+	reported := map[uint32]time.Time{}
+	for _, row := range l.GetVolumes() {
+		c := f.volumes[row.Number]
+		r, at := m.cfg.Report(row)
+		c.disk, c.unreported, reported[row.Number] = register.DiskOf(r), r == nil, at
+		f.volumes[row.Number] = c
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f.sizes, f.missing = m.measured.sizes, m.missing
+	f.measuring = f.sizes == nil && m.cfg.Digests != nil
+	for n, c := range f.volumes {
+		c.fresh, c.slow = m.fresh[n], m.loads[n] != nil && m.loads[n].slow
+		for _, r := range m.receipts {
+			if r.volume == n && r.at.After(reported[n].Add(-reportLag)) {
+				c.received += r.bytes
+			}
+		}
+		f.volumes[n] = c
+	}
+	return f
+}
+
+// observe keeps what a step has read for those who ask between steps, and measures the shards when
+// that is due. It waits for a measurement only briefly.
+func (m *Mover) observe(ctx context.Context, l *metapb.Layout, missing counts) {
+	holds := map[uint32]bool{}
+	for _, row := range l.Shards {
+		for _, v := range row.Members {
+			holds[v] = true
+		}
+	}
+	running, now := l.GetRebalance().GetRunning(), m.cfg.Clock.Now()
+	m.mu.Lock()
+	m.rows, m.missing = slices.Clone(l.Volumes), missing
+	for _, row := range l.Volumes {
+		m.fresh[row.Number] = !holds[row.Number] || running && m.fresh[row.Number]
+	}
+	m.receipts = slices.DeleteFunc(m.receipts, func(r receipt) bool { return now.Sub(r.at).Abs() > receiptMax })
+	p := &m.progress
+	starting := running && p.started != l.GetRebalance().GetStartedMs()
+	idle := p.Planned+p.Moving+p.Blocked == 0
+	m.mu.Unlock()
+
+	minAge := m.cfg.Policy.Delay / promptPart
+	if starting || idle && len(Plan(l, false, always)) > 0 {
+		minAge = 0
+	} else if !running && (!canMove(l) || idle && !m.cfg.Spread) {
+		return
+	}
+	run, done := m.measureIfDue(l, minAge)
+	if run == nil {
+		return
+	}
+	m.wg.Go(func() { run(ctx) })
+	select {
+	case <-done:
+	case <-m.cfg.Clock.After(stepEvery):
+	}
+}

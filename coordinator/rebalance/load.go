@@ -1,0 +1,232 @@
+package rebalance
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/coordinator/meta"
+	"minikv/proto/metapb"
+	"minikv/proto/volumepb"
+)
+
+const (
+	// A volume is slow in a round if it takes over slowMin, and slowFactor times the median of the
+	// others, for a read, a write or the probe itself.
+	slowMin    = 50 * time.Millisecond
+	slowFactor = 4
+	slowHold   = 5 // slow windows for which it is avoided afterwards
+	// timePerByte is not counted as latency, so that large operations do not look slow: 50 MB/s.
+	timePerByte = 20 * time.Nanosecond
+	// A volume is overloaded in a round if it is slow, or busy for over busyMin of the time and
+	// busyFactor times as much as the median of the others.
+	busyMin    = 0.8
+	busyFactor = 2
+
+	windowSlots  = 12 // also the number of rounds in a slow window
+	probeTimeout = 5 * time.Second
+)
+
+// The latencies that are compared, each with those of its own kind.
+const (
+	latencyRead = iota
+	latencyWrite
+	latencyProbe
+	latencyKinds
+)
+
+// window counts the verdicts of the rounds in a sliding period.
+type window struct {
+	first time.Duration // when it began to count
+	slots [windowSlots]slot
+}
+
+type slot struct {
+	number          int64
+	yes, no, rounds int // a round without any reads or writes has no verdict
+}
+
+// add counts a round, and reports whether the period had a verdict of yes in three of four rounds
+// that had one, and in half of all rounds.
+func (w *window) add(now, period time.Duration, yes, no bool) bool {
+	number := int64((now - w.first) / (period / windowSlots))
+	s := &w.slots[number%windowSlots]
+	if s.number != number {
+		*s = slot{number: number}
+	}
+	switch s.rounds++; {
+	case yes:
+		s.yes++
+	case no:
+		s.no++
+	}
+	var sum slot
+	for _, s := range w.slots {
+		if s.number > number-windowSlots {
+			sum.yes, sum.no, sum.rounds = sum.yes+s.yes, sum.no+s.no, sum.rounds+s.rounds
+		}
+	}
+	return now-w.first >= period && sum.yes >= 3*sum.no && 2*sum.yes >= sum.rounds
+}
+
+// sample is the answer of a volume to a probe.
+type sample struct {
+	took time.Duration
+	load *volumepb.DiskLoad // nil: its version does not report any
+}
+
+// volumeLoad is what the probes have shown of a volume.
+type volumeLoad struct {
+	last    *volumepb.DiskLoad
+	fastest time.Duration               // of all probes: its distance, which is not slowness
+	latency [latencyKinds]time.Duration // in the last round that had such operations
+	active  [latencyKinds]bool          // the current round had some
+	busy    float64
+
+	slowRounds, busyRounds window
+	slowUntil              time.Duration
+	slow, overloaded       bool
+	quietSince             time.Duration // when it was last overloaded, or first seen
+}
+
+func (v *volumeLoad) take(s sample) {
+	v.fastest = min(v.fastest, s.took)
+	v.latency[latencyProbe], v.active = s.took-v.fastest, [latencyKinds]bool{latencyProbe: true}
+	old, now := v.last, s.load
+	if v.last = now; old == nil || now.GetOpenNs() <= old.OpenNs { // it may have restarted
+		return
+	}
+	v.busy = min(1, max(0, float64(now.BusyNs-old.BusyNs)/float64(now.OpenNs-old.OpenNs)))
+	mean := func(kind int, count, ns, bytes int64) {
+		if v.active[kind] = ns > 0; ns > 0 {
+			v.latency[kind] = max(0, time.Duration(ns)-time.Duration(bytes)*timePerByte) / time.Duration(max(count, 1))
+		}
+	}
+	mean(latencyRead, now.Reads-old.Reads, now.ReadNs-old.ReadNs, now.ReadBytes-old.ReadBytes)
+	mean(latencyWrite, now.Writes-old.Writes, now.WriteNs-old.WriteNs, now.WriteBytes-old.WriteBytes)
+}
+
+// loads finds slow and overloaded volumes.
+type loads map[uint32]*volumeLoad
+
+// round takes the samples of the volumes that answered, and forgets the others.
+func (all loads) round(now time.Duration, samples map[uint32]sample, policy Policy) {
+	for n := range all {
+		if _, ok := samples[n]; !ok {
+			delete(all, n)
+		}
+	}
+	var latencies [latencyKinds][]time.Duration
+	var busy []float64
+	slow := 0
+	for n, s := range samples {
+		v := all[n]
+		if v == nil {
+			v = &volumeLoad{fastest: s.took, slowRounds: window{first: now}, busyRounds: window{first: now}, slowUntil: now, quietSince: now}
+			all[n] = v
+		}
+		v.take(s)
+		for kind := range latencies {
+			latencies[kind] = append(latencies[kind], v.latency[kind])
+		}
+		busy = append(busy, v.busy)
+		if v.slow = now < v.slowUntil; v.slow {
+			slow++
+		}
+	}
+	if len(all) < 2 {
+		return
+	}
+	for kind := range latencies {
+		slices.Sort(latencies[kind])
+	}
+	slices.Sort(busy)
+	median := (len(all) - 1) / 2 // of the others, for a volume that is above it
+	for _, v := range all {
+		lags := false
+		for kind, took := range v.latency {
+			lags = lags || v.active[kind] && took > slowMin && took > slowFactor*latencies[kind][median]
+		}
+		works := v.active[latencyRead] || v.active[latencyWrite]
+		if v.slowRounds.add(now, policy.SlowWindow, lags, works) && (v.slow || 2*(slow+1) <= len(all)) {
+			if !v.slow {
+				slow++
+			}
+			v.slow, v.slowUntil = true, now+slowHold*policy.SlowWindow
+		}
+		strained := v.slow || v.busy > busyMin && v.busy >= busyFactor*busy[median]
+		if v.overloaded = v.busyRounds.add(now, policy.LoadWindow, strained, true); v.overloaded {
+			v.quietSince = now
+		}
+	}
+}
+
+// watchLoad probes the volumes until ctx ends.
+func (m *Mover) watchLoad(ctx context.Context) {
+	for {
+		select {
+		case <-m.cfg.Clock.After(m.cfg.Policy.SlowWindow / windowSlots):
+		case <-ctx.Done():
+			return
+		}
+		m.mu.Lock()
+		rows := m.rows
+		m.mu.Unlock()
+		samples, was := m.probe(ctx, rows), m.Slow()
+		m.mu.Lock()
+		m.loads.round(m.cfg.Clock.Elapsed(), samples, m.cfg.Policy)
+		m.mu.Unlock()
+		is := m.Slow()
+		for _, row := range rows {
+			_, answered := samples[row.Number]
+			switch before, now := slices.Contains(was, row.Number), slices.Contains(is, row.Number); {
+			case now && !before:
+				m.cfg.Log.Warn("a volume is much slower than the others: requests avoid it", zap.Uint32("volume", row.Number), zap.String("node", row.Node))
+			case before && !now && answered:
+				m.cfg.Log.Info("requests no longer avoid a volume that was slow", zap.Uint32("volume", row.Number), zap.String("node", row.Node))
+			}
+		}
+	}
+}
+
+// probe asks the volumes for their load. One that does not answer in time took the whole timeout.
+func (m *Mover) probe(ctx context.Context, rows []*metapb.VolumeRow) map[uint32]sample {
+	call, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	samples := map[uint32]sample{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, row := range rows {
+		if row.State == meta.VolumeRemoved || !m.cfg.Up(row.Number) {
+			continue
+		}
+		wg.Go(func() {
+			began := m.cfg.Clock.Elapsed()
+			stats, err := m.cfg.Probe(call, row.Number)
+			took := m.cfg.Clock.Elapsed() - began
+			if ctx.Err() == nil && (err == nil || call.Err() != nil) {
+				mu.Lock()
+				defer mu.Unlock()
+				samples[row.Number] = sample{took, stats.GetLoad()}
+			}
+		})
+	}
+	wg.Wait()
+	return samples
+}
+
+// Slow returns the volumes that requests should avoid, sorted.
+func (m *Mover) Slow() (volumes []uint32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for n, v := range m.loads {
+		if v.slow {
+			volumes = append(volumes, n)
+		}
+	}
+	slices.Sort(volumes)
+	return volumes
+}

@@ -1,0 +1,54 @@
+package rebalance
+
+import (
+	"context"
+	"time"
+
+	"minikv/internal/errs"
+	"minikv/proto/metapb"
+)
+
+// Preview is what a rebalancing would do if it started now.
+type Preview struct {
+	Moves   []Move // that have not started, in order
+	Blocked int
+	Bytes   int64         // that the moves copy
+	ETA     time.Duration // at the rate limit
+	Notes   []string
+	Volumes []VolumeProgress
+}
+
+// Preview plans a rebalancing of the layout with current shard sizes. It changes nothing.
+func (m *Mover) Preview(ctx context.Context, l *metapb.Layout) (Preview, error) {
+	run, done := m.measureIfDue(l, 0)
+	if run != nil {
+		run(ctx)
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+	if err := ctx.Err(); err != nil {
+		return Preview{}, errs.WrapKind("rebalance.Preview", errs.Unavailable, err)
+	}
+	p := m.facts(l).plan(true)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	out := Preview{Moves: p.moves, Blocked: p.blocked, Volumes: m.volumesOf(p), Notes: m.notesOf(p)}
+	optional := false
+	for _, move := range p.moves {
+		out.Bytes += move.Bytes
+		optional = optional || !move.Reason.required()
+	}
+	out.ETA = timeFor(out.Bytes, float64(limitOf(l.GetRebalance())))
+	switch asked := l.GetRebalance(); {
+	case asked.GetPaused():
+		out.Notes = append(out.Notes, "moves are paused until minikv rebalance resume")
+	case !optional || asked.GetRunning():
+	case !m.cfg.Spread:
+		out.Notes = append(out.Notes, "rebalance.auto is off: minikv rebalance start starts these moves")
+	case !m.pending:
+		out.Notes = append(out.Notes, "automatic rebalancing starts when volumes differ by 10 %; minikv rebalance start starts these moves now")
+	}
+	return out, nil
+}

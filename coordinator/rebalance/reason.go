@@ -1,0 +1,63 @@
+package rebalance
+
+import (
+	"fmt"
+
+	"minikv/coordinator/meta"
+	"minikv/proto/metapb"
+)
+
+// Reason is why a shard moves.
+type Reason struct {
+	Kind   string // one of the constants below
+	Detail string // for people
+}
+
+// Kinds of reasons. Moves for the first three are required; the others belong to a rebalancing.
+const (
+	ReasonReplication   = "replication"
+	ReasonDrain         = "drain"
+	ReasonRebuild       = "rebuild"
+	ReasonWeight        = "weight"
+	ReasonFailureDomain = "failure-domain"
+	ReasonNewVolume     = "new-volume"
+	ReasonFull          = "full"
+	ReasonOverloaded    = "overloaded"
+	ReasonFill          = "fill"
+)
+
+func (r Reason) required() bool {
+	return r.Kind == ReasonReplication || r.Kind == ReasonDrain || r.Kind == ReasonRebuild
+}
+
+// reasonOf derives the reason from the volumes, so that a new leader can name it too.
+func (p *planner) reasonOf(members, next, joining, leaving []*volume) Reason {
+	if len(joining) != 1 || len(leaving) != 1 {
+		return Reason{ReasonReplication, fmt.Sprintf("the replication factor is %d", p.replication)}
+	}
+	from, to := leaving[0], joining[0]
+	switch source := nameOf(from.row); {
+	case from.row.State == meta.VolumeDraining:
+		return Reason{ReasonDrain, source + " is draining"}
+	case !from.in():
+		return Reason{ReasonRebuild, source + " is " + meta.VolumeStateText(from.row.State)}
+	case from.room == 0:
+		return Reason{ReasonWeight, source + " has weight 0"}
+	case diversity(next) > diversity(members):
+		return Reason{ReasonFailureDomain, "replicas share a zone or node"}
+	case to.fresh || to.held == 0:
+		return Reason{ReasonNewVolume, nameOf(to.row) + " is new"}
+	case from.disk.Short():
+		return Reason{ReasonFull, source + " is almost full"}
+	case from.row.LoadSteps > 0:
+		return Reason{ReasonOverloaded, source + " was overloaded"}
+	case from.row.Weight != nil || to.row.Weight != nil:
+		return Reason{ReasonFill, source + " has more data for its weight than others"}
+	default:
+		return Reason{ReasonFill, source + " is fuller than others"}
+	}
+}
+
+func nameOf(row *metapb.VolumeRow) string {
+	return fmt.Sprintf("volume %d on %s", row.Number, row.Node)
+}

@@ -1,0 +1,137 @@
+package rebalance
+
+import (
+	"cmp"
+	"slices"
+
+	"minikv/coordinator/placement"
+)
+
+// required plans the moves that need no rebalancing to be running: they give each shard the number
+// of replicas that its pool asks for, on volumes that are in.
+func (p *planner) required() {
+	for i := range p.members {
+		shard := uint32(i)
+		for {
+			joining, leaving := p.resize(shard)
+			if len(joining)+len(leaving) == 0 {
+				joining, leaving = p.replace(shard)
+			}
+			if len(joining)+len(leaving) == 0 {
+				break
+			}
+			p.moves = append(p.moves, p.apply(shard, joining, leaving))
+		}
+		if members := p.members[shard]; !p.busy[shard] && (len(members) != p.replication || slices.ContainsFunc(members, notIn)) {
+			p.block(p.size(shard), p.causeOf(shard))
+		}
+	}
+}
+
+func notIn(v *volume) bool { return !v.in() }
+
+// causeOf explains why a shard has no move although it needs one.
+func (p *planner) causeOf(shard uint32) string {
+	if len(p.members[shard]) > p.replication {
+		return causeDown
+	}
+	cause := causeFew
+	for _, v := range p.plan.volumes {
+		switch {
+		case v.room == 0 || slices.Contains(p.members[shard], v):
+		case v.down:
+			return causeDown
+		case v.unreported:
+			return causeMeasuring
+		default:
+			cause = causeFull
+		}
+	}
+	return cause
+}
+
+// staying are the members that are on volumes that are in.
+func (p *planner) staying(shard uint32) []*volume {
+	return slices.DeleteFunc(slices.Clone(p.members[shard]), notIn)
+}
+
+// resize gives a shard the number of members that its pool asks for, as far as there are volumes.
+func (p *planner) resize(shard uint32) (joining, leaving []*volume) {
+	lacks := p.replication - len(p.members[shard])
+	if lacks < 0 {
+		return p.lower(shard)
+	}
+	for range lacks {
+		if v := p.target(shard, append(p.staying(shard), joining...)); v != nil {
+			joining = append(joining, v)
+		}
+	}
+	return joining, nil
+}
+
+// lower lets go of members that are too many: those that are not in or not up, and those that
+// placement would take last. The members that stay are all in and up, since with fewer of them each
+// counts for more. If there are not enough such members, nothing happens.
+func (p *planner) lower(shard uint32) (joining, leaving []*volume) {
+	var sound []placement.Volume
+	for _, v := range p.staying(shard) {
+		if !v.down {
+			sound = append(sound, VolumeOf(v.row))
+		}
+	}
+	numbers := placement.Shard(shard, uint32(p.replication), sound)
+	for _, v := range sound { // of weight 0
+		if len(numbers) < p.replication && !slices.Contains(numbers, v.Number) {
+			numbers = append(numbers, v.Number)
+		}
+	}
+	if len(numbers) < p.replication {
+		return nil, nil
+	}
+	stay, apart := p.lookup(numbers), gain(&volume{}, nil, nil)
+	if diversity(stay) < apart*len(stay) { // one that is to go may be replaced from another failure domain first
+		if joining, leaving = p.replace(shard); len(joining) > 0 && gain(joining[0], p.staying(shard), nil) == apart {
+			return joining, leaving
+		}
+	}
+	return nil, replaced(p.members[shard], nil, stay)
+}
+
+// replace moves a replica off a volume that is not in.
+func (p *planner) replace(shard uint32) (joining, leaving []*volume) {
+	i := slices.IndexFunc(p.members[shard], notIn)
+	if i < 0 {
+		return nil, nil
+	}
+	v := p.target(shard, p.staying(shard))
+	if v == nil {
+		return nil, nil
+	}
+	return []*volume{v}, []*volume{p.members[shard][i]}
+}
+
+// target chooses the volume for one more replica beside those that stay: in a failure domain of its
+// own, then not slow, then the emptiest. It returns nil if no volume accepts the shard. Staying
+// volumes count for failure domains whether they are up or not.
+func (p *planner) target(shard uint32, stay []*volume) (best *volume) {
+	slow := func(v *volume) int {
+		if v.slow {
+			return 1
+		}
+		return 0
+	}
+	extra := p.weightOf(shard)
+	for _, v := range p.plan.volumes {
+		if !p.accepts(v, shard) || slices.Contains(stay, v) {
+			continue
+		}
+		if best == nil || cmp.Or(
+			cmp.Compare(gain(best, stay, nil), gain(v, stay, nil)),
+			cmp.Compare(slow(v), slow(best)),
+			cmp.Compare(v.fill(extra), best.fill(extra)),
+		) < 0 {
+			best = v
+		}
+	}
+	return best
+}

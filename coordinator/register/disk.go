@@ -1,0 +1,62 @@
+package register
+
+import (
+	"math"
+
+	"minikv/proto/coordpb"
+)
+
+// Disk is the file system of a volume, in bytes. The zero value is a disk of unknown size, to which
+// no limit applies.
+type Disk struct {
+	Size    int64 // used plus free, as df counts them: without the blocks that are reserved for root
+	Free    int64
+	Used    int64 // by the volume's segments
+	Reserve int64 // the volume refuses writes when less is free
+	Full    bool  // it refuses writes
+}
+
+// marginMax is room for the segments that a volume allocates ahead of its data.
+const marginMax = 512 << 20
+
+// DiskOf returns the disk that a volume reported in its heartbeat.
+func DiskOf(v *coordpb.NodeVolume) Disk {
+	bounded := func(n uint64) int64 { return int64(min(n, 1<<60)) }
+	d := Disk{Size: bounded(v.GetDiskTotal()), Free: bounded(v.GetDiskFree()), Used: bounded(v.GetUsed()), Full: v.GetFull()}
+	if v.GetDiskUsed() > 0 {
+		d.Size = bounded(v.DiskUsed) + d.Free
+	}
+	d.Reserve = d.Size / 100 * 3 // older versions do not report it
+	if v != nil && v.Reserve != nil {
+		d.Reserve = bounded(*v.Reserve)
+	}
+	return d
+}
+
+// Fill is the used share of the file system, from 0 to 1.
+func (d Disk) Fill() float64 {
+	if d.Size == 0 {
+		return 0
+	}
+	return max(0, 1-float64(d.Free)/float64(d.Size))
+}
+
+// minFree is the free space that moves leave: a tenth of the disk, and more than the reserve.
+func (d Disk) minFree() int64 { return max(d.Size/10, d.Reserve+min(d.Reserve/4, marginMax)) }
+
+// Short reports whether the disk is over 90 % full, or close to its reserve.
+func (d Disk) Short() bool { return d.Full || d.Size > 0 && d.Free < d.minFree() }
+
+// Headroom is how many bytes moves may add without making the disk short. It can be negative.
+func (d Disk) Headroom() int64 {
+	switch {
+	case d.Full:
+		return -1
+	case d.Size == 0:
+		return math.MaxInt64
+	}
+	return d.Free - d.minFree() - min(marginMax, d.Size/32)
+}
+
+// Available is the space that the volume can use in total: what other files and the reserve leave.
+func (d Disk) Available() int64 { return max(0, d.Used+d.Free-d.Reserve) }

@@ -1,0 +1,80 @@
+package moves
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// smallDisk mounts a file system of its own.
+func smallDisk(t *testing.T, size string) string {
+	dir := t.TempDir()
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
+		testenv.Missing(t, "the right to mount a tmpfs: "+err.Error())
+	}
+	t.Cleanup(func() { require.NoError(t, unix.Unmount(dir, unix.MNT_DETACH)) })
+	return dir
+}
+
+// TestFullClusterGetsANewVolume (I11): three full nodes accept writes again although their data is
+// younger than the horizon. The moves stop before the new disk is 90 % full.
+func TestFullClusterGetsANewVolume(t *testing.T) {
+	testenv.Part(t, "disks")
+	f := harness.StartFleet(t, harness.Plan{
+		Nodes: 3, Args: []string{"--shards", "48", "--volume.reserve", "24MiB", "--rebalance.delay", "20s", "--collect.interval", "1s"},
+		Change: func(name string, o *harness.Options) {
+			o.Data = smallDisk(t, map[string]string{"n1": "380m", "n2": "400m", "n3": "400m", "v4": "300m"}[name])
+		},
+	})
+	n1 := f.Nodes["n1"]
+	bucket, client := n1.Bucket(t), n1.AWS(once)
+	body := func(i int) []byte { return harness.Noise(uint64(i), 512<<10) }
+	stored := 0
+	put := func() error {
+		err := harness.PutMixed(t.Context(), client, bucket, fmt.Sprint(stored), 0, body(stored))
+		if err == nil {
+			stored++
+		}
+		return err
+	}
+	for refused := 0; refused < 20; {
+		require.Less(t, stored, 1000, "the disks do not fill")
+		if status, _ := harness.Status(put()); status == http.StatusInsufficientStorage {
+			refused++
+		}
+	}
+	t.Logf("%d objects fit", stored)
+
+	f.Join("v4", "volume")
+	began, fullest := time.Now(), 0.0
+	idle := func() bool {
+		moves := harness.Rebalance(t, n1, "rebalance/status", ops.None{})
+		for _, v := range moves.Volumes {
+			if v.Node == "v4" {
+				fullest = max(fullest, v.DiskPercent)
+			}
+		}
+		return moves.State == "idle"
+	}
+	harness.AwaitVolumes(t, n1, "the moves end", func(all map[string]ops.NodeVolume) bool { return idle() && all["v4"].Shards >= 24 })
+	require.LessOrEqual(t, fullest, 90.0)
+	for range 40 {
+		harness.Eventually(t, time.Minute, "a write is accepted", put)
+	}
+	t.Logf("20 MiB more were stored %v after the new volume joined; it was at most %.1f %% full", time.Since(began).Round(time.Second), fullest)
+	x := &traffic{t: t, bucket: bucket}
+	for i := range stored {
+		got, err := x.get(n1.AWS(harness.Retries), fmt.Sprint(i))
+		require.NoError(t, err)
+		require.True(t, bytes.Equal(body(i), got), "object %d", i)
+	}
+}

@@ -1,0 +1,71 @@
+package store
+
+import (
+	"sync"
+	"time"
+)
+
+// Load counts the reads and writes of the disk since the store was opened. The times include those
+// of operations that are still running, so a disk that hangs shows as slow.
+type Load struct {
+	Open          time.Duration // since the store was opened
+	Busy          time.Duration // with at least one operation running
+	Reads, Writes Operations    // a write is that of a group, with its fsync
+}
+
+// Operations counts disk operations of one kind.
+type Operations struct {
+	Count, Bytes int64
+	Time         time.Duration // of all of them together
+
+	running int64
+}
+
+// loadMeter keeps a Load up to date.
+type loadMeter struct {
+	opened time.Time
+
+	mu sync.Mutex
+	Load
+}
+
+// advance charges the time since the last event to the running operations, and locks mu.
+func (m *loadMeter) advance() {
+	now := time.Since(m.opened)
+	m.mu.Lock()
+	passed := now - m.Open
+	if passed <= 0 {
+		return
+	}
+	m.Open = now
+	m.Reads.Time += passed * time.Duration(m.Reads.running)
+	m.Writes.Time += passed * time.Duration(m.Writes.running)
+	if m.Reads.running+m.Writes.running > 0 {
+		m.Busy += passed
+	}
+}
+
+// begin notes the start of an operation; kind is m.Reads or m.Writes.
+func (m *loadMeter) begin(kind *Operations) {
+	m.advance()
+	kind.running++
+	m.mu.Unlock()
+}
+
+func (m *loadMeter) end(kind *Operations, bytes int) {
+	m.advance()
+	kind.running--
+	kind.Count++
+	kind.Bytes += int64(bytes)
+	m.mu.Unlock()
+}
+
+// Load returns how much the disk has worked.
+func (st *Store) Load() Load {
+	st.meter.advance()
+	defer st.meter.mu.Unlock()
+	return st.meter.Load
+}
+
+// Reserve returns the free space below which prepares are refused, on a file system of that size.
+func (st *Store) Reserve(total uint64) uint64 { return st.o.reserve(total) }
