@@ -71,3 +71,11 @@ func (g *Gateway) consoleURL() func(host string) string {
 	}
 	return func(host string) string { return g.console.URLFor(g.opt.Console.Listener.Addr(), host) }
 }
+
+// sharesConsoleOrigin returns nil unless the console's public URL is known.
+func (g *Gateway) sharesConsoleOrigin() func(*http.Request) bool {
+	if g.console == nil || g.opt.Console.URL == nil {
+		return nil
+	}
+	return g.console.HasPublicHost
+}

@@ -58,7 +58,7 @@ func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) 
 		Bound: restBucket, Ready: ready, ComesBack: opt.ComesBack,
 		Encrypts: opt.Encrypt, CustomerKeysPlain: opt.CustomerKeysPlain,
 		DefaultMaster: kms.ARN(opt.Region, opt.Accounts.Root().AccountID, "alias", kms.DefaultAlias),
-		consoleURL:    g.consoleURL(),
+		consoleURL:    g.consoleURL(), sharesConsoleOrigin: g.sharesConsoleOrigin(),
 	})
 	if err == nil && g.console != nil {
 		g.openConsole()

@@ -66,7 +66,8 @@ type Config struct {
 	// TLS, if set, is what Serve speaks. Its NextProtos are replaced.
 	TLS *tls.Config
 
-	consoleURL func(host string) string // where browsers are sent; may be nil
+	consoleURL          func(host string) string // where browsers are sent; may be nil
+	sharesConsoleOrigin func(*http.Request) bool // may be nil
 }
 
 // Server is the S3 port alone, over parts that the caller has built. Most programs want Open, which
@@ -87,7 +88,7 @@ func New(cfg Config) (*Server, error) {
 		Objects: cfg.Objects, Directory: cfg.Directory, Callers: cfg.Callers, Identities: cfg.Identity,
 		Verifier: sigv4.NewVerifier(sigv4.Options{Keys: cfg.Directory, Region: cfg.Region, Clock: cfg.Now, PresignedV2: true, HeaderV2: true}),
 		Region:   cmp.Or(cfg.Region, "us-east-1"), Domains: normalizeDomains(cfg.Domains), CORS: documents.OpenTo(cfg.CORS),
-		TrustedProxies: cfg.TrustedProxies, IdleTimeout: cfg.IdleTimeout, ComesBack: cfg.ComesBack,
+		TrustedProxies: cfg.TrustedProxies, IdleTimeout: cfg.IdleTimeout, ComesBack: cfg.ComesBack, SharesConsoleOrigin: cfg.sharesConsoleOrigin,
 		Log: cmp.Or(cfg.Log, zap.NewNop()), Audit: cfg.Audit, AccessLog: cfg.AccessLog, Rates: cfg.Rates, Metrics: cfg.Metrics,
 	}
 	if port.Callers == nil {

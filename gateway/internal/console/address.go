@@ -37,10 +37,11 @@ func httpURL(text string) *url.URL {
 	return u
 }
 
+var defaultPorts = map[string]string{"http": ":80", "https": ":443"}
+
 // originOf returns the origin of a URL as a browser writes it.
 func originOf(u *url.URL) string {
-	defaultPort := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
-	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
+	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPorts[u.Scheme])
 }
 
 func (c *call) client() *facts.Request {
@@ -109,4 +110,27 @@ func (s *Server) URLFor(listener net.Addr, host string) string {
 		return s.cfg.URL.String()
 	}
 	return s.portURL(listener, host) + "/"
+}
+
+// HasPublicHost reports whether a request was sent to the host and port of Config.URL, which must
+// be set.
+func (s *Server) HasPublicHost(r *http.Request) bool {
+	forwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
+	return sameHost(s.cfg.URL, r.Host) || sameHost(s.cfg.URL, forwarded)
+}
+
+func sameHost(u *url.URL, host string) bool {
+	port := defaultPorts[u.Scheme]
+	return strings.EqualFold(strings.TrimSuffix(u.Host, port), strings.TrimSuffix(host, port))
+}
+
+// checkOwnOrigin refuses a sign-in if the S3 API is known to serve stored pages in the console's
+// origin without a sandbox.
+func (c *call) checkOwnOrigin() error {
+	cfg, origin := &c.s.cfg, originOf(c.pageURL())
+	if s3 := httpURL(cfg.S3URL); s3 == nil || originOf(s3) != origin || cfg.URL != nil && originOf(cfg.URL) == origin {
+		return nil
+	}
+	return fail(http.StatusForbidden, "AccessDenied", "The console and the S3 API (s3-url) share the origin %s, so stored pages could act as "+
+		"the user who signs in. Set console.url to the console's address, or give the console a host name of its own.", origin)
 }

@@ -47,6 +47,9 @@ func (c *call) startOIDC() error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkOwnOrigin(); err != nil {
+		return err
+	}
 	var q struct {
 		ReturnTo string `json:"return_to"`
 	}

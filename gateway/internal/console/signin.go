@@ -76,10 +76,13 @@ func (c *call) sendSession(u *user) error {
 }
 
 func (c *call) keySignInRefusal() string {
+	if err := c.checkOwnOrigin(); err != nil {
+		return failureOf(err).Message
+	}
 	if c.s.cfg.Plaintext || !c.plaintext() {
 		return ""
 	}
-	return "Sign-in with an access key is turned off on this connection, because it would send the secret key without TLS. " +
+	return "This connection would send the secret key without TLS. " +
 		"Set tls-cert and tls-key, use a proxy with HTTPS, or open the console at localhost. On a trusted network, set console.plaintext."
 }
 

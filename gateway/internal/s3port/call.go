@@ -80,6 +80,9 @@ func (c *Call) WriteHeader(status int) {
 	if status < http.StatusBadRequest && (c.Terms.Charged || c.SourceTerms.Charged) {
 		c.Set("x-amz-request-charged", "requester")
 	}
+	if shares := c.Port.SharesConsoleOrigin; shares != nil && shares(c.HTTP) {
+		c.Set("Content-Security-Policy", "sandbox") // a stored page could act as the console's user
+	}
 	if c.Port.AccessLog != nil {
 		c.FirstByte = c.Age()
 	}

@@ -62,8 +62,11 @@ type Config struct {
 	Domains        []string       // for virtual-hosted-style requests, in lower case; optional
 	CORS           documents.CORS // applies where no bucket has CORS rules; optional
 	TrustedProxies []netip.Prefix // optional
-	IdleTimeout    time.Duration  // ends a body or response that makes no progress
-	ComesBack      func() string  // returns the suffix of 507 messages; optional
+	// SharesConsoleOrigin reports whether a proxy serves a request in the web console's origin.
+	SharesConsoleOrigin func(*http.Request) bool // optional
+
+	IdleTimeout time.Duration // ends a body or response that makes no progress
+	ComesBack   func() string // returns the suffix of 507 messages; optional
 
 	Log       *zap.Logger
 	Audit     *audit.Log            // optional
