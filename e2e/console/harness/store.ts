@@ -40,6 +40,7 @@ export async function freePort(): Promise<number> {
 
 export class Node {
   private child?: ChildProcess;
+  program = binary;
   args: string[] = [];
   readonly s3URL: string;
   readonly restURL: string;
@@ -67,7 +68,7 @@ export class Node {
   /** Starts the process, and waits until it is ready. */
   async start(): Promise<void> {
     const log = openSync(`${this.dir}.log`, "a");
-    const child = spawn(binary, this.args, { env: this.env, stdio: ["ignore", log, log] });
+    const child = spawn(this.program, this.args, { env: this.env, stdio: ["ignore", log, log] });
     this.child = child;
     closeSync(log);
     const ready = async () => {
