@@ -16,7 +16,7 @@ services:
       MINIKV_PLAINTEXT_BASIC: "true"
     ports:
       - "9000:9000"           # S3
-      - "127.0.0.1:5000:5000" # REST, health and metrics (with root credentials)
+      - "127.0.0.1:5000:5000" # the console at /console/, REST, health and metrics
     volumes:
       - data:/data
 

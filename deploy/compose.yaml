@@ -16,6 +16,7 @@ x-settings: &settings
   MINIKV_CLUSTER_SECRET: ${MINIKV_CLUSTER_SECRET:?set it to 32 characters or more, once and for all}
   MINIKV_CLUSTER: node1=node1:5001,node2=node2:5001,node3=node3:5001
   MINIKV_RPC: ":5001"
+  MINIKV_CONSOLE_ADDRESS: ":9001"
   MINIKV_CLUSTER_TLS: auto         # TLS without certificate files
   MINIKV_DEFAULT_BUCKETS: ${MINIKV_DEFAULT_BUCKETS:-}
   MINIKV_PUBLIC_METRICS: "true"    # only the services in this file can reach port 5000
@@ -45,7 +46,7 @@ services:
     image: haproxy:3.2
     restart: unless-stopped
     depends_on: [node1, node2, node3]
-    ports: ["9000:9000"]
+    ports: ["9000:9000", "127.0.0.1:9001:9001"] # S3 and the web console
     volumes: ["./compose/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
 
   prometheus:

@@ -6,6 +6,9 @@
 s3: 127.0.0.1:9000
 rest: 127.0.0.1:5000
 
+# The web console is at /console/ on the rest port. This adds a port that serves only the console.
+#console.address: 127.0.0.1:9001
+
 # If these are unset, the first start generates them in /var/lib/minikv/credentials.json.
 #root-user: admin
 #root-password: a-long-secret

@@ -118,6 +118,7 @@ while [ "$i" -le "$gateways" ]; do
 	start "g$i" gateway --join "$join" --rpc "127.0.0.1:$((first_port + 400 + i * 10))" --s3 "$own_s3" --rest "$own_rest"
 	echo "S3    http://$own_s3"
 	echo "REST  http://$own_rest"
+	echo "Console http://$own_rest/console/"
 	i=$((i + 1))
 done
 echo "logs  $data/*.log"

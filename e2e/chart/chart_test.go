@@ -26,7 +26,7 @@ settings: {region: eu-west-1, domain: [s3.example.com, s3.example.org], body.bud
 tls: {issuer: {name: letsencrypt, kind: ClusterIssuer}, hosts: [s3.example.com]}
 clusterTLS: {secretName: minikv-nodes}
 service: {type: LoadBalancer, annotations: {a: b}}
-ingress: {enabled: true, className: nginx, annotations: {a: b}, hosts: [s3.example.com], tlsSecretName: web}
+ingress: {enabled: true, className: nginx, annotations: {a: b}, hosts: [s3.example.com], consoleHost: console.example.com, tlsSecretName: web}
 serviceMonitor: {enabled: true, labels: {release: prometheus}}
 prometheusRule: {enabled: true, labels: {release: prometheus}}
 grafanaDashboard: {enabled: true, annotations: {grafana_folder: Storage}}
@@ -67,6 +67,8 @@ func TestValues(t *testing.T) {
 	require.Equal(t, "1073741824", env["MINIKV_BODY_BUDGET"])
 	require.Equal(t, "s3.example.com,s3.example.org", env["MINIKV_DOMAIN"])
 	require.Contains(t, env["MINIKV_SETUP"], "photos")
+	require.Equal(t, "https://console.example.com/", env["MINIKV_CONSOLE_URL"])
+	require.Equal(t, "https://s3.example.com", env["MINIKV_S3_URL"])
 }
 
 // TestRefusals: a slip in the values is told before anything changes.

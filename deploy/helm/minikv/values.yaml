@@ -58,6 +58,7 @@ ingress:
   className: ""
   annotations: {}
   hosts: []
+  consoleHost: ""         # a further host, for the web console; signing in with a key needs TLS
   tlsSecretName: ""
 
 serviceMonitor:

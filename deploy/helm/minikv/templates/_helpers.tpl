@@ -66,6 +66,11 @@ that more nodes leave those that run alone.
 {{- if include "minikv.tls" . }}
 {{- $own = merge $own (dict "tls-cert" "/tls/tls.crt" "tls-key" "/tls/tls.key" "endpoint" "https://localhost:5000" "ca-cert" "/tls/tls.crt") }}
 {{- end }}
+{{- if and .Values.ingress.enabled .Values.ingress.consoleHost }}
+{{- $scheme := ternary "https" "http" (ne .Values.ingress.tlsSecretName "") }}
+{{- $own = merge $own (dict "console.address" "0.0.0.0:9001" "console.url" (printf "%s://%s/" $scheme .Values.ingress.consoleHost)) }}
+{{- $own = merge $own (dict "s3-url" (printf "%s://%s" $scheme (first .Values.ingress.hosts))) }}
+{{- end }}
 {{- if .Values.serviceMonitor.enabled }}
 {{- $own = merge $own (dict "public-metrics" true) }}
 {{- end -}}

@@ -15,7 +15,7 @@ spec:
   {{- with .Values.ingress.tlsSecretName }}
   tls:
     - secretName: {{ . }}
-      hosts: {{- toYaml $.Values.ingress.hosts | nindent 8 }}
+      hosts: {{- toYaml (compact (append $.Values.ingress.hosts $.Values.ingress.consoleHost)) | nindent 8 }}
   {{- end }}
   rules:
     {{- range .Values.ingress.hosts }}
@@ -25,5 +25,13 @@ spec:
           - path: /
             pathType: Prefix
             backend: {service: {name: {{ $name }}, port: {name: s3}}}
+    {{- end }}
+    {{- with .Values.ingress.consoleHost }}
+    - host: {{ . | quote }}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend: {service: {name: {{ $name }}, port: {name: console}}}
     {{- end }}
 {{- end }}

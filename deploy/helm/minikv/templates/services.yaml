@@ -15,6 +15,9 @@ spec:
   ports:
     - {name: s3, port: 9000, targetPort: s3}
     - {name: rest, port: 5000, targetPort: rest}
+    {{- if and .Values.ingress.enabled .Values.ingress.consoleHost }}
+    - {name: console, port: 9001, targetPort: console}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

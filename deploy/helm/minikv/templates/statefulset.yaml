@@ -113,6 +113,9 @@ spec:
           ports:
             - {name: s3, containerPort: 9000}
             - {name: rest, containerPort: 5000}
+            {{- if and .Values.ingress.enabled .Values.ingress.consoleHost }}
+            - {name: console, containerPort: 9001}
+            {{- end }}
             - {name: rpc, containerPort: 5001}
             - {name: raft, containerPort: 5002}
           readinessProbe:
