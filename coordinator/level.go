@@ -35,6 +35,9 @@ func (c *Coordinator) allow(ctx context.Context, op string, cmd *metapb.Command)
 		c.levelUsed.Store(used)
 		return func() {}, nil
 	}
+	if meta.Stages(cmd) { // from a gateway that has outlived a restore; only a person raises the level
+		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no staged objects")
+	}
 	if done, err = c.lockLevel(ctx, op); err != nil {
 		return nil, err
 	}

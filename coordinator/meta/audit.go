@@ -88,6 +88,12 @@ func (a *auditor) inline(key []byte, o *metapb.ObjectRow) error {
 		a.finding(key, "its bytes in the metadata are not there")
 	case uint64(len(bytes)) != object.InlineLen(row, o.Size) || crc32c.Checksum(bytes) != row.Crc:
 		a.finding(key, "its bytes in the metadata are damaged")
+	case o.Staged:
+		_, found, err := a.v.s.Get(nil, stagedKey(inlineOf(o)))
+		if err == nil && !found {
+			a.finding(key, "it is staged, but not queued for its move to volumes")
+		}
+		return err
 	}
 	return nil
 }

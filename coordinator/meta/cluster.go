@@ -6,6 +6,7 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -30,6 +31,9 @@ func (t *txn) createCluster(op *metapb.CreateCluster, res *metapb.Result) error 
 	c := &metapb.ClusterRow{
 		Id: op.Id, CreatedMs: t.c.TimeMs, Level: t.c.Level, Epoch: epochFirst, Fsync: op.Fsync, HorizonIndex: t.index,
 		LayoutIndex: t.index,
+	}
+	if c.Level >= object.LevelWorkers {
+		c.CreatedLevel = c.Level
 	}
 	t.startClock(c)
 	for _, v := range op.Volumes {

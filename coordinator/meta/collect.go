@@ -93,7 +93,7 @@ func (t *txn) abortAll(bucket []byte, limit uint32, r *metapb.ReleaseResult) err
 }
 
 // collectRuns forgets dead runs whose bytes are gone everywhere, and that replicas lacked some of
-// them; and the bytes of versions that were inline.
+// them; the bytes of versions that were inline; and where a move has put such bytes.
 func (t *txn) collectRuns(op *metapb.CollectRuns, res *metapb.Result) error {
 	if len(op.QueueKeys) > collectMax {
 		return refuse(errs.Invalid, "%d runs; at most %d at once", len(op.QueueKeys), collectMax)
@@ -105,7 +105,7 @@ func (t *txn) collectRuns(op *metapb.CollectRuns, res *metapb.Result) error {
 		if err != nil {
 			return err
 		}
-		if !found || row.Run == nil && len(row.Inline) == 0 {
+		if !found || row.Run == nil && len(row.Inline)+len(row.Moved) == 0 {
 			continue
 		}
 		if len(t.pending) >= collectMax { // the others stay queued
@@ -113,7 +113,11 @@ func (t *txn) collectRuns(op *metapb.CollectRuns, res *metapb.Result) error {
 			break
 		}
 		if row.Run == nil {
-			t.remove(inlineKey(row.Inline))
+			if len(row.Moved) > 0 {
+				t.remove(movedKey(row.Moved))
+			} else {
+				t.remove(inlineKey(row.Inline))
+			}
 			t.remove(queueKey(k))
 			t.stats.queued--
 			r.Released++

@@ -40,7 +40,7 @@ func (t *txn) copyObject(op *metapb.CopyObject, res *metapb.Result) error {
 		Version: t.version(), Size: src.Size, Etag: src.Etag, EtagParts: src.EtagParts, ModifiedMs: t.now(),
 		Checksum: src.Checksum, Owner: op.Owner, Attributes: src.Attributes, Tags: src.Tags,
 		Run: src.Run, Sealed: src.Sealed, Seal: op.Seal, BodyId: src.BodyId, Parts: src.Parts, Inline: src.Inline, Acl: op.Acl,
-		Lock: op.Lock,
+		Lock: op.Lock, Staged: src.Staged,
 	}
 	if op.ReplaceAttributes {
 		row.Attributes = op.Attributes
@@ -90,6 +90,7 @@ func (t *txn) copyAnew(op *metapb.CopyObject, row *metapb.ObjectRow) error {
 	}
 	row.Etag, row.EtagParts, row.Parts, row.BodyId, row.Run, row.Sealed = op.Etag, 0, 0, nil, nil, nil
 	object.SetRun(row, op.Written.GetRun())
+	row.Staged = op.Written.GetStaged()
 	if row.Inline = op.Written.GetInline() != nil; row.Inline {
 		return t.storeInline(row.Version, op.Written.Inline)
 	}

@@ -36,9 +36,16 @@ func (w *world) command(t *rapid.T) *metapb.Command {
 		written = inlined(key + "123"[len(key)%3:])
 		size = uint64(len(written.Inline.Data))
 	}
+	if size == 3 && h.m.cluster.Level >= object.LevelWorkers {
+		written = staged("abc")
+	}
 	lock := rapid.SampledFrom([]*metapb.Lock{nil, nil, {Hold: 1}, {Hold: 2}, {Mode: 1, UntilMs: testTime + hourMs}, {Mode: 2, UntilMs: testTime + dayMs}}).Draw(t, "lock")
 	lock = proto.Clone(lock).(*metapb.Lock)
-	switch rapid.IntRange(0, 30).Draw(t, "op") {
+	switch rapid.IntRange(0, 36).Draw(t, "op") {
+	case 31, 32:
+		return putCommand(b, key, newObject(key, size), written, nil)
+	case 33, 34, 35, 36:
+		return w.mover(t)
 	case 0, 1:
 		o := newObject(key, size)
 		o.Lock, o.TtlMs = lock, rapid.SampledFrom([]int64{0, 0, 1, hourMs}).Draw(t, "ttl")
@@ -131,7 +138,7 @@ func (w *world) command(t *rapid.T) *metapb.Command {
 	default:
 		if q := h.queue(); len(q) > 0 {
 			e := q[len(q)-1]
-			if e.Row.Run != nil || e.Row.Inline != nil {
+			if e.Row.Run != nil || e.Row.Inline != nil || e.Row.Moved != nil {
 				return &metapb.Command{Op: &metapb.Command_CollectRuns{CollectRuns: &metapb.CollectRuns{QueueKeys: [][]byte{e.Key}}}}
 			}
 			return &metapb.Command{Op: &metapb.Command_ReleaseParts{ReleaseParts: &metapb.ReleaseParts{QueueKey: e.Key, Limit: 1}}}
@@ -217,7 +224,7 @@ func TestReplicasAgree(tb *testing.T) {
 		entries = append(entries, &metapb.Entry{Level: Level, Commands: []*metapb.Command{h.first()}})
 		answers = append(answers, nil)
 		// A store may begin at either of the last levels, and be raised in the middle.
-		send(h.stamped(raiseCommand(rapid.SampledFrom([]uint32{1, object.LevelSealed, object.LevelLimits}).Draw(t, "level"))))
+		send(h.stamped(raiseCommand(rapid.SampledFrom([]uint32{1, object.LevelSealed, object.LevelLimits, Level, Level}).Draw(t, "level"))))
 		for i := range 2 {
 			w.buckets = append(w.buckets, refOf(send(h.stamped(createBucket(fmt.Sprint("b", i), "alice")))[0].GetBucket()))
 			for _, c := range rapid.SampledFrom([][]*metapb.Command{
@@ -248,6 +255,7 @@ func TestReplicasAgree(tb *testing.T) {
 			}
 			audit(t, h)
 			auditUsage(t, h)
+			auditStaged(t, h)
 			kept = auditLocks(t, h, kept)
 		}
 		other.replay(t, entries, answers)

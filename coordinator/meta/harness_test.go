@@ -278,7 +278,7 @@ func (h *harness) drain() {
 			return
 		}
 		for _, e := range q {
-			if e.Row.Run != nil || e.Row.Inline != nil {
+			if e.Row.Run != nil || e.Row.Inline != nil || e.Row.Moved != nil {
 				h.do(&metapb.Command{Op: &metapb.Command_CollectRuns{CollectRuns: &metapb.CollectRuns{QueueKeys: [][]byte{e.Key}}}})
 				continue
 			}

@@ -37,6 +37,8 @@ import (
 //	 p | body id (16) | part number (4)              PartRow
 //	 r | run base (16)                               RunRow
 //	 i | version (12)                                InlineRow     the bytes of a small object, by its first version
+//	 W | version (12)                                StagedRow     those that wait to be moved to volumes
+//	 f | last version (12) | first version (12)      MovedRow      where a move has put them
 //	 q | commit index (8) | number in entry (4)      QueueRow      first in, first out
 //	 m | blob id (16) | volume (4)                   MissingRow
 //	 M | pool (4) | shard (4) | volume (4)           MissingCountRow  how many of them
@@ -46,6 +48,7 @@ import (
 //	what goes by itself
 //	 X | due, ms (8) | version (12)                  DueRow        objects with a time of their own
 //	 L |                                             WalkRow
+//	 j | bucket id (8), or zeros | name              WorkerRow     background tasks of gateways
 //
 //	cluster
 //	 C |                                             ClusterRow
@@ -95,6 +98,9 @@ const (
 	tableDue           = 'X'
 	tableWalk          = 'L'
 	tableGone          = 'g'
+	tableWorkers       = 'j'
+	tableStaged        = 'W'
+	tableMoved         = 'f'
 )
 
 // Lengths of ids in keys, in bytes.

@@ -53,11 +53,15 @@ func (t *txn) limitBatch(r *metapb.BatchOpResult, resultBytes *int) error {
 	}
 	switch *resultBytes += proto.Size(r); {
 	case *resultBytes > batchResultBytesMax:
-		return refuse(errs.LimitExceeded, "the objects that the batch gets have more than %d MiB of metadata: split the batch", batchResultBytesMax>>20)
+		return errBatchResult()
 	case len(t.arena) > batchRowBytesMax:
 		return refuse(errs.LimitExceeded, "the objects that the batch changes have more than %d MiB of metadata: split the batch", batchRowBytesMax>>20)
 	}
 	return nil
+}
+
+func errBatchResult() error {
+	return refuse(errs.LimitExceeded, "the objects that the batch gets have more than %d MiB of metadata: split the batch", batchResultBytesMax>>20)
 }
 
 // Weight estimates how many large rows a command can write, whatever its own size. The proposer
@@ -70,6 +74,8 @@ func Weight(c *metapb.Command) int {
 		return len(op.DeleteObjects.GetKeys())
 	case *metapb.Command_Expire:
 		return len(op.Expire.GetItems())
+	case *metapb.Command_MoveStaged:
+		return len(op.MoveStaged.GetItems())
 	case *metapb.Command_CompleteUpload:
 		return 128
 	case *metapb.Command_PutPart, *metapb.Command_CopyPart, *metapb.Command_SetBucketConfig:

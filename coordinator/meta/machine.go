@@ -140,7 +140,9 @@ func (m *Machine) command(t *txn) (*metapb.Result, error) {
 	var no *refusal
 	switch {
 	case err == nil:
-		err = t.commit()
+		if err = t.commit(); t.stats.stagedBytes > 0 {
+			res.StagedBytes = m.stats.StagedBytes
+		}
 	case errors.As(err, &no):
 		res = &metapb.Result{Index: t.index, Kind: uint32(no.kind), Message: no.msg, Failed: true, FailedOp: no.op}
 		err = nil
@@ -193,6 +195,7 @@ func (m *Machine) count(d *counters) {
 		{&s.Buckets, d.buckets}, {&s.Objects, d.objects}, {&s.Bytes, d.bytes}, {&s.Uploads, d.uploads},
 		{&s.Queued, d.queued}, {&s.Missing, d.missing}, {&s.Sessions, d.sessions},
 		{&s.InlineObjects, d.inlineObjects}, {&s.InlineBytes, d.inlineBytes},
+		{&s.StagedObjects, d.stagedObjects}, {&s.StagedBytes, d.stagedBytes},
 	} {
 		*c.to = uint64(int64(*c.to) + c.by)
 	}
@@ -278,6 +281,12 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 		return t.abortUpload(op.AbortUpload)
 	case *metapb.Command_Batch:
 		return t.batch(op.Batch, res)
+	case *metapb.Command_ClaimWorker:
+		return t.claimWorker(op.ClaimWorker, res)
+	case *metapb.Command_AdvanceWorker:
+		return t.advanceWorker(op.AdvanceWorker, res)
+	case *metapb.Command_MoveStaged:
+		return t.moveStaged(op.MoveStaged, res)
 	case *metapb.Command_ReleaseParts:
 		return t.releaseParts(op.ReleaseParts, res)
 	case *metapb.Command_CollectRuns:

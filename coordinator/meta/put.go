@@ -60,7 +60,7 @@ func (t *txn) writeObject(b *metapb.BucketRow, key string, c *metapb.Conditions,
 	row := &metapb.ObjectRow{
 		Version: t.version(), Size: o.Size, Etag: o.Etag, ModifiedMs: t.modified(), Checksum: o.Checksum, Owner: o.Owner,
 		Attributes: o.Attributes, Tags: o.Tags, Inline: w.GetInline() != nil, Acl: o.Acl,
-		Lock: o.Lock, Seal: o.Seal,
+		Lock: o.Lock, Seal: o.Seal, Staged: w.GetStaged(),
 	}
 	object.SetRun(row, w.GetRun())
 	if o.TtlMs > 0 {

@@ -140,6 +140,9 @@ func (v *view) answer(q *metapb.Query) (*metapb.Answer, error) {
 		if err == nil {
 			err = expired(v.s, r)
 		}
+		if err == nil {
+			r.Failing, err = v.failingWorkers(r)
+		}
 		a.A = &metapb.Answer_Stats{Stats: r}
 		return a, err
 	case *metapb.Query_Missing:
@@ -153,6 +156,22 @@ func (v *view) answer(q *metapb.Query) (*metapb.Answer, error) {
 	case *metapb.Query_Inline:
 		r, err := v.inline(q.Inline.GetVersion())
 		a.A = &metapb.Answer_Inline{Inline: r}
+		return a, err
+	case *metapb.Query_Inlines:
+		r, err := v.inlines(q.Inlines)
+		a.A = &metapb.Answer_Inlines{Inlines: r}
+		return a, err
+	case *metapb.Query_GetObjects:
+		r, err := v.getObjects(q.GetObjects)
+		a.A = &metapb.Answer_GetObjects{GetObjects: r}
+		return a, err
+	case *metapb.Query_Staged:
+		r, err := v.staged(q.Staged)
+		a.A = &metapb.Answer_Staged{Staged: r}
+		return a, err
+	case *metapb.Query_Workers:
+		r, err := v.workers()
+		a.A = &metapb.Answer_Workers{Workers: r}
 		return a, err
 	case *metapb.Query_Runs:
 		r, err := v.runs(q.Runs)

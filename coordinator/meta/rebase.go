@@ -92,6 +92,9 @@ func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 	if err == nil {
 		err = pauseExpiry(db, b)
 	}
+	if err == nil {
+		err = releaseWorkers(db, b)
+	}
 	if err != nil {
 		b.Close()
 		return errs.Wrap(op, err)

@@ -93,6 +93,9 @@ func (t *txn) dropBody(l leave) error {
 		}
 		return t.enqueue(&metapb.QueueRow{BodyId: o.BodyId})
 	case o.Inline:
+		if o.Staged {
+			t.remove(stagedKey(inlineOf(o)))
+		}
 		return t.dropInline(inlineOf(o))
 	}
 	return nil
@@ -114,6 +117,11 @@ func (t *txn) current(bucket []byte, key string) (*metapb.ObjectRow, error) {
 // A bucket that was never versioned has one version per key, the null version: the old one goes.
 // Others keep it: see versions.go.
 func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) error {
+	if row.Staged {
+		if err := t.stage(b, key, row); err != nil {
+			return err
+		}
+	}
 	if b.Versioning != metapb.Versioning_UNVERSIONED {
 		return t.push(b, key, row, old)
 	}
@@ -172,6 +180,10 @@ func (t *txn) countStats(o *metapb.ObjectRow, by int64) {
 	if o.Inline {
 		t.stats.inlineObjects += by
 		t.stats.inlineBytes += by * int64(o.Size)
+	}
+	if o.Staged {
+		t.stats.stagedObjects += by
+		t.stats.stagedBytes += by * int64(o.Size)
 	}
 }
 

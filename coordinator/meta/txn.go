@@ -47,6 +47,7 @@ type change struct {
 // counters are what StatsAnswer counts, as differences.
 type counters struct {
 	buckets, objects, bytes, uploads, queued, missing, sessions, inlineObjects, inlineBytes int64
+	stagedObjects, stagedBytes                                                              int64
 }
 
 // begin makes the transaction empty for the next command.

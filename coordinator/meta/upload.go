@@ -145,7 +145,9 @@ func (t *txn) copyPart(op *metapb.CopyPart, res *metapb.Result) error {
 		return err
 	}
 	another := up.Seal.GetKind() == object.SealedByCustomer && op.Written != nil // customer's key
-	if src.Inline || another || !object.SealedAlike(up.Seal, src.Seal) {
+	// The source may have been staged when the gateway read it.
+	moved := t.m.cluster.Level >= object.LevelWorkers && op.Written != nil && src.Size <= object.InlineMax
+	if src.Inline || moved || another || !object.SealedAlike(up.Seal, src.Seal) {
 		if !src.Inline && op.Written == nil && op.Length > 0 {
 			return refuse(errs.SourceChanged, "the source is sealed otherwise than the upload: its bytes are written anew")
 		}

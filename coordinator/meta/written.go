@@ -36,6 +36,9 @@ func (t *txn) verify(w *metapb.Written, size uint64) error {
 	if w.Inline != nil {
 		return verifyInline(w, size)
 	}
+	if w.Staged {
+		return refuse(errs.Invalid, "only inline bytes can be staged")
+	}
 	if size == 0 || w.GetRun().GetLength() != size {
 		return refuse(errs.Invalid, "a run of %d bytes for an object of %d", w.GetRun().GetLength(), size)
 	}

@@ -97,7 +97,7 @@ func (c *collector) page(ctx context.Context, after []byte) ([]*metapb.QueueEntr
 func (c *collector) collect(ctx context.Context, rows []*metapb.QueueEntry) error {
 	var runs []*metapb.QueueEntry
 	for _, e := range rows {
-		if e.Row.GetRun() != nil || len(e.Row.GetInline()) > 0 {
+		if e.Row.GetRun() != nil || len(e.Row.GetInline())+len(e.Row.GetMoved()) > 0 {
 			runs = append(runs, e)
 			continue
 		}

@@ -5,3 +5,6 @@ const InlineMax = 16 << 10
 
 // LevelInline is the level of commands that a cluster must be at before such objects are written.
 const LevelInline = 3
+
+// Mover is the name of the worker that moves staged objects from the metadata to volumes.
+const Mover = "mover"

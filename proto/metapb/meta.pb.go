@@ -15142,6 +15142,7 @@ type StatsAnswer struct {
 	NextDueMs     int64                  `protobuf:"varint,11,opt,name=next_due_ms,json=nextDueMs,proto3" json:"next_due_ms,omitempty"`           // only in answers: when the next object goes at a time of its own; 0: none does
 	StagedObjects uint64                 `protobuf:"varint,12,opt,name=staged_objects,json=stagedObjects,proto3" json:"staged_objects,omitempty"` // of the inline objects: they wait to be moved to volumes
 	StagedBytes   uint64                 `protobuf:"varint,13,opt,name=staged_bytes,json=stagedBytes,proto3" json:"staged_bytes,omitempty"`
+	Failing       []*WorkerRow           `protobuf:"bytes,14,rep,name=failing,proto3" json:"failing,omitempty"` // only in answers: the workers that have an error
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15265,6 +15266,13 @@ func (x *StatsAnswer) GetStagedBytes() uint64 {
 		return x.StagedBytes
 	}
 	return 0
+}
+
+func (x *StatsAnswer) GetFailing() []*WorkerRow {
+	if x != nil {
+		return x.Failing
+	}
+	return nil
 }
 
 // MissingQuery pages through the replicas that lack a blob, in the order of blob ids.
@@ -17211,7 +17219,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vQueueAnswer\x124\n" +
 	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"\f\n" +
 	"\n" +
-	"StatsQuery\"\xa0\x03\n" +
+	"StatsQuery\"\xd5\x03\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +
@@ -17226,7 +17234,8 @@ const file_meta_proto_rawDesc = "" +
 	" \x01(\v2\x17.minikv.meta.v1.WalkRowR\x04walk\x12\x1e\n" +
 	"\vnext_due_ms\x18\v \x01(\x03R\tnextDueMs\x12%\n" +
 	"\x0estaged_objects\x18\f \x01(\x04R\rstagedObjects\x12!\n" +
-	"\fstaged_bytes\x18\r \x01(\x04R\vstagedBytes\"j\n" +
+	"\fstaged_bytes\x18\r \x01(\x04R\vstagedBytes\x123\n" +
+	"\afailing\x18\x0e \x03(\v2\x19.minikv.meta.v1.WorkerRowR\afailing\"j\n" +
 	"\fMissingQuery\x120\n" +
 	"\x05after\x18\x01 \x01(\v2\x1a.minikv.meta.v1.MissingRowR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
@@ -17826,22 +17835,23 @@ var file_meta_proto_depIdxs = []int32{
 	39,  // 328: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
 	183, // 329: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
 	17,  // 330: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	41,  // 331: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	41,  // 332: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	41,  // 333: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	2,   // 334: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	192, // 335: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	196, // 336: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	197, // 337: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	2,   // 338: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	7,   // 339: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	198, // 340: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	198, // 341: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	342, // [342:342] is the sub-list for method output_type
-	342, // [342:342] is the sub-list for method input_type
-	342, // [342:342] is the sub-list for extension type_name
-	340, // [340:342] is the sub-list for extension extendee
-	0,   // [0:340] is the sub-list for field type_name
+	24,  // 331: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	41,  // 332: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	41,  // 333: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	41,  // 334: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	2,   // 335: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	192, // 336: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	196, // 337: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	197, // 338: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	2,   // 339: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	7,   // 340: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	198, // 341: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	198, // 342: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	343, // [343:343] is the sub-list for method output_type
+	343, // [343:343] is the sub-list for method input_type
+	343, // [343:343] is the sub-list for extension type_name
+	341, // [341:343] is the sub-list for extension extendee
+	0,   // [0:341] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }

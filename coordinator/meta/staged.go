@@ -1,0 +1,218 @@
+package meta
+
+import (
+	"bytes"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// A staged object is an inline object whose bytes wait to be moved to volumes. It has a StagedRow
+// exactly as long as its ObjectRow says so. Those rows sort by version, so they are the mover's
+// queue, oldest first.
+
+// Limits of a page of staged objects, and so of a move.
+const (
+	stagedPageMax      = 1000
+	stagedPageBytesMax = 4 << 20
+)
+
+func stagedKey(version []byte) []byte { return tableKey(tableStaged, version) }
+func movedKey(key []byte) []byte      { return tableKey(tableMoved, key) }
+
+// Stages reports whether a command stores a staged object.
+func Stages(c *metapb.Command) bool {
+	return c.GetPutObject().GetWritten().GetStaged()
+}
+
+// stage queues an object for the mover, or records its new key after a rename.
+func (t *txn) stage(b *metapb.BucketRow, key string, o *metapb.ObjectRow) error {
+	row := &metapb.StagedRow{BucketId: b.Id, Key: key}
+	if len(o.InlineOf) > 0 {
+		row.Version = o.Version
+	}
+	return t.store(stagedKey(inlineOf(o)), row)
+}
+
+// moveStaged makes staged objects point to their copies on volumes. Version, size, time, lock and
+// usage stay as they are. The inline bytes are removed at once, so that the metadata stays small;
+// readers that found the old row get the run from a MovedRow.
+func (t *txn) moveStaged(op *metapb.MoveStaged, res *metapb.Result) error {
+	worker, err := t.advanced(op.Advance)
+	if err != nil {
+		return err
+	}
+	if err := t.checkMoves(op.Items); err != nil {
+		return err
+	}
+	out, moved := new(metapb.MoveResult), new(metapb.MovedRow)
+	for i, item := range op.Items {
+		if err := t.unpublished(item.Written.Run); isRefusal(err, errs.Conflict) {
+			continue // an earlier command has moved it: the caller must not abort these blobs
+		} else if err != nil {
+			return err
+		}
+		done, err := t.moveItem(item)
+		switch {
+		case err != nil:
+			return err
+		case done:
+			moved.Versions, moved.Runs = append(moved.Versions, item.Version), append(moved.Runs, item.Written.Run)
+		default:
+			out.Skipped = append(out.Skipped, uint32(i))
+		}
+	}
+	if n := len(moved.Versions); n > 0 {
+		key := slices.Concat(moved.Versions[n-1], moved.Versions[0])
+		if err := t.store(movedKey(key), moved); err != nil {
+			return err
+		}
+		if err := t.enqueue(&metapb.QueueRow{Moved: key}); err != nil {
+			return err
+		}
+	}
+	if err := t.storeWorker(worker, res); err != nil {
+		return err
+	}
+	res.Value = &metapb.Result_Moved{Moved: out}
+	return nil
+}
+
+// checkMoves checks the form of a move's items.
+func (t *txn) checkMoves(items []*metapb.MoveItem) error {
+	if len(items) > stagedPageMax {
+		return refuse(errs.Invalid, "%d objects; at most %d are moved at once", len(items), stagedPageMax)
+	}
+	var last []byte
+	for _, item := range items {
+		base := item.GetWritten().GetRun().GetBase()
+		if len(item.Version) != versionLen || bytes.Compare(item.Version, last) <= 0 || len(base) != idLen || item.Written.Inline != nil {
+			return refuse(errs.Invalid, "a move needs ascending versions, each with a run")
+		}
+		last = item.Version
+		if _, err := t.m.published.surelyNot(t, base); err != nil { // it learns of new blocks only before the first change
+			return err
+		}
+	}
+	return nil
+}
+
+// moveItem moves one object. It returns false if the object is no longer staged.
+func (t *txn) moveItem(item *metapb.MoveItem) (bool, error) {
+	at, row, err := t.stagedObject(item.Version)
+	if err != nil || row == nil {
+		return false, err
+	}
+	w := item.Written
+	if err := t.verify(w, row.Size); err != nil {
+		return false, err
+	}
+	inline := new(metapb.InlineRow)
+	if row.Seal != nil {
+		if _, err := t.load(inlineKey(item.Version), inline); err != nil {
+			return false, err
+		}
+	}
+	if (inline.Cipher != nil || w.Run.Cipher != nil) && !proto.Equal(inline.Cipher, w.Run.Cipher) {
+		return false, refuse(errs.Invalid, "the run of version %x has another cipher than its inline bytes", item.Version)
+	}
+	if err := t.publishRun(w); err != nil {
+		return false, err
+	}
+	t.remove(stagedKey(item.Version))
+	t.remove(inlineKey(item.Version))
+	t.countStats(row, -1)
+	row.Inline, row.Staged, row.InlineOf = false, false, nil
+	object.SetRun(row, w.Run)
+	t.countStats(row, 1)
+	return true, t.store(at, row)
+}
+
+// stagedObject finds the staged object whose bytes are the InlineRow of a version, and the key of
+// its row. It returns nil if there is none.
+func (t *txn) stagedObject(version []byte) (at []byte, row *metapb.ObjectRow, err error) {
+	var s metapb.StagedRow
+	if found, err := t.load(stagedKey(version), &s); err != nil || !found {
+		return nil, nil, err
+	}
+	if len(s.Version) > 0 {
+		version = s.Version
+	}
+	at, row = objectKey(s.BucketId, s.Key), new(metapb.ObjectRow)
+	_, err = t.load(at, row)
+	if err == nil && !bytes.Equal(row.Version, version) {
+		at = versionKey(s.BucketId, s.Key, version)
+		_, err = t.load(at, row)
+	}
+	if err == nil && !(row.Staged && bytes.Equal(row.Version, version)) {
+		err = broken("version %x of %q is queued for a move and not staged", version, s.Key)
+	}
+	return at, row, err
+}
+
+// staged reads a page of the staged objects with their bytes.
+func (v *view) staged(q *metapb.StagedQuery) (*metapb.StagedAnswer, error) {
+	a, size := new(metapb.StagedAnswer), 0
+	limit := int(limited(q.Limit, stagedPageMax, stagedPageMax))
+	return a, scan(v.s, append(stagedKey(q.After), 0), []byte{tableStaged + 1}, func(k, _ []byte) (bool, error) {
+		if a.Truncated = len(a.Objects) == limit || size >= stagedPageBytesMax-object.InlineMax; a.Truncated {
+			return false, nil
+		}
+		row, err := v.inline(k[1:])
+		a.Objects = append(a.Objects, &metapb.StagedObject{Version: bytes.Clone(k[1:]), Inline: row})
+		size += len(object.InlineBytes(row))
+		return true, err
+	})
+}
+
+// inlines reads the bytes of versions, or the runs that they were moved to.
+func (v *view) inlines(q *metapb.InlinesQuery) (*metapb.InlinesAnswer, error) {
+	if len(q.Versions) > batchOpsMax {
+		return nil, refuse(errs.Invalid, "%d versions; at most %d at once", len(q.Versions), batchOpsMax)
+	}
+	a, size := new(metapb.InlinesAnswer), 0
+	moves := map[string]*metapb.MovedRow{}
+	for _, version := range q.Versions {
+		if size >= inlineAnswerMax {
+			break
+		}
+		row, err := v.inline(version)
+		found := &metapb.InlineBytes{Row: row}
+		if err == nil && len(object.InlineBytes(row)) == 0 {
+			found.Row = nil
+			found.Moved, err = v.movedTo(version, moves)
+		}
+		if err != nil {
+			return nil, err
+		}
+		a.Found, size = append(a.Found, found), size+len(object.InlineBytes(row))
+	}
+	return a, nil
+}
+
+// movedTo returns the run that the bytes of a version were moved to, or nil. The mover works in the
+// order of versions, so the first row that is looked at usually has it. decoded caches the rows.
+func (v *view) movedTo(version []byte, decoded map[string]*metapb.MovedRow) (run *metapb.Run, err error) {
+	err = scan(v.s, movedKey(version), []byte{tableMoved + 1}, func(k, value []byte) (bool, error) {
+		if bytes.Compare(version, k[1+versionLen:]) < 0 {
+			return true, nil
+		}
+		row := decoded[string(k)]
+		if row == nil {
+			row = new(metapb.MovedRow)
+			if err := decodeRow(value, row); err != nil {
+				return false, err
+			}
+			decoded[string(k)] = row
+		}
+		if i, found := slices.BinarySearchFunc(row.Versions, version, bytes.Compare); found {
+			run = row.Runs[i]
+		}
+		return run == nil, nil
+	})
+	return run, err
+}

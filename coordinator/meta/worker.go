@@ -1,0 +1,122 @@
+package meta
+
+import (
+	"bytes"
+	"slices"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// Limits of a worker's row, in bytes.
+const (
+	workerNameMax = 256  // of its name, and of its holder's
+	workerTextMax = 2048 // of its position, and of its error
+)
+
+// workerKey sorts the workers of the whole store first: no bucket has the id 0.
+func workerKey(bucket []byte, name string) []byte {
+	if len(bucket) == 0 {
+		bucket = make([]byte, bucketIDLen)
+	}
+	return named(tableWorkers, bucket, name)
+}
+
+// claimWorker begins a new turn, unless the row has changed since the gateway read it. The first
+// claim creates a worker of the whole store. Apply knows no time: gateways decide when a holder has
+// been silent for too long.
+func (t *txn) claimWorker(op *metapb.ClaimWorker, res *metapb.Result) error {
+	if op.Name == "" || op.Node == "" || max(len(op.Name), len(op.Node)) > workerNameMax {
+		return refuse(errs.Invalid, "the names of a worker and of its holder have 1 to %d bytes", workerNameMax)
+	}
+	row := &metapb.WorkerRow{Name: op.Name}
+	found, err := t.load(workerKey(op.BucketId, op.Name), row)
+	switch {
+	case err != nil:
+		return err
+	case !found && len(op.BucketId) > 0, row.Beat != op.Beat:
+		return refuse(errs.Conflict, "worker %q has changed since it was read", op.Name)
+	}
+	row.Node, row.Turn = op.Node, t.index
+	return t.storeWorker(row, res)
+}
+
+// advanceWorker records the progress of a worker's holder.
+func (t *txn) advanceWorker(op *metapb.AdvanceWorker, res *metapb.Result) error {
+	row, err := t.advanced(op)
+	if err != nil {
+		return err
+	}
+	return t.storeWorker(row, res)
+}
+
+// advanced returns the row of a worker as op changes it, without storing it.
+func (t *txn) advanced(op *metapb.AdvanceWorker) (*metapb.WorkerRow, error) {
+	row := new(metapb.WorkerRow)
+	_, err := t.load(workerKey(op.GetBucketId(), op.GetName()), row)
+	switch {
+	case err != nil:
+		return nil, err
+	case row.Node == "" || row.Turn != op.Turn:
+		return nil, refuse(errs.Conflict, "turn %d of worker %q is over", op.GetTurn(), op.GetName())
+	case max(len(op.Position), len(op.Error)) > workerTextMax:
+		return nil, refuse(errs.Invalid, "the position and the error of a worker have at most %d bytes", workerTextMax)
+	case len(op.Position) > 0 && bytes.Compare(op.Position, row.Position) < 0:
+		return nil, refuse(errs.Invalid, "the position of worker %q would fall", op.Name)
+	}
+	if len(op.Position) > 0 {
+		row.Position = op.Position
+	}
+	row.Error, row.ErrorKind = op.Error, op.ErrorKind
+	if op.Release {
+		row.Node = ""
+	}
+	return row, nil
+}
+
+func (t *txn) storeWorker(row *metapb.WorkerRow, res *metapb.Result) error {
+	if err := t.announceLevel(); err != nil {
+		return err
+	}
+	row.Beat = t.index
+	res.Value = &metapb.Result_Worker{Worker: row}
+	return t.store(workerKey(row.BucketId, row.Name), row)
+}
+
+// workers reads all workers, and the counters that say whether they have work.
+func (v *view) workers() (*metapb.WorkersAnswer, error) {
+	stats := new(metapb.StatsAnswer)
+	if _, err := load(v.s, statsKey, stats); err != nil {
+		return nil, err
+	}
+	a := &metapb.WorkersAnswer{StagedObjects: stats.StagedObjects, StagedBytes: stats.StagedBytes}
+	return a, scanTable(v.s, []byte{tableWorkers}, func(_, value []byte) (bool, error) {
+		row := new(metapb.WorkerRow)
+		a.Workers = append(a.Workers, row)
+		return true, decodeRow(value, row)
+	})
+}
+
+// failingWorkers returns the workers that have an error. That of the mover is obsolete once the
+// objects that it could not move are deleted.
+func (v *view) failingWorkers(stats *metapb.StatsAnswer) ([]*metapb.WorkerRow, error) {
+	a, err := v.workers()
+	return slices.DeleteFunc(a.GetWorkers(), func(w *metapb.WorkerRow) bool {
+		return w.Error == "" || w.Name == object.Mover && stats.StagedObjects == 0
+	}), err
+}
+
+// releaseWorkers ends all turns in a restored store: a holder that outlives the restore has made
+// its progress in another history.
+func releaseWorkers(db *kv.DB, b *kv.Batch) error {
+	return scanTable(db, []byte{tableWorkers}, func(k, v []byte) (bool, error) {
+		row := new(metapb.WorkerRow)
+		if err := decodeRow(v, row); err != nil {
+			return false, err
+		}
+		row.Node, row.Error, row.ErrorKind = "", "", 0
+		return true, putRow(b, bytes.Clone(k), row)
+	})
+}
