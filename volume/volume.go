@@ -121,6 +121,26 @@ func (s *Server) ReadAt(ctx context.Context, id object.BlobID, dst []byte, off i
 	return n, err
 }
 
+// PrepareMany is that of the store, unless the shard of a blob has moved on: errs.StaleShardEpoch.
+func (s *Server) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error) {
+	ctx, span := tracing.Start(ctx, "volume.prepare")
+	defer func() { span.Int("minikv.blobs", int64(len(ids))).End(err) }()
+	ends := make([]func(), 0, len(ids))
+	defer func() {
+		for _, end := range ends {
+			end()
+		}
+	}()
+	for i, id := range ids {
+		end, err := s.fences.begin(id, epochs[i].Shard)
+		if err != nil {
+			return false, err
+		}
+		ends = append(ends, end)
+	}
+	return s.Store.PrepareMany(ctx, ids, epochs, data)
+}
+
 // Start lets the collector run, until Stop, and ask runs.
 func (s *Server) Start(runs Runs) {
 	s.mu.Lock()

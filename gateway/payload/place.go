@@ -189,7 +189,7 @@ func (w *Write) lane(number uint32) *lane {
 		l.bad = errs.E("payload.place", errs.Unavailable, "volume %d is not reachable", number)
 	}
 	l.volume = v
-	if w.t.several() && ok {
+	if w.t.several() && ok && !w.many {
 		l.ctx, l.cancel = context.WithCancel(w.ctx)
 	}
 	w.lanes = append(w.lanes, l)

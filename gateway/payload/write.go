@@ -48,6 +48,7 @@ type Write struct {
 	scratch   [1]byte        // to read the end of the body
 	account   string
 	interrupt func()
+	many      bool // of WriteMany: one small blob, so no lane is ever dropped for its lag
 
 	ctx    context.Context // of calls to volumes
 	cancel context.CancelFunc
@@ -284,6 +285,9 @@ func (w *Write) moving() bool {
 
 // Size is the body's length in bytes.
 func (w *Write) Size() uint64 { return w.size }
+
+// OnVolumes reports whether the body has bytes that are not inline.
+func (w *Write) OnVolumes() bool { return w.size > 0 && w.inline == nil }
 
 // Commit tells the volumes, lazily, that the run is referenced.
 func (w *Write) Commit() { w.decide(committed) }

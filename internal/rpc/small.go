@@ -160,8 +160,8 @@ func (f *inFrames) unmarshal(data mem.BufferSlice) error {
 		if err == nil && (h.offset != 0 || h.length != h.total || h.length > smallMax || int(h.length) > len(b)-frameHeaderLen) {
 			err = errs.E(op, errs.Invalid, "frame %d of blob %s does not fit", len(f.frames), h.id)
 		}
-		if err == nil && len(f.frames) == smallBlobsMax {
-			err = errs.E(op, errs.Invalid, "more than %d blobs in a call", smallBlobsMax)
+		if err == nil && len(f.frames) == manyBlobsMax {
+			err = errs.E(op, errs.Invalid, "more than %d blobs in a call", manyBlobsMax)
 		}
 		if err != nil {
 			f.free()

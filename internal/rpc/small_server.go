@@ -46,8 +46,11 @@ func (s *volumeServer) prepareSmall(ctx context.Context, v *LocalVolume, frames 
 		return false, errs.WrapKind(op, errs.SlowDown, err)
 	}
 	defer s.budget.Release(bytes)
-	durables, failed := make([]bool, len(frames)), make([]error, len(frames))
 	traces := incomingTraces(ctx)
+	if many, ok := v.Volume.(manyVolume); ok && len(traces) == 0 && len(frames) >= manyBlobsMin {
+		return prepareFrames(ctx, many, frames)
+	}
+	durables, failed := make([]bool, len(frames)), make([]error, len(frames))
 	one := func(i int) {
 		f := &frames[i]
 		durables[i], failed[i] = v.Volume.Prepare(memberContext(ctx, traces, i), f.id, f.epochs, [][]byte{f.data})

@@ -23,51 +23,60 @@ var sumsPool = sync.Pool{New: func() any {
 // horizon, errs.StorageFull, errs.EntityTooLarge. After any other error, an ended context included,
 // the blob may be there or not.
 func (st *Store) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error) {
+	sums := sumsPool.Get().(*[]uint32)
+	defer sumsPool.Put(sums)
+	it, durable, err := st.admit(id, ep, data, sums)
+	if it.h.Type != record.Blob {
+		return durable, err
+	}
+	if durable, err = st.logFor(int(it.h.Length)).put(ctx, it); err != nil {
+		return false, errs.Wrap("store.Prepare", err)
+	}
+	st.counters.prepares.Add(1)
+	return durable, nil
+}
+
+// admit returns the record of a blob that is to be appended; the blob is then in flight. Otherwise
+// the item is empty, and durable and err are the answer to the prepare. sums is a buffer.
+func (st *Store) admit(id object.BlobID, ep object.Epochs, data [][]byte, sums *[]uint32) (it item, durable bool, err error) {
 	const op = "store.Prepare"
 	length := 0
 	for _, d := range data {
 		length += len(d)
 	}
 	if length > st.o.BlobMax {
-		return false, errs.E(op, errs.EntityTooLarge, "a blob has at most %d bytes, not %d", st.o.BlobMax, length)
+		return it, false, errs.E(op, errs.EntityTooLarge, "a blob has at most %d bytes, not %d", st.o.BlobMax, length)
 	}
 	if h := st.horizon.Load(); ep.Cluster < h {
-		return false, errs.E(op, errs.StaleEpoch, "epoch %d is below the horizon %d", ep.Cluster, h)
+		return it, false, errs.E(op, errs.StaleEpoch, "epoch %d is below the horizon %d", ep.Cluster, h)
 	}
-	sums := sumsPool.Get().(*[]uint32)
-	defer sumsPool.Put(sums)
 	*sums = st.sumsOf((*sums)[:0], data, length)
 	for !st.flights.start(id) {
 	}
 	e, known, err := st.lookup(id)
 	if err != nil {
 		st.flights.land(id)
-		return false, errs.Wrap(op, err)
+		return it, false, errs.Wrap(op, err)
 	}
 	if known {
 		again, durable, err := st.prepared(&e, length, *sums)
 		if !again {
 			st.flights.land(id)
-			return durable, errs.Wrap(op, err)
+			return it, durable, errs.Wrap(op, err)
 		}
 	}
 	if st.full.Load() {
 		st.flights.land(id)
-		return false, errs.E(op, errs.StorageFull, "the disk of this volume is full")
+		return it, false, errs.E(op, errs.StorageFull, "the disk of this volume is full")
 	}
 	n := st.prepareNeed()
 	if known {
 		n = synced // it takes the place of another record, which could not be had back if a later sync failed
 	}
-	durable, err = st.logFor(length).put(ctx, item{
+	return item{
 		h:    record.Header{Type: record.Blob, ID: id, Epochs: ep, Length: uint32(length)},
 		sums: *sums, data: data, need: n, fresh: !known,
-	})
-	if err != nil {
-		return false, errs.Wrap(op, err)
-	}
-	st.counters.prepares.Add(1)
-	return durable, nil
+	}, false, nil
 }
 
 func (st *Store) logFor(length int) *log {

@@ -188,6 +188,18 @@ type CountingVolume struct {
 	Change   func([]byte) []byte // of blobs that come; nil: they are kept as they are
 }
 
+// PrepareMany counts and changes blobs as Prepare does.
+func (v *CountingVolume) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
+	v.Prepared.Add(int64(len(ids)))
+	if v.Change != nil {
+		data = slices.Clone(data)
+		for i := range data {
+			data[i] = v.Change(slices.Clone(data[i]))
+		}
+	}
+	return v.Server.PrepareMany(ctx, ids, epochs, data)
+}
+
 // Prepare implements objects.Volume.
 func (v *CountingVolume) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (bool, error) {
 	v.Prepared.Add(1)

@@ -1,0 +1,227 @@
+package payload
+
+import (
+	"context"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"minikv/internal/crc32c"
+	"minikv/internal/digest"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/tracing"
+	"minikv/proto/metapb"
+)
+
+// aloneMax is how many blobs of a WriteMany are written side by side, each with calls of its own.
+const aloneMax = 64
+
+// manyVolume is a Volume that can prepare many blobs of at most 64 KiB in one call. An error says
+// nothing about any of them.
+type manyVolume interface {
+	PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error)
+}
+
+// SmallMax is the size of the largest body for Small: encrypted, it is one blob of at most 64 KiB.
+func (s *Store) SmallMax() int {
+	t, err := tableOf(s.place.Layout())
+	if err != nil {
+		return 0
+	}
+	return int(object.SealableLen(uint64(min(t.pool.BlobSize, chunkSmall))))
+}
+
+// Small is Write for a body of at most SmallMax bytes that is in memory already, and stays
+// unchanged there. The body is inline until WriteMany puts it on volumes. Of opt, only Digests and
+// Key count.
+func (s *Store) Small(body []byte, opt WriteOptions) (*Write, error) {
+	w := &Write{s: s, size: uint64(len(body)), inline: body}
+	h := digest.NewHasher(opt.Digests)
+	h.Write(body)
+	w.Sums = h.Sums()
+	h.Release()
+	if opt.Key == nil || len(body) == 0 {
+		return w, nil
+	}
+	var err error
+	if w.sealed, w.cipher, err = opt.Key.New(); err != nil {
+		return nil, errs.Wrap("payload.Small", err)
+	}
+	w.inline = make([]byte, object.SealedLen(w.size))
+	copy(w.inline, body)
+	w.cipher.Seal(w.inline, 0, 0)
+	return w, nil
+}
+
+// Stored is Small for bytes from the metadata. Encrypted bytes stay as they are, so no key is
+// needed. errs.Corrupt: they are damaged.
+func (s *Store) Stored(row *metapb.InlineRow) (*Write, error) {
+	w := &Write{s: s, inline: object.InlineBytes(row), sealed: row.GetCipher()}
+	if len(w.inline) == 0 || crc32c.Checksum(w.inline) != row.Crc {
+		return nil, errs.E("payload.Stored", errs.Corrupt, "the inline bytes are damaged")
+	}
+	if w.size = uint64(len(w.inline)); w.sealed != nil {
+		w.size = object.SealableLen(w.size)
+	}
+	return w, nil
+}
+
+// volumeCall is the blobs of a WriteMany that go to one volume.
+type volumeCall struct {
+	attempts []*attempt
+	lanes    []*lane // of each attempt's write
+}
+
+// WriteMany prepares the bodies of Small or Stored on a write quorum each (P1), as runs of one
+// blob, with one call to each volume. A blob that finds no quorum that way goes on alone, as in
+// Write. Errors are those of Write; then all are aborted.
+func (s *Store) WriteMany(ctx context.Context, writes []*Write) error {
+	const op = "payload.WriteMany"
+	if len(writes) == 0 {
+		return nil
+	}
+	t, err := tableOf(s.place.Layout())
+	if err != nil {
+		return errs.Wrap(op, err)
+	}
+	calling, cancel := context.WithCancel(ctx)
+	defer cancel() // of the volumes that are still late
+	attempts, calls := make([]*attempt, 0, len(writes)), map[uint32]*volumeCall{}
+	for _, w := range writes {
+		a, err := w.firstAttempt(calling, t)
+		if err != nil {
+			return errs.Wrap(op, err) // nothing was sent
+		}
+		attempts = append(attempts, a)
+		for _, l := range a.lanes {
+			c := calls[l.number]
+			if c == nil {
+				c = new(volumeCall)
+				calls[l.number] = c
+			}
+			c.attempts, c.lanes = append(c.attempts, a), append(c.lanes, l)
+		}
+	}
+	answered := map[uint32]chan struct{}{}
+	for number, c := range calls {
+		done := make(chan struct{})
+		answered[number] = done
+		s.wg.Go(func() {
+			defer close(done)
+			s.prepareMany(calling, c)
+		})
+	}
+	if err := settleMany(ctx, attempts); err != nil {
+		for _, w := range writes {
+			w.Abort()
+		}
+		return errs.Wrap(op, err)
+	}
+	s.lingerMany(ctx, answered)
+	return nil
+}
+
+// firstAttempt turns an inline body into a blob and chooses its place.
+func (w *Write) firstAttempt(ctx context.Context, t table) (*attempt, error) {
+	w.t, w.base, w.epoch, w.blobBytes = t, w.s.bases.next(poolNumber), t.epoch(), int(t.pool.BlobSize)
+	if w.sealed != nil {
+		w.blobBytes = int(object.SealableLen(uint64(w.blobBytes)))
+	}
+	w.ctx, w.many = ctx, true
+	b := &blob{size: int(w.size), stored: len(w.inline), refs: 1}
+	b.w, b.data = w, append(b.oneData[:0], w.inline)
+	w.inline = nil
+	return w.choose(t, b)
+}
+
+// prepareMany makes the call to one volume, and gives each attempt the answer.
+func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
+	first, l := c.attempts[0], c.lanes[0]
+	v, ok := l.volume.(manyVolume)
+	if !ok {
+		var wg sync.WaitGroup
+		slots := make(chan struct{}, aloneMax)
+		for i, a := range c.attempts {
+			slots <- struct{}{}
+			wg.Go(func() { a.prepare(c.lanes[i]); <-slots })
+		}
+		wg.Wait()
+		return
+	}
+	n, bytes := len(c.attempts), 0
+	ids, epochs, data := make([]object.BlobID, n), make([]object.Epochs, n), make([][]byte, n)
+	for i, a := range c.attempts {
+		ids[i], epochs[i], data[i] = a.id, object.Epochs{Cluster: a.epoch, Shard: a.row.Epoch}, a.b.data[0]
+		bytes += len(data[i])
+	}
+	limited, cancel := context.WithTimeout(ctx, s.opt.VolumeTimeout)
+	limited, span := tracing.StartBlob(limited, "blob.write", first.id, l.number, bytes)
+	durable, err := v.PrepareMany(limited, ids, epochs, data)
+	span.Int("minikv.blobs", int64(n)).End(err)
+	cancel()
+	if err == nil && first.t.durable && !durable {
+		err = errs.E("payload.place", errs.Unavailable, "volume %d did not sync", l.number)
+	}
+	if err != nil && ctx.Err() == nil {
+		s.report(l.number, first.id, err)
+	}
+	for i, a := range c.attempts {
+		if err != nil { // the volume may have taken this blob, whatever it refused of another
+			a.w.mu.Lock()
+			a.doubtful = append(a.doubtful, l.number)
+			a.w.mu.Unlock()
+		}
+		a.finish(c.lanes[i], err)
+	}
+}
+
+// settleMany waits for the verdicts. Blobs without a quorum begin anew, under another id.
+func settleMany(ctx context.Context, attempts []*attempt) error {
+	alone, failed := errgroup.WithContext(ctx)
+	alone.SetLimit(aloneMax)
+	for _, a := range attempts {
+		select {
+		case err := <-a.verdict:
+			if err == nil {
+				continue
+			}
+		case <-failed.Done():
+			if err := alone.Wait(); err != nil {
+				return err
+			}
+			return ctx.Err()
+		}
+		a.abandon()
+		alone.Go(func() error {
+			_, err := a.w.settle(failed, a.b, a)
+			if err == nil {
+				a.w.linger(failed)
+			}
+			return err
+		})
+	}
+	return alone.Wait()
+}
+
+// lingerMany is Write.linger for the calls of a WriteMany.
+func (s *Store) lingerMany(ctx context.Context, answered map[uint32]chan struct{}) {
+	wait, cancel := context.WithTimeout(ctx, s.stragglers)
+	defer cancel()
+	for number, done := range answered {
+		if s.suspected(number) {
+			continue
+		}
+		select {
+		case <-done:
+		case <-wait.Done():
+		}
+		select {
+		case <-done:
+		default:
+			if ctx.Err() == nil {
+				s.suspect(number)
+			}
+		}
+	}
+}

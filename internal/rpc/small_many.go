@@ -1,0 +1,75 @@
+package rpc
+
+import (
+	"context"
+
+	"golang.org/x/sync/errgroup"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+)
+
+// Limits of PrepareMany.
+const (
+	manyBlobsMax = 8192 // of one call; commit 2790657 takes smallBlobsMax
+	manyBlobsMin = 32   // fewer in a call are prepared each on its own: they join the groups of other writers
+	manyCallsMax = 4    // on their way at once, each with a buffer of smallBytesMax
+)
+
+// manyVolume is a Volume that stores many small blobs with one call.
+type manyVolume interface {
+	PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error)
+}
+
+// PrepareMany stores blobs of at most 64 KiB each, with one call for each MiB. An error says nothing
+// about any of them.
+func (c *VolumeClient) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
+	durable, err := c.prepareInCalls(ctx, manyBlobsMax, ids, epochs, data)
+	if errs.Is(err, errs.Invalid) && len(ids) > smallBlobsMax { // the node may run an older program
+		return c.prepareInCalls(ctx, smallBlobsMax, ids, epochs, data)
+	}
+	if errs.Is(err, errs.Unavailable) && ctx.Err() == nil { // the connection may have been an old one
+		return c.prepareInCalls(ctx, manyBlobsMax, ids, epochs, data)
+	}
+	return durable, err
+}
+
+func (c *VolumeClient) prepareInCalls(ctx context.Context, most int, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(manyCallsMax)
+	durable := make([]bool, len(ids)) // of the call that begins with a blob
+	var firsts []int
+	for next := 0; next < len(ids); {
+		first, bytes := next, 0
+		for ; next < len(ids) && next-first < most && (next == first || bytes+frameHeaderLen+len(data[next]) <= smallBytesMax); next++ {
+			bytes += frameHeaderLen + len(data[next])
+		}
+		end := next
+		firsts = append(firsts, first)
+		calls.Go(func() (err error) {
+			f := outFrame{buffers.Get(bytes)}
+			at := *f.buf
+			for i := first; i < end; i++ {
+				b := smallBlob{h: frameHeader{id: ids[i], epochs: epochs[i], total: uint32(len(data[i]))}, data: data[i : i+1]}
+				at = at[b.putTo(at):]
+			}
+			durable[first], err = c.prepareSmall(ctx, f)
+			return err
+		})
+	}
+	err := calls.Wait()
+	all := err == nil
+	for _, first := range firsts {
+		all = all && durable[first]
+	}
+	return all, err
+}
+
+// prepareFrames gives a volume the blobs of one call together.
+func prepareFrames(ctx context.Context, v manyVolume, frames []wholeFrame) (bool, error) {
+	ids, epochs, data := make([]object.BlobID, len(frames)), make([]object.Epochs, len(frames)), make([][]byte, len(frames))
+	for i := range frames {
+		ids[i], epochs[i], data[i] = frames[i].id, frames[i].epochs, frames[i].data
+	}
+	return v.PrepareMany(ctx, ids, epochs, data)
+}

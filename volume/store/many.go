@@ -1,0 +1,48 @@
+package store
+
+import (
+	"context"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/tracing"
+	"minikv/volume/record"
+)
+
+// PrepareMany is Prepare for many blobs, which share their writes and syncs. durable says that all
+// are on disk. After an error, each blob may be there or not.
+func (st *Store) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error) {
+	const op = "store.PrepareMany"
+	var groups []*group
+	var sums []uint32
+	durable, appended := true, int64(0)
+	for i, id := range ids {
+		it, stored, err := st.admit(id, epochs[i], data[i:i+1], &sums)
+		if err != nil {
+			return false, err
+		}
+		if it.h.Type != record.Blob {
+			durable = durable && stored
+			continue
+		}
+		if appended == 0 {
+			it.span = tracing.Current(ctx)
+		}
+		g, err := st.logFor(len(data[i])).append(ctx, it)
+		if err != nil {
+			st.flights.land(id)
+			return false, errs.Wrap(op, err)
+		}
+		if appended++; len(groups) == 0 || groups[len(groups)-1] != g {
+			groups = append(groups, g)
+		}
+	}
+	for _, g := range groups {
+		if err := g.wait(ctx); err != nil {
+			return false, errs.Wrap(op, err)
+		}
+		durable = durable && g.durable
+	}
+	st.counters.prepares.Add(appended)
+	return durable, nil
+}
