@@ -99,6 +99,7 @@ func (g *Gateway) open(ctx context.Context) error {
 
 	// The workers. Close stops them in the reverse order, before the parts.
 	g.startWorker(g.maintainKeyRing)
+	g.startWorker(g.runWorkers)
 	g.onClose(g.deliverAuditLog())
 
 	restBucket, err := g.openBuckets(ctx)

@@ -75,8 +75,16 @@ type Options struct {
 	BodyBudgetBytes int64
 	BodyBudgetWait  time.Duration
 	InlineMax       int
+	Staging         objects.Staging
 	WriteLimit      time.Duration
 	LifecycleDay    time.Duration
+
+	// Node names this gateway as the holder of workers, the background tasks that one gateway at a
+	// time runs for the whole store. Without a name it runs none: then another gateway must move
+	// the objects that this one stages.
+	Node string
+	// WorkerInterval is how often the gateway looks for their work. The default is one second.
+	WorkerInterval time.Duration
 
 	// ReachAllow are the private networks in which origins and OIDC issuers may be called.
 	ReachAllow []netip.Prefix

@@ -8,6 +8,7 @@ import (
 
 	"minikv/gateway/accesslog"
 	"minikv/gateway/identity"
+	"minikv/gateway/internal/worker"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
@@ -59,7 +60,7 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 	g.Origins = origin.Over(meta, g.Ring, reach.New(reach.Options{Allowed: opt.ReachAllow, Idle: originIdle}))
 	g.Objects = objects.New(g.Origins, backend.Volumes, objects.Options{
 		Origin: g.Origins, Keys: g.Keys, Encrypt: encrypt,
-		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax,
+		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax, Staging: opt.Staging,
 		WriteLimit: opt.WriteLimit, Day: opt.LifecycleDay,
 		OnBadReplica: backend.OnBadReplica, Distance: backend.Distance, Slow: backend.Slow,
 		OnInlineRefused: func(err error) {
@@ -69,6 +70,17 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 	g.onClose(g.Objects.Close)
 	g.Origins.Serve(g.Objects)
 	g.onClose(g.Origins.Close)
+}
+
+// runWorkers takes this gateway's share of the tasks that run once in the whole store.
+func (g *Gateway) runWorkers(ctx context.Context) {
+	if g.opt.Node == "" {
+		return
+	}
+	worker.Run(ctx, worker.Config{
+		Meta: g.Origins, Node: g.opt.Node, Every: g.opt.WorkerInterval, Log: g.log.Named("workers"),
+		Tasks: []worker.Task{g.Objects.Mover()},
+	})
 }
 
 // maintainKeyRing re-encrypts secrets after a rotation, and logs when the ring does not open.

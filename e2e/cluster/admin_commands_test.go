@@ -36,7 +36,7 @@ func TestOperateCluster(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil)
 	bucket := c.Nodes[0].Bucket(t)
-	require.NoError(t, harness.PutKey(t.Context(), c.Nodes[0].AWS(harness.Retries), bucket, "k", []byte("v")))
+	require.NoError(t, harness.PutKey(t.Context(), c.Nodes[0].AWS(harness.Retries), bucket, "k", harness.ForVolumes("v")))
 
 	for _, n := range c.Nodes {
 		// A replica that was slow to say that it has the object is missing until it was looked at.
@@ -241,7 +241,7 @@ func TestNodeListAlone(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
 	bucket := n.Bucket(t)
-	require.NoError(t, harness.PutKey(t.Context(), n.AWS(), bucket, "k", []byte("v")))
+	require.NoError(t, harness.PutKey(t.Context(), n.AWS(), bucket, "k", harness.ForVolumes("v")))
 	var a ops.NodeListAnswer
 	harness.Eventually(t, time.Minute, "both tell the same", func() error { // segment files may be made between the two
 		r := n.CLI(t, "node", "list", "--json")

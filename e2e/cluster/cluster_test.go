@@ -64,14 +64,14 @@ func TestClusterForms(t *testing.T) {
 		began := time.Now()
 		key := fmt.Sprintf("while-%d", round)
 		harness.Eventually(t, 2*time.Minute, "writes go on", func() error {
-			return harness.PutKey(t.Context(), survivor.AWS(harness.Retries), bucket, key, []byte(key))
+			return harness.PutKey(t.Context(), survivor.AWS(harness.Retries), bucket, key, harness.ForVolumes(key))
 		})
 		t.Logf("leader killed: %v; a write was acknowledged after %v", killLeader, time.Since(began))
-		require.Equal(t, key, string(harness.Get(t, survivor.AWS(harness.Retries), bucket, key)))
+		require.Equal(t, harness.ForVolumes(key), harness.Get(t, survivor.AWS(harness.Retries), bucket, key))
 		require.True(t, bytes.Equal(big, harness.Get(t, survivor.AWS(harness.Retries), bucket, "big")))
 		harness.AwaitStatus(t, survivor, "a replica is missing", func(st harness.ClusterStatus) bool { return st.UnderReplicated > 0 })
 		victim.Run()
-		require.Equal(t, key, string(harness.Get(t, victim.AWS(harness.Retries), bucket, key)))
+		require.Equal(t, harness.ForVolumes(key), harness.Get(t, victim.AWS(harness.Retries), bucket, key))
 		awaitWhole(t, survivor)
 	}
 }

@@ -20,7 +20,7 @@ func TestOneProcessBecomesACluster(t *testing.T) {
 	t.Parallel()
 	alone := harness.Start(t, harness.Options{})
 	b := alone.Bucket(t)
-	require.NoError(t, harness.PutKey(t.Context(), alone.AWS(), b, "before", []byte("before")))
+	require.NoError(t, harness.PutKey(t.Context(), alone.AWS(), b, "before", harness.ForVolumes("before")))
 	require.NoError(t, alone.Stop())
 	c := harness.GrowCluster(t, alone, 3)
 	n1, n2 := c.Nodes[0], c.Nodes[1]
@@ -41,8 +41,8 @@ func TestOneProcessBecomesACluster(t *testing.T) {
 	}
 	harness.Eventually(t, time.Minute, "three voters with addresses", whole)
 	require.NoError(t, n2.Operate("raft/transfer", ops.RaftTransferRequest{Member: "n2"}, new(ops.RaftTransferAnswer)))
-	require.NoError(t, harness.PutKey(t.Context(), n2.AWS(harness.Retries), b, "after", []byte("after")))
+	require.NoError(t, harness.PutKey(t.Context(), n2.AWS(harness.Retries), b, "after", harness.ForVolumes("after")))
 	harness.Eventually(t, time.Minute, "n1 follows", whole)
 	c.Nodes[2].Kill()
-	require.NoError(t, harness.PutKey(t.Context(), n1.AWS(harness.Retries), b, "two are left", []byte("x")))
+	require.NoError(t, harness.PutKey(t.Context(), n1.AWS(harness.Retries), b, "two are left", harness.ForVolumes("x")))
 }

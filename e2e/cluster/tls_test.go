@@ -29,8 +29,8 @@ func TestClusterTLS(t *testing.T) {
 	cert("node", "--dir", dir, "n3", "--valid", "240h")
 	c := harness.StartCluster(t, 3, nil, "--cluster-tls", dir)
 	bucket := c.Nodes[0].Bucket(t)
-	require.NoError(t, harness.PutKey(t.Context(), c.Nodes[1].AWS(harness.Retries), bucket, "k", []byte("v")))
-	require.Equal(t, "v", string(harness.Get(t, c.Nodes[2].AWS(harness.Retries), bucket, "k")))
+	require.NoError(t, harness.PutKey(t.Context(), c.Nodes[1].AWS(harness.Retries), bucket, "k", harness.ForVolumes("v")))
+	require.Equal(t, harness.ForVolumes("v"), harness.Get(t, c.Nodes[2].AWS(harness.Retries), bucket, "k"))
 	left := func(st ops.StatusAnswer) (d time.Duration) {
 		for _, n := range st.Nodes {
 			for _, c := range n.Certificates {
@@ -59,12 +59,12 @@ func TestClusterWithoutCertificates(t *testing.T) {
 	c := harness.StartCluster(t, 3, nil, "--cluster-tls", "auto", "--roles", "auto", "--rebalance.delay", "1s", "--shards", "12")
 	n1 := c.Nodes[0]
 	bucket := n1.Bucket(t)
-	require.NoError(t, harness.PutKey(t.Context(), n1.AWS(harness.Retries), bucket, "k", []byte("v")))
+	require.NoError(t, harness.PutKey(t.Context(), n1.AWS(harness.Retries), bucket, "k", harness.ForVolumes("v")))
 	n4 := c.More()
 	harness.AwaitVolumes(t, n1, "n4 has its share", func(all map[string]ops.NodeVolume) bool {
 		return all["n4"].Shards > 0 && harness.Rebalance(t, n1, "rebalance/status", ops.None{}).State == "idle"
 	})
-	require.Equal(t, "v", string(harness.Get(t, n4.AWS(harness.Retries), bucket, "k")))
+	require.Equal(t, harness.ForVolumes("v"), harness.Get(t, n4.AWS(harness.Retries), bucket, "k"))
 	var members ops.RaftMembers
 	require.NoError(t, n4.Operate("raft/list", ops.None{}, &members))
 	require.Len(t, members.Members, 3)
@@ -76,5 +76,5 @@ func TestClusterWithoutCertificates(t *testing.T) {
 		n.Set("--cluster", first)
 		n.Run()
 	}
-	require.Equal(t, "v", string(harness.Get(t, n4.AWS(harness.Retries), bucket, "k")))
+	require.Equal(t, harness.ForVolumes("v"), harness.Get(t, n4.AWS(harness.Retries), bucket, "k"))
 }

@@ -56,7 +56,7 @@ func (h *history) acknowledge(key string, seed uint64) {
 // listing is complete (I4).
 func TestKill(t *testing.T) {
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Args: []string{"--inline.max", "1KiB"}}) // a fifth of the values
+	n := harness.Start(t, harness.Options{Args: []string{"--inline.max", "1KiB"}}) // a fifth of the values; three fifths are staged
 	bucket := n.Bucket(t)
 	h := &history{acked: map[string]uint64{}, unknown: map[string]map[uint64]bool{}}
 	var seed uint64

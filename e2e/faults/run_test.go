@@ -152,6 +152,8 @@ func (r *faultRun) newContent() content {
 		size = 4<<20 + rand.IntN(3<<20) // more than a blob
 	case 1:
 		size = 0
+	case 2, 3, 4:
+		size = rand.IntN(4 << 10) // inline or staged
 	}
 	return content{r.seq, size}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/hex"
+	"fmt"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -49,3 +50,7 @@ func PutMixed(ctx context.Context, c *s3.Client, bucket, key string, i int, body
 	_, err := c.PutObject(ctx, in)
 	return err
 }
+
+// ForVolumes pads a text so that an object with it is neither inline nor staged by default: its
+// blob is on volumes as soon as it is written.
+func ForVolumes(text string) []byte { return fmt.Appendf(nil, "%-4097s", text) }

@@ -94,7 +94,7 @@ func TestClusterZones(t *testing.T) {
 	reads := &traffic{t: t, bucket: bucket}
 	const keys = 72
 	for i := range keys {
-		require.NoError(t, harness.PutKey(t.Context(), g.AWS(harness.Retries), bucket, fmt.Sprint("k", i), []byte(fmt.Sprint("v", i))))
+		require.NoError(t, harness.PutKey(t.Context(), g.AWS(harness.Retries), bucket, fmt.Sprint("k", i), harness.ForVolumes(fmt.Sprint("v", i))))
 	}
 	without := func(zones ...string) {
 		t.Helper()
@@ -108,7 +108,7 @@ func TestClusterZones(t *testing.T) {
 		for i := range keys {
 			harness.Eventually(t, 2*time.Minute, "what is elsewhere", func() error { // those that have just come back are asked again soon
 				got, err := reads.get(g.AWS(once), fmt.Sprint("k", i))
-				if err == nil && string(got) != fmt.Sprint("v", i) {
+				if err == nil && string(got) != string(harness.ForVolumes(fmt.Sprint("v", i))) {
 					t.Fatalf("without %v: k%d is %q", zones, i, got)
 				}
 				return err

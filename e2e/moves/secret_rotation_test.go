@@ -39,7 +39,7 @@ func (l *load) run(worker int, bucket string, stop <-chan struct{}) {
 			continue
 		}
 		key := fmt.Sprint(worker, "-", i%50)
-		err := harness.PutKey(l.t.Context(), l.clients[at], bucket, key, []byte(key))
+		err := harness.PutKey(l.t.Context(), l.clients[at], bucket, key, harness.ForVolumes(key))
 		if err == nil {
 			_, err = l.clients[at].GetObject(l.t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
 		}

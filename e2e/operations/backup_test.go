@@ -47,8 +47,12 @@ func writeOn(t *testing.T, n *harness.Node, bucket string) *writing {
 
 func (w *writing) end() { w.stop(); w.ended.Wait() }
 
-func keyOf(i int64) string   { return fmt.Sprintf("k-%06d", i) }
-func valueOf(i int64) []byte { return []byte(fmt.Sprintf("value %d of the backup test", i)) }
+func keyOf(i int64) string { return fmt.Sprintf("k-%06d", i) }
+
+// valueOf is in turn inline, staged, and written to volumes at once.
+func valueOf(i int64) []byte {
+	return fmt.Appendf(nil, "value %*d of the backup test", []int{1, 1000, 5000}[i%3], i)
+}
 
 // wantFirst reads the first n keys.
 func wantFirst(t *testing.T, node *harness.Node, bucket string, n int64) {

@@ -158,6 +158,15 @@ func (x simVolume) Prepare(ctx context.Context, id object.BlobID, ep object.Epoc
 	return stored, err
 }
 
+func (x simVolume) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
+	var stored bool
+	err := x.v.ask(ctx, x.from, func(v *volume.Server) (err error) {
+		stored, err = v.PrepareMany(ctx, ids, epochs, data)
+		return err
+	})
+	return stored, err
+}
+
 func (x simVolume) Commit(ctx context.Context, ids ...object.BlobID) error {
 	return x.v.ask(ctx, x.from, func(v *volume.Server) error { return v.Commit(ctx, ids...) })
 }
@@ -185,6 +194,9 @@ type simGate struct {
 
 const simBucket = "histories"
 
+// simWorkers lets moves race with the operations of a history.
+const simWorkers = 300 * time.Millisecond
+
 // openGates are g1 to g3.
 func (s *sim) openGates() (gates []*simGate) {
 	for i := range simNodes {
@@ -204,6 +216,7 @@ func (s *sim) openGate(name string) *simGate {
 		Accounts: simAccounts(), Connect: gateway.Connected(m, simVolumes{s, name}),
 		RingSlots:       []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}},
 		BodyBudgetBytes: 16 << 20, InlineMax: s.inlineMax, Encrypt: s.encrypt,
+		Staging: s.staging, Node: name, WorkerInterval: simWorkers,
 	})
 	require.NoError(s.t, err)
 	g := &simGate{name: name, meta: m, gate: gate, objs: gate.Objects}

@@ -14,6 +14,7 @@ import (
 
 	"minikv/e2e/harness"
 	hist "minikv/e2e/history"
+	"minikv/proto/metapb"
 )
 
 var (
@@ -66,6 +67,7 @@ func simCluster(t *testing.T, seed uint64, histories int) (recorded []*hist.Hist
 		recorded = append(recorded, h)
 		acknowledged, faults = acknowledged+h.Acknowledged(), faults+f
 	}
+	s.moved(gates[0])
 	// One history may have no leader for most of its time: each fault can hit the next one.
 	require.Greater(t, acknowledged, histories*simClients, "too little happened")
 	t.Logf("%d histories, versions %t: %d operations acknowledged, %d faults, %d snapshots travelled, %v simulated", histories, s.versions,
@@ -107,6 +109,18 @@ func simHistory(t *testing.T, s *sim, gates []*simGate, seed uint64) (h *hist.Hi
 	w.Settle(t.Context(), r, stores[0])
 	s.agree()
 	return r.History(), faults
+}
+
+// moved waits until the mover has left no object staged, whichever gateway held it during the faults.
+func (s *sim) moved(g *simGate) {
+	for deadline := time.Now().Add(simCatchUp); ; harness.Pause(s.t.Context(), simWorkers) {
+		a, err := g.meta.Read(s.t.Context(), &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
+		if err == nil && a.GetWorkers().StagedObjects == 0 {
+			require.Equal(s.t, s.staging.NewStores, len(a.GetWorkers().Workers) > 0, "whether the mover has run")
+			return
+		}
+		require.True(s.t, time.Now().Before(deadline), "objects stay staged: %v %v", a, err)
+	}
 }
 
 // readable waits until a key can be read: what metadata points to is there, whatever crashed (I1,

@@ -79,7 +79,9 @@ func openRig(ctx context.Context, fs vfs.FS) (r *rig, err error) {
 	}
 	r.gate, err = gateway.Open(ctx, gateway.Options{
 		Accounts: simAccounts(), Connect: gateway.Connected(r.meta, r),
-		BodyBudgetBytes: 16 << 20, InlineMax: 1 << 10, // a third of the values
+		BodyBudgetBytes: 16 << 20, InlineMax: 1 << 9, // a sixth of the values
+		Staging: objects.Staging{NewStores: true, Max: 2 << 10}, // half of them
+		Node:    "g", WorkerInterval: 2 * time.Millisecond,
 	})
 	if err != nil {
 		return r, err
@@ -208,6 +210,9 @@ func recordCuts(t *testing.T) []*powercut {
 		})
 	}
 	wg.Wait()
+	a, err := r.workers(ctx)
+	require.NoError(t, err)
+	require.NotEmpty(t, a.Workers, "the mover has not run")
 	require.NoError(t, r.close())
 	return cuts
 }
@@ -270,12 +275,26 @@ func (c *powercut) check(ctx context.Context) (err error) {
 	for _, e := range page.Entries {
 		listed[e.Key] = true
 	}
-	for key, begun := range c.begun {
-		if err := c.checkKey(ctx, r, key, c.acked[key], begun, listed[string(key)]); err != nil {
-			return fmt.Errorf("%s (acknowledged %d, begun %d): %w", key, c.acked[key], begun, err)
+	for {
+		a, err := r.workers(ctx)
+		if err != nil {
+			return fmt.Errorf("waiting for the mover: %w", err)
 		}
+		for key, begun := range c.begun {
+			if err := c.checkKey(ctx, r, key, c.acked[key], begun, listed[string(key)]); err != nil {
+				return fmt.Errorf("%s (acknowledged %d, begun %d): %w", key, c.acked[key], begun, err)
+			}
+		}
+		if a.StagedObjects == 0 { // so all were read once more after their move
+			return nil
+		}
+		harness.Pause(ctx, time.Millisecond)
 	}
-	return nil
+}
+
+func (r *rig) workers(ctx context.Context) (*metapb.WorkersAnswer, error) {
+	a, err := r.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
+	return a.GetWorkers(), err
 }
 
 func (c *powercut) checkKey(ctx context.Context, r *rig, key object.Key, acked, begun uint64, listed bool) error {

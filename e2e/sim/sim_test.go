@@ -11,6 +11,7 @@ import (
 
 	"minikv/coordinator/consensus"
 	"minikv/e2e/harness"
+	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/vfs"
@@ -25,12 +26,13 @@ type sim struct {
 	wg     sync.WaitGroup // closing what has crashed
 	agreed *agreed
 
-	inlineMax     int           // of the gateways: 0 in half of the clusters
-	snapshotBytes uint64        // of log between two snapshots
-	day           time.Duration // for lifecycle rules; 0: 24 h
-	versions      bool          // in the bucket of histories
-	encrypt       bool          // all objects, in half of the clusters
-	trailing      uint64        // entries that stay behind one: few, so that snapshots travel
+	inlineMax     int             // of the gateways: 0 in three of four clusters
+	staging       objects.Staging // of the gateways: on where inlineMax is 0, in two of three such clusters
+	snapshotBytes uint64          // of log between two snapshots
+	day           time.Duration   // for lifecycle rules; 0: 24 h
+	versions      bool            // in the bucket of histories
+	encrypt       bool            // all objects, in half of the clusters
+	trailing      uint64          // entries that stay behind one: few, so that snapshots travel
 	coords        map[string]*simCoord
 	vols          map[uint32]*simVol
 	gates         []*simGate
@@ -66,8 +68,11 @@ func openSim(t *testing.T, seed uint64, change ...func(*sim)) *sim {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	s := &sim{
 		t: t, rng: rng, cut: map[linkOf]bool{}, forgotten: map[linkOf]bool{}, life: map[string]int{}, agreed: newAgreed(t),
-		coords: map[string]*simCoord{}, vols: map[uint32]*simVol{}, inlineMax: []int{0, object.InlineMax}[rng.IntN(2)],
+		coords: map[string]*simCoord{}, vols: map[uint32]*simVol{}, inlineMax: []int{0, 0, 0, object.InlineMax}[rng.IntN(4)],
 		snapshotBytes: uint64(2<<10 + rng.IntN(30<<10)), trailing: uint64(1 + rng.IntN(20)),
+	}
+	if s.inlineMax == 0 && seed%3 > 0 { // a fifth of the small values stays inline, and the backlog is reached
+		s.staging = objects.Staging{NewStores: true, Max: object.InlineMax, InlineMax: 128, BacklogBytes: 16 << 10}
 	}
 	for _, f := range change {
 		f(s)

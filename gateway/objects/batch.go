@@ -7,7 +7,8 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/payload"
@@ -17,8 +18,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// batchWriters is how many bodies of one batch are prepared side by side: enough for a group
-// commit.
+// batchWriters is how many large bodies of one batch are prepared side by side: enough for a
+// group commit.
 const batchWriters = 16
 
 // BatchOp is one operation of a batch: a put if Put is set, a move to the key if From is,
@@ -59,7 +60,13 @@ func (e *BatchError) Unwrap() error { return e.Err }
 // ask's action and key are those of each operation.
 func (o *Objects) Batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResult, error) {
 	for try := 1; ; try++ {
-		res, err := o.batch(ctx, ask, ops)
+		res, err := o.batchOfGets(ctx, ask, ops)
+		if res == nil && err == nil {
+			res, err = o.batch(ctx, ask, ops)
+		}
+		if err == nil {
+			o.fetchValues(ctx, res)
+		}
 		if !errs.Is(err, errs.SourceChanged) { // of a move, since it was authorized
 			return res, err
 		}
@@ -141,13 +148,15 @@ func (o *Objects) batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResu
 	if err != nil {
 		return nil, &BatchError{Op: int(res.GetFailedOp()), Err: err}
 	}
-	return &BatchResult{res.GetBatch(), p.bucket.BucketRow}, nil
+	return &BatchResult{BatchResult: res.GetBatch(), Bucket: p.bucket.BucketRow}, nil
 }
 
 // BatchResult is what became of a batch, in a bucket as it was then.
 type BatchResult struct {
 	*metapb.BatchResult
 	Bucket *metapb.BucketRow
+
+	entries []ListEntry // for each result, its row and inline bytes; nil: none has such bytes
 }
 
 // mayBatch asks for each operation on its key.
@@ -192,35 +201,49 @@ func (a Ask) of(op *BatchOp) Ask {
 	})
 }
 
-// writeAll prepares the values of the puts, some side by side. Writes are returned with an error
-// too.
+// writeAll prepares the values of the puts. The smallest stay inline, small ones share one call to
+// each volume, and large ones are written side by side. None is staged: a batch shares its calls
+// already, and would only pay for a second write. Writes are returned with an error too.
 func (o *Objects) writeAll(ctx context.Context, account string, ops []BatchOp, puts []int, s *sealing) ([]*payload.Write, error) {
 	writes := make([]*payload.Write, len(puts))
-	inlineMax := o.inline.shared(o.meta, ops)
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var wg sync.WaitGroup
-	next := make(chan int)
-	for range min(batchWriters, len(puts)) {
-		wg.Go(func() {
-			for n := range next {
-				p := ops[puts[n]].Put
-				body := Body{Reader: bytes.NewReader(p.Value), Size: int64(len(p.Value)), Account: account}
-				w, err := o.write(ctx, body, digest.SetOf(orDefault(p.Checksum)), inlineMax, s.with())
-				if err != nil {
-					cancel(err) // the first error counts
-					continue
-				}
-				writes[n] = w
-			}
+	if len(puts) == 0 {
+		return writes, nil
+	}
+	keep, _ := o.limits()
+	keep = min(keep, inlineShare(ops))
+	smallMax := o.store.SmallMax()
+	var small []*payload.Write
+	var large []int
+	for n, i := range puts {
+		p := ops[i].Put
+		if len(p.Value) > smallMax {
+			large = append(large, n)
+			continue
+		}
+		set := digest.SetOf(orDefault(p.Checksum))
+		err := o.storesChecksums(ctx, set)
+		if err == nil {
+			writes[n], err = o.store.Small(p.Value, payload.WriteOptions{Digests: digest.Options{MD5: true, Checksums: set}, Key: s.with()})
+		}
+		if err != nil {
+			return writes, err
+		}
+		if len(p.Value) > keep {
+			small = append(small, writes[n])
+		}
+	}
+	all, ctx := errgroup.WithContext(ctx)
+	all.SetLimit(batchWriters)
+	all.Go(func() error { return o.writeMany(ctx, small) })
+	for _, n := range large {
+		all.Go(func() (err error) {
+			p := ops[puts[n]].Put
+			body := Body{Reader: bytes.NewReader(p.Value), Size: int64(len(p.Value)), Account: account}
+			writes[n], err = o.write(ctx, body, digest.SetOf(orDefault(p.Checksum)), 0, s.with())
+			return err
 		})
 	}
-	for n := range puts {
-		next <- n
-	}
-	close(next)
-	wg.Wait()
-	return writes, context.Cause(ctx)
+	return writes, all.Wait()
 }
 
 func batchPut(p *BatchPut, w *payload.Write, written *metapb.Written, sealed *metapb.Seal) *metapb.BatchPut {

@@ -45,9 +45,9 @@ func (i *inline) most(m Metadata) int {
 	return 0
 }
 
-// shared is most for each of the bodies of one batch. It is 0 when the rest of the command needs
-// the room: what fits without bytes fits.
-func (i *inline) shared(m Metadata, ops []BatchOp) int {
+// inlineShare is the size up to which each body of a batch fits into its command. It is 0 when the
+// rest of the command needs the room: what fits without bytes fits.
+func inlineShare(ops []BatchOp) int {
 	rest, bodies := 0, 0
 	for n := range ops {
 		op := &ops[n]
@@ -63,7 +63,7 @@ func (i *inline) shared(m Metadata, ops []BatchOp) int {
 	if rest > inlineRestMax {
 		return 0
 	}
-	return min(i.most(m), inlineBatchMax/max(bodies, 1))
+	return inlineBatchMax / max(bodies, 1)
 }
 
 // Bytes of a command for an operation, a put and a tag beside what is of any length: digests,
@@ -91,21 +91,71 @@ func (i *inline) ask(m Metadata) {
 }
 
 // inlineRange is Range of a version whose bytes are in the metadata: they came with its
-// row, or are asked for.
+// row, or are asked for. Staged bytes may be on volumes by then.
 func (obj *Object) inlineRange(ctx context.Context, off, n uint64, opt payload.ReadOptions) (*payload.Reader, error) {
-	row := obj.inline
-	if row == nil && n > 0 {
-		version := obj.Row.Version
-		if len(obj.Row.InlineOf) > 0 {
-			version = obj.Row.InlineOf
-		}
-		a, err := obj.objects.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Inline{Inline: &metapb.InlineQuery{Version: version}}})
+	o, found := obj.objects, &metapb.InlineBytes{Row: obj.inline}
+	if obj.inline == nil && n > 0 {
+		all, err := o.readInline(ctx, [][]byte{inlineVersion(obj.Row)})
 		if err != nil {
 			return nil, err
 		}
-		if row = a.GetInline(); len(object.InlineBytes(row)) == 0 {
+		if found = all[0]; found.Moved != nil {
+			return o.store.NewReader(ctx, payload.OneSlice(found.Moved, off, n), n, opt)
+		}
+		if len(object.InlineBytes(found.Row)) == 0 {
 			return nil, errs.E("objects.inlineRange", errs.BlobMissing, "the data of version %x is missing", obj.Row.Version)
 		}
 	}
-	return obj.objects.store.NewInlineReader(ctx, row, off, n, opt)
+	return o.store.NewInlineReader(ctx, found.Row, off, n, opt)
+}
+
+// inlineVersion is the version under which the metadata has the bytes of an object.
+func inlineVersion(row *metapb.ObjectRow) []byte {
+	if len(row.InlineOf) > 0 {
+		return row.InlineOf
+	}
+	return row.Version
+}
+
+// readInline reads the bytes of the first versions: of as many as fit into an answer, and only of
+// one if the leader runs an older program.
+func (o *Objects) readInline(ctx context.Context, versions [][]byte) ([]*metapb.InlineBytes, error) {
+	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Inlines{Inlines: &metapb.InlinesQuery{Versions: versions}}})
+	if found := a.GetInlines().GetFound(); len(found) > 0 || err != nil && !errs.Is(err, errs.Unsupported) {
+		return found, err
+	}
+	a, err = o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Inline{Inline: &metapb.InlineQuery{Version: versions[0]}}})
+	return []*metapb.InlineBytes{{Row: a.GetInline()}}, err
+}
+
+// fetchInline gives entries the inline bytes that they lack, with one query, and reports whether
+// another call would get more. Errors are left to OpenRow, which asks for what is still lacking.
+func (o *Objects) fetchInline(ctx context.Context, entries []ListEntry) (more bool) {
+	var lacking []*ListEntry
+	var versions [][]byte
+	for i := range entries {
+		if e := &entries[i]; e.Row.GetInline() && e.Inline == nil {
+			lacking, versions = append(lacking, e), append(versions, inlineVersion(e.Row))
+		}
+	}
+	if len(lacking) == 0 {
+		return false
+	}
+	found, err := o.readInline(ctx, versions)
+	if err != nil {
+		return false
+	}
+	more = len(found) > 1 && len(found) < len(lacking)
+	for i, f := range found {
+		switch e := lacking[i]; {
+		case f.Moved != nil:
+			e.Row.Inline, e.Row.Staged, e.Row.InlineOf = false, false, nil
+			object.SetRun(e.Row, f.Moved)
+		case len(object.InlineBytes(f.Row)) > 0:
+			e.Inline = f.Row
+		default:
+			more = false
+		}
+	}
+	return more
 }

@@ -133,6 +133,9 @@ func (o *Objects) list(ctx context.Context, q *metapb.ListObjectsQuery, may func
 		}
 		page.Entries[i].Row = &rows[i]
 	}
+	if q.WantInline {
+		o.fetchInline(ctx, page.Entries) // those that had no room in the page
+	}
 	return page, nil
 }
 

@@ -35,6 +35,9 @@ func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMa
 		Size: body.Size, SizeMax: limit, Digests: digest.Options{MD5: true, Checksums: set},
 		InlineMax: inlineMax, Key: key, Account: body.Account, Interrupt: body.Interrupt,
 	})
+	if err != nil || w.OnVolumes() {
+		o.staging.wrote(err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -65,8 +68,11 @@ func (o *Objects) publish(ctx context.Context, op string, writes []*payload.Writ
 		}
 		res, refused, err := o.decide(ctx, op, func() *metapb.Command { return build(written) }, permits...)
 		if err == nil {
+			for _, i := range res.GetMoved().GetSkipped() {
+				writes[i].Abort()
+			}
 			for _, w := range writes {
-				w.Commit()
+				w.Commit() // unless it is aborted
 			}
 			return res, nil
 		}

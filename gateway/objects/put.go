@@ -65,13 +65,14 @@ func (o *Objects) Put(ctx context.Context, req PutRequest) (*metapb.PutResult, e
 		return nil, errs.Wrap(op, err)
 	}
 	own := orDefault(req.Checksum)
-	w, err := o.writePut(ctx, &req, wanted(own, req.Body.Want), s.with())
+	keep, most := o.limits()
+	w, err := o.writePut(ctx, &req, wanted(own, req.Body.Want), most, s.with())
 	for {
 		if err != nil {
 			return nil, errs.Wrap(op, err)
 		}
 		var res *metapb.PutResult
-		if res, err = o.publishPut(ctx, &req, w, own, s.row()); !errors.Is(err, errDefault) {
+		if res, err = o.publishPut(ctx, &req, w, own, s.row(), keep); !errors.Is(err, errDefault) {
 			return res, err
 		}
 		was := s
@@ -79,11 +80,12 @@ func (o *Objects) Put(ctx context.Context, req PutRequest) (*metapb.PutResult, e
 			w.Abort()
 			continue
 		}
-		w, err = o.anew(ctx, w, was, s, wanted(own, nil), o.inline.most(o.meta))
+		w, err = o.anew(ctx, w, was, s, wanted(own, nil), most)
 	}
 }
 
-func (o *Objects) publishPut(ctx context.Context, req *PutRequest, w *payload.Write, own digest.Algorithm, sealed *metapb.Seal) (*metapb.PutResult, error) {
+// publishPut stages an inline body of more than keep bytes.
+func (o *Objects) publishPut(ctx context.Context, req *PutRequest, w *payload.Write, own digest.Algorithm, sealed *metapb.Seal, keep int) (*metapb.PutResult, error) {
 	etag := etagOf(sealed, &w.Sums)
 	made := &metapb.NewObject{
 		Size: w.Size(), Etag: etag[:], Checksum: ProtoChecksum(w.Sums.Checksum(own)),
@@ -92,6 +94,9 @@ func (o *Objects) publishPut(ctx context.Context, req *PutRequest, w *payload.Wr
 	}
 	res, err := o.publish(ctx, "objects.Put", []*payload.Write{w}, func(written []*metapb.Written) *metapb.Command {
 		made.Owner, made.Acl = req.made(req.ACL)
+		if written[0].GetInline() != nil && made.Size > uint64(keep) {
+			written[0].Staged = true
+		}
 		return &metapb.Command{Op: &metapb.Command_PutObject{PutObject: &metapb.PutObject{
 			Bucket: req.ref(), Key: string(req.Key()), Conditions: req.Conditions, Object: made, Written: written[0], Brought: req.Brought,
 		}}}
@@ -102,12 +107,12 @@ func (o *Objects) publishPut(ctx context.Context, req *PutRequest, w *payload.Wr
 	return res.GetPut(), nil
 }
 
-func (o *Objects) writePut(ctx context.Context, req *PutRequest, set digest.Set, key *seal.Key) (*payload.Write, error) {
+func (o *Objects) writePut(ctx context.Context, req *PutRequest, set digest.Set, inlineMax int, key *seal.Key) (*payload.Write, error) {
 	if !req.remembered {
-		return o.write(ctx, req.Body, set, o.inline.most(o.meta), key)
+		return o.write(ctx, req.Body, set, inlineMax, key)
 	}
 	s := o.spare(ctx, req.ask.Bucket)
-	w, err := o.write(s.Context, req.Body, set, o.inline.most(o.meta), key)
+	w, err := o.write(s.Context, req.Body, set, inlineMax, key)
 	return w, s.written(err)
 }
 

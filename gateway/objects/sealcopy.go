@@ -42,7 +42,8 @@ func (o *Objects) sealCopy(ctx context.Context, req *CopyRequest, expect *[]byte
 		return nil, err
 	}
 	made.Seal = s.row()
-	if sealedAlike(made.Seal, src.Row.Seal, want.Customer, req.Source.Customer) {
+	overflows := src.Row.Staged && o.staging.backlogged() // the copy would be staged, too
+	if !overflows && sealedAlike(made.Seal, src.Row.Seal, want.Customer, req.Source.Customer) {
 		if src.Row.Seal != nil {
 			made.Seal.Customer, *expect = src.Row.Seal.Customer, src.Row.Version
 		}

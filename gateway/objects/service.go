@@ -23,6 +23,8 @@ type Options struct {
 	InlineMax int
 	// OnInlineRefused is told why small bodies go to volumes nevertheless, for logs; may be nil.
 	OnInlineRefused func(error)
+	// Staging says which objects go into the metadata first, and to volumes later.
+	Staging Staging
 	// WriteLimit ends a single put, part or batch, as the fencing horizon demands. 0: 24 h.
 	WriteLimit time.Duration
 	// Day is how long one is for rules by which objects expire. 0: 24 h.
@@ -55,6 +57,7 @@ type Objects struct {
 	day        lifecycle.Day
 	readers    readers
 	inline     inline
+	staging    staging
 	keys       Keys // nil: there are none
 	encrypt    Encryption
 	origin     Origin
@@ -76,6 +79,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 		meta:       meta,
 		writeLimit: opt.WriteLimit,
 		inline:     inline{max: min(opt.InlineMax, object.InlineMax), refused: opt.OnInlineRefused, begun: time.Now()},
+		staging:    staging{Staging: opt.Staging},
 		store: payload.NewStore(placement{meta, volumes}, payload.Options{
 			BudgetBytes:   opt.BudgetBytes,
 			BudgetWait:    opt.BudgetWait,
@@ -142,6 +146,7 @@ func (o *Objects) decide(ctx context.Context, op string, build func() *metapb.Co
 			err = errs.E("", errs.Kind(res.Kind), "%s", res.Message)
 		}
 		if err == nil {
+			o.staging.decided(res)
 			return res, false, nil
 		}
 		stale := errs.Is(err, errs.StaleBucket) || errs.Is(err, errs.StaleIAM)

@@ -144,6 +144,8 @@ func rowOf(a *metapb.Answer) *metapb.BucketRow {
 		return a.ListObjects.GetBucket()
 	case *metapb.Answer_ListVersions:
 		return a.ListVersions.GetBucket()
+	case *metapb.Answer_GetObjects:
+		return a.GetObjects.GetBucket()
 	case *metapb.Answer_GetUpload:
 		return a.GetUpload.GetBucket()
 	}

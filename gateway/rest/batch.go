@@ -268,7 +268,7 @@ func (c *call) batchResults(in []batchOp, res *objects.BatchResult) ([]batchResu
 			}
 			it := itemOf(in[i].Key, r.Row)
 			it.Version = in[i].Version
-			if err := c.value(c.ctx(), &it, res.Bucket, objects.ListEntry{Key: in[i].Key, Row: r.Row}, left); err != nil {
+			if err := c.value(c.ctx(), &it, res.Bucket, res.Entry(i, in[i].Key), left); err != nil {
 				if !changes || c.ctx().Err() != nil {
 					return nil, err
 				}

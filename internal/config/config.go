@@ -118,6 +118,10 @@ type Config struct {
 	BodyBudget      int64
 	BlobSize        int64
 	InlineMax       int
+	InlineAuto      bool   // inline.max is auto; InlineMax is then 0
+	StagingMode     string // auto, on or off
+	StagingMax      int
+	StagingBacklog  int64
 	Shards          int
 	EpochInterval   time.Duration
 	HorizonLag      int // epochs

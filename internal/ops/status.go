@@ -50,6 +50,16 @@ type StatusAnswer struct {
 	Nodes        []StatusNode        `json:"nodes"`               // all nodes
 
 	Rebalance *RebalanceAnswer `json:"rebalance,omitempty"` // shard moves; absent for a single process, or if there is no leader
+
+	Staging        bool           `json:"staging"`                   // whether the answering node's settings stage small objects in this store
+	FailingWorkers []StatusWorker `json:"failing_workers,omitempty"` // background workers whose last attempt failed
+}
+
+// StatusWorker is a background worker that makes no progress.
+type StatusWorker struct {
+	Name  string `json:"name"`  // name of the worker; mover moves staged objects to volumes
+	Node  string `json:"node"`  // gateway that runs it; empty if none does
+	Error string `json:"error"` // why its last attempt failed
 }
 
 // StatusCounts are those of the metadata.
@@ -59,6 +69,8 @@ type StatusCounts struct {
 	Bytes           uint64 `json:"bytes"`               // total size of the objects
 	InlineObjects   uint64 `json:"inline_objects"`      // objects stored inline in the metadata
 	InlineBytes     uint64 `json:"inline_bytes"`        // total size of the inline objects
+	StagedObjects   uint64 `json:"staged_objects"`      // inline objects waiting to be moved to volumes
+	StagedBytes     uint64 `json:"staged_bytes"`        // total size of the staged objects
 	Uploads         uint64 `json:"uploads"`             // incomplete multipart uploads
 	UnderReplicated uint64 `json:"under_replicated"`    // missing replicas waiting for repair
 	Queued          uint64 `json:"queued"`              // entries in the deletion queue

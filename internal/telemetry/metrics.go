@@ -159,6 +159,12 @@ var (
 		"Number of objects whose data is stored inline in the metadata.")
 	MetaInlineBytes = metaMetrics.add(Gauge, "minikv_meta_inline_bytes",
 		"Total size in bytes of the objects stored inline in the metadata.")
+	StagedObjects = metaMetrics.add(Gauge, "minikv_staged_objects",
+		"Number of inline objects that wait to be moved to volumes.")
+	StagedBytes = metaMetrics.add(Gauge, "minikv_staged_bytes",
+		"Total size in bytes of the objects that wait to be moved to volumes.")
+	WorkersFailing = metaMetrics.add(Gauge, "minikv_workers_failing",
+		"Number of background workers, such as the mover of staged objects, whose last attempt failed.")
 	MetaUploads = metaMetrics.add(Gauge, "minikv_meta_uploads",
 		"Number of incomplete multipart uploads.")
 	MetaUploadBytes = metaMetrics.add(Gauge, "minikv_meta_upload_bytes",

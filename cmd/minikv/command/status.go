@@ -67,6 +67,9 @@ func printStatus(e *env, st *ops.StatusAnswer) error {
 		fmt.Fprintf(w, "objects  %d in %d buckets, %s%s; %d uploads%s, %d under-replicated, %d to be deleted%s, %d sessions\n",
 			n.Objects, n.Buckets, bytesText(n.Bytes), inlineText(n), n.Uploads, uploadsText(n, time.Now()), n.UnderReplicated, n.Queued, queuedText(n), n.Sessions)
 	}
+	if n := st.Counts; n != nil && (st.Staging || n.StagedObjects > 0) {
+		fmt.Fprintf(w, "staged   %d objects (%s) wait to be moved to volumes\n", n.StagedObjects, bytesText(n.StagedBytes))
+	}
 	if l := st.Lifecycle; l != nil {
 		fmt.Fprintf(w, "expired  %s\n", lifecycleText(l))
 	}

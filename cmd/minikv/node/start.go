@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -48,7 +49,11 @@ func (n *Node) gatewayOptions() gateway.Options {
 		Encrypt: c.Encrypt, CustomerKeysPlain: c.CustomerKeysPlaintext,
 
 		BodyBudgetBytes: c.BodyBudget, InlineMax: c.InlineMax, WriteLimit: n.writeLimit(), LifecycleDay: c.LifecycleDay,
-		ReachAllow: c.ReachAllow,
+		Staging: objects.Staging{
+			NewStores: c.StagesNewStores(), AllStores: c.StagingMode == "on",
+			Max: c.StagingMax, InlineMax: c.InlineMaxWhileStaging(), BacklogBytes: uint64(c.StagingBacklog),
+		},
+		Node: cmp.Or(c.Node, "local"), ReachAllow: c.ReachAllow,
 
 		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates,
 		Audit: n.audit, AuditBucket: c.AuditBucket, LogInterval: c.AccessLogsInterval,

@@ -47,6 +47,7 @@ func countsStatus(counts *metapb.StatsAnswer) map[string]any {
 	return map[string]any{
 		"buckets": counts.GetBuckets(), "objects": counts.GetObjects(), "bytes": counts.GetBytes(), "uploads": counts.GetUploads(),
 		"inline_objects": counts.GetInlineObjects(), "inline_bytes": counts.GetInlineBytes(),
+		"staged_objects": counts.GetStagedObjects(), "staged_bytes": counts.GetStagedBytes(),
 		"queued": counts.GetQueued(), "missing": counts.GetMissing(), "sessions": counts.GetSessions(),
 	}
 }

@@ -39,6 +39,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgeVolumes(a, worse)
 	judgeShards(a, l, worse)
 	judgeRoom(a, worse)
+	judgeWorkers(a, worse)
 	if a.Counts != nil && a.Counts.UnderReplicated > 0 {
 		worse(ops.Degraded, "%d replicas are missing and will be repaired", a.Counts.UnderReplicated)
 	}

@@ -61,6 +61,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 	wg.Go(func() {
 		if s, err := v.Stats(ctx); err == nil {
 			a.Counts, a.Lifecycle, a.ExpiryPaused = statusCounts(s), statusLifecycle(s.Walk), meta.ExpiryPaused(s)
+			a.FailingWorkers = statusWorkers(s.Failing)
 		}
 	})
 	var replies []*coordpb.StatusReply
@@ -86,6 +87,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 		a.Nodes[i].Keyring = ownRing
 	}
 	explain(a, v, cfg)
+	describeStaging(a, layout.GetCluster(), cfg)
 	a.CollectionPaused = layout.GetCluster().GetKeep()
 	a.Notes = append(a.Notes, expiryNotes(a, time.Now())...)
 	for _, r := range replies {
@@ -119,6 +121,7 @@ func describeLayout(a *ops.StatusAnswer, l *metapb.Layout) {
 func statusCounts(s *metapb.StatsAnswer) *ops.StatusCounts {
 	return &ops.StatusCounts{
 		Buckets: s.Buckets, Objects: s.Objects, Bytes: s.Bytes, InlineObjects: s.InlineObjects, InlineBytes: s.InlineBytes, Uploads: s.Uploads,
+		StagedObjects: s.StagedObjects, StagedBytes: s.StagedBytes,
 		UnderReplicated: s.Missing, Queued: s.Queued, Sessions: s.Sessions,
 	}
 }

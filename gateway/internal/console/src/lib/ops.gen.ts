@@ -547,6 +547,8 @@ export type StatusAnswer = {
   volumes: Array<StatusVolume>;
   nodes: Array<StatusNode>;
   rebalance?: RebalanceAnswer;
+  staging: boolean;
+  failing_workers?: Array<StatusWorker>;
 };
 
 export type StatusCertificate = {
@@ -589,6 +591,8 @@ export type StatusCounts = {
   bytes: number;
   inline_objects: number;
   inline_bytes: number;
+  staged_objects: number;
+  staged_bytes: number;
   uploads: number;
   under_replicated: number;
   queued: number;
@@ -671,6 +675,12 @@ export type StatusVolume = {
   in_doubt_oldest_epoch?: number;
   in_doubt_counted_seconds_ago: number;
   cause?: string;
+};
+
+export type StatusWorker = {
+  name: string;
+  node: string;
+  error: string;
 };
 
 export type StreamDropped = {

@@ -1,0 +1,216 @@
+package operations
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// smallObjects remembers what a test has written.
+type smallObjects struct {
+	t      *testing.T
+	bucket string
+	bodies map[string][]byte
+}
+
+func newSmallObjects(t *testing.T, n *harness.Node) *smallObjects {
+	return &smallObjects{t, n.Bucket(t), map[string][]byte{}}
+}
+
+func (s *smallObjects) put(n *harness.Node, size int) (string, error) {
+	key, body := fmt.Sprint("key-", len(s.bodies)), harness.Noise(uint64(len(s.bodies)), size)
+	err := harness.PutKey(s.t.Context(), n.AWS(func(o *s3.Options) { o.Retryer = aws.NopRetryer{} }), s.bucket, key, body)
+	if err == nil {
+		s.bodies[key] = body
+	}
+	return key, err
+}
+
+func (s *smallObjects) mustPut(n *harness.Node, sizes ...int) {
+	s.t.Helper()
+	for _, size := range sizes {
+		_, err := s.put(n, size)
+		require.NoError(s.t, err)
+	}
+}
+
+func (s *smallObjects) check(n *harness.Node) {
+	s.t.Helper()
+	c := n.AWS(harness.Retries)
+	for key, body := range s.bodies {
+		require.True(s.t, bytes.Equal(body, harness.Get(s.t, c, s.bucket, key)), key)
+	}
+}
+
+// awaitMoved waits until no object is staged, and returns the counts.
+func awaitMoved(t *testing.T, n *harness.Node) *ops.StatusCounts {
+	t.Helper()
+	return harness.StatusShows(t, n, "no staged object", func(st ops.StatusAnswer) bool {
+		return st.Counts != nil && st.Counts.StagedObjects == 0 && st.Health == ops.Healthy
+	}).Counts
+}
+
+func requireSound(t *testing.T, n *harness.Node) {
+	t.Helper()
+	a, problems, _ := harness.Verify(t, n, "--deep")
+	require.Empty(t, problems)
+	require.True(t, a.Sound)
+}
+
+// A new store keeps only the smallest objects in its metadata. A backup that is older than a move
+// restores the objects, although the volume has other blobs by then.
+func TestStagingAndBackup(t *testing.T) {
+	t.Parallel()
+	if harness.Tiers() {
+		t.Skip("looks into the data directory of a single process")
+	}
+	n := harness.Start(t, harness.Options{Args: []string{"--encrypt=true"}})
+	s := newSmallObjects(t, n)
+	s.mustPut(n, 0, 1, 512, 513, 4096, 4097)
+	harness.RESTAsRoot(t, n, http.MethodPost, "/batch",
+		`[{"op":"put","key":"tiny","value":"x"},{"op":"put","key":"larger","value":"`+strings.Repeat("y", 513)+`"}]`)
+	require.EqualValues(t, 3, awaitMoved(t, n).InlineObjects)
+	require.Contains(t, n.CLI(t, "status").Out, "staged   0 objects")
+
+	file := filepath.Join(t.TempDir(), "backup")
+	harness.Eventually(t, time.Minute, "a backup with a staged object", func() error {
+		_ = os.Remove(file)
+		s.mustPut(n, 1000)
+		require.Zero(t, n.CLI(t, "backup", file).Code)
+		if harness.Metric(t, n, "minikv_staged_bytes") == 0 {
+			return fmt.Errorf("it was moved meanwhile")
+		}
+		return nil
+	})
+	awaitMoved(t, n)
+	s.check(n)
+	require.NoError(t, n.Stop())
+	require.NoError(t, os.RemoveAll(filepath.Join(n.Data, "coordinator")))
+	r := harness.Command(t, nil, "restore", file, "--data", n.Data)
+	require.Zero(t, r.Code, r.Err)
+
+	n = harness.Start(t, harness.Options{Data: n.Data, Args: []string{"--staging.mode", "off"}}) // it still moves them
+	s.check(n)
+	s.mustPut(n, 100, 1000)
+	harness.StatusShows(t, n, "no staged object", func(st ops.StatusAnswer) bool { return st.Counts.StagedObjects == 0 })
+	require.EqualValues(t, 3, harness.Metric(t, n, "minikv_meta_inline_objects"))
+	s.check(n)
+	requireSound(t, n)
+}
+
+// While the volumes are down, objects are staged up to the limit and stay readable. Another gateway
+// moves them after the mover's gateway and the leader were killed.
+func TestStagingWithoutVolumes(t *testing.T) {
+	t.Parallel()
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 2, Args: []string{"--staging.backlog", "16KiB", "--shards", "24"}})
+	g := f.Gateways()[0]
+	s := newSmallObjects(t, g)
+	for _, v := range f.Volumes() {
+		v.Kill()
+	}
+	s.mustPut(g, 4096, 4096, 4096, 4096)
+	_, err := s.put(g, 4096)
+	require.ErrorContains(t, err, "503", "the backlog is full")
+	_, err = g.AWS(func(o *s3.Options) { o.Retryer = aws.NopRetryer{} }).CopyObject(t.Context(),
+		&s3.CopyObjectInput{Bucket: &s.bucket, Key: new("copy"), CopySource: new(s.bucket + "/key-0")})
+	require.ErrorContains(t, err, "503", "a copy does not add to it")
+	s.mustPut(g, 100)
+	st := harness.StatusShows(t, g, "the mover's failure", func(st ops.StatusAnswer) bool { return len(st.FailingWorkers) == 1 })
+	require.EqualValues(t, 16<<10, st.Counts.StagedBytes)
+	require.Contains(t, strings.Join(st.Reasons, "\n"), "staged objects cannot be moved")
+	s.check(g)
+
+	holder := f.Nodes[st.FailingWorkers[0].Node]
+	if holder == g {
+		g = f.Gateways()[1]
+	}
+	holder.Kill()
+	leader := f.Leader()
+	leader.Kill()
+	for _, n := range append(f.Volumes(), leader) {
+		require.NoError(t, n.Launch())
+	}
+	harness.StatusShows(t, g, "no staged object", func(st ops.StatusAnswer) bool {
+		return st.Counts != nil && st.Counts.StagedObjects == 0 && len(st.FailingWorkers) == 0
+	})
+	holder.Run()
+	require.EqualValues(t, 1, awaitMoved(t, g).InlineObjects)
+	s.check(g)
+	requireSound(t, g)
+}
+
+// An upgraded store stages objects only after its operator has both raised the level and asked for
+// it. A gateway of the last release reads staged and moved objects.
+func TestStagingInAnUpgradedStore(t *testing.T) {
+	testenv.Part(t, "staging")
+	t.Parallel()
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 3, Gateways: 2, Release: true, Args: []string{"--shards", "24"}})
+	g, old := f.Gateways()[0], f.Gateways()[1]
+	s := newSmallObjects(t, g)
+	restart := func(n *harness.Node, release bool, flags ...string) {
+		require.NoError(t, n.Stop())
+		n.SetRelease(release)
+		n.Set(flags...)
+		n.Run()
+	}
+	// batch has more values than an older volume takes in one call.
+	batch := func(n *harness.Node) {
+		put := `{"op":"put","key":"k","value":"` + strings.Repeat("v", 600) + `"},`
+		harness.RESTAsRoot(t, n, http.MethodPost, "/batch", "["+strings.Repeat(put, 300)+`{"op":"get","key":"k"}]`)
+		require.Contains(t, harness.RESTAsRoot(t, n, http.MethodPost, "/batch", `[{"op":"get","key":"k"}]`), strings.Repeat("v", 600))
+	}
+	nothingInline := func(n *harness.Node) ops.StatusAnswer {
+		s.mustPut(n, 100, 1000)
+		st, _ := harness.StatusOf(t, n)
+		require.False(t, st.Staging)
+		require.Zero(t, st.Counts.InlineObjects)
+		return st
+	}
+	restart(g, false, "--staging.mode", "on")
+	batch(g)
+	for _, n := range append(f.Volumes(), f.Coordinators()[0], old) {
+		restart(n, false)
+	}
+	awaitMoved(t, g)
+	st := nothingInline(g)
+	require.Less(t, st.Level, uint32(11))
+	require.Contains(t, strings.Join(st.Notes, "\n"), "staging.mode on has no effect")
+
+	harness.Eventually(t, time.Minute, "format raise", func() error {
+		if r := g.Ask(t, "format", "raise"); r.Code != 0 {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	})
+	restart(old, false)
+	nothingInline(old)
+
+	restart(g, false)
+	restart(old, true)
+	for _, v := range f.Volumes() {
+		v.Kill()
+	}
+	staged := newSmallObjects(t, g)
+	staged.mustPut(g, 100, 1000)
+	staged.check(old)
+	for _, v := range f.Volumes() {
+		v.Run()
+	}
+	require.EqualValues(t, 1, awaitMoved(t, g).InlineObjects)
+	staged.check(old)
+	s.check(old)
+	batch(old)
+}

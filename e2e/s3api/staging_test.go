@@ -1,0 +1,154 @@
+package s3api
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/e2e/internal/inproc"
+	"minikv/gateway"
+	"minikv/gateway/iam"
+	"minikv/gateway/objects"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// stagingStore stages objects, but moves none until move is called.
+func stagingStore(t *testing.T) (p *inproc.Store, move func()) {
+	p = inproc.Start(t, func(o *gateway.Options) {
+		o.Staging, o.CustomerKeysPlain = objects.Staging{NewStores: true, Max: object.InlineMax}, true
+	})
+	return p, func() {
+		mover := p.OpenGateway(func(o *gateway.Options) { o.Node, o.WorkerInterval = "mover", time.Millisecond })
+		defer mover.Close()
+		require.Eventually(t, func() bool {
+			a, err := p.Meta.Read(t.Context(), &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
+			return err == nil && a.GetStats().InlineObjects == 0
+		}, time.Minute, time.Millisecond)
+	}
+}
+
+// A client sees the same before and after a move, whatever the encryption, also of locked and
+// noncurrent versions, of copies, and in a bucket that is at its quota.
+func TestMoveChangesNothingThatClientsSee(t *testing.T) {
+	t.Parallel()
+	p, move := stagingStore(t)
+	c, ctx, bucket := p.Client(inproc.RootKey, inproc.RootSecret), t.Context(), new("locked")
+	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: bucket, ObjectLockEnabledForBucket: new(true)})
+	require.NoError(t, err)
+	customerKey, customerMD5 := new(strings.Repeat("A", 43)+"="), new("cLyPS3KoaSFGi/joRB3OUQ==") // 32 zero bytes
+	var gets []*s3.GetObjectInput
+	var want [][]byte
+	for i, in := range []*s3.PutObjectInput{
+		{},
+		{ServerSideEncryption: types.ServerSideEncryptionAes256},
+		{ServerSideEncryption: types.ServerSideEncryptionAwsKms},
+		{SSECustomerAlgorithm: new("AES256"), SSECustomerKey: customerKey, SSECustomerKeyMD5: customerMD5},
+		{ObjectLockMode: types.ObjectLockModeCompliance, ObjectLockRetainUntilDate: new(time.Now().Add(time.Hour)), Tagging: new("a=b")},
+	} {
+		body := harness.Noise(uint64(i), object.InlineMax-i*3000)
+		in.Bucket, in.Key, in.Body = bucket, new("key"), bytes.NewReader(body)
+		out, err := c.PutObject(ctx, in)
+		require.NoError(t, err)
+		get := s3.GetObjectInput{Bucket: bucket, Key: in.Key, VersionId: out.VersionId, ChecksumMode: types.ChecksumModeEnabled,
+			SSECustomerAlgorithm: in.SSECustomerAlgorithm, SSECustomerKey: in.SSECustomerKey, SSECustomerKeyMD5: in.SSECustomerKeyMD5}
+		ranged := get
+		ranged.Range = new("bytes=100-199")
+		gets, want = append(gets, &get, &ranged), append(want, body, body[100:200])
+	}
+	_, err = c.CopyObject(ctx, &s3.CopyObjectInput{Bucket: bucket, Key: new("copy"), CopySource: new("locked/key?versionId=" + *gets[2].VersionId)})
+	require.NoError(t, err)
+	gets, want = append(gets, &s3.GetObjectInput{Bucket: bucket, Key: new("copy")}), append(want, want[2])
+	row, err := p.Objects.Bucket(ctx, objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: "locked"})
+	require.NoError(t, err)
+	_, err = p.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_SetQuota{SetQuota: &metapb.SetQuota{
+		Bucket: &metapb.BucketRef{Name: row.Name, Id: row.Id, Revision: row.Revision}, Bytes: 1, Objects: 1,
+	}}})
+	require.NoError(t, err)
+
+	read := func() (seen []s3.GetObjectOutput) {
+		for i, in := range gets {
+			out, err := c.GetObject(ctx, in)
+			require.NoError(t, err)
+			body, err := io.ReadAll(out.Body)
+			require.NoError(t, err)
+			require.True(t, bytes.Equal(want[i], body), i)
+			out.Body, out.ResultMetadata = nil, s3.GetObjectOutput{}.ResultMetadata
+			seen = append(seen, *out)
+		}
+		return seen
+	}
+	before := read()
+	require.Zero(t, p.Blobs.Prepared.Load())
+	move()
+	require.EqualValues(t, 6, p.Blobs.Prepared.Load())
+	require.Equal(t, before, read())
+}
+
+// A reader that has found a staged object's row gets its bytes, although the object was moved and
+// then replaced before it asked for them.
+func TestReaderRacesAMove(t *testing.T) {
+	t.Parallel()
+	p, move := stagingStore(t)
+	c, ctx := p.Client(inproc.RootKey, inproc.RootSecret), t.Context()
+	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: new("races")})
+	require.NoError(t, err)
+	put := func(body string) {
+		for key, sse := range map[string]types.ServerSideEncryption{"plain": "", "encrypted": types.ServerSideEncryptionAes256} {
+			_, err := c.PutObject(ctx, &s3.PutObjectInput{Bucket: new("races"), Key: &key, Body: strings.NewReader(body), ServerSideEncryption: sse})
+			require.NoError(t, err)
+		}
+	}
+	put("first")
+	ask := objects.Ask{Who: p.Directory.ByKey(inproc.RootKey), Action: iam.ListBucket, Bucket: "races"}
+	page, err := p.Objects.List(ctx, ask, &metapb.ListObjectsQuery{Limit: 10})
+	require.NoError(t, err)
+	require.Len(t, page.Entries, 2)
+	move()
+	put("second")
+	for _, e := range page.Entries {
+		require.True(t, e.Row.Staged)
+		r, err := p.Objects.OpenRow(ctx, ask, page.Bucket, e)
+		require.NoError(t, err)
+		body, err := io.ReadAll(r)
+		require.NoError(t, err)
+		require.NoError(t, r.Close())
+		require.Equal(t, "first", string(body))
+	}
+}
+
+// A batch of only gets adds no entry to the log, and has all inline bytes before any value is read.
+func TestBatchOfGetsIsARead(t *testing.T) {
+	t.Parallel()
+	p, _ := stagingStore(t)
+	c, ctx := p.Client(inproc.RootKey, inproc.RootSecret), t.Context()
+	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: new("gets")})
+	require.NoError(t, err)
+	body := harness.Noise(1, object.InlineMax)
+	require.NoError(t, harness.PutKey(ctx, c, "gets", "key", body))
+	index := func() uint64 {
+		a, err := p.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
+		require.NoError(t, err)
+		return a.Index
+	}
+	ops := make([]objects.BatchOp, 600) // more than two answers have room for
+	for i := range ops {
+		ops[i] = objects.BatchOp{Key: "key", Get: true}
+	}
+	for entries, ops := range [][]objects.BatchOp{ops, append(ops, objects.BatchOp{Key: "key", Delete: true})} {
+		before := index()
+		res, err := p.Objects.Batch(ctx, objects.Ask{Who: p.Directory.ByKey(inproc.RootKey), Bucket: "gets"}, ops)
+		require.NoError(t, err)
+		require.EqualValues(t, entries, index()-before)
+		for i := range 600 {
+			require.True(t, bytes.Equal(body, res.Entry(i, "key").Inline.GetData()), i)
+		}
+	}
+}

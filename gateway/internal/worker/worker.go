@@ -1,0 +1,218 @@
+// Package worker runs the background tasks that exactly one gateway at a time should carry out.
+//
+// Each worker has a row in the metadata, with its holder, its turn and its position. Every gateway
+// reads all rows regularly. It claims a worker that has work and is free, is held by its own node
+// (which has restarted), or has not advanced for a while. A claim begins a new turn, and the
+// coordinators refuse the progress of older turns. So a frozen holder does no harm to the row, but
+// it may repeat a step: tasks must be safe to repeat.
+package worker
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/gateway/metadata"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// Timing of workers, in multiples of Config.Every.
+const (
+	staleAfter = 15 // a holder with work that has not advanced for so long loses its worker
+	backoffMax = 10 // the longest pause after failures; the first is a quarter
+)
+
+const (
+	errorBytesMax = 1024        // of the error in a worker's row
+	releaseWait   = time.Second // for the coordinators, when the gateway stops
+)
+
+// Task is one kind of worker.
+type Task struct {
+	// Name is that of the task's worker for the whole store. The workers of buckets are named Name,
+	// a slash, and anything.
+	Name string
+	// Store says that the whole store has such a worker, which its first claim creates. The workers
+	// of buckets are created by the commands that need them.
+	Store bool
+	// HasWork is called with every reading of the rows, on every gateway.
+	HasWork func(row *metapb.WorkerRow, all *metapb.WorkersAnswer) bool
+	// Run does the work that is there, and advances the turn at least every 10 s while it does. It
+	// is called again when there is work, or after a pause if it has failed.
+	Run func(ctx context.Context, t *Turn) error
+}
+
+// Config of Run.
+type Config struct {
+	Meta  metadata.Store
+	Node  string // names this gateway as a holder
+	Tasks []Task
+	Log   *zap.Logger
+	Every time.Duration // between two readings of the rows; 0: one second
+}
+
+// runner is the state of Run.
+type runner struct {
+	Config
+	known   map[string]*state // by bucket id and name
+	running sync.WaitGroup
+}
+
+// state is what this gateway knows of one worker.
+type state struct {
+	beat  uint64
+	since time.Time     // when it last advanced or had no work, by the steady clock
+	busy  chan struct{} // closed when the task has returned; nil: it was never started
+
+	// While the task runs, these belong to its goroutine.
+	turn    *Turn // nil: this gateway does not hold the worker
+	backoff time.Duration
+	retry   time.Time
+}
+
+// Run claims and runs workers until ctx ends. Then it releases those that it holds.
+func Run(ctx context.Context, cfg Config) {
+	cfg.Every = cmp.Or(cfg.Every, time.Second)
+	r := &runner{Config: cfg, known: map[string]*state{}}
+	tick := time.NewTicker(r.Every)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			r.look(ctx)
+		case <-ctx.Done():
+			r.running.Wait()
+			r.release(context.WithoutCancel(ctx))
+			return
+		}
+	}
+}
+
+// look reads the rows and starts the tasks that are due. Below the format level of workers it does
+// nothing, so that it never raises the level.
+func (r *runner) look(ctx context.Context) {
+	if r.Meta.Layout().GetCluster().GetLevel() < object.LevelWorkers {
+		return
+	}
+	a, err := r.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
+	if err != nil {
+		return // the metadata client logs outages
+	}
+	seen := map[string]bool{}
+	for _, task := range r.Tasks {
+		for _, row := range rowsOf(task, a.GetWorkers()) {
+			key := string(row.BucketId) + row.Name
+			if seen[key] = true; r.known[key] == nil {
+				r.known[key] = &state{since: time.Now()}
+			}
+			r.consider(ctx, task, row, r.known[key], task.HasWork(row, a.GetWorkers()))
+		}
+	}
+	for key, s := range r.known {
+		if !seen[key] && !s.isBusy() {
+			delete(r.known, key)
+		}
+	}
+}
+
+// rowsOf returns the workers of a task.
+func rowsOf(task Task, all *metapb.WorkersAnswer) (rows []*metapb.WorkerRow) {
+	lacksOwn := task.Store
+	for _, row := range all.GetWorkers() {
+		if name, _, _ := strings.Cut(row.Name, "/"); name == task.Name {
+			rows, lacksOwn = append(rows, row), lacksOwn && len(row.BucketId) > 0
+		}
+	}
+	if lacksOwn {
+		rows = append(rows, &metapb.WorkerRow{Name: task.Name})
+	}
+	return rows
+}
+
+func (s *state) isBusy() bool {
+	select {
+	case <-s.busy:
+		return false
+	default:
+		return s.busy != nil
+	}
+}
+
+// consider starts a worker's task if it has work and this gateway holds it, or may claim it.
+func (r *runner) consider(ctx context.Context, task Task, row *metapb.WorkerRow, s *state, hasWork bool) {
+	now := time.Now()
+	if row.Beat != s.beat || !hasWork {
+		s.beat, s.since = row.Beat, now
+	}
+	if s.isBusy() {
+		return
+	}
+	if s.turn != nil && (row.Turn != s.turn.row.Turn || row.Node != r.Node) {
+		s.turn = nil
+	} else if s.turn != nil {
+		s.turn.row = row // it has what became of commands whose answers were lost
+	}
+	mine := row.Node == "" || row.Node == r.Node || now.Sub(s.since) >= staleAfter*r.Every
+	if !hasWork || !mine || now.Before(s.retry) {
+		return
+	}
+	s.busy = make(chan struct{})
+	r.running.Go(func() {
+		defer close(s.busy)
+		r.work(ctx, task, row, s)
+	})
+}
+
+// work claims a worker if necessary, runs its task once, and records a failure in its row.
+func (r *runner) work(ctx context.Context, task Task, row *metapb.WorkerRow, s *state) {
+	if s.turn == nil {
+		res, err := r.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
+			BucketId: row.BucketId, Name: row.Name, Node: r.Node, Beat: row.Beat,
+		}}})
+		if err != nil {
+			return // another gateway was faster, or there is no leader
+		}
+		s.turn = &Turn{meta: r.Meta, row: res.GetWorker()}
+	}
+	t := s.turn
+	err := task.Run(ctx, t)
+	switch {
+	case ctx.Err() != nil:
+	case errs.Is(err, errs.Conflict):
+		s.turn = nil
+	case err == nil:
+		if s.backoff > 0 {
+			r.Log.Info("a background task works again", zap.String("worker", row.Name))
+		}
+		if s.backoff = 0; t.row.Error != "" {
+			_ = t.Advance(ctx, nil) // the next progress clears the error, too
+		}
+	default:
+		if s.backoff == 0 {
+			r.Log.Warn("a background task failed; it will be retried", zap.String("worker", row.Name), zap.Error(err))
+		}
+		s.backoff = min(max(2*s.backoff, r.Every/4), backoffMax*r.Every)
+		s.retry = time.Now().Add(s.backoff/2 + rand.N(s.backoff/2))
+		t.fail(ctx, err)
+	}
+}
+
+// release lets other gateways take over at once.
+func (r *runner) release(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, releaseWait)
+	defer cancel()
+	for _, s := range r.known {
+		if t := s.turn; t != nil {
+			op := t.Progress(nil)
+			op.Release, op.Error, op.ErrorKind = true, t.row.Error, t.row.ErrorKind
+			_ = t.propose(ctx, op) // otherwise they do when it is stale
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package objects
+
+import (
+	"context"
+	"slices"
+
+	"minikv/internal/errs"
+	"minikv/proto/metapb"
+)
+
+// batchOfGets answers a batch of only gets with one linearizable read, which includes the inline
+// bytes. It returns nil and no error if the batch must be proposed: it has other operations, the
+// leader runs an older program, or objects may have to be fetched from the bucket's origin.
+func (o *Objects) batchOfGets(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResult, error) {
+	if slices.ContainsFunc(ops, func(op BatchOp) bool { return !op.Get }) {
+		return nil, nil
+	}
+	q := &metapb.Batch{Bucket: &metapb.BucketRef{Name: string(ask.Bucket)}, Ops: make([]*metapb.BatchOp, len(ops))}
+	gets, get := make([]metapb.BatchOp, len(ops)), &metapb.BatchOp_Get{Get: true}
+	for i := range ops {
+		g := &gets[i]
+		g.Key, g.Conditions, g.Version, g.Op = string(ops[i].Key), ops[i].Conditions, ops[i].Version, get
+		q.Ops[i] = g
+	}
+	answer, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetObjects{GetObjects: q}})
+	a := answer.GetGetObjects()
+	switch {
+	case errs.Is(err, errs.Unsupported), a.GetBucket().GetOrigin() != 0:
+		return nil, nil
+	case err != nil:
+		return nil, errs.Wrap("objects.Batch", err)
+	}
+	bucket, err := o.ruled(ctx, a.GetBucket())
+	if err == nil {
+		err = mayBatch(&ask, bucket, ops)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if no := a.Refused; no != nil {
+		return nil, &BatchError{Op: int(no.FailedOp), Err: errs.E("objects.Batch", errs.Kind(no.Kind), "%s", no.Message)}
+	}
+	res := &BatchResult{BatchResult: &metapb.BatchResult{Results: make([]*metapb.BatchOpResult, len(a.Objects))}, Bucket: a.Bucket}
+	results, entries := make([]metapb.BatchOpResult, len(a.Objects)), make([]ListEntry, len(a.Objects))
+	for i, found := range a.Objects {
+		results[i].Found, results[i].Row = found.Row != nil, found.Row
+		res.Results[i], entries[i] = &results[i], ListEntry{Row: found.Row, Inline: found.Inline}
+	}
+	res.entries = entries
+	return res, nil
+}
+
+// fetchValues reads the inline bytes of the objects that a batch has got, with few queries.
+func (o *Objects) fetchValues(ctx context.Context, res *BatchResult) {
+	if res.entries == nil {
+		if !slices.ContainsFunc(res.Results, func(r *metapb.BatchOpResult) bool { return r.Row.GetInline() }) {
+			return
+		}
+		res.entries = make([]ListEntry, len(res.Results))
+		for i, r := range res.Results {
+			res.entries[i].Row = r.Row
+		}
+	}
+	for o.fetchInline(ctx, res.entries) {
+	}
+}
+
+// Entry returns what get number i has found at a key, for OpenRow.
+func (r *BatchResult) Entry(i int, key string) ListEntry {
+	e := ListEntry{Row: r.Results[i].Row}
+	if r.entries != nil {
+		e = r.entries[i]
+	}
+	e.Key = key
+	return e
+}

@@ -1,0 +1,32 @@
+package config
+
+import (
+	"strings"
+
+	"minikv/internal/object"
+)
+
+// inlineAuto is inline.max while staging is on. Moving a smaller object would save little: its rows
+// about the blob take more than 100 bytes of metadata.
+const inlineAuto = 512
+
+func setInlineMax(c *Config, s string) (err error) {
+	if c.InlineMax, c.InlineAuto = 0, strings.EqualFold(s, "auto"); !c.InlineAuto {
+		c.InlineMax, err = smallSizeIn(0, object.InlineMax)(s)
+	}
+	return err
+}
+
+// StagesNewStores reports whether staging is on in stores that were created with support for it. An
+// explicit inline.max of 0 keeps all object data out of the metadata.
+func (c *Config) StagesNewStores() bool {
+	return c.StagingMode == "on" || c.StagingMode == "auto" && (c.InlineAuto || c.InlineMax > 0)
+}
+
+// InlineMaxWhileStaging is inline.max in a store in which staging is on.
+func (c *Config) InlineMaxWhileStaging() int {
+	if c.InlineAuto {
+		return inlineAuto
+	}
+	return c.InlineMax
+}
