@@ -1,0 +1,117 @@
+// One dialog creates a user, its permissions and its first key.
+import { useState } from "preact/hooks";
+import { minikv } from "../../lib/command";
+import { messageOf } from "../../lib/http";
+import { FormDialog, openDialog } from "../../ui/Dialog";
+import { Checkbox, Segmented } from "../../ui/Field";
+import { Builder } from "./Builder";
+import { checkedStatements, newGrant } from "./grants";
+import { type AccessKey, arn, holderOf, iam, listGroups, type User } from "./iam";
+import { showNewKey } from "./NewKey";
+import { attach, attachCommand, inlineCommand, policyOptions, putInline } from "./Permissions";
+import { NameField } from "./PolicyDialog";
+import { type Option, Picker } from "./parts";
+import { documentOf, type Statement } from "./policy";
+
+export const groupOptions = async (signal: AbortSignal): Promise<Option[]> =>
+  (await listGroups(signal)).map((g) => ({ value: g.GroupName, label: g.GroupName }));
+
+/** Finishes a new user, group or role, or removes it, so that it is not in the way of a second attempt. */
+export async function finishOrUndo(finish: () => Promise<unknown>, undo: () => Promise<unknown>): Promise<void> {
+  try {
+    await finish();
+  } catch (error) {
+    await undo().catch(() => {
+      throw new Error(`It was created, but its setup failed: ${messageOf(error)}`);
+    });
+    throw error;
+  }
+}
+
+const ownKeys = (name: string): Statement => ({
+  Sid: "ManageOwnKeys",
+  Effect: "Allow",
+  Action: ["CreateAccessKey", "DeleteAccessKey", "GetAccessKeyLastUsed", "ListAccessKeys", "UpdateAccessKey"].map(
+    (verb) => `iam:${verb}`,
+  ),
+  Resource: arn(`user/${name}`),
+});
+
+function CreateUser({ bucket, folder = "" }: { bucket?: string; folder?: string }) {
+  const [name, setName] = useState("");
+  const [mode, setMode] = useState<"folder" | "groups" | "policies">("folder");
+  const [grants, setGrants] = useState([{ ...newGrant(bucket), folder, write: true }]);
+  const [chosen, setChosen] = useState({ groups: [] as string[], policies: [] as string[] });
+  const [managesKeys, setManagesKeys] = useState(false);
+  const groups = mode === "groups" ? chosen.groups : [];
+  const policies = mode === "policies" ? chosen.policies : [];
+  const inline = (): [string, string][] => [
+    ...(mode === "folder" ? [["bucket-access", documentOf(checkedStatements(grants))] as [string, string]] : []),
+    ...(managesKeys ? [["own-keys", documentOf([ownKeys(name)])] as [string, string]] : []),
+  ];
+  const command = () => {
+    const holder = { kind: "User", name } as const;
+    return [
+      minikv(["user", "add", name]),
+      ...groups.map((group) => minikv(["group", "join", group, name])),
+      ...policies.map((policy) => attachCommand(holder, policy)),
+      ...inline().map(([policy, document]) => inlineCommand("put", holder, policy, document)),
+    ];
+  };
+  const onSubmit = async () => {
+    const documents = inline();
+    const holder = holderOf((await iam<{ User: User }>("CreateUser", { UserName: name })).User);
+    const finish = async () => {
+      for (const GroupName of groups) await iam("AddUserToGroup", { GroupName, UserName: name });
+      for (const policy of policies) await attach(holder, policy);
+      for (const [policy, document] of documents) await putInline(holder, policy, document);
+      const made = await iam<{ AccessKey: AccessKey }>("CreateAccessKey", { UserName: name });
+      showNewKey(`The user ${name} was created`, made.AccessKey);
+    };
+    await finishOrUndo(finish, () => iam("DeleteUser", { UserName: name, Force: true }));
+  };
+  return (
+    <FormDialog title="Create user" submit="Create user" wide command={command} onSubmit={onSubmit}>
+      <NameField
+        value={name}
+        onChange={setName}
+        hint="A person or an application. It gets an access key for S3 clients and for this console."
+      />
+      <div class="stack tight">
+        <h3>Permissions</h3>
+        <div>
+          <Segmented
+            label="Permissions"
+            value={mode}
+            onChange={setMode}
+            options={[
+              ["folder", "Bucket or folder"],
+              ["groups", "Groups"],
+              ["policies", "Policies"],
+            ]}
+          />
+        </div>
+        {mode === "folder" ? (
+          <Builder value={grants} onChange={setGrants} />
+        ) : (
+          <Picker
+            key={mode}
+            label={mode === "groups" ? "Groups" : "Policies"}
+            load={mode === "groups" ? groupOptions : policyOptions}
+            value={chosen[mode]}
+            onChange={(value) => setChosen({ ...chosen, [mode]: value })}
+          />
+        )}
+      </div>
+      <Checkbox
+        label="Let the user manage its own access keys"
+        hint="For example, to rotate them. New keys never have more permissions than the user."
+        value={managesKeys}
+        onChange={setManagesKeys}
+      />
+    </FormDialog>
+  );
+}
+
+export const createUser = (bucket?: string, folder?: string) =>
+  openDialog(<CreateUser bucket={bucket} folder={folder} />);
