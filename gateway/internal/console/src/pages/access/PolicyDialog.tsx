@@ -1,18 +1,16 @@
 // Writing a policy: with the builder or as JSON, with a tester, and without overwriting others' changes.
-import { FlaskConical } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { CodeBlock } from "../../ui/Command";
 import { FormDialog } from "../../ui/Dialog";
 import { Field, Input, Segmented } from "../../ui/Field";
-import { Icon } from "../../ui/Icon";
 import { Notice } from "../../ui/States";
 import { toast } from "../../ui/Toast";
 import { Builder } from "./Builder";
 import { checkedStatements, type Grant, grantsOf, newGrant, statementsFor } from "./grants";
 import { nameError } from "./iam";
 import { PolicyEditor } from "./PolicyEditor";
-import { PolicyTester } from "./PolicyTester";
+import { TestFold } from "./PolicyTester";
 import { documentOf, indented, type PolicyKind } from "./policy";
 
 /** A policy that is being written: the builder's grants, or JSON. */
@@ -77,7 +75,6 @@ export function PolicyDialog({ title, kind = "identity", stored, initial, save, 
   const [name, setName] = useState("");
   const [draft, setDraft] = useState<Draft>(start ? (grantsOf(start) ?? indented(start)) : [newGrant()]);
   const [theirs, setTheirs] = useState<string>();
-  const [testing, setTesting] = useState(false);
   const onSubmit = async () => {
     const document = textOf(draft);
     const current = await stored?.reload();
@@ -103,13 +100,7 @@ export function PolicyDialog({ title, kind = "identity", stored, initial, save, 
       ) : (
         <PolicyEditor value={preview(draft)} onChange={setDraft} kind={kind} />
       )}
-      <details class="access-fold" onToggle={(event) => setTesting(event.currentTarget.open)}>
-        <summary>
-          <Icon icon={FlaskConical} />
-          Test before saving
-        </summary>
-        {testing && <PolicyTester document={preview(draft)} kind={kind} />}
-      </details>
+      <TestFold document={preview(draft)} kind={kind} />
       {theirs && (
         <Notice tone="warn" title="Somebody else changed this policy while you were editing it">
           <CodeBlock text={indented(theirs)} label="Copy their policy" />

@@ -1,3 +1,4 @@
+import { FlaskConical } from "lucide";
 import { useState } from "preact/hooks";
 import { listBuckets } from "../../lib/buckets";
 import { minikv, quote } from "../../lib/command";
@@ -6,6 +7,7 @@ import { href } from "../../lib/router";
 import { user } from "../../lib/session";
 import { CodeBlock, ShowCommand } from "../../ui/Command";
 import { Field, Input, type Pair, Pairs } from "../../ui/Field";
+import { Icon } from "../../ui/Icon";
 import { ErrorNotice, Notice } from "../../ui/States";
 import { checkPolicy, type Decision, type PolicyKind, statementsOf, vocabulary, withInput } from "./policy";
 import { useDebounced } from "./useDebounced";
@@ -129,5 +131,19 @@ export function PolicyTester(props: Props) {
       </div>
       {complete && <ShowCommand command={command} />}
     </fieldset>
+  );
+}
+
+/** The tester, folded away, for a dialog that edits the policy. */
+export function TestFold(props: Props) {
+  const [open, setOpen] = useState(false);
+  return (
+    <details class="policy-fold" onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>
+        <Icon icon={FlaskConical} />
+        Test before saving
+      </summary>
+      {open && <PolicyTester {...props} />}
+    </details>
   );
 }

@@ -3,14 +3,17 @@ import { useState } from "preact/hooks";
 import { findBucket } from "../../lib/buckets";
 import { plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
-import { session } from "../../lib/session";
+import { session, user } from "../../lib/session";
 import { Button } from "../../ui/Button";
 import { CodeBlock } from "../../ui/Command";
 import { openDialog } from "../../ui/Dialog";
-import { Checkbox, Choice, Field, Input, Select, TextArea } from "../../ui/Field";
+import { Checkbox, Choice, Field, Input, Select } from "../../ui/Field";
 import { Card } from "../../ui/Page";
 import { Empty, Loaded, Notice } from "../../ui/States";
 import { Badge, Status } from "../../ui/Values";
+import { PolicyEditor } from "../access/PolicyEditor";
+import { TestFold } from "../access/PolicyTester";
+import { documentOf } from "../access/policy";
 import * as docs from "./documents";
 import { type Current, EditDialog, Off, Row, RowValue, SettingRow, useSetting } from "./Editor";
 import { SettingsTab } from "./SettingsTab";
@@ -75,11 +78,21 @@ function MakePrivate({ current }: { current: Current<string> }) {
   );
 }
 
+/** A first statement that gives nobody more than the account already has. */
+const templateFor = (bucket: string) => ({
+  Sid: "Read",
+  Effect: "Allow" as const,
+  Principal: { AWS: `arn:aws:iam::${user().account}:root` },
+  Action: ["s3:GetObject"],
+  Resource: [`arn:aws:s3:::${bucket}/*`],
+});
+
 function EditPolicy({ current }: { current: Current<string> }) {
-  const [text, setText] = useState(current.value ? pretty(current.value) : "");
+  const [text, setText] = useState(current.value ? pretty(current.value) : documentOf([templateFor(current.bucket)]));
   return (
     <EditDialog title="Bucket policy" wide current={current} next={() => text.trim() || undefined}>
-      <TextArea label="Policy" value={text} onChange={setText} />
+      <PolicyEditor value={text} onChange={setText} kind="bucket" bucket={current.bucket} />
+      <TestFold document={text} kind="bucket" bucket={current.bucket} />
     </EditDialog>
   );
 }
