@@ -1,9 +1,11 @@
 import { Eraser, Trash2 } from "lucide";
+import { findBucket } from "../../lib/buckets";
 import { aws } from "../../lib/command";
 import { href, navigate } from "../../lib/router";
 import { s3 } from "../../lib/s3";
 import { Button } from "../../ui/Button";
 import { FormDialog, openDialog } from "../../ui/Dialog";
+import { DeleteDialog } from "../objects/bulk/DeleteDialogs";
 import { Row } from "./Editor";
 
 function DeleteBucket({ bucket }: { bucket: string }) {
@@ -29,11 +31,23 @@ function DeleteBucket({ bucket }: { bucket: string }) {
   );
 }
 
+async function emptyBucket(name: string): Promise<void> {
+  const bucket = await findBucket(name).catch(() => undefined);
+  openDialog(
+    <DeleteDialog empty bucket={bucket} selection={{ bucket: name, folder: "", entries: [], prefixes: [""] }} />,
+  );
+}
+
 export function DeleteRows({ bucket }: { bucket: string }) {
   return (
     <>
       <Row title="Empty the bucket" about="Deletes all objects, with all their versions.">
-        <Button icon={Eraser} class="bad" needs={{ action: "s3:DeleteObject", resource: bucket }}>
+        <Button
+          icon={Eraser}
+          class="bad"
+          needs={{ action: "s3:DeleteObject", resource: bucket }}
+          onClick={() => emptyBucket(bucket)}
+        >
           Empty
         </Button>
       </Row>

@@ -1,0 +1,161 @@
+// The dialogs for copy, move and rename.
+
+import { CornerLeftUp, Folder, type IconNode } from "lucide";
+import { useState } from "preact/hooks";
+import { type Bucket, listBuckets } from "../../../lib/buckets";
+import { visible } from "../../../lib/format";
+import { messageOf } from "../../../lib/http";
+import { useQuery } from "../../../lib/query";
+import { param, setParams } from "../../../lib/router";
+import { FormDialog } from "../../../ui/Dialog";
+import { Field, Input } from "../../../ui/Field";
+import { Icon } from "../../../ui/Icon";
+import { Name } from "../../../ui/Values";
+import { transferCommands } from "../commands";
+import { useTotals } from "../find";
+import { folderOf, keyProblem, nameOf, parentOf } from "../keys";
+import { listCurrent } from "../store";
+import { startJob } from "./JobDialog";
+import { knownTotal, Summary } from "./Summary";
+import type { Selection } from "./selection";
+import { runTransfer, type Transfer, transferProblem } from "./transfer";
+
+interface Props {
+  selection: Selection;
+  /** Undefined if the user may not know the bucket's settings. */
+  bucket?: Bucket;
+  onSuccess?: () => void;
+}
+
+const hasVersions = (bucket?: Bucket) => bucket?.Versioning === "Enabled" || bucket?.Versioning === "Suspended";
+
+const asks = "The console asks before it replaces an object; the command does not.";
+const versionsStay = "Older versions stay under the old name.";
+
+export function TransferDialog({ selection, bucket, move, onSuccess }: Props & { move: boolean }) {
+  const [to, setTo] = useState({ bucket: selection.bucket, folder: selection.folder });
+  const buckets = useQuery(listBuckets, []);
+  const totals = useTotals(selection);
+  const folder = to.folder === "" || to.folder.endsWith("/") ? to.folder : `${to.folder}/`;
+  const transfer: Transfer = { move, bucket: to.bucket.trim(), from: selection.folder, to: folder };
+  const keepsAll = move && transfer.bucket === selection.bucket && bucket?.Versioning === "Disabled";
+  const submit = async () => {
+    const problem = transferProblem(selection, transfer);
+    if (problem) throw new Error(problem);
+    startJob({
+      doing: move ? "Moving" : "Copying",
+      did: move ? "Moved" : "Copied",
+      total: knownTotal(totals),
+      work: (job) => runTransfer(job, selection, transfer, hasVersions(bucket)),
+      onSuccess,
+    });
+  };
+  const verb = move ? "Move" : "Copy";
+  return (
+    <FormDialog title={verb} submit={verb} onSubmit={submit} command={() => transferCommands(selection, transfer)}>
+      <Summary selection={selection} totals={totals} />
+      <div class="columns fields">
+        <Field label="To bucket">
+          <Input
+            required
+            value={to.bucket}
+            suggestions={buckets.data?.map(({ Name }) => Name)}
+            onChange={(name) => setTo({ bucket: name, folder: "" })}
+          />
+        </Field>
+        <Field label="To folder">
+          <Input
+            value={to.folder}
+            placeholder="The top of the bucket"
+            onChange={(folder) => setTo({ ...to, folder })}
+          />
+        </Field>
+      </div>
+      <FolderPicker
+        bucket={transfer.bucket}
+        folder={folderOf(to.folder)}
+        onPick={(folder) => setTo({ ...to, folder })}
+      />
+      <p class="hint">
+        {!keepsAll && "Metadata and tags are kept, but ACLs and object locks are not. "}
+        {move && hasVersions(bucket) && versionsStay} {asks}
+      </p>
+    </FormDialog>
+  );
+}
+
+function FolderPicker({
+  bucket,
+  folder,
+  onPick,
+}: {
+  bucket: string;
+  folder: string;
+  onPick: (folder: string) => void;
+}) {
+  const page = useQuery(
+    async (signal) => (bucket.length < 3 ? undefined : listCurrent({ bucket, prefix: folder, delimiter: "/", signal })),
+    [bucket, folder],
+  );
+  const folders = page.data?.entries.filter((entry) => entry.kind === "folder") ?? [];
+  const note = page.data?.truncated
+    ? "There may be more folders. Type the name above."
+    : "No folders here. Type a name above to create one.";
+  const choice = (key: string, icon: IconNode, label: string) => {
+    const pick = (event: Event) => {
+      // The button is about to go, and the focus must stay in the list.
+      (event.currentTarget as HTMLElement).parentElement?.focus();
+      onPick(key);
+    };
+    return (
+      <button type="button" key={key} onClick={pick}>
+        <Icon icon={icon} />
+        <Name value={label} />
+      </button>
+    );
+  };
+  return (
+    <fieldset class="folder-picker" aria-label="Folders" tabIndex={-1}>
+      {folder !== "" && choice(parentOf(folder), CornerLeftUp, `Up to ${bucket}/${parentOf(folder)}`)}
+      {folders.map(({ key }) => choice(key, Folder, nameOf(key)))}
+      {page.error !== undefined && <p class="hint">{messageOf(page.error)}</p>}
+      {page.data && (folders.length === 0 || page.data.truncated) && <p class="hint">{note}</p>}
+    </fieldset>
+  );
+}
+
+/** The selection is one object or one folder. */
+export function RenameDialog({ selection, bucket, onSuccess }: Props) {
+  const from = selection.prefixes[0] ?? selection.entries[0]?.key ?? "";
+  const isFolder = selection.prefixes.length > 0;
+  const [name, setName] = useState(isFolder ? nameOf(from).slice(0, -1) : nameOf(from));
+  const totals = useTotals(selection);
+  const to = parentOf(from) + name + (isFolder && !name.endsWith("/") ? "/" : "");
+  const transfer: Transfer = { move: true, bucket: selection.bucket, from, to };
+  const submit = async () => {
+    const slash = !isFolder && to.endsWith("/") && "The name of an object cannot end with a slash.";
+    const problem = slash || keyProblem(to) || transferProblem(selection, transfer);
+    if (problem) throw new Error(problem);
+    startJob({
+      doing: "Renaming",
+      did: "Renamed",
+      total: knownTotal(totals),
+      work: (job) => runTransfer(job, selection, transfer, hasVersions(bucket)),
+      onSuccess: () => {
+        if (param("key") === from) setParams({ key: to, version: undefined });
+        onSuccess?.();
+      },
+    });
+  };
+  return (
+    <FormDialog title="Rename" submit="Rename" onSubmit={submit} command={() => transferCommands(selection, transfer)}>
+      <Summary selection={selection} totals={totals} />
+      <Field label="New name" hint={visible(`${selection.bucket}/${to}`)}>
+        <Input required value={name} onChange={setName} />
+      </Field>
+      <p class="hint">
+        {hasVersions(bucket) && `This bucket has versions, so a rename is a copy and a delete. ${versionsStay}`} {asks}
+      </p>
+    </FormDialog>
+  );
+}

@@ -1,0 +1,75 @@
+// Which rows are selected.
+
+import { useMemo, useRef, useState } from "preact/hooks";
+import { type Selection, selectionOf } from "../bulk/selection";
+import type { Entry } from "../store";
+
+export interface Marks {
+  /** Undefined if nothing is selected. */
+  selection?: Selection;
+  /** Whether the whole prefix, or each result of a search, is selected. */
+  all: boolean;
+  has(row: Entry): boolean;
+  toggle(row: Entry): void;
+  /** Selects from the row where the range began, or else from `from`, to `to`. */
+  extend(from: Entry, to: Entry): void;
+  endRange(): void;
+  selectAll(): void;
+  clear(): void;
+}
+
+interface Scope {
+  bucket: string;
+  folder: string;
+  rows: Entry[];
+  /** What "Select all" stands for. Without it, that is the rows. */
+  prefix?: string;
+  /** Whether the rows are all there are. Then a selected row that is not among them is gone. */
+  complete: boolean;
+  /** The selection is cleared when this changes. */
+  id: string;
+}
+
+const none = new Map<string, Entry>();
+const byKey = (rows: Entry[]) => rows.map((row) => [row.key, row] as const);
+
+export function useMarks({ bucket, folder, rows, prefix, complete, id }: Scope): Marks {
+  const [state, setState] = useState<{ id: string; marked: Map<string, Entry> | "all" }>({ id, marked: none });
+  const range = useRef<{ id: string; key: string; before: Map<string, Entry> } | undefined>(undefined);
+  if (state.id !== id) setState({ id, marked: none });
+  const marked = state.id === id ? state.marked : none;
+  const explicit = () => new Map(marked === "all" ? byKey(rows) : marked);
+  const set = (next: typeof marked) => {
+    range.current = undefined;
+    setState({ id, marked: next });
+  };
+  const selection = useMemo((): Selection | undefined => {
+    if (marked === "all")
+      return rows.length > 0 ? { bucket, folder, entries: [], prefixes: [prefix ?? folder] } : undefined;
+    const listed = new Map(marked.size > 0 ? byKey(rows) : []);
+    const picked = [...marked.values()].flatMap((row) => listed.get(row.key) ?? (complete ? [] : row));
+    return picked.length > 0 ? selectionOf(bucket, folder, picked) : undefined;
+  }, [marked, rows, complete]);
+  return {
+    selection,
+    all: marked === "all" || (prefix === undefined && selection?.entries.length === rows.length),
+    has: (row) => marked === "all" || marked.has(row.key),
+    toggle(row) {
+      const next = explicit();
+      if (!next.delete(row.key)) next.set(row.key, row);
+      set(next);
+    },
+    extend(from, to) {
+      const start = range.current?.id === id ? range.current : { id, key: from.key, before: explicit() };
+      const ends = [start.key, to.key].map((key) => rows.findIndex((row) => row.key === key));
+      const between = rows.slice(Math.max(0, Math.min(...ends)), Math.max(...ends) + 1);
+      set(new Map([...start.before, ...byKey(between)]));
+      range.current = start;
+    },
+    endRange() {
+      range.current = undefined;
+    },
+    selectAll: () => set(prefix === undefined ? new Map(byKey(rows)) : "all"),
+    clear: () => set(none),
+  };
+}

@@ -1,0 +1,78 @@
+import { useState } from "preact/hooks";
+import { quote } from "../../../lib/command";
+import { visible } from "../../../lib/format";
+import { useQuery } from "../../../lib/query";
+import { s3 } from "../../../lib/s3";
+import { FormDialog } from "../../../ui/Dialog";
+import { Field, TextArea } from "../../../ui/Field";
+import { downloadCommand, headerFlags, localName, objectCommand } from "../commands";
+import { nameOf } from "../keys";
+import { type Head, hasStatus, headObject, metadataHeaders, type ObjectRef, tagHeaders } from "../store";
+import { readContent } from "./content";
+import { keptHeaders } from "./rewrite";
+
+/** A longer text is not repeated in the command. */
+const inlineMax = 4000;
+
+async function headersOf(object: ObjectRef, head: Head): Promise<Record<string, string>> {
+  return { ...metadataHeaders(head), ...(await keptHeaders(object, head)), ...(await tagHeaders(object, head)) };
+}
+
+export function EditTextDialog({ object, head, text: original }: { object: ObjectRef; head: Head; text: string }) {
+  // A text area has only "\n".
+  const lineEnd = original.includes("\r\n") && !/(?<!\r)\n/.test(original) ? "\r\n" : "\n";
+  const [text, setText] = useState(original.replace(/\r\n?/g, "\n"));
+  const [etag, setETag] = useState(head.etag);
+  const [theirs, setTheirs] = useState<string>();
+  const shownHeaders = useQuery(() => headersOf(object, head), [], { manual: true }).data;
+  const body = text.replaceAll("\n", lineEnd);
+
+  const save = async () => {
+    const headers = { ...(await headersOf(object, await headObject(object))), "If-Match": etag };
+    try {
+      await s3({ method: "PUT", ...object, headers, body: new Blob([body]) });
+    } catch (error) {
+      if (!hasStatus(error, 412)) throw error;
+      const current = await headObject(object);
+      const content = await readContent(object, current, false);
+      setETag(current.etag);
+      setTheirs(content.kind === "text" ? content.text : "(not text)");
+      throw new Error(
+        "Somebody else changed this object in the meantime. Save again to replace their text with yours.",
+      );
+    }
+  };
+  const command = () => {
+    const file = localName(object.key);
+    const put = objectCommand("put-object", object, {
+      body: file,
+      ...headerFlags({ ...shownHeaders, "If-Match": etag }),
+    });
+    if (body.length <= inlineMax) return [`printf %s ${quote(body)} > ${quote(file)}`, put];
+    return [downloadCommand(object), `$EDITOR ${quote(file)}`, put];
+  };
+  const mixed = lineEnd === "\n" && original.includes("\r");
+  return (
+    <FormDialog
+      title={`Edit ${visible(nameOf(object.key))}`}
+      submit="Save"
+      done="Text saved"
+      wide
+      onSubmit={save}
+      command={command}
+    >
+      <Field label="Text" hint={mixed ? "This text has mixed line endings. Saving turns them all into LF." : undefined}>
+        <TextArea rows={theirs === undefined ? 18 : 9} value={text} onChange={setText} />
+      </Field>
+      {theirs !== undefined && (
+        <div class="stack tight">
+          <h3>Their text</h3>
+          {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it */}
+          <section class="preview preview-body" tabIndex={0} aria-label="Their text">
+            <pre>{theirs}</pre>
+          </section>
+        </div>
+      )}
+    </FormDialog>
+  );
+}

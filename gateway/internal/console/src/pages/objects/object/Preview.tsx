@@ -1,0 +1,144 @@
+import { Maximize2, Pencil } from "lucide";
+import { useMemo, useState } from "preact/hooks";
+import { bytes, visible } from "../../../lib/format";
+import { useQuery } from "../../../lib/query";
+import { Button } from "../../../ui/Button";
+import { Dialog, openDialog } from "../../../ui/Dialog";
+import { Segmented } from "../../../ui/Field";
+import { Loaded } from "../../../ui/States";
+import { extensionOf, nameOf } from "../keys";
+import type { Head, ObjectRef } from "../store";
+import { type Content, hexDump, parseCSV, readContent, textBytesMax, typeOf } from "./content";
+import { EditTextDialog } from "./EditText";
+import { onObject } from "./editing";
+
+/** A table has a cell for each value, so it shows much less than the text does. */
+const rowsMax = 200;
+const columnsMax = 50;
+
+const modes: ["table" | "text", string][] = [
+  ["table", "Table"],
+  ["text", "Text"],
+];
+
+export function Preview({ object, head }: { object: ObjectRef; head: Head }) {
+  const [unplayable, setUnplayable] = useState("");
+  const [mode, setMode] = useState<"table" | "text">("table");
+  const media = unplayable !== head.etag;
+  const query = useQuery((signal) => readContent(object, head, media, signal), [object, head.etag, media], {
+    manual: true,
+  });
+  const extension = extensionOf(object.key);
+  const separator = extension === "tsv" ? "\t" : extension === "csv" || typeOf(head).startsWith("text/csv") ? "," : "";
+  const name = visible(nameOf(object.key));
+
+  const render = (content: Content) => {
+    const table = content.kind === "text" && mode === "table" ? separator : "";
+    const body = (large: boolean) => (
+      <Body content={content} name={name} separator={table} large={large} onError={() => setUnplayable(head.etag)} />
+    );
+    const enlarge = () =>
+      openDialog(
+        <Dialog title={name} class="preview-dialog">
+          {body(true)}
+        </Dialog>,
+      );
+    const notes = [
+      !media && "The browser cannot show this as media.",
+      content.kind === "binary" && `The first ${bytes(content.start.length)} in hexadecimal`,
+      content.kind === "text" && !table && !content.whole && `The first ${bytes(textBytesMax)}`,
+      table && `Up to ${rowsMax} rows`,
+    ];
+    return (
+      <div class="preview">
+        {body(false)}
+        <div class="row preview-tools">
+          {content.kind === "text" && separator && (
+            <Segmented label="Show as" value={mode} onChange={setMode} options={modes} />
+          )}
+          <p class="muted small grow">{notes.filter(Boolean).join(" ") || "Preview"}</p>
+          {content.kind === "text" && content.whole && !object.versionId && (
+            <Button
+              kind="quiet"
+              icon={Pencil}
+              label="Edit text"
+              needs={onObject("s3:PutObject", object)}
+              onClick={() => openDialog(<EditTextDialog object={object} head={head} text={content.text} />)}
+            />
+          )}
+          <Button kind="quiet" icon={Maximize2} label="Enlarge preview" onClick={enlarge} />
+        </div>
+      </div>
+    );
+  };
+  return (
+    <Loaded query={query} rows={4}>
+      {render}
+    </Loaded>
+  );
+}
+
+interface BodyProps {
+  content: Content;
+  name: string;
+  /** Set to show a text as a table. */
+  separator: string;
+  large: boolean;
+  onError: () => void;
+}
+
+function Body({ content, name, separator, large, onError }: BodyProps) {
+  const label = `Preview of ${name}`;
+  if (content.kind === "media") {
+    const { url, type } = content.ticket;
+    if (type === "pdf") return <iframe class="preview-body" src={url} title={label} />;
+    const Player = type === "video" ? "video" : "audio";
+    return (
+      <div class={`preview-body preview-${type}`}>
+        {type === "image" ? (
+          <img src={url} alt={label} onError={onError} />
+        ) : (
+          <Player src={url} controls preload="metadata" aria-label={label} onError={onError} />
+        )}
+      </div>
+    );
+  }
+  const shown = () => {
+    if (content.kind === "binary") return <pre class="preview-hex">{hexDump(content.start, large ? 16 : 8)}</pre>;
+    if (content.text === "") return <p class="muted">This object is empty.</p>;
+    return separator ? <Records text={content.text} separator={separator} /> : <pre>{content.text}</pre>;
+  };
+  return (
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it
+    <section class="preview-body" tabIndex={0} aria-label={label}>
+      {shown()}
+    </section>
+  );
+}
+
+function Records({ text, separator }: { text: string; separator: string }) {
+  const cut = (row: string[]) => (row.length > columnsMax ? [...row.slice(0, columnsMax), "…"] : row);
+  const [names = [], ...rows] = useMemo(() => parseCSV(text, separator, rowsMax + 1).map(cut), [text, separator]);
+  return (
+    <table>
+      <thead>
+        <tr>
+          {names.map((name, i) => (
+            <th key={i} scope="col">
+              {name}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row, i) => (
+          <tr key={i}>
+            {row.map((value, j) => (
+              <td key={j}>{value}</td>
+            ))}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
