@@ -70,6 +70,7 @@ func TestPublicURL(t *testing.T) {
 		o.Console.URL, _ = url.Parse("https://store.test/s3/")
 		o.Console.S3URL = "https://s3.store.test"
 	})
+	require.Equal(t, "/s3/", newBrowser(t, s.own).navigate("GET", "s3", "", "Accept", "text/html").expect("302").Header.Get("Location"))
 	for _, page := range []string{s.own, s.own + "s3/"} {
 		b := newBrowser(t, page)
 		require.Contains(t, b.navigate("GET", "", "").expect("200").body, "<!doctype html>")

@@ -34,7 +34,7 @@ func unfinishedHead(b []byte, cookiesMax int) *Refusal {
 }
 
 // parseHead checks a whole head, its empty line included, and finds the framing of the body. It
-// blanks expectations that are ignored. Up to cookiesMax bytes of cookies do not count for its size.
+// blanks expectations that are ignored. Up to cookiesMax bytes of cookies do not count as its size.
 // Source: RFC 9112, sections 2.2, 3, 5 and 6.3.
 func parseHead(b []byte, cookiesMax int) (h head, r *Refusal) {
 	end := bytes.Index(b, []byte("\r\n"))

@@ -130,6 +130,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *Server) serveOwnPort(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.EscapedPath()
 	if s.cfg.URL != nil {
+		if path+"/" == s.cfg.URL.EscapedPath() && request.IsNavigation(r) {
+			http.Redirect(w, r, path+"/", http.StatusFound)
+			return
+		}
 		// The prefix may be /s3/ or /api/. Requests for those routes carry the proof, and the
 		// request for the page does not.
 		rest, ok := strings.CutPrefix(path, s.cfg.URL.EscapedPath())
