@@ -134,6 +134,23 @@ groups:
         annotations:
           summary: Requests avoid a volume because it is much slower than the others.
           remedy: Check its disk and network. To replace the disk, run "minikv node drain" first.
+      - alert: MinikvWorkerFailing
+        expr: max by (job) (minikv_workers_failing{job=~".*minikv.*"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A background worker, such as the mover of staged objects, keeps failing.
+          remedy: >-
+            "minikv status" names the worker and its error. Start or enlarge the volumes.
+      - alert: MinikvStagingBacklog
+        # Half of the default of staging.backlog, at which gateways stop staging.
+        expr: max by (job) (min_over_time(minikv_staged_bytes{job=~".*minikv.*"}[5m])) > 128 * 2^20
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            More than 128 MiB of small objects wait in the metadata for their move to volumes.
+          remedy: Check that a gateway of the current release runs, and that the volumes keep up.
       - alert: MinikvMetadataDiffers
         expr: minikv_coordinator_metadata_differs{job=~".*minikv.*"} == 1
         labels: {severity: critical}

@@ -259,6 +259,39 @@ tests:
               summary: Requests avoid a volume because it is much slower than the others.
               remedy: >-
                 Check its disk and network. To replace the disk, run "minikv node drain" first.
+  - name: MinikvWorkerFailing
+    interval: 1m
+    input_series:
+      - series: 'minikv_workers_failing{job="minikv",instance="n1"}'
+        values: 1x200
+      - series: 'minikv_workers_failing{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvWorkerFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv}
+            exp_annotations:
+              summary: A background worker, such as the mover of staged objects, keeps failing.
+              remedy: >-
+                "minikv status" names the worker and its error. Start or enlarge the volumes.
+  - name: MinikvStagingBacklog
+    interval: 1m
+    input_series:
+      - series: 'minikv_staged_bytes{job="minikv",instance="n1"}'
+        values: 200000000x200
+      - series: 'minikv_staged_bytes{job="minikv-healthy",instance="n1"}'
+        values: 5000x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvStagingBacklog
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv}
+            exp_annotations:
+              summary: >-
+                More than 128 MiB of small objects wait in the metadata for their move to volumes.
+              remedy: >-
+                Check that a gateway of the current release runs, and that the volumes keep up.
   - name: MinikvMetadataDiffers
     interval: 1m
     input_series:
