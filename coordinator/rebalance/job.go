@@ -11,6 +11,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
 
@@ -68,7 +69,9 @@ func (m *Mover) stopped() error {
 }
 
 // run does what is left of the move; after an error it can be done again, by any leader.
-func (j *job) run(ctx context.Context) error {
+func (j *job) run(ctx context.Context) (err error) {
+	ctx, span := tracing.StartRoot(ctx, "rebalance.move")
+	defer func() { span.Int("minikv.shard", int64(j.row.Shard)).End(err) }()
 	j.enter("waiting for the epoch")
 	sources, err := j.fence(ctx)
 	if err != nil {

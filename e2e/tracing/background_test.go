@@ -1,8 +1,11 @@
 package tracing
 
 import (
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"maps"
+	"strconv"
 	"testing"
 	"time"
 
@@ -15,7 +18,7 @@ import (
 	"minikv/internal/testenv"
 )
 
-// TestBackgroundWorkHasItsOwnTraces: repair, shard moves and lifecycle rules.
+// TestBackgroundWorkHasItsOwnTraces: staging, repair, shard moves and lifecycle rules.
 func TestBackgroundWorkHasItsOwnTraces(t *testing.T) {
 	testenv.Part(t, "tracing")
 	r := startReceiver(t)
@@ -36,6 +39,23 @@ func TestBackgroundWorkHasItsOwnTraces(t *testing.T) {
 	}
 	n := f.Nodes["n1"]
 	c, bucket := n.AWS(harness.Retries), n.Bucket(t)
+	var moved spans
+	harness.Eventually(t, time.Minute, "a move of several staged objects", func() error {
+		put(t, c, bucket, rand.Text(), small)
+		moved = r.all().where(func(s span) bool {
+			n, _ := strconv.Atoi(s.attributes["minikv.objects"]) // 0 in other spans
+			return s.name == "staging.move" && n > 1
+		})
+		if len(moved) == 0 {
+			return errors.New("none")
+		}
+		return nil
+	})
+	all := await(t, r, moved[0].traceID, map[string]int{"staging.move > blob.write > volume.prepare > volume.fsync": 2})
+	for _, s := range all.at("staging.move > blob.write > volume.prepare") {
+		require.Equal(t, moved[0].attributes["minikv.objects"], s.attributes["minikv.blobs"], "one span for all blobs")
+	}
+
 	require.NoError(t, f.Nodes["n3"].Stop())
 	for i := range 30 {
 		put(t, c, bucket, fmt.Sprint(i), medium)

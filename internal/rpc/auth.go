@@ -70,7 +70,7 @@ func begin(ctx context.Context, method string) (context.Context, context.CancelF
 	if _, ok := Caller(ctx); !ok {
 		return nil, nil, status.Error(codes.Unauthenticated, "the call was not authenticated")
 	}
-	ctx = memberContext(ctx, incomingTraces(ctx), 0)
+	ctx = memberContext(ctx, incomingTraces(ctx), wholeCall)
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}, nil
 	}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"minikv/internal/errs"
+	"minikv/internal/tracing"
 	"minikv/proto/volumepb"
 )
 
@@ -47,7 +48,8 @@ func (s *volumeServer) prepareSmall(ctx context.Context, v *LocalVolume, frames 
 	}
 	defer s.budget.Release(bytes)
 	traces := incomingTraces(ctx)
-	if many, ok := v.Volume.(manyVolume); ok && len(traces) == 0 && len(frames) >= manyBlobsMin {
+	ofOneTrace := tracing.RefOf(ctx).Valid() // from PrepareMany; members with their own traces go alone
+	if many, ok := v.Volume.(manyVolume); ok && (ofOneTrace || len(traces) == 0 && len(frames) >= manyBlobsMin) {
 		return prepareFrames(ctx, many, frames)
 	}
 	durables, failed := make([]bool, len(frames)), make([]error, len(frames))

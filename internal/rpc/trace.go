@@ -13,12 +13,13 @@ import (
 )
 
 // The spans of sampled requests travel as a trace list: for each sampled member of a call, its
-// position (u16, little-endian) and its tracing.Ref. A call of one request has position 0.
-// ProposeSome and ReadSome have a field for the list; other calls carry it in a header. It is left
-// out if it is empty, and nodes that do not know it ignore it.
+// position (u16, little-endian) and its tracing.Ref. A call that belongs to one request has
+// the position wholeCall. ProposeSome and ReadSome have a field for the list; other calls carry it
+// in a header. It is left out if it is empty, and nodes that do not know it ignore it.
 const (
 	headerTraces  = "mkv-traces-bin"
 	traceEntryLen = 2 + len(tracing.Ref{})
+	wholeCall     = 1<<16 - 1
 )
 
 // appendTrace adds a member to a trace list, if it is sampled.
@@ -49,7 +50,7 @@ func withTraces(ctx context.Context, list []byte) context.Context {
 
 // withTrace passes the span of ctx on to the peer.
 func withTrace(ctx context.Context) context.Context {
-	return withTraces(ctx, appendTrace(nil, 0, tracing.RefOf(ctx)))
+	return withTraces(ctx, appendTrace(nil, wholeCall, tracing.RefOf(ctx)))
 }
 
 // incomingTraces returns the trace list in the headers of an incoming call.

@@ -123,7 +123,7 @@ func TestOnlySampledRequestsAddBytes(t *testing.T) {
 func TestTraceContextCostsNothingWhenOff(t *testing.T) {
 	ctx := t.Context()
 	require.Zero(t, testing.AllocsPerRun(100, func() {
-		if memberContext(withTrace(ctx), incomingTraces(ctx), 0) != ctx {
+		if memberContext(withTrace(ctx), incomingTraces(ctx), wholeCall) != ctx {
 			t.Error("the context was replaced")
 		}
 	}))
