@@ -50,7 +50,7 @@ func (g *Gateway) newConsole(meter *door.Meter) *console.Server {
 			Issuer: own.OIDC.Issuer, Label: own.OIDC.Label, Scopes: own.OIDC.Scopes, Roles: own.OIDC.Roles,
 		},
 		SessionDuration: own.SessionDuration, IdleTimeout: opt.IdleTimeout,
-		Log: g.log.Named("console"), Audit: opt.Audit, Meter: meter,
+		Log: g.log.Named("console"), Audit: opt.Audit, Meter: meter, Monitor: opt.Requests,
 	})
 }
 

@@ -25,6 +25,7 @@ import (
 	"minikv/gateway/origin"
 	"minikv/gateway/rest"
 	"minikv/internal/object"
+	"minikv/internal/ops"
 )
 
 // Gateway is a running gateway: the S3 and REST servers, the parts behind them and the background
@@ -46,6 +47,8 @@ type Gateway struct {
 	rest    *rest.Server
 	console *console.Server // nil if it is off
 	issuers *oidc.Verifier
+
+	operations ops.Caller // of the admin API; may be nil
 
 	serving sync.WaitGroup // the accept loops
 	failed  chan error
@@ -79,7 +82,7 @@ func (g *Gateway) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if backend.Operations != nil {
+	if g.operations = backend.Operations; g.operations != nil {
 		g.rest.Admin(admin.New(backend.Operations))
 	}
 	meta, err := backend.Metadata(ctx)
@@ -150,6 +153,9 @@ func (g *Gateway) Drain() {
 // Shutdown stops accepting connections and waits for the running requests. When ctx ends, it aborts
 // them and returns an error. The workers run until Close.
 func (g *Gateway) Shutdown(ctx context.Context) error {
+	if g.opt.Requests != nil {
+		g.opt.Requests.EndStreams()
+	}
 	var ports errgroup.Group
 	if g.s3 != nil {
 		ports.Go(func() error { return g.s3.Shutdown(ctx) })

@@ -16,6 +16,7 @@ import (
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
+	"minikv/internal/monitor"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -93,6 +94,8 @@ type Options struct {
 	Metrics *prometheus.Registry // takes the gateway's metrics and is served at /metrics; may be nil
 	Rates   *rates.Limits        // may be nil
 	Audit   *audit.Log           // may be nil; the caller closes it, after the Gateway
+	// Requests observes all requests, for the metrics history and live streams. It may be nil.
+	Requests *monitor.Requests
 	// AuditBucket is BUCKET or BUCKET/PREFIX. If it is set, Audit is also stored there.
 	AuditBucket string
 	// LogInterval is how often access logs and the audit log are delivered to their buckets. The

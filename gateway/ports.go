@@ -26,6 +26,7 @@ func (g *Gateway) serveREST() {
 		PlaintextBasic: opt.PlaintextBasic, PublicMetrics: opt.PublicMetrics, TrustedProxies: opt.TrustedProxies,
 		Waiting: opt.Waiting, ComesBack: opt.ComesBack, IdleTimeout: opt.IdleTimeout, Pprof: opt.Pprof,
 		Log: g.log.Named("rest"), Audit: opt.Audit, Rates: opt.Rates, Requests: door.NewMeterWithoutCodes(g.registerer(), "rest"),
+		Monitor: opt.Requests,
 	}
 	if opt.Metrics != nil {
 		cfg.Metrics = telemetry.MetricsHandler(opt.Metrics)
@@ -55,6 +56,7 @@ func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) 
 		Region: opt.RequiredRegion, Domains: opt.Domains, Websites: opt.Websites, CORS: opt.CORS,
 		Log: g.log.Named("s3"), Audit: opt.Audit, AccessLog: g.AccessLogs, Rates: opt.Rates, Metrics: g.registerer(),
 		IdleTimeout: opt.IdleTimeout, TrustedProxies: opt.TrustedProxies, TLS: opt.TLS,
+		requests: opt.Requests, operations: g.operations,
 		Bound: restBucket, Ready: ready, ComesBack: opt.ComesBack,
 		Encrypts: opt.Encrypt, CustomerKeysPlain: opt.CustomerKeysPlain,
 		DefaultMaster: kms.ARN(opt.Region, opt.Accounts.Root().AccountID, "alias", kms.DefaultAlias),

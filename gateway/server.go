@@ -24,6 +24,8 @@ import (
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
+	"minikv/internal/monitor"
+	"minikv/internal/ops"
 	"minikv/sigv4"
 )
 
@@ -68,6 +70,10 @@ type Config struct {
 
 	consoleURL          func(host string) string // where browsers are sent; may be nil
 	sharesConsoleOrigin func(*http.Request) bool // may be nil
+
+	// Set by Open, for live streams.
+	requests   *monitor.Requests
+	operations ops.Caller
 }
 
 // Server is the S3 port alone, over parts that the caller has built. Most programs want Open, which
@@ -90,6 +96,7 @@ func New(cfg Config) (*Server, error) {
 		Region:   cmp.Or(cfg.Region, "us-east-1"), Domains: normalizeDomains(cfg.Domains), CORS: documents.OpenTo(cfg.CORS),
 		TrustedProxies: cfg.TrustedProxies, IdleTimeout: cfg.IdleTimeout, ComesBack: cfg.ComesBack, SharesConsoleOrigin: cfg.sharesConsoleOrigin,
 		Log: cmp.Or(cfg.Log, zap.NewNop()), Audit: cfg.Audit, AccessLog: cfg.AccessLog, Rates: cfg.Rates, Metrics: cfg.Metrics,
+		Requests: cfg.requests, Operations: cfg.operations,
 	}
 	if port.Callers == nil {
 		port.Callers = callers.New(cfg.Directory)

@@ -43,7 +43,7 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%s (%d): %s", e.Code, e.Status, e.Message) }
 
-// Serve answers a request of root whose path below Prefix is name. An error has not been answered
+// Serve answers an authorized request whose path below Prefix is name. An error has not been answered
 // unless the answer had begun, which the caller sees from w.
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, name string, body io.Reader) error {
 	spec, ok := ops.Find(name)
@@ -53,6 +53,9 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, name string, bod
 	request, err := h.request(r, spec, body)
 	if err != nil {
 		return err
+	}
+	if spec.Stream { // streams have a limit of their own, and must not keep operations out
+		return h.job(w, r, spec, request)
 	}
 	select {
 	case h.running <- struct{}{}:
@@ -202,6 +205,7 @@ func (l *lines) beat() { _ = l.raw([]byte("\n")) }
 func (l *lines) raw(b []byte) error {
 	if !l.begun {
 		head(l.w, "application/x-ndjson")
+		l.w.Header()["X-Accel-Buffering"] = []string{"no"} // for nginx
 		l.w.WriteHeader(http.StatusOK)
 		l.begun = true
 	}

@@ -68,6 +68,9 @@ const ClientClosed = "ClientClosed"
 
 func (c *Call) call() *Call { return c }
 
+// Began is when the request began.
+func (c *Call) Began() time.Time { return c.start }
+
 // Age is how long ago the request began.
 func (c *Call) Age() time.Duration { return time.Since(c.start) }
 

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"minikv/gateway/admin"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
+	"minikv/internal/ops"
 )
 
 // Admin sets who answers below /admin/v1/; nil: no one. Operations are answered from then
@@ -17,20 +19,37 @@ func (s *Server) Admin(h *admin.Handler) *Server {
 	return s
 }
 
-// operate hands an operation of root over.
+// operate authorizes an operation and hands it over.
 func operate(c *call) error {
-	if err := c.operator(); err != nil {
+	if err := c.authenticate(); err != nil {
 		return err
 	}
+	name := strings.TrimPrefix(c.req.Path, admin.Prefix)
+	spec, _ := ops.Find(name) // an unknown one is for root, who is told so
+	var ctx context.Context
+	var err error
+	end := func() {}
+	if spec.Stream {
+		ctx, end, err = c.AuthorizeStream(c.s.cfg.Directory, spec.Right)
+	} else {
+		ctx, err = c.AuthorizeAdmin(c.s.cfg.Directory, spec.Right)
+	}
+	if errs.Is(err, errs.SlowDown) {
+		return operateError(err)
+	}
+	if err != nil {
+		return err
+	}
+	defer end()
 	h := c.s.admin.Load()
 	if h == nil {
 		return newError(http.StatusNotFound, "NotFound", "There are no operations here.")
 	}
-	return operateError(h.Serve(c.w, c.HTTP, strings.TrimPrefix(c.req.Path, admin.Prefix), c.body))
+	return operateError(h.Serve(c.w, c.HTTP.WithContext(ctx), name, c.body))
 }
 
 // operateError makes a failure of an operation an answer: the message says all there is to say,
-// since only root sees it.
+// since only root and those whom root has allowed see it.
 func operateError(err error) error {
 	var own *admin.Error
 	switch {

@@ -68,17 +68,15 @@ func (c *call) basic(accessKey, secret string) error {
 const sessionPrefix = "ASIA"
 
 // operator authenticates and asks for root.
-func (c *call) operator() error {
+func (c *call) operator() error { return c.operatorOr("") }
+
+// operatorOr authenticates and asks for root, or a user of root's account who may do an action.
+func (c *call) operatorOr(action string) error {
 	if err := c.authenticate(); err != nil {
 		return err
 	}
-	if err := c.Found.Renew(c.ctx()); err != nil { // what follows need not read the metadata
-		return err
-	}
-	if !c.Account.Operator() {
-		return newError(http.StatusForbidden, "AccessDenied", "This request requires root credentials.")
-	}
-	return nil
+	_, err := c.AuthorizeAdmin(c.s.cfg.Directory, action)
+	return err
 }
 
 // onLoopback says that both ends of the connection are on this machine.

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"minikv/internal/buildinfo"
+	"minikv/internal/ops"
 )
 
 func index(c *call) error {
@@ -31,7 +32,7 @@ func metrics(c *call) error {
 		return newError(http.StatusNotFound, "NotFound", "There are no metrics.")
 	}
 	if !c.s.cfg.PublicMetrics && !onLoopback(c.HTTP) {
-		if err := c.operator(); err != nil {
+		if err := c.operatorOr(ops.RightPrometheus); err != nil {
 			return err
 		}
 	}
@@ -49,7 +50,7 @@ func profiles(c *call) error {
 }
 
 func status(c *call) error {
-	if err := c.operator(); err != nil {
+	if err := c.operatorOr(ops.RightServerInfo); err != nil {
 		return err
 	}
 	version, commit := buildinfo.Get()

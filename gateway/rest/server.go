@@ -25,6 +25,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
 	"minikv/internal/errs"
+	"minikv/internal/monitor"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 	"minikv/sigv4"
@@ -97,11 +98,12 @@ type Config struct {
 	accessLog *accesslog.Log // nil: nobody wants lines; see Backend
 	region    string         // in access logs, if it is not Region
 
-	Log         *zap.Logger   // nil: silent
-	Audit       *audit.Log    // nil: none
-	Rates       *rates.Limits // nil: none
-	Requests    *door.Meter   // nil: nobody sees the counts
-	IdleTimeout time.Duration // no byte for this long ends a request; 0: 60 s
+	Log         *zap.Logger       // nil: silent
+	Audit       *audit.Log        // nil: none
+	Rates       *rates.Limits     // nil: none
+	Requests    *door.Meter       // nil: nobody sees the counts
+	Monitor     *monitor.Requests // nil: no live streams
+	IdleTimeout time.Duration     // no byte for this long ends a request; 0: 60 s
 }
 
 // Server answers the native API.
@@ -154,7 +156,7 @@ func New(cfg Config) *Server {
 	}, cfg.Log, s.cfg.Requests).Audit(cfg.Audit)
 	s.pipeline = &request.Pipeline{
 		Name: request.REST, Door: s.port, Callers: s.cfg.Callers, Rates: cfg.Rates,
-		Proxies: cfg.TrustedProxies, Region: cmp.Or(cfg.Region, "us-east-1"),
+		Proxies: cfg.TrustedProxies, Region: cmp.Or(cfg.Region, "us-east-1"), Monitor: cfg.Monitor,
 	}
 	return s
 }

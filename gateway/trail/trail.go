@@ -84,6 +84,17 @@ func (t *Trail) Refused(err error) (iam.Decision, bool) {
 	return d, err != nil && !d.Allowed && d.By != iam.ByNobody
 }
 
+// Refusal returns a decision that refused one of the keys that the request names, or else, if the
+// request was forbidden, the one that refused it.
+func (t *Trail) Refusal(forbidden bool) (_ iam.Action, _ iam.Decision, ok bool) {
+	for _, s := range t.keys {
+		if !s.Allowed {
+			return s.action, s.Decision, true
+		}
+	}
+	return t.said.action, t.said.Decision, forbidden && t.said.action != "" && !t.said.Allowed
+}
+
 // RefusedKey is the rule that refused one of the keys that the request names.
 func (t *Trail) RefusedKey(key object.Key, version string) (iam.Decision, bool) {
 	d := t.keys[name{key, version}].Decision

@@ -132,7 +132,8 @@ type Config struct {
 	VolumeReserve      int64 // free space below which writes are refused; 0: max(1 GiB, 3 %)
 	Ballast            int64
 
-	texts map[string]string // of all settings, by key
+	texts   map[string]string // of all settings, by key
+	sources map[string]string // names of their sources
 }
 
 // Changed lists the settings that old has otherwise, in the order of their table.

@@ -106,7 +106,7 @@ type source struct {
 func (c *Config) apply(sources ...source) error {
 	var all []error
 	c.AnyRegion = !slices.ContainsFunc(sources, func(s source) bool { return s.values.Exists("region") })
-	c.texts = make(map[string]string, len(settings))
+	c.texts, c.sources = make(map[string]string, len(settings)), make(map[string]string, len(settings))
 	for _, s := range settings {
 		value, from, typed := any(s.def), "the defaults", any(nil)
 		for _, src := range sources {
@@ -126,7 +126,7 @@ func (c *Config) apply(sources ...source) error {
 			err = s.set.put(c, t)
 		}
 		if err == nil {
-			c.texts[s.key] = t
+			c.texts[s.key], c.sources[s.key] = t, from
 			continue
 		}
 		shown := fmt.Sprintf("%q", fmt.Sprint(value))

@@ -43,12 +43,18 @@ type JobStartRequest struct {
 	Request   json.RawMessage `json:"request,omitempty"` // the request of that operation
 }
 
-// Check refuses an unknown operation, and a request that the operation would refuse.
+// Check refuses an unknown operation, and a request that the operation would refuse. It
+// normalizes the request.
 func (r *JobStartRequest) Check() error {
 	var names []string
 	for _, op := range backgroundOps {
 		if op.name == r.Operation {
-			return decode(op.name, r.Request, op.request())
+			q := op.request()
+			err := decode(op.name, r.Request, q)
+			if err == nil {
+				r.Request, err = json.Marshal(q) // so that equal requests have equal texts
+			}
+			return err
 		}
 		names = append(names, op.name)
 	}

@@ -2,8 +2,12 @@ package ops
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
+	"unicode"
 
 	"minikv/internal/errs"
 )
@@ -81,27 +85,28 @@ type StreamDropped struct {
 
 // TracedRequest describes a request. It has no header, query string or body.
 type TracedRequest struct {
-	Time       time.Time    `json:"time"`                 // when it began
-	Node       string       `json:"node"`                 // name of the gateway
-	API        string       `json:"api"`                  // s3, rest or console
-	Operation  string       `json:"operation"`            // name of the operation
-	Method     string       `json:"method"`               // HTTP method
-	Path       string       `json:"path,omitempty"`       // URL path, if the request addresses no bucket
-	Bucket     string       `json:"bucket,omitempty"`     // bucket name
-	Key        string       `json:"key,omitempty"`        // object key
-	Caller     string       `json:"caller,omitempty"`     // ARN of the caller, or "anonymous"; absent if it was not authenticated
-	AccessKey  string       `json:"access_key,omitempty"` // the caller's access key ID
-	Client     string       `json:"client"`               // IP address of the client
-	Status     int          `json:"status"`               // HTTP status; 0 if no response was sent
-	Code       string       `json:"code,omitempty"`       // error code
-	Aborted    bool         `json:"aborted,omitempty"`    // whether the response was cut short
-	DurationMs float64      `json:"duration_ms"`          // duration in milliseconds, so far if it is still running
-	BytesIn    int64        `json:"bytes_in"`             // bytes of the request body
-	BytesOut   int64        `json:"bytes_out"`            // bytes of the response body
-	RequestID  string       `json:"request_id"`           // request ID, as in the response and the log
-	TraceID    string       `json:"trace_id,omitempty"`   // OpenTelemetry trace ID
-	Denied     *TraceDenial `json:"denied,omitempty"`     // why authorization failed
-	Recent     bool         `json:"recent,omitempty"`     // whether it ended before the trace began
+	Time        time.Time    `json:"time"`                    // when it began
+	Node        string       `json:"node"`                    // name of the gateway
+	API         string       `json:"api"`                     // s3, rest or console
+	Operation   string       `json:"operation"`               // name of the operation
+	Method      string       `json:"method"`                  // HTTP method
+	Path        string       `json:"path,omitempty"`          // URL path, if the request addresses no bucket
+	Bucket      string       `json:"bucket,omitempty"`        // bucket name
+	Key         string       `json:"key,omitempty"`           // object key
+	Caller      string       `json:"caller,omitempty"`        // ARN of the caller, or "anonymous"; absent if it was not authenticated
+	AccessKey   string       `json:"access_key,omitempty"`    // the caller's access key ID
+	Client      string       `json:"client"`                  // IP address of the client
+	Status      int          `json:"status"`                  // HTTP status; 0 if no response was sent
+	Code        string       `json:"code,omitempty"`          // error code
+	Aborted     bool         `json:"aborted,omitempty"`       // whether the response was cut short
+	DurationMs  float64      `json:"duration_ms"`             // duration in milliseconds, so far if it is still running
+	FirstByteMs float64      `json:"first_byte_ms,omitempty"` // milliseconds until the response began; only on the S3 API
+	BytesIn     int64        `json:"bytes_in"`                // bytes of the request body
+	BytesOut    int64        `json:"bytes_out"`               // bytes of the response body
+	RequestID   string       `json:"request_id"`              // request ID, as in the response and the log
+	TraceID     string       `json:"trace_id,omitempty"`      // OpenTelemetry trace ID
+	Denied      *TraceDenial `json:"denied,omitempty"`        // why authorization failed
+	Recent      bool         `json:"recent,omitempty"`        // whether it ended before the trace began
 }
 
 // TraceDenial is the authorization decision that refused a request.
@@ -109,7 +114,7 @@ type TraceDenial struct {
 	Action    string `json:"action,omitempty"`    // the policy action that was refused
 	By        string `json:"by,omitempty"`        // kind of rule that refused; absent if no policy allows the action
 	Policy    string `json:"policy,omitempty"`    // name of the policy, if it has one
-	Statement string `json:"statement,omitempty"` // Sid or position of the statement
+	Statement string `json:"statement,omitempty"` // Sid of the statement
 	Text      string `json:"text"`                // the decision as a phrase
 }
 
@@ -238,4 +243,33 @@ type NodeLogLevel struct {
 	Level      string     `json:"level"`           // the level in effect
 	Configured string     `json:"configured"`      // the log-level setting
 	Until      *time.Time `json:"until,omitempty"` // when the configured level returns; absent if it is in effect
+}
+
+// CallerName shortens the ARN of a caller to root, the name of a user, or ROLE/SESSION.
+func CallerName(arn string) string {
+	parts := strings.SplitN(arn, ":", 6)
+	resource := parts[len(parts)-1]
+	if session, ok := strings.CutPrefix(resource, "assumed-role/"); ok {
+		return session
+	}
+	return resource[strings.LastIndexByte(resource, '/')+1:]
+}
+
+// Text returns the line without its node, for a terminal: control characters become escapes.
+func (l *LogLine) Text() string {
+	var b strings.Builder
+	b.WriteString(l.Time.Format("2006-01-02T15:04:05.000Z07:00"))
+	for _, part := range []string{fmt.Sprintf("%-5s", strings.ToUpper(l.Level)), l.Logger, l.Message, string(l.Fields)} {
+		if part != "" {
+			b.WriteByte(' ')
+		}
+		for _, r := range part {
+			if unicode.IsPrint(r) {
+				b.WriteRune(r)
+			} else {
+				b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+			}
+		}
+	}
+	return b.String()
 }

@@ -89,7 +89,7 @@ type HistorySeries struct {
 	BytesOut        []*float64      `json:"bytes_out"`        // response body bytes per second
 	UsedBytes       []*float64      `json:"used_bytes"`       // bytes of the volumes' segment files
 	FreeBytes       []*float64      `json:"free_bytes"`       // free bytes of the volumes' file systems
-	Objects         []*float64      `json:"objects"`          // number of objects, as the leader counts them
+	Objects         []*float64      `json:"objects"`          // number of objects
 	ObjectBytes     []*float64      `json:"object_bytes"`     // total size of the objects
 	MissingReplicas []*float64      `json:"missing_replicas"` // replicas waiting for repair
 	RaftLag         []*float64      `json:"raft_lag"`         // log entries that a coordinator has not applied yet; the largest

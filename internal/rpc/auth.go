@@ -18,6 +18,9 @@ import (
 // message of it is read.
 type gate struct{ log *Refusals }
 
+// unknownMethod refuses a method without a row. Callers recognize an older node by this text.
+const unknownMethod = "no one may call this method"
+
 type callerKey struct{}
 
 // Caller is who makes the call that a handler's ctx belongs to.
@@ -57,7 +60,7 @@ func (g gate) decide(ctx context.Context, info *tap.Info) (certs.Identity, error
 	a.guest.Leave()
 	r, ok := rules[info.FullMethodName]
 	if !ok {
-		return a.session.Peer, status.Error(codes.PermissionDenied, "no one may call this method")
+		return a.session.Peer, status.Error(codes.PermissionDenied, unknownMethod)
 	}
 	if !a.session.Peer.Roles.Any(r.roles) {
 		return a.session.Peer, status.Errorf(codes.PermissionDenied, "only %s may call this method", r.roles)

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -37,7 +38,7 @@ func TestServicesAreThoseOfTheProtoFiles(t *testing.T) {
 		}
 	}
 	served := map[string]bool{}
-	for _, d := range []*grpc.ServiceDesc{&volumeDesc, &coordinatorDesc} {
+	for _, d := range []*grpc.ServiceDesc{&volumeDesc, &coordinatorDesc, &nodeDesc} {
 		for _, m := range d.Methods {
 			served["/"+d.ServiceName+"/"+m.MethodName] = true
 		}
@@ -74,6 +75,15 @@ func newGuarded(t *testing.T, ca *testCA) *guarded {
 	g.addr = serve(t, ServerConfig{Security: node(t, ca, "n1", certs.AllRoles)}, func(s *Server) {
 		RegisterVolumes(s, g.vol.local())
 		RegisterCoordinator(s, g.co.local())
+		counted := nodeDesc // the real handlers would wait for a call to relay
+		counted.Methods = slices.Clone(counted.Methods)
+		for i := range counted.Methods {
+			counted.Methods[i].Handler = func(any, context.Context, func(any) error, grpc.UnaryServerInterceptor) (any, error) {
+				g.co.calls.Add(1)
+				return new(coordpb.AnswerReply), nil
+			}
+		}
+		s.grpc.RegisterService(&counted, nil)
 		s.grpc.RegisterService(&grpc.ServiceDesc{ServiceName: rogueService, HandlerType: (*any)(nil), Streams: []grpc.StreamDesc{{
 			StreamName: "Do", ServerStreams: true, ClientStreams: true,
 			Handler: func(any, grpc.ServerStream) error { g.rogue.Add(1); return nil },

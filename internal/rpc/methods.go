@@ -11,6 +11,7 @@ import (
 const (
 	volumeService      = "minikv.volume.v1.Volume"
 	coordinatorService = "minikv.coordinator.v1.Coordinator"
+	nodeService        = "minikv.coordinator.v1.Node"
 
 	methodPrepare = "/" + volumeService + "/Prepare"
 	methodSmall   = "/" + volumeService + "/PrepareSmall"
@@ -39,6 +40,10 @@ const (
 	methodNodes     = "/" + coordinatorService + "/Nodes"
 	methodReport    = "/" + coordinatorService + "/Report"
 	methodAdmin     = "/" + coordinatorService + "/Admin"
+
+	methodAsk    = "/" + nodeService + "/Ask"
+	methodPoll   = "/" + nodeService + "/Poll"
+	methodAnswer = "/" + nodeService + "/Answer"
 )
 
 // rule is what the table says of a method.
@@ -84,6 +89,10 @@ var rules = map[string]rule{
 	methodNodes:     {roles: gateway | volume | coordinator, timeout: 5 * time.Second, idempotent: true},
 	methodReport:    {roles: gateway | volume, timeout: 10 * time.Second, idempotent: true},
 	methodAdmin:     {roles: gateway | coordinator, timeout: 30 * time.Second},
+
+	methodAsk:    {roles: gateway | coordinator, timeout: 10 * time.Second},
+	methodPoll:   {roles: gateway, timeout: pollWait + 10*time.Second},
+	methodAnswer: {roles: gateway, timeout: 10 * time.Second, idempotent: true},
 }
 
 // timeoutUnlisted is the deadline of calls to methods without a row; a server of ours

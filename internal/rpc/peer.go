@@ -255,7 +255,7 @@ func (c *call) done(r remote, err error, stale bool) {
 	}
 	c.p.circuit.done(o)
 	c.cancel()
-	if c.p.observe != nil {
+	if c.p.observe != nil && c.method != methodPoll { // its duration is idle time
 		c.p.observe(c.p.addr, c.method, time.Since(c.began), err, tracing.RefOf(c.ctx).TraceID())
 	}
 }

@@ -24,6 +24,223 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type NodeCall struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`        // name of the target; empty: whoever receives the call
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`        // of the call
+	Body          []byte                 `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`        // JSON
+	Relayed       bool                   `protobuf:"varint,4,opt,name=relayed,proto3" json:"relayed,omitempty"` // the receiver is a coordinator that the target polls
+	Id            uint64                 `protobuf:"varint,5,opt,name=id,proto3" json:"id,omitempty"`           // set by Poll
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeCall) Reset() {
+	*x = NodeCall{}
+	mi := &file_coordinator_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeCall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeCall) ProtoMessage() {}
+
+func (x *NodeCall) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeCall.ProtoReflect.Descriptor instead.
+func (*NodeCall) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *NodeCall) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeCall) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NodeCall) GetBody() []byte {
+	if x != nil {
+		return x.Body
+	}
+	return nil
+}
+
+func (x *NodeCall) GetRelayed() bool {
+	if x != nil {
+		return x.Relayed
+	}
+	return false
+}
+
+func (x *NodeCall) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+type NodeAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Body  []byte                 `protobuf:"bytes,1,opt,name=body,proto3" json:"body,omitempty"` // JSON
+	// Only for Answer:
+	Id            uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	ErrorKind     uint32 `protobuf:"varint,3,opt,name=error_kind,json=errorKind,proto3" json:"error_kind,omitempty"` // an errs.Kind
+	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`                           // empty: the call succeeded
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeAnswer) Reset() {
+	*x = NodeAnswer{}
+	mi := &file_coordinator_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeAnswer) ProtoMessage() {}
+
+func (x *NodeAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeAnswer.ProtoReflect.Descriptor instead.
+func (*NodeAnswer) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *NodeAnswer) GetBody() []byte {
+	if x != nil {
+		return x.Body
+	}
+	return nil
+}
+
+func (x *NodeAnswer) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *NodeAnswer) GetErrorKind() uint32 {
+	if x != nil {
+		return x.ErrorKind
+	}
+	return 0
+}
+
+func (x *NodeAnswer) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+type PollRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PollRequest) Reset() {
+	*x = PollRequest{}
+	mi := &file_coordinator_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PollRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PollRequest) ProtoMessage() {}
+
+func (x *PollRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PollRequest.ProtoReflect.Descriptor instead.
+func (*PollRequest) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{2}
+}
+
+type AnswerReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnswerReply) Reset() {
+	*x = AnswerReply{}
+	mi := &file_coordinator_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnswerReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnswerReply) ProtoMessage() {}
+
+func (x *AnswerReply) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnswerReply.ProtoReflect.Descriptor instead.
+func (*AnswerReply) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{3}
+}
+
 type ProposeSomeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Commands      []*metapb.Command      `protobuf:"bytes,1,rep,name=commands,proto3" json:"commands,omitempty"`
@@ -34,7 +251,7 @@ type ProposeSomeRequest struct {
 
 func (x *ProposeSomeRequest) Reset() {
 	*x = ProposeSomeRequest{}
-	mi := &file_coordinator_proto_msgTypes[0]
+	mi := &file_coordinator_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -46,7 +263,7 @@ func (x *ProposeSomeRequest) String() string {
 func (*ProposeSomeRequest) ProtoMessage() {}
 
 func (x *ProposeSomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[0]
+	mi := &file_coordinator_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -59,7 +276,7 @@ func (x *ProposeSomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeSomeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeSomeRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{0}
+	return file_coordinator_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ProposeSomeRequest) GetCommands() []*metapb.Command {
@@ -87,7 +304,7 @@ type ProposeSomeReply struct {
 
 func (x *ProposeSomeReply) Reset() {
 	*x = ProposeSomeReply{}
-	mi := &file_coordinator_proto_msgTypes[1]
+	mi := &file_coordinator_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -99,7 +316,7 @@ func (x *ProposeSomeReply) String() string {
 func (*ProposeSomeReply) ProtoMessage() {}
 
 func (x *ProposeSomeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[1]
+	mi := &file_coordinator_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -112,7 +329,7 @@ func (x *ProposeSomeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeSomeReply.ProtoReflect.Descriptor instead.
 func (*ProposeSomeReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{1}
+	return file_coordinator_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ProposeSomeReply) GetResults() []*metapb.Result {
@@ -132,7 +349,7 @@ type ReadSomeRequest struct {
 
 func (x *ReadSomeRequest) Reset() {
 	*x = ReadSomeRequest{}
-	mi := &file_coordinator_proto_msgTypes[2]
+	mi := &file_coordinator_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -144,7 +361,7 @@ func (x *ReadSomeRequest) String() string {
 func (*ReadSomeRequest) ProtoMessage() {}
 
 func (x *ReadSomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[2]
+	mi := &file_coordinator_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -157,7 +374,7 @@ func (x *ReadSomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSomeRequest.ProtoReflect.Descriptor instead.
 func (*ReadSomeRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{2}
+	return file_coordinator_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReadSomeRequest) GetQueries() []*metapb.Query {
@@ -183,7 +400,7 @@ type ReadSomeReply struct {
 
 func (x *ReadSomeReply) Reset() {
 	*x = ReadSomeReply{}
-	mi := &file_coordinator_proto_msgTypes[3]
+	mi := &file_coordinator_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -195,7 +412,7 @@ func (x *ReadSomeReply) String() string {
 func (*ReadSomeReply) ProtoMessage() {}
 
 func (x *ReadSomeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[3]
+	mi := &file_coordinator_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -208,7 +425,7 @@ func (x *ReadSomeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSomeReply.ProtoReflect.Descriptor instead.
 func (*ReadSomeReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{3}
+	return file_coordinator_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReadSomeReply) GetAnswers() []*metapb.Answer {
@@ -226,7 +443,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_coordinator_proto_msgTypes[4]
+	mi := &file_coordinator_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -238,7 +455,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[4]
+	mi := &file_coordinator_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -251,7 +468,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{4}
+	return file_coordinator_proto_rawDescGZIP(), []int{8}
 }
 
 type StatusReply struct {
@@ -277,23 +494,25 @@ type StatusReply struct {
 	// Of the leader: commands that wait to be put into an entry, those in entries that are
 	// not decided yet, and since the start those that ended without anyone knowing whether
 	// they will take effect.
-	ProposalsQueued   uint64    `protobuf:"varint,30,opt,name=proposals_queued,json=proposalsQueued,proto3" json:"proposals_queued,omitempty"`
-	ProposalsInFlight uint64    `protobuf:"varint,31,opt,name=proposals_in_flight,json=proposalsInFlight,proto3" json:"proposals_in_flight,omitempty"`
-	ProposalsUnknown  uint64    `protobuf:"varint,32,opt,name=proposals_unknown,json=proposalsUnknown,proto3" json:"proposals_unknown,omitempty"`
-	Waiting           string    `protobuf:"bytes,33,opt,name=waiting,proto3" json:"waiting,omitempty"`                                // why there is no cluster yet, for people; empty: there is one, or this coordinator does not lead
-	KeptFrom          uint64    `protobuf:"varint,35,opt,name=kept_from,json=keptFrom,proto3" json:"kept_from,omitempty"`             // from this entry on it has committed ones that the leader lacks; 0: none
-	LostEntries       uint64    `protobuf:"varint,36,opt,name=lost_entries,json=lostEntries,proto3" json:"lost_entries,omitempty"`    // of the leader: so many decided ones, of which a node had heard, were gone; 0: none that it knows
-	Digests           []*Digest `protobuf:"bytes,34,rep,name=digests,proto3" json:"digests,omitempty"`                                // of its metadata, the newest first; none: it was not compared since its start, or is of an older version
-	SpaceLacking      uint64    `protobuf:"varint,60,opt,name=space_lacking,json=spaceLacking,proto3" json:"space_lacking,omitempty"` // bytes that must become free on its disk before it takes writes; 0: it does
-	Held              *Held     `protobuf:"bytes,61,opt,name=held,proto3" json:"held,omitempty"`                                      // of the leader
-	ClockWarning      string    `protobuf:"bytes,80,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`  // of the leader: why it does not go by its wall clock, for people; empty: it does
+	ProposalsQueued   uint64       `protobuf:"varint,30,opt,name=proposals_queued,json=proposalsQueued,proto3" json:"proposals_queued,omitempty"`
+	ProposalsInFlight uint64       `protobuf:"varint,31,opt,name=proposals_in_flight,json=proposalsInFlight,proto3" json:"proposals_in_flight,omitempty"`
+	ProposalsUnknown  uint64       `protobuf:"varint,32,opt,name=proposals_unknown,json=proposalsUnknown,proto3" json:"proposals_unknown,omitempty"`
+	Waiting           string       `protobuf:"bytes,33,opt,name=waiting,proto3" json:"waiting,omitempty"`                                // why there is no cluster yet, for people; empty: there is one, or this coordinator does not lead
+	KeptFrom          uint64       `protobuf:"varint,35,opt,name=kept_from,json=keptFrom,proto3" json:"kept_from,omitempty"`             // from this entry on it has committed ones that the leader lacks; 0: none
+	LostEntries       uint64       `protobuf:"varint,36,opt,name=lost_entries,json=lostEntries,proto3" json:"lost_entries,omitempty"`    // of the leader: so many decided ones, of which a node had heard, were gone; 0: none that it knows
+	Digests           []*Digest    `protobuf:"bytes,34,rep,name=digests,proto3" json:"digests,omitempty"`                                // of its metadata, the newest first; none: it was not compared since its start, or is of an older version
+	SpaceLacking      uint64       `protobuf:"varint,60,opt,name=space_lacking,json=spaceLacking,proto3" json:"space_lacking,omitempty"` // bytes that must become free on its disk before it takes writes; 0: it does
+	Held              *Held        `protobuf:"bytes,61,opt,name=held,proto3" json:"held,omitempty"`                                      // of the leader
+	ClockWarning      string       `protobuf:"bytes,80,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`  // of the leader: why it does not go by its wall clock, for people; empty: it does
+	Relays            bool         `protobuf:"varint,100,opt,name=relays,proto3" json:"relays,omitempty"`                                // it serves Node.Poll
+	Relayed           []*KnownNode `protobuf:"bytes,101,rep,name=relayed,proto3" json:"relayed,omitempty"`                               // the gateways that have polled recently: name and silent_ms
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_coordinator_proto_msgTypes[5]
+	mi := &file_coordinator_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -305,7 +524,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[5]
+	mi := &file_coordinator_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -318,7 +537,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{5}
+	return file_coordinator_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StatusReply) GetNode() string {
@@ -517,6 +736,20 @@ func (x *StatusReply) GetClockWarning() string {
 	return ""
 }
 
+func (x *StatusReply) GetRelays() bool {
+	if x != nil {
+		return x.Relays
+	}
+	return false
+}
+
+func (x *StatusReply) GetRelayed() []*KnownNode {
+	if x != nil {
+		return x.Relayed
+	}
+	return nil
+}
+
 // Digest stands for a coordinator's metadata as they were after an entry.
 type Digest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -528,7 +761,7 @@ type Digest struct {
 
 func (x *Digest) Reset() {
 	*x = Digest{}
-	mi := &file_coordinator_proto_msgTypes[6]
+	mi := &file_coordinator_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -540,7 +773,7 @@ func (x *Digest) String() string {
 func (*Digest) ProtoMessage() {}
 
 func (x *Digest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[6]
+	mi := &file_coordinator_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -553,7 +786,7 @@ func (x *Digest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digest.ProtoReflect.Descriptor instead.
 func (*Digest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{6}
+	return file_coordinator_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Digest) GetIndex() uint64 {
@@ -584,7 +817,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_coordinator_proto_msgTypes[7]
+	mi := &file_coordinator_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -596,7 +829,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[7]
+	mi := &file_coordinator_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -609,7 +842,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{7}
+	return file_coordinator_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Held) GetDeletedBytes() uint64 {
@@ -660,7 +893,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_coordinator_proto_msgTypes[8]
+	mi := &file_coordinator_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +905,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[8]
+	mi := &file_coordinator_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +918,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{8}
+	return file_coordinator_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Server) GetIncarnation() string {
@@ -726,7 +959,7 @@ type ConfirmRequest struct {
 
 func (x *ConfirmRequest) Reset() {
 	*x = ConfirmRequest{}
-	mi := &file_coordinator_proto_msgTypes[9]
+	mi := &file_coordinator_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -738,7 +971,7 @@ func (x *ConfirmRequest) String() string {
 func (*ConfirmRequest) ProtoMessage() {}
 
 func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[9]
+	mi := &file_coordinator_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -751,7 +984,7 @@ func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{9}
+	return file_coordinator_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ConfirmRequest) GetIncarnation() string {
@@ -776,7 +1009,7 @@ type ConfirmReply struct {
 
 func (x *ConfirmReply) Reset() {
 	*x = ConfirmReply{}
-	mi := &file_coordinator_proto_msgTypes[10]
+	mi := &file_coordinator_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -788,7 +1021,7 @@ func (x *ConfirmReply) String() string {
 func (*ConfirmReply) ProtoMessage() {}
 
 func (x *ConfirmReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[10]
+	mi := &file_coordinator_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -801,7 +1034,7 @@ func (x *ConfirmReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmReply.ProtoReflect.Descriptor instead.
 func (*ConfirmReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{10}
+	return file_coordinator_proto_rawDescGZIP(), []int{14}
 }
 
 // NodeVolume is a volume of a node.
@@ -826,7 +1059,7 @@ type NodeVolume struct {
 
 func (x *NodeVolume) Reset() {
 	*x = NodeVolume{}
-	mi := &file_coordinator_proto_msgTypes[11]
+	mi := &file_coordinator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +1071,7 @@ func (x *NodeVolume) String() string {
 func (*NodeVolume) ProtoMessage() {}
 
 func (x *NodeVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[11]
+	mi := &file_coordinator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +1084,7 @@ func (x *NodeVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVolume.ProtoReflect.Descriptor instead.
 func (*NodeVolume) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *NodeVolume) GetIncarnation() []byte {
@@ -963,7 +1196,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_coordinator_proto_msgTypes[12]
+	mi := &file_coordinator_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -975,7 +1208,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[12]
+	mi := &file_coordinator_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -988,7 +1221,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JoinRequest) GetNode() string {
@@ -1089,7 +1322,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_coordinator_proto_msgTypes[13]
+	mi := &file_coordinator_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1334,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[13]
+	mi := &file_coordinator_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1347,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NodeInfo) GetId() []byte {
@@ -1248,7 +1481,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_coordinator_proto_msgTypes[14]
+	mi := &file_coordinator_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1260,7 +1493,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[14]
+	mi := &file_coordinator_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1273,7 +1506,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Certificate) GetFile() string {
@@ -1309,7 +1542,7 @@ type Fingerprint struct {
 
 func (x *Fingerprint) Reset() {
 	*x = Fingerprint{}
-	mi := &file_coordinator_proto_msgTypes[15]
+	mi := &file_coordinator_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1321,7 +1554,7 @@ func (x *Fingerprint) String() string {
 func (*Fingerprint) ProtoMessage() {}
 
 func (x *Fingerprint) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[15]
+	mi := &file_coordinator_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1334,7 +1567,7 @@ func (x *Fingerprint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fingerprint.ProtoReflect.Descriptor instead.
 func (*Fingerprint) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Fingerprint) GetSetting() string {
@@ -1362,7 +1595,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_coordinator_proto_msgTypes[16]
+	mi := &file_coordinator_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1374,7 +1607,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[16]
+	mi := &file_coordinator_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1387,7 +1620,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Difference) GetSetting() string {
@@ -1413,7 +1646,7 @@ type NodeGroup struct {
 
 func (x *NodeGroup) Reset() {
 	*x = NodeGroup{}
-	mi := &file_coordinator_proto_msgTypes[17]
+	mi := &file_coordinator_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1658,7 @@ func (x *NodeGroup) String() string {
 func (*NodeGroup) ProtoMessage() {}
 
 func (x *NodeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[17]
+	mi := &file_coordinator_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1671,7 @@ func (x *NodeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeGroup.ProtoReflect.Descriptor instead.
 func (*NodeGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NodeGroup) GetNodes() []string {
@@ -1456,7 +1689,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_coordinator_proto_msgTypes[18]
+	mi := &file_coordinator_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1701,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[18]
+	mi := &file_coordinator_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1714,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_proto_rawDescGZIP(), []int{22}
 }
 
 type NodesReply struct {
@@ -1495,7 +1728,7 @@ type NodesReply struct {
 
 func (x *NodesReply) Reset() {
 	*x = NodesReply{}
-	mi := &file_coordinator_proto_msgTypes[19]
+	mi := &file_coordinator_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +1740,7 @@ func (x *NodesReply) String() string {
 func (*NodesReply) ProtoMessage() {}
 
 func (x *NodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[19]
+	mi := &file_coordinator_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +1753,7 @@ func (x *NodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesReply.ProtoReflect.Descriptor instead.
 func (*NodesReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NodesReply) GetNodes() []*KnownNode {
@@ -1562,7 +1795,7 @@ type KnownNode struct {
 
 func (x *KnownNode) Reset() {
 	*x = KnownNode{}
-	mi := &file_coordinator_proto_msgTypes[20]
+	mi := &file_coordinator_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1574,7 +1807,7 @@ func (x *KnownNode) String() string {
 func (*KnownNode) ProtoMessage() {}
 
 func (x *KnownNode) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[20]
+	mi := &file_coordinator_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1587,7 +1820,7 @@ func (x *KnownNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownNode.ProtoReflect.Descriptor instead.
 func (*KnownNode) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KnownNode) GetNode() string {
@@ -1665,7 +1898,7 @@ type Copies struct {
 
 func (x *Copies) Reset() {
 	*x = Copies{}
-	mi := &file_coordinator_proto_msgTypes[21]
+	mi := &file_coordinator_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1677,7 +1910,7 @@ func (x *Copies) String() string {
 func (*Copies) ProtoMessage() {}
 
 func (x *Copies) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[21]
+	mi := &file_coordinator_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1690,7 +1923,7 @@ func (x *Copies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copies.ProtoReflect.Descriptor instead.
 func (*Copies) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Copies) GetFirst() string {
@@ -1730,7 +1963,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_coordinator_proto_msgTypes[22]
+	mi := &file_coordinator_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1742,7 +1975,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[22]
+	mi := &file_coordinator_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1755,7 +1988,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JoinReply) GetCluster() string {
@@ -1876,7 +2109,7 @@ type Reader struct {
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_coordinator_proto_msgTypes[23]
+	mi := &file_coordinator_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2121,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[23]
+	mi := &file_coordinator_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2134,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Reader) GetNode() string {
@@ -1942,7 +2175,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_coordinator_proto_msgTypes[24]
+	mi := &file_coordinator_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2187,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[24]
+	mi := &file_coordinator_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2200,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HeartbeatRequest) GetNode() string {
@@ -1996,7 +2229,7 @@ type HeartbeatReply struct {
 
 func (x *HeartbeatReply) Reset() {
 	*x = HeartbeatReply{}
-	mi := &file_coordinator_proto_msgTypes[25]
+	mi := &file_coordinator_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2241,7 @@ func (x *HeartbeatReply) String() string {
 func (*HeartbeatReply) ProtoMessage() {}
 
 func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[25]
+	mi := &file_coordinator_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2254,7 @@ func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatReply.ProtoReflect.Descriptor instead.
 func (*HeartbeatReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *HeartbeatReply) GetEpoch() uint64 {
@@ -2065,7 +2298,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_coordinator_proto_msgTypes[26]
+	mi := &file_coordinator_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2077,7 +2310,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[26]
+	mi := &file_coordinator_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2090,7 +2323,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReportRequest) GetSuspects() []*Suspect {
@@ -2133,7 +2366,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_coordinator_proto_msgTypes[27]
+	mi := &file_coordinator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2145,7 +2378,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[27]
+	mi := &file_coordinator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2158,7 +2391,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Suspect) GetBlob() []byte {
@@ -2191,7 +2424,7 @@ type ReportReply struct {
 
 func (x *ReportReply) Reset() {
 	*x = ReportReply{}
-	mi := &file_coordinator_proto_msgTypes[28]
+	mi := &file_coordinator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2203,7 +2436,7 @@ func (x *ReportReply) String() string {
 func (*ReportReply) ProtoMessage() {}
 
 func (x *ReportReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[28]
+	mi := &file_coordinator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2216,7 +2449,7 @@ func (x *ReportReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReply.ProtoReflect.Descriptor instead.
 func (*ReportReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReportReply) GetTaken() uint32 {
@@ -2236,7 +2469,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_coordinator_proto_msgTypes[29]
+	mi := &file_coordinator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2248,7 +2481,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[29]
+	mi := &file_coordinator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2261,7 +2494,7 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AdminRequest) GetOperation() string {
@@ -2294,7 +2527,7 @@ type AdminReply struct {
 
 func (x *AdminReply) Reset() {
 	*x = AdminReply{}
-	mi := &file_coordinator_proto_msgTypes[30]
+	mi := &file_coordinator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2306,7 +2539,7 @@ func (x *AdminReply) String() string {
 func (*AdminReply) ProtoMessage() {}
 
 func (x *AdminReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[30]
+	mi := &file_coordinator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2319,7 +2552,7 @@ func (x *AdminReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminReply.ProtoReflect.Descriptor instead.
 func (*AdminReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AdminReply) GetStep() isAdminReply_Step {
@@ -2383,7 +2616,22 @@ var File_coordinator_proto protoreflect.FileDescriptor
 const file_coordinator_proto_rawDesc = "" +
 	"\n" +
 	"\x11coordinator.proto\x12\x15minikv.coordinator.v1\x1a\n" +
-	"meta.proto\"a\n" +
+	"meta.proto\"p\n" +
+	"\bNodeCall\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\x12\x18\n" +
+	"\arelayed\x18\x04 \x01(\bR\arelayed\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\x04R\x02id\"e\n" +
+	"\n" +
+	"NodeAnswer\x12\x12\n" +
+	"\x04body\x18\x01 \x01(\fR\x04body\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1d\n" +
+	"\n" +
+	"error_kind\x18\x03 \x01(\rR\terrorKind\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"\r\n" +
+	"\vPollRequest\"\r\n" +
+	"\vAnswerReply\"a\n" +
 	"\x12ProposeSomeRequest\x123\n" +
 	"\bcommands\x18\x01 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\x12\x16\n" +
 	"\x06traces\x18n \x01(\fR\x06traces\"D\n" +
@@ -2394,7 +2642,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06traces\x18n \x01(\fR\x06traces\"A\n" +
 	"\rReadSomeReply\x120\n" +
 	"\aanswers\x18\x01 \x03(\v2\x16.minikv.meta.v1.AnswerR\aanswers\"\x0f\n" +
-	"\rStatusRequest\"\xc7\a\n" +
+	"\rStatusRequest\"\x9b\b\n" +
 	"\vStatusReply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x14\n" +
@@ -2425,7 +2673,9 @@ const file_coordinator_proto_rawDesc = "" +
 	"\adigests\x18\" \x03(\v2\x1d.minikv.coordinator.v1.DigestR\adigests\x12#\n" +
 	"\rspace_lacking\x18< \x01(\x04R\fspaceLacking\x12/\n" +
 	"\x04held\x18= \x01(\v2\x1b.minikv.coordinator.v1.HeldR\x04held\x12#\n" +
-	"\rclock_warning\x18P \x01(\tR\fclockWarning\"2\n" +
+	"\rclock_warning\x18P \x01(\tR\fclockWarning\x12\x16\n" +
+	"\x06relays\x18d \x01(\bR\x06relays\x12:\n" +
+	"\arelayed\x18e \x03(\v2 .minikv.coordinator.v1.KnownNodeR\arelayed\"2\n" +
 	"\x06Digest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xb2\x01\n" +
@@ -2591,7 +2841,11 @@ const file_coordinator_proto_rawDesc = "" +
 	"\tHeartbeat\x12'.minikv.coordinator.v1.HeartbeatRequest\x1a%.minikv.coordinator.v1.HeartbeatReply\x12O\n" +
 	"\x05Nodes\x12#.minikv.coordinator.v1.NodesRequest\x1a!.minikv.coordinator.v1.NodesReply\x12R\n" +
 	"\x06Report\x12$.minikv.coordinator.v1.ReportRequest\x1a\".minikv.coordinator.v1.ReportReply\x12Q\n" +
-	"\x05Admin\x12#.minikv.coordinator.v1.AdminRequest\x1a!.minikv.coordinator.v1.AdminReply0\x01B\x16Z\x14minikv/proto/coordpbb\x06proto3"
+	"\x05Admin\x12#.minikv.coordinator.v1.AdminRequest\x1a!.minikv.coordinator.v1.AdminReply0\x012\xef\x01\n" +
+	"\x04Node\x12I\n" +
+	"\x03Ask\x12\x1f.minikv.coordinator.v1.NodeCall\x1a!.minikv.coordinator.v1.NodeAnswer\x12K\n" +
+	"\x04Poll\x12\".minikv.coordinator.v1.PollRequest\x1a\x1f.minikv.coordinator.v1.NodeCall\x12O\n" +
+	"\x06Answer\x12!.minikv.coordinator.v1.NodeAnswer\x1a\".minikv.coordinator.v1.AnswerReplyB\x16Z\x14minikv/proto/coordpbb\x06proto3"
 
 var (
 	file_coordinator_proto_rawDescOnce sync.Once
@@ -2605,98 +2859,109 @@ func file_coordinator_proto_rawDescGZIP() []byte {
 	return file_coordinator_proto_rawDescData
 }
 
-var file_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_coordinator_proto_goTypes = []any{
-	(*ProposeSomeRequest)(nil),     // 0: minikv.coordinator.v1.ProposeSomeRequest
-	(*ProposeSomeReply)(nil),       // 1: minikv.coordinator.v1.ProposeSomeReply
-	(*ReadSomeRequest)(nil),        // 2: minikv.coordinator.v1.ReadSomeRequest
-	(*ReadSomeReply)(nil),          // 3: minikv.coordinator.v1.ReadSomeReply
-	(*StatusRequest)(nil),          // 4: minikv.coordinator.v1.StatusRequest
-	(*StatusReply)(nil),            // 5: minikv.coordinator.v1.StatusReply
-	(*Digest)(nil),                 // 6: minikv.coordinator.v1.Digest
-	(*Held)(nil),                   // 7: minikv.coordinator.v1.Held
-	(*Server)(nil),                 // 8: minikv.coordinator.v1.Server
-	(*ConfirmRequest)(nil),         // 9: minikv.coordinator.v1.ConfirmRequest
-	(*ConfirmReply)(nil),           // 10: minikv.coordinator.v1.ConfirmReply
-	(*NodeVolume)(nil),             // 11: minikv.coordinator.v1.NodeVolume
-	(*JoinRequest)(nil),            // 12: minikv.coordinator.v1.JoinRequest
-	(*NodeInfo)(nil),               // 13: minikv.coordinator.v1.NodeInfo
-	(*Certificate)(nil),            // 14: minikv.coordinator.v1.Certificate
-	(*Fingerprint)(nil),            // 15: minikv.coordinator.v1.Fingerprint
-	(*Difference)(nil),             // 16: minikv.coordinator.v1.Difference
-	(*NodeGroup)(nil),              // 17: minikv.coordinator.v1.NodeGroup
-	(*NodesRequest)(nil),           // 18: minikv.coordinator.v1.NodesRequest
-	(*NodesReply)(nil),             // 19: minikv.coordinator.v1.NodesReply
-	(*KnownNode)(nil),              // 20: minikv.coordinator.v1.KnownNode
-	(*Copies)(nil),                 // 21: minikv.coordinator.v1.Copies
-	(*JoinReply)(nil),              // 22: minikv.coordinator.v1.JoinReply
-	(*Reader)(nil),                 // 23: minikv.coordinator.v1.Reader
-	(*HeartbeatRequest)(nil),       // 24: minikv.coordinator.v1.HeartbeatRequest
-	(*HeartbeatReply)(nil),         // 25: minikv.coordinator.v1.HeartbeatReply
-	(*ReportRequest)(nil),          // 26: minikv.coordinator.v1.ReportRequest
-	(*Suspect)(nil),                // 27: minikv.coordinator.v1.Suspect
-	(*ReportReply)(nil),            // 28: minikv.coordinator.v1.ReportReply
-	(*AdminRequest)(nil),           // 29: minikv.coordinator.v1.AdminRequest
-	(*AdminReply)(nil),             // 30: minikv.coordinator.v1.AdminReply
-	(*metapb.Command)(nil),         // 31: minikv.meta.v1.Command
-	(*metapb.Result)(nil),          // 32: minikv.meta.v1.Result
-	(*metapb.Query)(nil),           // 33: minikv.meta.v1.Query
-	(*metapb.Answer)(nil),          // 34: minikv.meta.v1.Answer
-	(*metapb.RunStatesQuery)(nil),  // 35: minikv.meta.v1.RunStatesQuery
-	(*metapb.RunStatesAnswer)(nil), // 36: minikv.meta.v1.RunStatesAnswer
+	(*NodeCall)(nil),               // 0: minikv.coordinator.v1.NodeCall
+	(*NodeAnswer)(nil),             // 1: minikv.coordinator.v1.NodeAnswer
+	(*PollRequest)(nil),            // 2: minikv.coordinator.v1.PollRequest
+	(*AnswerReply)(nil),            // 3: minikv.coordinator.v1.AnswerReply
+	(*ProposeSomeRequest)(nil),     // 4: minikv.coordinator.v1.ProposeSomeRequest
+	(*ProposeSomeReply)(nil),       // 5: minikv.coordinator.v1.ProposeSomeReply
+	(*ReadSomeRequest)(nil),        // 6: minikv.coordinator.v1.ReadSomeRequest
+	(*ReadSomeReply)(nil),          // 7: minikv.coordinator.v1.ReadSomeReply
+	(*StatusRequest)(nil),          // 8: minikv.coordinator.v1.StatusRequest
+	(*StatusReply)(nil),            // 9: minikv.coordinator.v1.StatusReply
+	(*Digest)(nil),                 // 10: minikv.coordinator.v1.Digest
+	(*Held)(nil),                   // 11: minikv.coordinator.v1.Held
+	(*Server)(nil),                 // 12: minikv.coordinator.v1.Server
+	(*ConfirmRequest)(nil),         // 13: minikv.coordinator.v1.ConfirmRequest
+	(*ConfirmReply)(nil),           // 14: minikv.coordinator.v1.ConfirmReply
+	(*NodeVolume)(nil),             // 15: minikv.coordinator.v1.NodeVolume
+	(*JoinRequest)(nil),            // 16: minikv.coordinator.v1.JoinRequest
+	(*NodeInfo)(nil),               // 17: minikv.coordinator.v1.NodeInfo
+	(*Certificate)(nil),            // 18: minikv.coordinator.v1.Certificate
+	(*Fingerprint)(nil),            // 19: minikv.coordinator.v1.Fingerprint
+	(*Difference)(nil),             // 20: minikv.coordinator.v1.Difference
+	(*NodeGroup)(nil),              // 21: minikv.coordinator.v1.NodeGroup
+	(*NodesRequest)(nil),           // 22: minikv.coordinator.v1.NodesRequest
+	(*NodesReply)(nil),             // 23: minikv.coordinator.v1.NodesReply
+	(*KnownNode)(nil),              // 24: minikv.coordinator.v1.KnownNode
+	(*Copies)(nil),                 // 25: minikv.coordinator.v1.Copies
+	(*JoinReply)(nil),              // 26: minikv.coordinator.v1.JoinReply
+	(*Reader)(nil),                 // 27: minikv.coordinator.v1.Reader
+	(*HeartbeatRequest)(nil),       // 28: minikv.coordinator.v1.HeartbeatRequest
+	(*HeartbeatReply)(nil),         // 29: minikv.coordinator.v1.HeartbeatReply
+	(*ReportRequest)(nil),          // 30: minikv.coordinator.v1.ReportRequest
+	(*Suspect)(nil),                // 31: minikv.coordinator.v1.Suspect
+	(*ReportReply)(nil),            // 32: minikv.coordinator.v1.ReportReply
+	(*AdminRequest)(nil),           // 33: minikv.coordinator.v1.AdminRequest
+	(*AdminReply)(nil),             // 34: minikv.coordinator.v1.AdminReply
+	(*metapb.Command)(nil),         // 35: minikv.meta.v1.Command
+	(*metapb.Result)(nil),          // 36: minikv.meta.v1.Result
+	(*metapb.Query)(nil),           // 37: minikv.meta.v1.Query
+	(*metapb.Answer)(nil),          // 38: minikv.meta.v1.Answer
+	(*metapb.RunStatesQuery)(nil),  // 39: minikv.meta.v1.RunStatesQuery
+	(*metapb.RunStatesAnswer)(nil), // 40: minikv.meta.v1.RunStatesAnswer
 }
 var file_coordinator_proto_depIdxs = []int32{
-	31, // 0: minikv.coordinator.v1.ProposeSomeRequest.commands:type_name -> minikv.meta.v1.Command
-	32, // 1: minikv.coordinator.v1.ProposeSomeReply.results:type_name -> minikv.meta.v1.Result
-	33, // 2: minikv.coordinator.v1.ReadSomeRequest.queries:type_name -> minikv.meta.v1.Query
-	34, // 3: minikv.coordinator.v1.ReadSomeReply.answers:type_name -> minikv.meta.v1.Answer
-	8,  // 4: minikv.coordinator.v1.StatusReply.servers:type_name -> minikv.coordinator.v1.Server
-	6,  // 5: minikv.coordinator.v1.StatusReply.digests:type_name -> minikv.coordinator.v1.Digest
-	7,  // 6: minikv.coordinator.v1.StatusReply.held:type_name -> minikv.coordinator.v1.Held
-	11, // 7: minikv.coordinator.v1.JoinRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	13, // 8: minikv.coordinator.v1.JoinRequest.info:type_name -> minikv.coordinator.v1.NodeInfo
-	15, // 9: minikv.coordinator.v1.NodeInfo.settings:type_name -> minikv.coordinator.v1.Fingerprint
-	14, // 10: minikv.coordinator.v1.NodeInfo.certificates:type_name -> minikv.coordinator.v1.Certificate
-	17, // 11: minikv.coordinator.v1.Difference.groups:type_name -> minikv.coordinator.v1.NodeGroup
-	20, // 12: minikv.coordinator.v1.NodesReply.nodes:type_name -> minikv.coordinator.v1.KnownNode
-	16, // 13: minikv.coordinator.v1.NodesReply.differences:type_name -> minikv.coordinator.v1.Difference
-	21, // 14: minikv.coordinator.v1.NodesReply.copies:type_name -> minikv.coordinator.v1.Copies
-	13, // 15: minikv.coordinator.v1.KnownNode.info:type_name -> minikv.coordinator.v1.NodeInfo
-	11, // 16: minikv.coordinator.v1.JoinReply.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	16, // 17: minikv.coordinator.v1.JoinReply.differences:type_name -> minikv.coordinator.v1.Difference
-	7,  // 18: minikv.coordinator.v1.JoinReply.held:type_name -> minikv.coordinator.v1.Held
-	23, // 19: minikv.coordinator.v1.JoinReply.readers:type_name -> minikv.coordinator.v1.Reader
-	11, // 20: minikv.coordinator.v1.HeartbeatRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	27, // 21: minikv.coordinator.v1.ReportRequest.suspects:type_name -> minikv.coordinator.v1.Suspect
-	31, // 22: minikv.coordinator.v1.Coordinator.Propose:input_type -> minikv.meta.v1.Command
-	0,  // 23: minikv.coordinator.v1.Coordinator.ProposeSome:input_type -> minikv.coordinator.v1.ProposeSomeRequest
-	33, // 24: minikv.coordinator.v1.Coordinator.Read:input_type -> minikv.meta.v1.Query
-	2,  // 25: minikv.coordinator.v1.Coordinator.ReadSome:input_type -> minikv.coordinator.v1.ReadSomeRequest
-	35, // 26: minikv.coordinator.v1.Coordinator.RunStates:input_type -> minikv.meta.v1.RunStatesQuery
-	4,  // 27: minikv.coordinator.v1.Coordinator.Status:input_type -> minikv.coordinator.v1.StatusRequest
-	9,  // 28: minikv.coordinator.v1.Coordinator.Confirm:input_type -> minikv.coordinator.v1.ConfirmRequest
-	12, // 29: minikv.coordinator.v1.Coordinator.Join:input_type -> minikv.coordinator.v1.JoinRequest
-	24, // 30: minikv.coordinator.v1.Coordinator.Heartbeat:input_type -> minikv.coordinator.v1.HeartbeatRequest
-	18, // 31: minikv.coordinator.v1.Coordinator.Nodes:input_type -> minikv.coordinator.v1.NodesRequest
-	26, // 32: minikv.coordinator.v1.Coordinator.Report:input_type -> minikv.coordinator.v1.ReportRequest
-	29, // 33: minikv.coordinator.v1.Coordinator.Admin:input_type -> minikv.coordinator.v1.AdminRequest
-	32, // 34: minikv.coordinator.v1.Coordinator.Propose:output_type -> minikv.meta.v1.Result
-	1,  // 35: minikv.coordinator.v1.Coordinator.ProposeSome:output_type -> minikv.coordinator.v1.ProposeSomeReply
-	34, // 36: minikv.coordinator.v1.Coordinator.Read:output_type -> minikv.meta.v1.Answer
-	3,  // 37: minikv.coordinator.v1.Coordinator.ReadSome:output_type -> minikv.coordinator.v1.ReadSomeReply
-	36, // 38: minikv.coordinator.v1.Coordinator.RunStates:output_type -> minikv.meta.v1.RunStatesAnswer
-	5,  // 39: minikv.coordinator.v1.Coordinator.Status:output_type -> minikv.coordinator.v1.StatusReply
-	10, // 40: minikv.coordinator.v1.Coordinator.Confirm:output_type -> minikv.coordinator.v1.ConfirmReply
-	22, // 41: minikv.coordinator.v1.Coordinator.Join:output_type -> minikv.coordinator.v1.JoinReply
-	25, // 42: minikv.coordinator.v1.Coordinator.Heartbeat:output_type -> minikv.coordinator.v1.HeartbeatReply
-	19, // 43: minikv.coordinator.v1.Coordinator.Nodes:output_type -> minikv.coordinator.v1.NodesReply
-	28, // 44: minikv.coordinator.v1.Coordinator.Report:output_type -> minikv.coordinator.v1.ReportReply
-	30, // 45: minikv.coordinator.v1.Coordinator.Admin:output_type -> minikv.coordinator.v1.AdminReply
-	34, // [34:46] is the sub-list for method output_type
-	22, // [22:34] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	35, // 0: minikv.coordinator.v1.ProposeSomeRequest.commands:type_name -> minikv.meta.v1.Command
+	36, // 1: minikv.coordinator.v1.ProposeSomeReply.results:type_name -> minikv.meta.v1.Result
+	37, // 2: minikv.coordinator.v1.ReadSomeRequest.queries:type_name -> minikv.meta.v1.Query
+	38, // 3: minikv.coordinator.v1.ReadSomeReply.answers:type_name -> minikv.meta.v1.Answer
+	12, // 4: minikv.coordinator.v1.StatusReply.servers:type_name -> minikv.coordinator.v1.Server
+	10, // 5: minikv.coordinator.v1.StatusReply.digests:type_name -> minikv.coordinator.v1.Digest
+	11, // 6: minikv.coordinator.v1.StatusReply.held:type_name -> minikv.coordinator.v1.Held
+	24, // 7: minikv.coordinator.v1.StatusReply.relayed:type_name -> minikv.coordinator.v1.KnownNode
+	15, // 8: minikv.coordinator.v1.JoinRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	17, // 9: minikv.coordinator.v1.JoinRequest.info:type_name -> minikv.coordinator.v1.NodeInfo
+	19, // 10: minikv.coordinator.v1.NodeInfo.settings:type_name -> minikv.coordinator.v1.Fingerprint
+	18, // 11: minikv.coordinator.v1.NodeInfo.certificates:type_name -> minikv.coordinator.v1.Certificate
+	21, // 12: minikv.coordinator.v1.Difference.groups:type_name -> minikv.coordinator.v1.NodeGroup
+	24, // 13: minikv.coordinator.v1.NodesReply.nodes:type_name -> minikv.coordinator.v1.KnownNode
+	20, // 14: minikv.coordinator.v1.NodesReply.differences:type_name -> minikv.coordinator.v1.Difference
+	25, // 15: minikv.coordinator.v1.NodesReply.copies:type_name -> minikv.coordinator.v1.Copies
+	17, // 16: minikv.coordinator.v1.KnownNode.info:type_name -> minikv.coordinator.v1.NodeInfo
+	15, // 17: minikv.coordinator.v1.JoinReply.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	20, // 18: minikv.coordinator.v1.JoinReply.differences:type_name -> minikv.coordinator.v1.Difference
+	11, // 19: minikv.coordinator.v1.JoinReply.held:type_name -> minikv.coordinator.v1.Held
+	27, // 20: minikv.coordinator.v1.JoinReply.readers:type_name -> minikv.coordinator.v1.Reader
+	15, // 21: minikv.coordinator.v1.HeartbeatRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	31, // 22: minikv.coordinator.v1.ReportRequest.suspects:type_name -> minikv.coordinator.v1.Suspect
+	35, // 23: minikv.coordinator.v1.Coordinator.Propose:input_type -> minikv.meta.v1.Command
+	4,  // 24: minikv.coordinator.v1.Coordinator.ProposeSome:input_type -> minikv.coordinator.v1.ProposeSomeRequest
+	37, // 25: minikv.coordinator.v1.Coordinator.Read:input_type -> minikv.meta.v1.Query
+	6,  // 26: minikv.coordinator.v1.Coordinator.ReadSome:input_type -> minikv.coordinator.v1.ReadSomeRequest
+	39, // 27: minikv.coordinator.v1.Coordinator.RunStates:input_type -> minikv.meta.v1.RunStatesQuery
+	8,  // 28: minikv.coordinator.v1.Coordinator.Status:input_type -> minikv.coordinator.v1.StatusRequest
+	13, // 29: minikv.coordinator.v1.Coordinator.Confirm:input_type -> minikv.coordinator.v1.ConfirmRequest
+	16, // 30: minikv.coordinator.v1.Coordinator.Join:input_type -> minikv.coordinator.v1.JoinRequest
+	28, // 31: minikv.coordinator.v1.Coordinator.Heartbeat:input_type -> minikv.coordinator.v1.HeartbeatRequest
+	22, // 32: minikv.coordinator.v1.Coordinator.Nodes:input_type -> minikv.coordinator.v1.NodesRequest
+	30, // 33: minikv.coordinator.v1.Coordinator.Report:input_type -> minikv.coordinator.v1.ReportRequest
+	33, // 34: minikv.coordinator.v1.Coordinator.Admin:input_type -> minikv.coordinator.v1.AdminRequest
+	0,  // 35: minikv.coordinator.v1.Node.Ask:input_type -> minikv.coordinator.v1.NodeCall
+	2,  // 36: minikv.coordinator.v1.Node.Poll:input_type -> minikv.coordinator.v1.PollRequest
+	1,  // 37: minikv.coordinator.v1.Node.Answer:input_type -> minikv.coordinator.v1.NodeAnswer
+	36, // 38: minikv.coordinator.v1.Coordinator.Propose:output_type -> minikv.meta.v1.Result
+	5,  // 39: minikv.coordinator.v1.Coordinator.ProposeSome:output_type -> minikv.coordinator.v1.ProposeSomeReply
+	38, // 40: minikv.coordinator.v1.Coordinator.Read:output_type -> minikv.meta.v1.Answer
+	7,  // 41: minikv.coordinator.v1.Coordinator.ReadSome:output_type -> minikv.coordinator.v1.ReadSomeReply
+	40, // 42: minikv.coordinator.v1.Coordinator.RunStates:output_type -> minikv.meta.v1.RunStatesAnswer
+	9,  // 43: minikv.coordinator.v1.Coordinator.Status:output_type -> minikv.coordinator.v1.StatusReply
+	14, // 44: minikv.coordinator.v1.Coordinator.Confirm:output_type -> minikv.coordinator.v1.ConfirmReply
+	26, // 45: minikv.coordinator.v1.Coordinator.Join:output_type -> minikv.coordinator.v1.JoinReply
+	29, // 46: minikv.coordinator.v1.Coordinator.Heartbeat:output_type -> minikv.coordinator.v1.HeartbeatReply
+	23, // 47: minikv.coordinator.v1.Coordinator.Nodes:output_type -> minikv.coordinator.v1.NodesReply
+	32, // 48: minikv.coordinator.v1.Coordinator.Report:output_type -> minikv.coordinator.v1.ReportReply
+	34, // 49: minikv.coordinator.v1.Coordinator.Admin:output_type -> minikv.coordinator.v1.AdminReply
+	1,  // 50: minikv.coordinator.v1.Node.Ask:output_type -> minikv.coordinator.v1.NodeAnswer
+	0,  // 51: minikv.coordinator.v1.Node.Poll:output_type -> minikv.coordinator.v1.NodeCall
+	3,  // 52: minikv.coordinator.v1.Node.Answer:output_type -> minikv.coordinator.v1.AnswerReply
+	38, // [38:53] is the sub-list for method output_type
+	23, // [23:38] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_proto_init() }
@@ -2704,8 +2969,8 @@ func file_coordinator_proto_init() {
 	if File_coordinator_proto != nil {
 		return
 	}
-	file_coordinator_proto_msgTypes[11].OneofWrappers = []any{}
-	file_coordinator_proto_msgTypes[30].OneofWrappers = []any{
+	file_coordinator_proto_msgTypes[15].OneofWrappers = []any{}
+	file_coordinator_proto_msgTypes[34].OneofWrappers = []any{
 		(*AdminReply_Event)(nil),
 		(*AdminReply_Chunk)(nil),
 		(*AdminReply_Result)(nil),
@@ -2716,9 +2981,9 @@ func file_coordinator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_proto_rawDesc), len(file_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   35,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_coordinator_proto_goTypes,
 		DependencyIndexes: file_coordinator_proto_depIdxs,

@@ -15,7 +15,7 @@ func newClock(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "clock", Short: "Show or set the trusted time for expiration and object lock",
 		Long: "The store keeps a trusted time, which does not follow jumps of the wall clock. Lifecycle " +
-			"expiration and object lock retention use it. These commands require root credentials.",
+			"expiration and object lock retention use it. These commands require root credentials; admin:ServerInfo allows those that change nothing.",
 		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	show := &cobra.Command{

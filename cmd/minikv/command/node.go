@@ -18,7 +18,7 @@ func newNode(e *env) *cobra.Command {
 		Long: "Manage the nodes of a cluster and their volumes. A volume registers itself when its node " +
 			"starts with --cluster or --join.\n\n" +
 			"NODE is a node name, which selects all of its volumes, or the number of one volume. These " +
-			"commands require root credentials.",
+			"commands require root credentials; admin:ServerInfo allows those that change nothing.",
 		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(

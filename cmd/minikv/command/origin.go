@@ -55,7 +55,7 @@ func newOrigin(e *env) *cobra.Command {
 		"Manage the origins of buckets. An origin is a bucket on another S3 server, set by minikv "+
 			"import --read-through. The local bucket serves the origin's objects until they are copied.\n\n"+
 			"Objects that are deleted here stay deleted, and minikv never writes to the origin. These "+
-			"commands require root credentials.",
+			"commands require root credentials; admin:ServerInfo allows those that change nothing.",
 		list, newOriginCopy(e), end)
 }
 

@@ -15,7 +15,7 @@ func newPool(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "pool", Short: "Show and change the replication factor",
 		Long: "A pool is a set of shards with one replication factor. A store has a single pool, number " +
-			"0. These commands require root credentials.",
+			"0. These commands require root credentials; admin:ServerInfo allows those that change nothing.",
 		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	list := &cobra.Command{

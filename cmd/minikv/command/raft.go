@@ -14,7 +14,7 @@ import (
 func newRaft(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "raft", Short: "Manage the Raft group of coordinators",
-		Long: "Manage the Raft group of coordinators. These commands require root credentials.\n\n" +
+		Long: "Manage the Raft group of coordinators. These commands require root credentials; admin:ServerInfo allows those that change nothing.\n\n" +
 			"A MEMBER is a node name, a node address, or an incarnation ID as shown by minikv raft list " +
 			"(the first 8 digits are enough).",
 		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },

@@ -117,6 +117,7 @@ func newRoot(e *env) *cobra.Command {
 		newImport(e), newExport(e),
 		newAccounts(e), newUsers(e), newGroups(e), newKeys(e), newRoles(e), newUsage(e), newQuota(e), newKeyring(e), newKMS(e),
 		newOrigin(e),
+		newJobs(e), newMetrics(e), newSettings(e), newTrace(e), newTop(e), newLog(e),
 		newVolume(e), newPolicy(e), newCert(e), newVersion(e),
 	)
 	readDurations(root)
@@ -243,7 +244,7 @@ func exitCode(err error) int {
 		return ExitUsage
 	case errors.As(err, &health) && health.health == ops.Degraded, errors.As(err, &bad), errors.As(err, &differ):
 		return ExitDegraded
-	case errors.As(err, new(originLossError)):
+	case errors.As(err, new(originLossError)), errors.As(err, new(incompleteError)):
 		return ExitDegraded
 	case errors.As(err, &health):
 		return ExitUnavailable

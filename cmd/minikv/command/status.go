@@ -23,7 +23,7 @@ func newStatus(e *env) *cobra.Command {
 		Use: "status", Short: "Show the health of the store, its nodes and volumes",
 		Long: "Show the state of the store as one node sees it: overall health, nodes and their roles, " +
 			"the Raft leader and term, volumes and their usage, and under-replicated data. The command " +
-			"also works while there is no leader. Requires root credentials.\n\n" +
+			"also works while there is no leader. Requires root credentials or admin:ServerInfo.\n\n" +
 			"Exits with 0 if the store is healthy, with 8 if it is degraded (all requests are served, " +
 			"but something is down, missing or full), and with 5 if some or all requests fail.",
 		Args: noArgs,

@@ -8,6 +8,8 @@
 //	DATA/RESTORING          a restore began and has not succeeded: why, as text
 //	DATA/credentials.json   root credentials made at the first start, mode 0600
 //	DATA/ring.key           opens the key ring of the metadata, mode 0600
+//	DATA/history.bin        samples of the node's metrics
+//	DATA/jobs.json          records of its background jobs
 //	DATA/coordinator/       Raft log, snapshots, metadata
 //	DATA/volume-1/          blobs
 //
@@ -104,6 +106,12 @@ func (d *Dir) Close() error { return d.lock.Close() }
 
 // Coordinator is the folder of the coordinator.
 func (d *Dir) Coordinator() string { return filepath.Join(d.Path, "coordinator") }
+
+// HistoryFile is where the samples of the node's metrics are kept.
+func (d *Dir) HistoryFile() string { return filepath.Join(d.Path, "history.bin") }
+
+// JobsFile is where the records of the node's background jobs are kept.
+func (d *Dir) JobsFile() string { return filepath.Join(d.Path, "jobs.json") }
 
 // HasCoordinator says whether there is anything in the folder of the coordinator.
 func (d *Dir) HasCoordinator() (bool, error) { return d.has(d.Coordinator()) }

@@ -13,6 +13,7 @@ import (
 	"minikv/gateway/keyring"
 	"minikv/internal/buildinfo"
 	"minikv/internal/config"
+	"minikv/internal/monitor"
 	"minikv/internal/rpc/secure"
 	"minikv/proto/coordpb"
 )
@@ -25,6 +26,7 @@ type about struct {
 	version  string
 	s3, rest string // host:port, as listened on; empty: none
 	certs    *certificates
+	monitor  *monitor.Monitor
 
 	users atomic.Pointer[[]iam.User] // root first
 	ring  atomic.Pointer[keyring.Ring]

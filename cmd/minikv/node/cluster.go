@@ -47,6 +47,8 @@ type cluster struct {
 	leader   *member.Leader
 	coord    *coordinator.Coordinator // nil: not here
 	operator *operate.Operator
+	peers    *peers
+	relay    *rpc.Relay
 	bad      atomic.Uint64
 	front    front
 	report   *reporting
@@ -66,6 +68,7 @@ var (
 func openCluster(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log *zap.Logger, fatal func(error), calls *telemetry.Calls, self *about, begun func(*cluster)) (c *cluster, err error) {
 	c = &cluster{cfg: cfg, log: log.Named("cluster"), about: self}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.peers, c.relay = &peers{c: c}, rpc.NewRelay(c.ctx)
 	begun(c)
 	defer func() {
 		if err != nil {
@@ -189,13 +192,16 @@ func (c *cluster) serve(fatal func(error)) (err error) {
 	if c.server, err = rpc.NewServer(rpc.ServerConfig{Security: c.security, Log: c.log}); err != nil {
 		return err
 	}
-	c.operator = operate.New(operate.Parts{Config: c.cfg, View: c, Volumes: c.care(), Coordinator: c.coord, Remote: c.remote})
+	c.operator = operate.New(operate.Parts{Config: c.cfg, View: c, Volumes: c.care(), Coordinator: c.coord, Remote: c.remote, Jobs: c.about.monitor.Jobs})
+	self := rpc.LocalNode{Name: c.cfg.Node, Handler: c.about.monitor.Answer}
 	if c.coord != nil {
+		self.Relay = c.relay
 		rpc.RegisterCoordinator(c.server, rpc.LocalCoordinator{
 			Coordinator: c.coord, Status: c.coordinatorReply, Confirm: c.coord.Confirm, Members: c.coord, Reports: c.coord, Leader: c.leaderAddress,
 			Admin: c.operator.Leading(),
 		})
 	}
+	rpc.RegisterNode(c.server, self)
 	if c.here != nil {
 		rpc.RegisterVolumes(c.server, rpc.LocalVolume{
 			Volume: c.here.Server, Care: c.careHere(), Number: c.number.Load, Incarnation: c.here.incarnation(), Stats: c.here.statsReply,

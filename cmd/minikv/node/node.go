@@ -30,6 +30,7 @@ import (
 	"minikv/gateway/rates"
 	"minikv/internal/config"
 	"minikv/internal/errs"
+	"minikv/internal/monitor"
 	"minikv/internal/telemetry"
 	"minikv/internal/tracing/otlp"
 	"minikv/internal/vfs"
@@ -61,6 +62,10 @@ type Node struct {
 	made  bool        // root's credentials were made by this process
 	tlsc  *tls.Config
 	certs *certificates
+
+	logLines *monitor.Log
+	monitor  *monitor.Monitor
+	reloaded atomic.Pointer[config.Config] // nil before the first reload
 
 	storage  backend
 	accounts *gateway.Accounts
@@ -145,7 +150,9 @@ func (n *Node) openLog() (err error) {
 	if n.level, err = zap.ParseAtomicLevel(n.cfg.LogLevel); err != nil {
 		return err
 	}
-	n.log, err = telemetry.NewLogger(n.opt.Log, n.level, n.cfg.LogFormat)
+	n.logLines = monitor.NewLog(n.opt.Log, monitor.NewLevel(n.level))
+	n.log, err = telemetry.NewLogger(n.logLines, n.level, n.cfg.LogFormat)
+	n.logLines.Logger = n.log
 	return err
 }
 
@@ -172,6 +179,7 @@ func (n *Node) prepare() (err error) {
 	if err := n.staysCoordinator(); err != nil {
 		return err
 	}
+	n.openMonitor()
 	n.rates = rates.New(ratesOf(n.cfg)...)
 	if err := n.openAudit(); err != nil {
 		return err

@@ -59,11 +59,12 @@ func (n *Node) reload(before *config.Config, self *about) *config.Config {
 	}
 	n.accounts.Replace(users)
 	self.setUsers(users)
+	n.reloaded.Store(next)
 	if !slices.Equal(next.Rates, before.Rates) {
 		n.rates.Set(ratesOf(next))
 	}
 	n.level.SetLevel(min(level, n.level.Level()))
-	defer n.level.SetLevel(level) // what follows is logged if it was, or will be
+	defer n.logLines.Configure(level) // what follows is logged if it was, or will be
 	for _, w := range next.Warnings {
 		n.log.Warn(w)
 	}

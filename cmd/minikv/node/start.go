@@ -18,6 +18,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	self.monitor = n.monitor
 	n.accounts = gateway.NewAccounts(n.users, n.cfg.Former.Owners)
 	n.background("reloading", func(ctx context.Context) { n.reloads(ctx, self) })
 	opt := n.gatewayOptions()
@@ -30,6 +31,7 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.onClose("the gateway", func() error { n.gateway.Close(); return nil })
+	n.onClose("the jobs", n.monitor.Jobs.Close) // first, since they use the gateway
 	return nil
 }
 
@@ -55,7 +57,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 		},
 		Node: cmp.Or(c.Node, "local"), ReachAllow: c.ReachAllow,
 
-		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates,
+		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates, Requests: n.monitor.Requests,
 		Audit: n.audit, AuditBucket: c.AuditBucket, LogInterval: c.AccessLogsInterval,
 		Waiting: n.waiting, ComesBack: n.comesBack,
 	}
@@ -72,6 +74,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 	}
 	store := n.storage
 	n.onClose("the store", store.Close)
+	n.onClose("the jobs", n.monitor.Jobs.Close) // also if the gateway fails to open
 	for _, samples := range []func() []telemetry.Sample{store.samples, n.certs.samples, n.audit.Samples, n.rates.Samples, n.spans.Samples, n.listenerSamples} {
 		if err := registry.Register(&telemetry.Gauges{Samples: samples}); err != nil {
 			return gateway.Backend{}, err
@@ -92,7 +95,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 			operator.Notes(g.AccessLogs.Refusals)
 			operator.Serves(g.Objects, operate.Origins{Store: g.Origins, Owner: n.users[0].CanonicalID, Region: n.cfg.Region})
 		},
-		Volumes: store, Operations: operator, Ready: store.ready, Status: n.status,
+		Volumes: store, Operations: n.startMonitor(operator), Ready: store.ready, Status: n.status,
 		Distance: store.distance, Slow: store.slow, OnBadReplica: store.badReplica,
 	}, nil
 }

@@ -236,7 +236,7 @@ func (s *storage) slow(uint32) bool { return false }
 func (s *storage) held() *coordpb.Held { return s.coord.HeldIfShort() }
 
 func (s *storage) operations() ops.Caller {
-	return operate.New(operate.Parts{Config: s.cfg, View: s, Volumes: care{here: &careHere{volumePart: s.volume}}, Coordinator: s.coord})
+	return operate.New(operate.Parts{Config: s.cfg, View: s, Volumes: care{here: &careHere{volumePart: s.volume}}, Coordinator: s.coord, Jobs: s.about.monitor.Jobs})
 }
 
 // ready says whether metadata can be read and decided.

@@ -15,6 +15,7 @@ import (
 	"minikv/coordinator"
 	"minikv/internal/config"
 	"minikv/internal/errs"
+	"minikv/internal/monitor"
 	"minikv/internal/ops"
 	"minikv/internal/pace"
 	"minikv/proto/coordpb"
@@ -25,6 +26,7 @@ type Parts struct {
 	Config      *config.Config
 	View        View
 	Volumes     Volumes
+	Jobs        *monitor.Jobs
 	Coordinator *coordinator.Coordinator // of this process; nil: none
 	// Remote has the leader do what this process can't; nil: this process is alone.
 	Remote interface {
@@ -53,6 +55,9 @@ func New(p Parts) *Operator {
 	if p.Coordinator != nil {
 		all = slices.Concat(all, nodeOps(p.Coordinator, p.View), poolOps(p.Coordinator), repairOps(p.Coordinator, p.Volumes),
 			group.handlers(), backupOps(p.Coordinator), clockOps(p.Coordinator), formatOps(p.Coordinator))
+		all = append(all, ops.JobStart.Handle(func(_ context.Context, q *ops.JobStartRequest, _ ops.Progress) (*ops.JobInfo, error) {
+			return p.Jobs.Start(q, o.Leading())
+		}))
 	}
 	o.table = ops.NewTable(all...)
 	return o

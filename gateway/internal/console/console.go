@@ -34,6 +34,7 @@ import (
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/request"
 	"minikv/gateway/oidc"
+	"minikv/internal/monitor"
 )
 
 // RESTPath is the path of the console on the REST port.
@@ -58,9 +59,10 @@ type Config struct {
 	SessionDuration time.Duration // 12 hours if zero
 	IdleTimeout     time.Duration // ends a body or response that makes no progress; 1 minute if zero
 
-	Log   *zap.Logger
-	Audit *audit.Log // optional
-	Meter *door.Meter
+	Log     *zap.Logger
+	Audit   *audit.Log // optional
+	Meter   *door.Meter
+	Monitor *monitor.Requests // optional
 }
 
 // OIDC configures sign-in by OpenID Connect, which is off without an Issuer.
@@ -103,7 +105,7 @@ func New(cfg Config) *Server {
 		MaxHeaderBytes:    door.HeadMax,
 		ErrorLog:          errorLog,
 	}, cfg.Log, cfg.Meter).Audit(cfg.Audit)
-	s.pipeline = request.Pipeline{Name: request.Console, Door: s.port, Callers: cfg.Callers, Proxies: cfg.Proxies, Region: cfg.Region}
+	s.pipeline = request.Pipeline{Name: request.Console, Door: s.port, Callers: cfg.Callers, Proxies: cfg.Proxies, Region: cfg.Region, Monitor: cfg.Monitor}
 	return s
 }
 

@@ -104,6 +104,9 @@ func (c *call) Handle() error {
 	if err := c.RequireSignedBody(c.verifier, sigv4.ServiceS3, body); err != nil {
 		return err
 	}
+	if name == "trace" || name == "log" {
+		return c.live(name, query)
+	}
 	if err := c.LimitRate(); err != nil {
 		return err
 	}

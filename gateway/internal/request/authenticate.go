@@ -76,6 +76,7 @@ func (r *Request) setCaller(found *callers.Found) {
 // LimitRate refuses a request that exceeds the rate limit of its caller or bucket. Otherwise it
 // subjects the request's bodies to their bandwidth limits.
 func (r *Request) LimitRate() error {
+	r.Publish() // all protocols get here once they know the caller and the operation
 	limits := r.pipeline.Rates
 	if !limits.On() {
 		return nil

@@ -16,6 +16,7 @@ package request
 import (
 	"net/http"
 	"net/netip"
+	"time"
 
 	"minikv/gateway/audit"
 	"minikv/gateway/callers"
@@ -25,6 +26,7 @@ import (
 	"minikv/gateway/rates"
 	"minikv/gateway/s3"
 	"minikv/gateway/trail"
+	"minikv/internal/monitor"
 	"minikv/sigv4"
 )
 
@@ -44,9 +46,10 @@ type Pipeline struct {
 	Name    PortName
 	Door    *door.Port
 	Callers *callers.Callers
-	Rates   *rates.Limits  // may be nil
-	Proxies []netip.Prefix // trusted to forward the client's address
-	Region  string         // of requests that are not signed for one
+	Rates   *rates.Limits     // may be nil
+	Proxies []netip.Prefix    // trusted to forward the client's address
+	Region  string            // of requests that are not signed for one
+	Monitor *monitor.Requests // may be nil
 }
 
 // Handler is one request in one protocol. It embeds a Request, which has defaults for all methods
@@ -83,12 +86,17 @@ type Request struct {
 	Found   *callers.Found // the caller's access key; nil if there is none
 	Auth    *sigv4.Result  // the verified signature; nil for HTTP Basic
 
+	// FirstByte is how long the response took to begin, if the protocol measures that.
+	FirstByte time.Duration
+
 	Trail       trail.Trail   // the authorization decisions
 	Terms       objects.Terms // of the bucket: its owner, logging and requester pays
 	SourceTerms objects.Terms // of the source bucket of a copy
 
 	pipeline *Pipeline
 	handler  Handler
+	running  monitor.Running
+	stream   bool // it asks for a live stream
 }
 
 // ErrPanic is passed to Handler.Fail after a panic. It must not be modified.
@@ -101,6 +109,8 @@ func (p *Pipeline) Serve(h Handler, w http.ResponseWriter, hr *http.Request) {
 	r.Console = consoleUser(hr.Context()) != nil
 	defer r.logAccess()
 	p.Door.Begin(r, w, hr)
+	r.monitorBegin()
+	defer r.monitorEnd()
 	defer p.Door.End(r)
 	if r.HTTP = r.Traced(); r.HTTP != hr {
 		defer func() { r.DescribeSpan(h.Names()) }()

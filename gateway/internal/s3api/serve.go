@@ -27,7 +27,9 @@ func (c *call) Handle() error {
 	}
 	c.share()
 	op, routeErr := s3.Route(c.HTTP.Method, c.target.Level, c.query, c.Headers)
-	c.op = op
+	if c.op = op; op != nil {
+		c.Operation = op.Name
+	}
 	if err := c.LimitRate(); err != nil {
 		return err
 	}

@@ -19,8 +19,6 @@ import (
 type Call struct {
 	request.Request
 	Port *Port
-	// FirstByte is how long the response took to begin. It is set only if there is an access log.
-	FirstByte time.Duration
 
 	cors []s3.Field    // the CORS headers, which an error response keeps
 	held *payload.Held // the memory of the document that was read, or nil

@@ -26,6 +26,8 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
 	"minikv/gateway/s3"
+	"minikv/internal/monitor"
+	"minikv/internal/ops"
 	"minikv/sigv4"
 )
 
@@ -73,6 +75,9 @@ type Config struct {
 	AccessLog *accesslog.Log        // optional
 	Rates     *rates.Limits         // optional
 	Metrics   prometheus.Registerer // optional
+
+	Requests   *monitor.Requests // optional
+	Operations ops.Caller        // of the admin API; optional
 }
 
 // Port serves the S3 port. Safe for concurrent use.
@@ -101,7 +106,7 @@ func New(cfg Config, protocols []Protocol) *Port {
 	}, cfg.Log, door.NewMeter(cfg.Metrics, "s3")).Audit(cfg.Audit)
 	p.pipeline = request.Pipeline{
 		Name: request.S3, Door: p.Door, Callers: cfg.Callers, Rates: cfg.Rates,
-		Proxies: cfg.TrustedProxies, Region: cfg.Region,
+		Proxies: cfg.TrustedProxies, Region: cfg.Region, Monitor: cfg.Requests,
 	}
 	return p
 }

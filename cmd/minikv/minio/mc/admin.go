@@ -31,8 +31,8 @@ func (s *session) admin() *cobra.Command {
 		refused("config", "settings of minikv are variables, flags or a file (docs/guides/configuration.md)"),
 		refused("prometheus", "metrics are at /metrics of the REST port (docs/guides/monitoring.md)"),
 		refused("heal", "minikv repairs by itself; `minikv verify` checks, `minikv repair` waits"),
-		refused("trace", "requests are in the audit log (docs/guides/audit-log.md)"),
-		refused("logs", "the log goes to standard error"), refused("replicate", "`minikv import --follow` keeps up with another store"),
+		refused("trace", "use `minikv trace`, or MinIO's own mc"),
+		refused("logs", "use `minikv log`, or MinIO's own mc"), refused("replicate", "`minikv import --follow` keeps up with another store"),
 		refused("kms", "keys are those of `minikv keyring`"), refused("decommission", "`minikv node drain` empties a node"),
 		refused("rebalance", "minikv does it by itself; see `minikv rebalance`"),
 	)

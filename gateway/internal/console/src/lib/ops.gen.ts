@@ -771,6 +771,7 @@ export type TracedRequest = {
   code?: string;
   aborted?: boolean;
   duration_ms: number;
+  first_byte_ms?: number;
   bytes_in: number;
   bytes_out: number;
   request_id: string;

@@ -1,0 +1,86 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"minikv/cmd/minikv/operate"
+	"minikv/coordinator"
+	"minikv/internal/config"
+	"minikv/internal/monitor"
+	"minikv/internal/ops"
+	"minikv/internal/vfs"
+)
+
+// openMonitor opens what the node records about itself.
+func (n *Node) openMonitor() {
+	name := cmp.Or(n.cfg.Node, operate.Alone)
+	n.monitor = &monitor.Monitor{
+		Node: name, Log: n.logLines, Requests: monitor.NewRequests(name),
+		History:  monitor.OpenHistory(vfs.OS(), n.dir.HistoryFile(), n.log.Named("history")),
+		Jobs:     monitor.OpenJobs(name, vfs.OS(), n.dir.JobsFile(), n.log.Named("jobs")),
+		Settings: func() []ops.SettingInfo { return n.settings(name) },
+	}
+}
+
+// startMonitor starts sampling the open store, and adds the operations of all nodes to next.
+func (n *Node) startMonitor(next ops.Caller) ops.Caller {
+	var others monitor.Cluster
+	var coord *coordinator.Coordinator
+	var volume *volumePart
+	switch s := n.storage.(type) {
+	case *storage:
+		coord, volume = s.coord, s.volume
+	case *cluster:
+		coord, volume, others = s.coord, s.here, s.peers
+		n.background("the list of nodes", s.peers.maintain)
+	}
+	n.background("the metrics history", func(ctx context.Context) {
+		n.monitor.History.Record(ctx, n.monitor.Requests, func(set func(monitor.Gauge, uint64)) {
+			if n.s3L != nil {
+				set(monitor.Gateway, 1)
+			}
+			measureRoles(coord, volume, set)
+		})
+	})
+	return n.monitor.Operations(others, next)
+}
+
+// measureRoles reports the gauges of a coordinator and a volume, either of which may be nil.
+func measureRoles(coord *coordinator.Coordinator, volume *volumePart, set func(monitor.Gauge, uint64)) {
+	if volume != nil {
+		st := volume.Stats()
+		set(monitor.UsedBytes, uint64(st.SegmentBytes))
+		set(monitor.FreeBytes, uint64(st.FreeBytes))
+	}
+	if coord == nil {
+		return
+	}
+	st := coord.Status()
+	set(monitor.RaftLag, st.CommitIndex-min(st.CommitIndex, st.AppliedIndex))
+	if counts := coord.Counts(); counts != nil {
+		set(monitor.Objects, counts.Objects)
+		set(monitor.ObjectBytes, counts.Bytes)
+		set(monitor.MissingReplicas, counts.Missing)
+	}
+}
+
+// settings returns the values in effect: those of the start, and the live ones of the last reload.
+func (n *Node) settings(name string) (all []ops.SettingInfo) {
+	reloaded := cmp.Or(n.reloaded.Load(), n.cfg).Effective()
+	for i, s := range n.cfg.Effective() {
+		if slices.Contains(live, s.Key) {
+			s = reloaded[i]
+		}
+		all = append(all, settingInfo(name, s))
+	}
+	return all
+}
+
+func settingInfo(node string, s config.Effective) ops.SettingInfo {
+	return ops.SettingInfo{
+		Name: s.Key, Env: s.Env, Group: s.Group, Usage: s.Usage, Default: s.Default, Secret: s.Secret,
+		Values: []ops.SettingValue{{Node: node, Value: s.Value, Source: s.Source}},
+	}
+}

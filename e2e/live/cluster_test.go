@@ -1,0 +1,118 @@
+package live
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// joinGateway starts a node with only the gateway role, which no other node can connect to.
+func joinGateway(t *testing.T, c *harness.Cluster, name string, release bool) *harness.Node {
+	t.Helper()
+	// It advertises the address of a node that exists, as gateways with the default rpc setting do.
+	_, first, _ := strings.Cut(strings.Split(c.Peers(), ",")[0], "=")
+	g, _ := c.Join(name, "gateway", "--rpc-advertise", first)
+	g.SetRelease(release)
+	g.Run()
+	return g
+}
+
+// awaitSettings waits until exactly these nodes answer at n, and exactly those are named as missing.
+func awaitSettings(t *testing.T, n *harness.Node, answering, missing []string) (a ops.SettingsAnswer) {
+	t.Helper()
+	harness.Eventually(t, patience, "settings of all nodes", func() error {
+		a = ops.SettingsAnswer{}
+		if err := n.Operate("settings", nil, &a); err != nil {
+			return err
+		}
+		if !slices.Equal(a.Nodes, slices.Sorted(slices.Values(answering))) || !slices.Equal(names(a.Missing), slices.Sorted(slices.Values(missing))) {
+			return fmt.Errorf("answered: %v; missing: %v", a.Nodes, a.Missing)
+		}
+		return nil
+	})
+	return a
+}
+
+func TestClusterWithGatewayOnlyNode(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, 3, nil)
+	g := joinGateway(t, c, "g1", false)
+	leader, followers := c.Roles()
+	name := func(n *harness.Node) string { return fmt.Sprintf("n%d", slices.Index(c.Nodes, n)+1) }
+	survivor := followers[0]
+	for _, n := range []*harness.Node{g, survivor} {
+		a := awaitSettings(t, n, []string{"g1", "n1", "n2", "n3"}, nil)
+		differs := func(setting string) bool {
+			return a.Settings[slices.IndexFunc(a.Settings, func(s ops.SettingInfo) bool { return s.Name == setting })].Differs
+		}
+		require.True(t, differs("roles"))
+		require.False(t, differs("fsync"))
+	}
+
+	trace, log := root.follow(t, survivor, "trace", "--prefix", "via-"), root.follow(t, g, "log", "--no-requests")
+	trace.await(&trace.err, "watching g1, n1, n2, n3\n")
+	bucket := g.Bucket(t)
+	require.NoError(t, harness.PutKey(t.Context(), g.AWS(harness.Retries), bucket, "via-g1", harness.Noise(1, 2<<20)))
+	require.NoError(t, harness.PutKey(t.Context(), leader.AWS(harness.Retries), bucket, "via-leader", harness.Noise(2, 2<<20)))
+	trace.await(&trace.out, "g1  200  s3.PutObject  "+bucket+"/via-g1")
+	trace.await(&trace.out, name(leader)+"  200  s3.PutObject  "+bucket+"/via-leader")
+	require.Len(t, answer[ops.TopEvent](t, g, 0, "top", "--count", "1").Nodes, 4)
+	require.Len(t, answer[ops.LogLevelAnswer](t, survivor, 0, "log", "level", "debug", "--node", "g1").Nodes, 1)
+	log.await(&log.out, "the log level was changed temporarily")
+	require.Equal(t, 1, strings.Count(survivor.CLI(t, "log", "level").Out, "debug"))
+
+	onGateway := slowJob(t, g, "verify-contents")
+	require.Equal(t, "g1", onGateway.Node)
+	require.Equal(t, ops.JobCanceled, answer[ops.JobInfo](t, survivor, 0, "job", "cancel", onGateway.ID).State)
+	onLeader := slowJob(t, g, "verify", "--deep")
+	target := "n1"
+	if onLeader.Node == target {
+		target = "n2"
+	}
+	require.Zero(t, g.Ask(t, "raft", "transfer", target).Code)
+	ended := answer[ops.JobInfo](t, g, 1, "job", "wait", onLeader.ID)
+	require.Equal(t, ops.JobInterrupted, ended.State)
+	require.Contains(t, ended.Error, "leader")
+	require.Empty(t, ended.Result)
+
+	// Without a quorum, the remaining nodes still answer and the others are named.
+	leader.Kill()
+	followers[1].Kill()
+	dead := slices.Sorted(slices.Values([]string{name(leader), name(followers[1])}))
+	for _, n := range []*harness.Node{g, survivor} {
+		awaitSettings(t, n, []string{"g1", name(survivor)}, dead)
+	}
+	history := answer[ops.HistoryAnswer](t, g, 8, "metrics")
+	require.Equal(t, dead, names(history.Missing))
+	require.NotContains(t, history.Incomplete, false)
+	trace.await(&trace.err, "watching g1, "+name(survivor)+"; node "+dead[0]+" is missing")
+	require.Equal(t, 8, trace.interrupt())
+
+	require.NoError(t, g.Stop())
+	require.Equal(t, 5, log.wait())
+	awaitSettings(t, survivor, []string{name(survivor)}, append(dead, "g1"))
+}
+
+func TestNodesOfTheLastRelease(t *testing.T) {
+	testenv.Part(t, "live")
+	c := harness.StartReleaseCluster(t, 3)
+	upgraded := c.Nodes[0]
+	require.NoError(t, upgraded.Stop())
+	upgraded.SetRelease(false)
+	upgraded.Run()
+	joinGateway(t, c, "old", true)
+	g := joinGateway(t, c, "new", false)
+	for _, n := range []*harness.Node{g, upgraded} {
+		for _, m := range awaitSettings(t, n, []string{"n1", "new"}, []string{"n2", "n3", "old"}).Missing {
+			require.Contains(t, m.Reason, "version of minikv", m.Node)
+		}
+	}
+	require.NotContains(t, c.Nodes[1].Log(), "Node/Poll")
+}

@@ -1,0 +1,50 @@
+package live
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/testenv"
+)
+
+func TestMinIOClient(t *testing.T) {
+	testenv.Part(t, "live")
+	program := testenv.Need(t, "mc")
+	n := harness.Start(t, harness.Options{})
+	client, bucket := n.AWS(), n.Bucket(t)
+	mc := func(k keys, args ...string) *follower {
+		host := strings.Replace(n.S3, "://", "://"+k.access+":"+k.secret+"@", 1)
+		return start(t, program, map[string]string{"MC_HOST_store": host}, append([]string{"--config-dir", t.TempDir(), "--no-color", "admin"}, args...)...)
+	}
+	short, verbose, failures := mc(root, "trace", "store"), mc(root, "trace", "-v", "store"), mc(root, "trace", "--errors", "--json", "store")
+	harness.Eventually(t, patience, "traces", func() error { // mc does not say when it has connected
+		require.NoError(t, harness.PutKey(t.Context(), client, bucket, "a b", []byte("body-text")))
+		get(t, n.S3+"/"+bucket+"/forbidden")
+		for _, f := range []*follower{short, verbose, failures} {
+			if !strings.Contains(f.out.String(), "/forbidden") || f != failures && !strings.Contains(f.out.String(), "PutObject") {
+				return fmt.Errorf("%s%s", f.out.String(), f.err.String())
+			}
+		}
+		return nil
+	})
+	require.Regexp(t, `\[200 OK\] s3.PutObject local/`+bucket+`/a%20b 127.0.0.1`, short.out.String())
+	require.NotContains(t, verbose.out.String(), "Authorization")
+	require.NotContains(t, verbose.out.String(), "body-text")
+	require.NotContains(t, failures.out.String(), "PutObject")
+
+	logs := mc(root, "logs", "store")
+	logs.await(&logs.out, "INFO  ready")
+	t.Log(logs.out.String())
+
+	denied := mc(addUser(t, n, "ann", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`), "trace", "store")
+	require.NotZero(t, denied.wait())
+	require.Contains(t, denied.err.String(), "admin:ServerTrace")
+	internal := mc(root, "trace", "--call", "storage", "store")
+	require.NotZero(t, internal.wait())
+	require.Contains(t, internal.err.String(), "only S3 requests")
+	require.NoError(t, n.Stop())
+}

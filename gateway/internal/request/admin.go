@@ -1,0 +1,96 @@
+package request
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"minikv/gateway/callers"
+	"minikv/gateway/iam"
+	"minikv/gateway/s3"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+)
+
+// recheckEvery is how often the caller of a live stream is authorized again.
+const recheckEvery = 5 * time.Second
+
+// AuthorizeAdmin authorizes an admin operation of an authenticated request: for root, and for users
+// of root's account whose policies allow the action. An empty action is for root alone. The context
+// that it returns limits the operation to what the caller may see.
+func (r *Request) AuthorizeAdmin(accounts *iam.Directory, action string) (context.Context, error) {
+	ctx := r.HTTP.Context()
+	if err := r.Found.Renew(ctx); err != nil { // what follows need not read the metadata
+		return nil, err
+	}
+	r.Publish()
+	if r.Account.Operator() {
+		return ctx, nil
+	}
+	if root := accounts.Configured(r.Account.CanonicalID); action == "" || root == nil || !root.Root {
+		return nil, s3.NewError(s3.CodeAccessDenied, "This request requires root credentials.")
+	}
+	d := r.decideAdmin(action)
+	r.Trail.Identity(iam.Action(action), "*", d)
+	if !d.Allowed {
+		return nil, s3.Errorf(s3.CodeAccessDenied, "This request requires root credentials, or a policy that allows %s.", action)
+	}
+	return ops.WithViewer(ctx, r.Account.CanonicalID), nil
+}
+
+func (r *Request) decideAdmin(action string) iam.Decision {
+	return iam.DecideIdentity(&iam.Request{Who: r.Account, Action: iam.Action(action), Name: "*", Facts: r.ConditionKey})
+}
+
+// AuthorizeStream is AuthorizeAdmin for a live stream. The context also ends at shutdown, and when
+// the caller's credentials or permissions do. The caller must call end.
+func (r *Request) AuthorizeStream(accounts *iam.Directory, action string) (ctx context.Context, end func(), err error) {
+	r.stream = true
+	if ctx, err = r.AuthorizeAdmin(accounts, action); err != nil {
+		return nil, nil, err
+	}
+	if r.pipeline.Monitor == nil {
+		return nil, nil, s3.NewError(s3.CodeNotImplemented, "This server has no live streams.")
+	}
+	ctx, cancel, err := r.pipeline.Monitor.OpenStream(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	control := http.NewResponseController(r.Unwrap())
+	ended, watched := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(watched)
+		for ctx.Err() == nil {
+			select {
+			case <-time.After(recheckEvery):
+				if !r.stillAllowed(ctx, accounts, action) {
+					cancel(errs.E("stream", errs.AccessDenied, "the credentials have expired or no longer allow %s", action))
+				}
+			case <-ctx.Done():
+			}
+		}
+		for { // a client that does not read must not keep the stream alive
+			select {
+			case <-time.After(time.Second):
+				_ = control.SetWriteDeadline(time.Unix(1, 0)) // not every writer has deadlines
+			case <-ended:
+				return
+			}
+		}
+	}()
+	return ctx, func() { cancel(nil); close(ended); <-watched }, nil
+}
+
+// stillAllowed keeps the previous decision if the metadata cannot be read: streams are most needed
+// while the cluster has no leader.
+func (r *Request) stillAllowed(ctx context.Context, accounts *iam.Directory, action string) bool {
+	if f := r.Found; f != nil && !f.Stored() {
+		secret, ok := accounts.Secret(f.AccessKey)
+		return ok && secret == f.Secret
+	}
+	if errors.Is(r.Found.Renew(ctx), callers.ErrGone) {
+		return false
+	}
+	return r.Account.Operator() || ops.Viewer(ctx) != "" && r.decideAdmin(action).Allowed
+}

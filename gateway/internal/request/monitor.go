@@ -1,0 +1,77 @@
+package request
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	"minikv/gateway/facts"
+	"minikv/gateway/iam"
+	"minikv/gateway/objects"
+	"minikv/internal/monitor"
+)
+
+// This file reports requests to the monitor. Nothing in it may allocate.
+
+func (r *Request) monitorBegin() {
+	p := r.pipeline
+	if p.Monitor == nil {
+		return
+	}
+	api := p.Name
+	if r.Console {
+		api = Console
+	}
+	r.running.Origin = monitor.Origin{
+		Start: r.Began(), ID: r.ID, API: string(api), Method: r.HTTP.Method,
+		Remote: r.HTTP.RemoteAddr, Forwarded: r.HTTP.Header["X-Forwarded-For"], Proxies: p,
+	}
+	p.Monitor.Begin(&r.running)
+}
+
+// ClientAddress implements monitor.Proxies.
+func (p *Pipeline) ClientAddress(remote string, forwarded []string) string {
+	f := facts.Request{Request: &http.Request{RemoteAddr: remote, Header: http.Header{"X-Forwarded-For": forwarded}}, Proxies: p.Proxies}
+	return f.Address()
+}
+
+// Publish shows the request's operation, resource and caller in the list of running requests.
+func (r *Request) Publish() {
+	if r.pipeline.Monitor != nil {
+		r.running.Describe(r.subject())
+	}
+}
+
+func (r *Request) subject() monitor.Subject {
+	s := monitor.Subject{Operation: r.Operation, Account: r.Terms.Owner, Probe: r.Quiet || r.Probe, Stream: r.stream}
+	s.Bucket, s.Key = r.handler.Names()
+	s.Storage = r.pipeline.Name == S3 || s.Bucket != ""
+	if path := r.HTTP.URL.Path; strings.HasPrefix(path, "/admin/") || strings.HasPrefix(path, "/minio/") || s.Probe && r.pipeline.Name == REST {
+		s.Path = path // other paths may contain a ticket
+	}
+	if who := r.Account; who == iam.Anonymous {
+		s.Anonymous = true
+	} else if who != nil {
+		s.Caller, s.AccessKey, s.Account = who, who.AccessKey, who.CanonicalID
+	}
+	return s
+}
+
+func (r *Request) monitorEnd() {
+	m := r.pipeline.Monitor
+	if m == nil {
+		return
+	}
+	e := monitor.Ended{
+		Origin: r.running.Origin, Subject: r.subject(),
+		Status: r.Status, Code: r.Code, Aborted: r.Broken, Took: r.Took, FirstByte: r.FirstByte, In: r.In, Out: r.Out, TraceID: r.TraceID,
+	}
+	action, d, refused := r.Trail.Refusal(r.Status == http.StatusForbidden)
+	if denied, ok := errors.AsType[*objects.Denied](r.Cause); ok {
+		action, d, refused = denied.Action, denied.Decision, denied.Action != ""
+	}
+	if refused {
+		e.Denial = monitor.Denial{Refused: true, Explicit: d.Denied, Action: string(action), By: string(d.By), Policy: d.Policy, Sid: d.Sid}
+	}
+	m.End(&r.running, &e)
+}

@@ -1,0 +1,148 @@
+package monitor
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prometheus/procfs"
+	"go.uber.org/zap"
+
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+	"minikv/internal/vfs"
+)
+
+// The history has two resolutions.
+const (
+	fineStep    = 10 // seconds
+	fineSeconds = 6 * 3600
+	coarseStep  = 300
+)
+
+// tier holds the samples of one resolution, oldest first.
+type tier struct {
+	step    int64
+	most    int
+	samples []packed
+}
+
+// roundUp returns the end of the interval that contains t.
+func roundUp(t, step int64) int64 { return (t + step - 1) / step * step }
+
+// add merges a sample into its interval. If the clock was set back, samples that are now in the
+// future are dropped.
+func (t *tier) add(s sample) {
+	s.end = roundUp(s.end, t.step)
+	n := len(t.samples)
+	for n > 0 && t.samples[n-1].end() > s.end {
+		n--
+	}
+	if n > 0 && t.samples[n-1].end() == s.end {
+		n--
+		before := t.samples[n].unpack()
+		before.extend(&s)
+		s = *before
+	}
+	t.samples = append(t.samples[:n], s.pack())
+	t.samples = t.samples[max(0, len(t.samples)-t.most):]
+}
+
+// History holds the samples of one node. Safe for concurrent use.
+type History struct {
+	mu           sync.Mutex
+	fine, coarse tier
+
+	file historyFile // used only by Record
+}
+
+// OpenHistory loads the history from a file. A damaged file costs samples, never the start.
+func OpenHistory(fs vfs.FS, path string, log *zap.Logger) *History {
+	h := &History{
+		fine:   tier{step: fineStep, most: fineSeconds / fineStep},
+		coarse: tier{step: coarseStep, most: ops.HistorySecondsMax / coarseStep},
+		file:   historyFile{fs: fs, path: path, log: log},
+	}
+	h.file.load(h)
+	return h
+}
+
+func (h *History) add(s *sample) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.fine.add(*s)
+	h.coarse.add(*s)
+}
+
+// Record takes a sample at each multiple of ten seconds, and a last one when ctx ends. measure
+// reports the gauges of the node's roles and must not block.
+func (h *History) Record(ctx context.Context, requests *Requests, measure func(set func(Gauge, uint64))) {
+	since := time.Now()
+	cpuBefore, _, _ := processUsage()
+	for ctx.Err() == nil {
+		end := roundUp(time.Now().Unix()+1, fineStep)
+		_ = pace.Sleep(ctx, time.Until(time.Unix(end, 0)))
+		now := time.Now()
+		if late := now.Unix() - end; late >= fineStep || late < -fineStep { // frozen, or the clock was set
+			end = now.Unix() / fineStep * fineStep
+		}
+		s := &sample{end: end, millis: uint64(max(1, now.Sub(since).Milliseconds()))}
+		since = now
+		requests.moveCounts(s)
+		measure(s.set)
+		if cpu, memory, ok := processUsage(); ok {
+			s.set(cpuMillis, cpu-min(cpu, cpuBefore))
+			s.set(MemoryBytes, memory)
+			cpuBefore = cpu
+		}
+		h.add(s)
+		h.file.save(h, s.pack())
+	}
+}
+
+// processUsage returns the CPU time in milliseconds and the resident memory, on Linux.
+func processUsage() (cpu, memory uint64, ok bool) {
+	p, err := procfs.Self()
+	if err != nil {
+		return 0, 0, false
+	}
+	stat, err := p.Stat()
+	return uint64(stat.CPUTime() * 1000), uint64(stat.ResidentMemory()), err == nil
+}
+
+// historyQuery asks for the intervals of a length that end at multiples of it.
+type historyQuery struct {
+	Step   int64 `json:"step"`
+	First  int64 `json:"first"` // end of the first interval
+	Last   int64 `json:"last"`  // no later sample counts
+	Coarse bool  `json:"coarse"`
+}
+
+type historyReply struct {
+	Since   int64    `json:"since"` // end of the node's oldest sample; 0 if it has none
+	Samples []packed `json:"samples"`
+}
+
+func (h *History) read(q *historyQuery) *historyReply {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	from := &h.fine
+	if q.Coarse {
+		from = &h.coarse
+	}
+	out := tier{step: max(q.Step, from.step), most: from.most}
+	for _, p := range from.samples {
+		if end := p.end(); end > q.First-q.Step && end <= roundUp(q.Last, from.step) {
+			out.add(*p.unpack())
+		}
+	}
+	r := &historyReply{Samples: out.samples}
+	if len(from.samples) > 0 {
+		r.Since = from.samples[0].end()
+	}
+	return r
+}
+
+var callHistory = newNodeCall("history", func(m *Monitor, _ context.Context, q *historyQuery) (*historyReply, error) {
+	return m.History.read(q), nil
+})

@@ -1,0 +1,243 @@
+package monitor
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+	"minikv/internal/vfs"
+)
+
+// Bounds of the jobs of one node. They keep its file below 4 MiB.
+const (
+	jobsRunningMax   = 8
+	jobsKept         = 20 // that have ended
+	findingsMax      = 200
+	findingsBytesMax = 128 << 10
+)
+
+const (
+	jobSaveEvery = 30 * time.Second // while it reports progress
+	// jobStartWait lets job/start report a job that fails at once, such as for a missing bucket.
+	jobStartWait = 200 * time.Millisecond
+)
+
+var (
+	errCanceled = errors.New("canceled")
+	errShutdown = errors.New("the node was shut down")
+)
+
+// Jobs runs the background jobs of one node, and keeps their records in a file. Safe for concurrent
+// use.
+type Jobs struct {
+	node string
+	fs   vfs.FS
+	path string
+	log  *zap.Logger
+
+	saving sync.Mutex // orders the writes of the file; taken before mu
+	mu     sync.Mutex
+	jobs   []*job // oldest first
+	closed bool
+}
+
+type job struct {
+	ops.JobInfo // guarded by Jobs.mu
+	owner       *Jobs
+	cancel      context.CancelCauseFunc
+	done        chan struct{} // closed once its end is recorded
+	saved       time.Time
+	bytes       int // of the findings
+}
+
+// OpenJobs loads the records. A job that was running when its process died becomes interrupted.
+func OpenJobs(node string, fs vfs.FS, path string, log *zap.Logger) *Jobs {
+	j := &Jobs{node: node, fs: fs, path: path, log: log}
+	var records []ops.JobInfo
+	b, err := vfs.ReadFile(fs, path, 16<<20)
+	if err == nil {
+		err = json.Unmarshal(b, &records)
+	}
+	if err != nil && !vfs.IsNotExist(err) {
+		log.Warn("cannot read the records of earlier jobs", zap.String("file", path), zap.Error(err))
+		return j
+	}
+	ended := make(chan struct{})
+	close(ended)
+	for _, r := range records {
+		if r.Node = node; r.State == ops.JobRunning {
+			r.State, r.Error = ops.JobInterrupted, "the node stopped before the job had finished"
+		}
+		j.jobs = append(j.jobs, &job{JobInfo: r, cancel: func(error) {}, done: ended})
+	}
+	return j
+}
+
+// Start has caller run an operation in the background, and returns the job's record.
+func (j *Jobs) Start(q *ops.JobStartRequest, caller ops.Caller) (*ops.JobInfo, error) {
+	spec, _ := ops.Find(q.Operation) // the request was checked
+	ctx, cancel := context.WithCancelCause(context.Background())
+	one := &job{owner: j, cancel: cancel, done: make(chan struct{}), saved: time.Now(), JobInfo: ops.JobInfo{
+		ID: strings.ToLower(rand.Text()[:12]), Operation: q.Operation, Request: q.Request, Node: j.node,
+		State: ops.JobRunning, Started: time.Now(),
+	}}
+	if err := j.admit(one); err != nil {
+		cancel(nil)
+		return nil, err
+	}
+	go func() {
+		defer close(one.done)
+		defer cancel(nil)
+		j.log.Info("a job has started", zap.String("id", one.ID), zap.String("operation", spec.Name))
+		j.save()
+		result, err := caller.Operate(ctx, spec, q.Request, one)
+		state := one.end(result, err, context.Cause(ctx))
+		j.save()
+		j.log.Info("a job has ended", zap.String("id", one.ID), zap.String("operation", spec.Name), zap.String("state", state), zap.Error(err))
+	}()
+	wait := time.NewTimer(jobStartWait)
+	defer wait.Stop()
+	select {
+	case <-one.done:
+	case <-wait.C:
+		j.save() // waits for the first write, so that a crash cannot forget a job that was reported
+	}
+	return &j.list(one.ID)[0], nil
+}
+
+func (j *Jobs) admit(one *job) error {
+	const op = "job/start"
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	running := 0
+	for _, other := range j.jobs {
+		if other.State != ops.JobRunning {
+			continue
+		}
+		if running++; other.Operation == one.Operation && bytes.Equal(other.Request, one.Request) {
+			return errs.E(op, errs.Conflict, "the same job is already running, with the ID %s; wait for it or cancel it", other.ID)
+		}
+	}
+	switch {
+	case j.closed:
+		return errs.E(op, errs.Unavailable, "the node %s is shutting down", j.node)
+	case running >= jobsRunningMax:
+		return errs.E(op, errs.SlowDown, "the node %s already runs %d jobs; wait for one or cancel it", j.node, jobsRunningMax)
+	}
+	surplus := len(j.jobs) - running - jobsKept + 1
+	j.jobs = append(slices.DeleteFunc(j.jobs, func(old *job) bool {
+		if old.State == ops.JobRunning || surplus <= 0 {
+			return false
+		}
+		surplus--
+		return true
+	}), one)
+	return nil
+}
+
+// Event implements ops.Sink.
+func (one *job) Event(event []byte) error {
+	one.owner.mu.Lock()
+	if finding := applyEvent(&one.JobInfo, event); finding != nil && len(one.Findings) < findingsMax && one.bytes < findingsBytesMax {
+		one.Findings, one.bytes = append(one.Findings, finding), one.bytes+len(finding)
+	}
+	one.owner.mu.Unlock()
+	if time.Since(one.saved) >= jobSaveEvery {
+		one.saved = time.Now()
+		one.owner.save()
+	}
+	return nil
+}
+
+// Chunk implements ops.Sink.
+func (*job) Chunk([]byte) error { return nil }
+
+// end records the outcome. stopped is why the job's context ended, if it has.
+func (one *job) end(result []byte, err, stopped error) (state string) {
+	one.owner.mu.Lock()
+	defer one.owner.mu.Unlock()
+	one.Ended = new(time.Now())
+	switch {
+	case stopped == errCanceled:
+		one.State = ops.JobCanceled
+	case stopped != nil:
+		one.State, one.Error = ops.JobInterrupted, stopped.Error()
+	case err == nil:
+		one.State, one.Result, one.Progress, one.Problems = ops.JobFinished, result, result, hasProblems(one.Operation, result)
+	case errs.Is(err, errs.IndeterminateResult), errs.Is(err, errs.NotLeader), errs.Is(err, errs.NotProposed):
+		one.State, one.Error = ops.JobInterrupted, reason(err)
+	default:
+		one.State, one.Error = ops.JobFailed, errs.Plain(err)
+	}
+	return one.State
+}
+
+// save writes all records. A failure does not stop a job: compaction must work on a full disk.
+func (j *Jobs) save() {
+	j.saving.Lock()
+	defer j.saving.Unlock()
+	j.mu.Lock()
+	records := make([]ops.JobInfo, len(j.jobs))
+	for i, one := range j.jobs {
+		records[i] = one.JobInfo
+	}
+	j.mu.Unlock()
+	b, err := json.Marshal(records)
+	if err == nil {
+		err = vfs.AtomicWriteFile(j.fs, j.path, b, 0o600)
+	}
+	if err != nil {
+		j.log.Warn("cannot save the records of jobs; they are kept in memory", zap.Error(err))
+	}
+}
+
+// list returns all records without their findings, or the one with an ID with them.
+func (j *Jobs) list(id string) (records []ops.JobInfo) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, one := range j.jobs {
+		r := one.JobInfo
+		if id == "" {
+			r.Findings = nil
+		}
+		if id == "" || id == r.ID {
+			records = append(records, r)
+		}
+	}
+	return records
+}
+
+// stop ends the job with an ID, or all jobs, and waits until ctx ends.
+func (j *Jobs) stop(ctx context.Context, id string, why error) {
+	j.mu.Lock()
+	jobs := slices.DeleteFunc(slices.Clone(j.jobs), func(one *job) bool { return id != "" && one.ID != id })
+	j.mu.Unlock()
+	for _, one := range jobs {
+		one.cancel(why)
+	}
+	for _, one := range jobs {
+		select {
+		case <-one.done:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Close interrupts the running jobs and waits for them.
+func (j *Jobs) Close() error {
+	j.mu.Lock()
+	j.closed = true
+	j.mu.Unlock()
+	j.stop(context.Background(), "", errShutdown)
+	return nil
+}

@@ -1,0 +1,81 @@
+package monitor
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"minikv/internal/ops"
+)
+
+// This file reads the two formats of telemetry.NewLogger:
+//
+//	TIME <tab> LEVEL [<tab> LOGGER] <tab> MESSAGE [<tab> {FIELDS}]
+//	{"level":...,"time":...,"logger":...,"message":...,FIELDS}
+
+// headMax is how far into a line its message begins at most.
+const headMax = 128
+
+// beginsEntry tells the first line of an entry from the rest of a message with line breaks.
+func beginsEntry(text []byte) bool {
+	return bytes.HasPrefix(text, []byte(`{"level":`)) || len(text) > 24 && text[4] == '-' && text[10] == 'T' && text[19] == '.'
+}
+
+// isRequestLine recognizes the line that each request writes.
+func isRequestLine(text []byte) bool {
+	head := text[:min(len(text), headMax)]
+	return bytes.Contains(head, []byte("\trequest\t{")) || bytes.Contains(head, []byte(`"message":"request",`))
+}
+
+// parseLogLine parses an entry. What it cannot parse, such as the fields of an entry that was cut
+// short, becomes part of the message.
+func parseLogLine(text []byte) *ops.LogLine {
+	text = bytes.TrimSuffix(text, []byte("\n"))
+	l := &ops.LogLine{Level: "info"}
+	if bytes.HasPrefix(text, []byte("{")) {
+		parseJSONLine(l, text)
+	} else {
+		parseConsoleLine(l, string(text))
+	}
+	if l.Time.IsZero() || l.Time.Year() > 9999 {
+		l.Time = time.Now()
+	}
+	return l
+}
+
+func parseConsoleLine(l *ops.LogLine, text string) {
+	parts := strings.SplitN(text, "\t", 3)
+	if len(parts) < 3 || l.Time.UnmarshalJSON([]byte(`"`+parts[0]+`"`)) != nil {
+		l.Message = text
+		return
+	}
+	l.Level, l.Message = strings.ToLower(parts[1]), parts[2]
+	if i := strings.LastIndex(l.Message, "\t{"); i >= 0 && json.Valid([]byte(l.Message[i+1:])) {
+		l.Message, l.Fields = l.Message[:i], json.RawMessage(l.Message[i+1:])
+	}
+	if logger, message, ok := strings.Cut(l.Message, "\t"); ok && !strings.ContainsAny(logger, " \n") {
+		l.Logger, l.Message = logger, message
+	}
+}
+
+func parseJSONLine(l *ops.LogLine, text []byte) {
+	d := json.NewDecoder(bytes.NewReader(text))
+	_, _ = d.Token() // the brace
+	for _, want := range []string{"level", "time", "logger", "message"} {
+		if want == "logger" && !bytes.HasPrefix(text[d.InputOffset():], []byte(`,"logger"`)) {
+			continue
+		}
+		into := map[string]any{"level": &l.Level, "time": &l.Time, "logger": &l.Logger, "message": &l.Message}[want]
+		if name, err := d.Token(); err != nil || name != want || d.Decode(into) != nil {
+			l.Message = string(text)
+			return
+		}
+	}
+	rest, more := bytes.CutPrefix(text[d.InputOffset():], []byte(","))
+	if fields := append([]byte("{"), rest...); more && json.Valid(fields) {
+		l.Fields = fields
+	} else if more {
+		l.Message += " " + string(fields)
+	}
+}

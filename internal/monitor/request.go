@@ -1,0 +1,148 @@
+package monitor
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"minikv/internal/ops"
+)
+
+// Origin is what is known of a request when it begins.
+type Origin struct {
+	Start     time.Time
+	ID        string
+	API       string
+	Method    string
+	Remote    string   // host:port of the connection
+	Forwarded []string // the X-Forwarded-For header
+	Proxies   Proxies
+}
+
+// Proxies finds the address of a client that may be behind trusted proxies.
+type Proxies interface {
+	ClientAddress(remote string, forwarded []string) string
+}
+
+// Subject says who does what. Like Origin, it holds only values that the request has anyway, and
+// none of them is a secret. Texts are built from them when somebody watches.
+type Subject struct {
+	Operation   string
+	Path        string // empty if it could contain a secret
+	Bucket, Key string
+	Caller      interface{ ARN() string } // nil if anonymous or not authenticated
+	Anonymous   bool
+	AccessKey   string
+	Account     string // canonical ID of the caller's account, or else of the bucket's owner
+	Storage     bool   // to the S3 port, or for objects: the history counts it
+	Probe       bool   // a health check or a metrics scrape
+	Stream      bool   // a live stream, whose duration means nothing
+}
+
+// Ended is a request that has ended.
+type Ended struct {
+	Origin
+	Subject
+	Status    int
+	Code      string
+	Aborted   bool
+	Took      time.Duration
+	FirstByte time.Duration // 0 if it was not measured
+	In, Out   int64
+	TraceID   string // empty without tracing
+	Denial    Denial
+}
+
+// Denial is the authorization decision that refused a request, or the zero value.
+type Denial struct {
+	Refused  bool
+	Explicit bool // by a Deny statement
+	Action   string
+	By       string // an iam.Layer
+	Policy   string
+	Sid      string
+}
+
+// slowFrom is the duration from which a request is kept among the recent ones.
+const slowFrom = time.Second
+
+func (e *Ended) failed() bool {
+	return e.Status >= http.StatusBadRequest || e.Aborted || e.Denial.Refused
+}
+
+// textMax bounds texts that a client chooses. It is the length of the longest object key.
+const textMax = 1024
+
+func clip(s string) string { return s[:min(len(s), textMax)] }
+
+// traced describes the request to a caller of this account, or to root if that is empty. It returns
+// nil if the caller may not see the request.
+func (e *Ended) traced(node, viewer string) *ops.TracedRequest {
+	if viewer != "" && e.Account != viewer {
+		return nil
+	}
+	t := &ops.TracedRequest{
+		Time: e.Start, Node: node, API: e.API, Operation: e.Operation, Method: clip(e.Method),
+		Bucket: clip(e.Bucket), Key: clip(e.Key), AccessKey: e.AccessKey, Client: e.Proxies.ClientAddress(e.Remote, e.Forwarded),
+		Status: e.Status, Code: e.Code, Aborted: e.Aborted, DurationMs: milliseconds(e.Took),
+		FirstByteMs: milliseconds(e.FirstByte), BytesIn: e.In, BytesOut: e.Out, RequestID: e.ID, TraceID: e.TraceID,
+	}
+	if e.Bucket == "" {
+		t.Path = clip(e.Path)
+	}
+	if e.Anonymous {
+		t.Caller = "anonymous"
+	} else if e.Caller != nil {
+		t.Caller = e.Caller.ARN()
+	}
+	if viewer != "" && strings.HasSuffix(t.Caller, ":root") {
+		t.AccessKey = "" // root-user is a secret setting
+	}
+	if d := e.Denial; d.Refused {
+		t.Denied = &ops.TraceDenial{Action: d.Action, By: d.By, Policy: d.Policy, Statement: d.Sid, Text: d.text()}
+	}
+	return t
+}
+
+func (d Denial) text() string {
+	action := d.Action
+	if action == "" {
+		action = "the request"
+	}
+	rule := ""
+	switch d.By {
+	case "policy":
+		rule = "the bucket policy"
+	case "identity":
+		rule = "policy " + d.Policy
+	case "session":
+		rule = "the policy of the access key or session"
+	case "owner":
+		return action + " is not allowed on an object of another account"
+	default:
+		return "no policy allows " + action
+	}
+	switch {
+	case !d.Explicit:
+		return rule + " does not allow " + action
+	case d.Sid == "":
+		return action + " is denied by a statement without a Sid in " + rule
+	}
+	return action + " is denied by statement " + d.Sid + " of " + rule
+}
+
+// matches applies all of a filter but its node.
+func matches(f *ops.RequestFilter, t *ops.TracedRequest) bool {
+	return t != nil && (f.Bucket == "" || t.Bucket == f.Bucket) && strings.HasPrefix(t.Key, f.Prefix) &&
+		(f.Operation == "" || strings.EqualFold(t.Operation, f.Operation)) && (f.Caller == "" || isCaller(t, f.Caller))
+}
+
+// isCaller reports whether a name is the ARN or access key of the caller, or the name of its user,
+// role or session.
+func isCaller(t *ops.TracedRequest, name string) bool {
+	if name == t.Caller || name == t.AccessKey {
+		return true
+	}
+	resource := ops.CallerName(t.Caller)
+	return resource == name || strings.HasSuffix(resource, "/"+name) || strings.HasPrefix(resource, name+"/")
+}

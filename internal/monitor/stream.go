@@ -1,0 +1,236 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+)
+
+const (
+	// A node is asked again after one of these pauses.
+	pollBusy   = 50 * time.Millisecond // it had lines
+	pollIdle   = 250 * time.Millisecond
+	pollFailed = time.Second
+
+	peersMaxAge = 2 * time.Second // of the list of nodes, while a stream runs
+
+	// Bounds of the lines that wait for a reader. The bytes stay well below the size of an RPC.
+	queueLinesMax = 8192
+	queueBytesMax = 2 << 20
+)
+
+// batch is lines of a stream.
+type batch struct {
+	Lines   []line `json:"lines,omitempty"`
+	Dropped uint64 `json:"dropped,omitempty"` // lines that were lost
+	Cursor  cursor `json:"cursor"`            // of a log: where the next batch begins
+
+	bytes int
+}
+
+type line struct {
+	At    int64           `json:"at"` // Unix nanoseconds
+	Event json.RawMessage `json:"event"`
+}
+
+func (b *batch) full() bool { return len(b.Lines) >= queueLinesMax || b.bytes >= queueBytesMax }
+
+// add appends a line, or counts it as dropped if there is no room.
+func (b *batch) add(l line) {
+	if b.full() {
+		b.Dropped++
+		return
+	}
+	b.Lines, b.bytes = append(b.Lines, l), b.bytes+len(l.Event)
+}
+
+func newLine(at time.Time, event any) line {
+	b, _ := json.Marshal(event) // events hold only texts, finite numbers and valid JSON
+	return line{at.UnixNano(), b}
+}
+
+// streamEvent is what ops.TraceEvent and ops.LogEvent have in common.
+type streamEvent struct {
+	Nodes   *ops.StreamNodes   `json:"nodes,omitempty"`
+	Dropped *ops.StreamDropped `json:"dropped,omitempty"`
+}
+
+// stream merges the lines of several nodes. One goroutine per node reads them into a bounded queue,
+// so that neither a slow client nor a frozen node holds up the others.
+type stream struct {
+	o      *operations
+	which  selection
+	follow bool
+	keep   int // the most earlier lines to begin with
+	// read returns a node's next lines. before is the node's previous batch, or nil.
+	read func(ctx context.Context, node string, before *batch) (*batch, error)
+
+	mu    sync.Mutex
+	feeds map[string]*feed
+}
+
+// feed is the state of one node in a stream.
+type feed struct {
+	stop    context.CancelFunc
+	asked   bool
+	failure string // why the last read failed; empty if it did not
+	queue   batch
+}
+
+// run sends events until ctx ends, or until the earlier lines are sent if it does not follow.
+func (s *stream) run(ctx context.Context, nodes []string, send ops.Progress) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var readers, first sync.WaitGroup
+	defer readers.Wait()
+	defer cancel()
+
+	s.feeds = map[string]*feed{}
+	earlier := make([]*batch, len(nodes))
+	for i, node := range nodes {
+		first.Add(1)
+		s.startFeed(ctx, &readers, node, func(b *batch) { earlier[i] = b; first.Done() })
+	}
+	first.Wait()
+	told := s.nodes()
+	if err := send(streamEvent{Nodes: told}); err != nil {
+		return err
+	}
+	if err := sendLines(nodes, earlier, s.keep, send); err != nil || !s.follow {
+		return err
+	}
+
+	readers.Go(func() {
+		for pace.Sleep(ctx, peersMaxAge) == nil {
+			s.updateFeeds(ctx, &readers)
+		}
+	})
+	for pace.Sleep(ctx, pollBusy) == nil {
+		if now := s.nodes(); !slices.Equal(now.Watching, told.Watching) || len(now.Missing) != len(told.Missing) {
+			told = now
+			if err := send(streamEvent{Nodes: told}); err != nil {
+				return err
+			}
+		}
+		names, batches := s.take()
+		if err := sendLines(names, batches, -1, send); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// sendLines sends the last keep lines of some nodes, or all if keep is negative, in the order of
+// time, and then reports the lost ones.
+func sendLines(nodes []string, batches []*batch, keep int, send ops.Progress) error {
+	var lines []line
+	for _, b := range batches {
+		lines = append(lines, b.Lines...)
+	}
+	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.At, b.At) })
+	if keep >= 0 {
+		lines = lines[max(0, len(lines)-keep):]
+	}
+	for _, l := range lines {
+		if err := send(l.Event); err != nil {
+			return err
+		}
+	}
+	for i, b := range batches {
+		if b.Dropped == 0 {
+			continue
+		}
+		if err := send(streamEvent{Dropped: &ops.StreamDropped{Node: nodes[i], Count: b.Dropped}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startFeed starts reading a node. If first is set, it gets the first batch instead of the queue.
+func (s *stream) startFeed(ctx context.Context, readers *sync.WaitGroup, node string, first func(*batch)) {
+	ctx, stop := context.WithCancel(ctx)
+	f := &feed{stop: stop}
+	s.mu.Lock()
+	s.feeds[node] = f
+	s.mu.Unlock()
+	readers.Go(func() {
+		defer stop()
+		var before *batch
+		for {
+			b, err := s.read(ctx, node, before)
+			pause, failure := pollIdle, ""
+			if err != nil {
+				b, pause, failure = new(batch), pollFailed, reason(err)
+			} else if before = b; len(b.Lines) > 0 {
+				pause = pollBusy
+			}
+			s.mu.Lock()
+			f.asked, f.failure = true, failure
+			if first == nil {
+				f.queue.Dropped += b.Dropped
+				for _, l := range b.Lines {
+					f.queue.add(l)
+				}
+			}
+			s.mu.Unlock()
+			if first != nil {
+				first(b)
+				first = nil
+			}
+			if !s.follow || pace.Sleep(ctx, pause) != nil {
+				return
+			}
+		}
+	})
+}
+
+// updateFeeds follows nodes that have joined, and forgets those that are gone.
+func (s *stream) updateFeeds(ctx context.Context, readers *sync.WaitGroup) {
+	added := s.which.of(s.o.peers(ctx, peersMaxAge))
+	s.mu.Lock()
+	for node, f := range s.feeds {
+		if i := slices.Index(added, node); i >= 0 {
+			added = slices.Delete(added, i, i+1)
+		} else if f.failure != "" && len(f.queue.Lines) == 0 && s.which.node == "" {
+			f.stop()
+			delete(s.feeds, node)
+		}
+	}
+	s.mu.Unlock()
+	for _, node := range added {
+		s.startFeed(ctx, readers, node, nil)
+	}
+}
+
+func (s *stream) nodes() *ops.StreamNodes {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := &ops.StreamNodes{Watching: []string{}, Missing: []ops.MissingNode{}}
+	for _, node := range slices.Sorted(maps.Keys(s.feeds)) {
+		if f := s.feeds[node]; f.failure != "" {
+			n.Missing = append(n.Missing, ops.MissingNode{Node: node, Reason: f.failure})
+		} else if f.asked {
+			n.Watching = append(n.Watching, node)
+		}
+	}
+	return n
+}
+
+// take empties the queues.
+func (s *stream) take() (nodes []string, batches []*batch) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for node, f := range s.feeds {
+		if b := f.queue; len(b.Lines) > 0 || b.Dropped > 0 {
+			nodes, batches, f.queue = append(nodes, node), append(batches, &b), batch{}
+		}
+	}
+	return nodes, batches
+}
