@@ -44,20 +44,20 @@ export function Objects({ name }: { name: string }) {
   const whole = actionsFor({ bucket: name, folder, entries: [], prefixes: [folder] }, { bucket });
   const actions = (
     <>
-      <Menu
-        label={folder ? "Actions for this folder" : "Actions for all objects"}
-        items={[whole.download, whole.size]}
-      />
       <Button
         icon={FolderPlus}
         unavailable={uploadRefusal}
         onClick={() => openDialog(<NewFolderDialog bucket={name} folder={folder} />)}
       >
-        <span class="word">New folder</span>
+        New folder
       </Button>
       <Menu class="button primary upload-menu" icon={Upload} items={[upload("files"), upload("folder")]}>
         Upload
       </Menu>
+      <Menu class="button plain square"
+        label={folder ? "Actions for this folder" : "Actions for all objects"}
+        items={[whole.download, whole.size]}
+      />
     </>
   );
   const command = source.find ? findCommand(source.find.request) : listCommand(name, folder + filter, withDeleted);
