@@ -1,6 +1,6 @@
 // The card with a folder's objects: toolbar, rows, footer, and the states without rows.
 
-import { FolderOpen, Lock, ScanSearch, SearchX, Upload } from "lucide";
+import { CloudOff, FolderOpen, Lock, ScanSearch, SearchX, Upload } from "lucide";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Bucket } from "../../../lib/buckets";
 import { exactTime, visible } from "../../../lib/format";
@@ -165,7 +165,8 @@ function NoRows({ view, source, bucket, uploadRefusal }: Props) {
       </>
     );
   }
-  if (!rows) return error === undefined ? <Skeleton rows={10} /> : null;
+  if (error !== undefined) return <Empty icon={CloudOff} title="The objects could not be listed" />;
+  if (!rows) return <Skeleton rows={10} />;
   if (find) {
     const back = <Button onClick={closeSearch}>{view.search ? "Clear search" : "Sort by name"}</Button>;
     const title = view.search ? "Nothing matches the search" : "This folder has only folders";
