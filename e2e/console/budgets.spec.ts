@@ -30,7 +30,8 @@ function timeToRow(page: Page, route: string, name: string): Promise<number> {
   const measure = async ([route = "", name = ""]: string[]) => {
     const start = performance.now();
     location.hash = route;
-    while (!document.querySelector("[role=grid]")?.textContent?.includes(name)) await new Promise(requestAnimationFrame);
+    while (!document.querySelector("[role=grid]")?.textContent?.includes(name))
+      await new Promise(requestAnimationFrame);
     return performance.now() - start;
   };
   return page.evaluate(measure, [route, name]);
@@ -78,13 +79,18 @@ test("uploads beside aws s3 cp", async ({ page, startStore }) => {
     ["small", "5,000 files of 10 kB", "Uploaded 5,000 files"],
   ] as const) {
     await expect(button(page, "New folder")).toBeVisible();
-    const cli = await seconds(() => store.run(`aws s3 cp --quiet --recursive ${folder} s3://speed/cli/ --endpoint-url ${store.first.s3URL}`));
+    const cli = await seconds(() =>
+      store.run(`aws s3 cp --quiet --recursive ${folder} s3://speed/cli/ --endpoint-url ${store.first.s3URL}`),
+    );
     const browser = await seconds(async () => {
       await drop(page, [path.join(store.dir, folder)]);
       const shows = (text: string) => document.querySelector(".tray h2")?.textContent === text;
       await page.waitForFunction(shows, done, { polling: 100, timeout: 900_000 });
     });
-    report(label, `console ${browser.toFixed(1)} s, aws ${cli.toFixed(1)} s, speed ratio ${(cli / browser).toFixed(2)}`);
+    report(
+      label,
+      `console ${browser.toFixed(1)} s, aws ${cli.toFixed(1)} s, speed ratio ${(cli / browser).toFixed(2)}`,
+    );
     report("Heap afterwards", await heap(page));
     await button(tray(page), "Clear uploads").click();
   }

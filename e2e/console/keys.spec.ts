@@ -2,7 +2,22 @@
 import path from "node:path";
 import type { Page } from "@playwright/test";
 import { drop, writeSample } from "./harness/files";
-import { button, choose, createBucket, dialog, downloaded, drawer, grid, keysOf, objectsRoute, row, rowAction, toast, tray, zipNames } from "./harness/objects";
+import {
+  button,
+  choose,
+  createBucket,
+  dialog,
+  downloaded,
+  drawer,
+  grid,
+  keysOf,
+  objectsRoute,
+  row,
+  rowAction,
+  toast,
+  tray,
+  zipNames,
+} from "./harness/objects";
 import type { Store } from "./harness/store";
 import { expect, full, shownCommand, signIn, test } from "./harness/test";
 
@@ -11,7 +26,8 @@ const odd = ["a/../b", "..", "//", "%2F", "+", "<b>", "-\u0001 'q'\n\u202egnp.ex
 /** What the odd keys would turn into if something normalized or decoded them. */
 const bystanders = ["b", " "];
 
-const shown = (name: string) => name.replace(/[\p{Cc}\u202e]/gu, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
+const shown = (name: string) =>
+  name.replace(/[\p{Cc}\u202e]/gu, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
 const sorted = (keys: string[]) => keys.toSorted();
 const below = (prefix: string, keys: string[]) => keys.map((key) => prefix + key);
 
@@ -31,7 +47,8 @@ async function prepare(page: Page, store: Store, bucket: string, versioned: bool
   for (const key of keys) await inPage(page, "PUT", bucket, key, "", `text of ${shown(key)}`);
 }
 
-const open = (page: Page, store: Store, bucket: string, query = {}) => page.goto(store.first.consoleURL + objectsRoute(bucket, query));
+const open = (page: Page, store: Store, bucket: string, query = {}) =>
+  page.goto(store.first.consoleURL + objectsRoute(bucket, query));
 
 /** Submits the open form, or runs its command instead. */
 async function finish(page: Page, store: Store, byCommand: boolean, submit: string, message: string): Promise<void> {
@@ -55,7 +72,9 @@ for (const byCommand of full ? [false, true] : [false]) {
     const objects = `${keys.length} objects`;
     await prepare(page, store, bucket, true, [...below("in/", keys), ...bystanders]);
     const expectKeys = async (...prefixes: string[]) =>
-      expect(await keysOf(store, bucket)).toEqual(sorted([...prefixes.flatMap((prefix) => below(prefix, keys)), ...bystanders]));
+      expect(await keysOf(store, bucket)).toEqual(
+        sorted([...prefixes.flatMap((prefix) => below(prefix, keys)), ...bystanders]),
+      );
     const selectAll = async (prefix: string, item: string, query = {}) => {
       await open(page, store, bucket, { prefix, ...query });
       await expect(row(page, "<b>")).toBeVisible();
@@ -79,7 +98,9 @@ for (const byCommand of full ? [false, true] : [false]) {
     await finish(page, store, byCommand, "Apply tags", `Tagged ${objects}`);
     for (const key of keys) {
       expect(await inPage(page, "GET", bucket, `%2F+//${key}`)).toBe(`text of ${shown(`in/${key}`)}`);
-      expect(await inPage(page, "GET", bucket, `%2F+//${key}`, "tagging")).toContain("<Key>a+b</Key><Value>c d</Value>");
+      expect(await inPage(page, "GET", bucket, `%2F+//${key}`, "tagging")).toContain(
+        "<Key>a+b</Key><Value>c d</Value>",
+      );
     }
 
     const zip = await downloaded(page, () => selectAll("%2F+//", "Download as zip"));
@@ -116,7 +137,9 @@ for (const byCommand of full ? [false, true] : [false]) {
 
       expect(String((await downloaded(page, () => button(drawer(page), "Download").click())).bytes)).toBe(text);
       await button(drawer(page), "Share").click();
-      const link = byCommand ? await store.run(await shownCommand(dialog(page))) : await page.getByLabel("Link", { exact: true }).inputValue();
+      const link = byCommand
+        ? await store.run(await shownCommand(dialog(page)))
+        : await page.getByLabel("Link", { exact: true }).inputValue();
       expect(await (await fetch(link.trim())).text()).toBe(text);
       await button(dialog(page), "Done").click();
 
@@ -166,7 +189,10 @@ test("odd names in new folders, uploads, the path and searches", async ({ page, 
   await expect(page.getByText("This folder is empty")).toBeVisible();
   const names = odd.filter((key) => !key.includes("/") && key !== "..");
   for (const name of names) writeSample(path.join(store.dir, "odd", name), 10);
-  await drop(page, names.map((name) => path.join(store.dir, "odd", name)));
+  await drop(
+    page,
+    names.map((name) => path.join(store.dir, "odd", name)),
+  );
   await expect(tray(page)).toContainText(`Uploaded ${names.length} files`);
   await button(page, "Clear uploads").click();
   expect(await keysOf(store, bucket)).toEqual(sorted(["../", ...below("..//", names)]));

@@ -1,6 +1,20 @@
 // The actions on objects never lose data silently, and say what they did not do.
 import type { Page, Route } from "@playwright/test";
-import { button, choose, createBucket, dialog, downloaded, drawer, grid, keysOf, objectsRoute, row, rowAction, toast, zipNames } from "./harness/objects";
+import {
+  button,
+  choose,
+  createBucket,
+  dialog,
+  downloaded,
+  drawer,
+  grid,
+  keysOf,
+  objectsRoute,
+  row,
+  rowAction,
+  toast,
+  zipNames,
+} from "./harness/objects";
 import type { Store } from "./harness/store";
 import { expect, full, shownCommand, signIn, test } from "./harness/test";
 
@@ -9,7 +23,8 @@ async function fill(store: Store, bucket: string, keys: string[]): Promise<void>
   await Promise.all(keys.map((key) => store.s3("PUT", bucket, key, { body: key })));
 }
 
-const open = (page: Page, store: Store, bucket: string, query = {}) => signIn(page, store.first.consoleURL + objectsRoute(bucket, query));
+const open = (page: Page, store: Store, bucket: string, query = {}) =>
+  signIn(page, store.first.consoleURL + objectsRoute(bucket, query));
 
 async function transfer(page: Page, name: string, verb: "Copy" | "Move", folder: string): Promise<void> {
   await rowAction(page, name, verb);
@@ -59,7 +74,11 @@ test("a move keeps a source that changed, or that was not copied", async ({ page
 
 test("Stop ends a copy, and the count is true", async ({ page, store }) => {
   await createBucket(store, "stopping");
-  await fill(store, "stopping", Array.from({ length: 10 }, (_, i) => `in/${i}`));
+  await fill(
+    store,
+    "stopping",
+    Array.from({ length: 10 }, (_, i) => `in/${i}`),
+  );
   await open(page, store, "stopping");
   const held: Route[] = [];
   await page.route(/x-key=out/, (route) => void held.push(route));
@@ -74,7 +93,12 @@ test("Stop ends a copy, and the count is true", async ({ page, store }) => {
 
 test("an object that is too large for one copy is copied in parts", async ({ page, store }) => {
   await createBucket(store, "parts");
-  const headers = { "Content-Type": "text/x-big", "x-amz-meta-a": "b", "x-amz-tagging": "c=d", "x-amz-server-side-encryption": "AES256" };
+  const headers = {
+    "Content-Type": "text/x-big",
+    "x-amz-meta-a": "b",
+    "x-amz-tagging": "c=d",
+    "x-amz-server-side-encryption": "AES256",
+  };
   await store.s3("PUT", "parts", "big", { body: "content", headers });
   await open(page, store, "parts");
   const message = "The specified copy source is larger than the maximum allowable size for a copy source: 5368709120";
@@ -93,7 +117,15 @@ test("the keyboard selects and deletes, and a bucket can be emptied", async ({ p
   await createBucket(store, "letters", true);
   await fill(store, "letters", ["a", "b", "c", "d", "e"]);
   await open(page, store, "letters");
-  for (const key of ["Space", "ArrowDown", "ArrowDown", "Shift+ArrowDown", "Shift+ArrowDown", "Shift+ArrowUp", "Delete"]) {
+  for (const key of [
+    "Space",
+    "ArrowDown",
+    "ArrowDown",
+    "Shift+ArrowDown",
+    "Shift+ArrowDown",
+    "Shift+ArrowUp",
+    "Delete",
+  ]) {
     await grid(page).press(key);
   }
   await button(dialog(page), "Delete").press("Enter");
@@ -110,12 +142,18 @@ test("the keyboard selects and deletes, and a bucket can be emptied", async ({ p
 
 test("a selection that does not fit into a URL is downloaded too", async ({ page, context, store }) => {
   await createBucket(store, "long");
-  const keys = Array.from({ length: 40 }, () => Buffer.from(crypto.getRandomValues(new Uint8Array(400))).toString("hex"));
+  const keys = Array.from({ length: 40 }, () =>
+    Buffer.from(crypto.getRandomValues(new Uint8Array(400))).toString("hex"),
+  );
   await fill(store, "long", keys);
   await open(page, store, "long", { search: "1" });
   await page.getByLabel("Select all").check();
   const download = new Promise<Buffer>((resolve) => {
-    const watch = (tab: Page) => downloaded(tab, async () => {}).then(({ bytes }) => resolve(bytes), () => {});
+    const watch = (tab: Page) =>
+      downloaded(tab, async () => {}).then(
+        ({ bytes }) => resolve(bytes),
+        () => {},
+      );
     watch(page);
     context.on("page", watch);
   });
@@ -127,14 +165,28 @@ test("a user who is limited to a prefix finds it", async ({ page, store }) => {
   await createBucket(store, "teams");
   await fill(store, "teams", ["design/logo.txt", "finance/salaries.txt"]);
   const Statement = [
-    { Effect: "Allow", Action: "s3:ListBucket", Resource: "arn:aws:s3:::teams", Condition: { StringLike: { "s3:prefix": "design/*" } } },
+    {
+      Effect: "Allow",
+      Action: "s3:ListBucket",
+      Resource: "arn:aws:s3:::teams",
+      Condition: { StringLike: { "s3:prefix": "design/*" } },
+    },
     { Effect: "Allow", Action: "s3:GetObject", Resource: "arn:aws:s3:::teams/design/*" },
   ];
   const UserName = "designer";
   await store.admin("iam/CreateUser", { UserName });
-  await store.admin("iam/PutUserPolicy", { UserName, PolicyName: "p", PolicyDocument: JSON.stringify({ Version: "2012-10-17", Statement }) });
-  const { AccessKey: key } = await store.admin<{ AccessKey: Record<string, string> }>("iam/CreateAccessKey", { UserName });
-  await signIn(page, store.first.consoleURL + objectsRoute("teams"), { accessKey: key.AccessKeyId ?? "", secretKey: key.SecretAccessKey ?? "" });
+  await store.admin("iam/PutUserPolicy", {
+    UserName,
+    PolicyName: "p",
+    PolicyDocument: JSON.stringify({ Version: "2012-10-17", Statement }),
+  });
+  const { AccessKey: key } = await store.admin<{ AccessKey: Record<string, string> }>("iam/CreateAccessKey", {
+    UserName,
+  });
+  await signIn(page, store.first.consoleURL + objectsRoute("teams"), {
+    accessKey: key.AccessKeyId ?? "",
+    secretKey: key.SecretAccessKey ?? "",
+  });
   await expect(page.getByText("You need the permission s3:ListBucket on teams")).toBeVisible();
   await page.getByRole("link", { name: "design/" }).click();
   await row(page, "logo.txt").click();
@@ -145,10 +197,17 @@ test("a user who is limited to a prefix finds it", async ({ page, store }) => {
 });
 
 for (const byCommand of full ? [false, true] : [false]) {
-  test(`editing one property keeps the others, ${byCommand ? "by the shown commands" : "in the page"}`, async ({ page, store }) => {
+  test(`editing one property keeps the others, ${byCommand ? "by the shown commands" : "in the page"}`, async ({
+    page,
+    store,
+  }) => {
     const [bucket, key] = [`editing-${byCommand}`, "note.txt"];
     await store.s3("PUT", bucket, "", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
-    const kept = { "content-type": "text/plain", "x-amz-storage-class": "STANDARD_IA", "x-amz-server-side-encryption": "AES256" };
+    const kept = {
+      "content-type": "text/plain",
+      "x-amz-storage-class": "STANDARD_IA",
+      "x-amz-server-side-encryption": "AES256",
+    };
     await store.s3("PUT", bucket, key, { body: "one\r\ntwo\r\n", headers: kept });
     await open(page, store, bucket, { key, tab: "access" });
     const edit = async (what: string, change: () => Promise<unknown>) => {

@@ -41,7 +41,11 @@ test("a folder keeps its files and empty folders, and existing keys are asked ab
 });
 
 test("uploads last across pages, and can be paused and canceled", async ({ page, context, store }) => {
-  const files = await prepare(page, store, "pausing", { "kept.bin": 17 * MiB, "dropped.bin": 17 * MiB, "small.txt": 1 });
+  const files = await prepare(page, store, "pausing", {
+    "kept.bin": 17 * MiB,
+    "dropped.bin": 17 * MiB,
+    "small.txt": 1,
+  });
   await page.route(/partNumber=1/, () => {});
   await drop(page, files.slice(0, 2));
   await expect(tray(page)).toContainText("18.0 MiB of 34.0 MiB");

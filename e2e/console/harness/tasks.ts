@@ -2,7 +2,20 @@
 import path from "node:path";
 import type { Locator, Page, Route } from "@playwright/test";
 import { drop, MiB, sha256Of, writeSample } from "./files";
-import { button, createBucket, dialog, downloaded, drawer, grid, keysOf, objectsRoute, toast, tray, valuesOf, zipNames } from "./objects";
+import {
+  button,
+  createBucket,
+  dialog,
+  downloaded,
+  drawer,
+  grid,
+  keysOf,
+  objectsRoute,
+  toast,
+  tray,
+  valuesOf,
+  zipNames,
+} from "./objects";
 import type { Store } from "./store";
 import { expect } from "./test";
 
@@ -41,7 +54,9 @@ export async function uploadTask(page: Page, { store, url, signIn }: Deployment,
   let limit = Math.floor(parts / 3);
   const held: Route[] = [];
   const partOf = (address: string) => Number(new URL(address).searchParams.get("partNumber"));
-  await page.route(/partNumber=/, (route) => (partOf(route.request().url()) > limit ? held.push(route) : route.continue()));
+  await page.route(/partNumber=/, (route) =>
+    partOf(route.request().url()) > limit ? held.push(route) : route.continue(),
+  );
   const finished = new Set<string>();
   const sentTwice: string[] = [];
   page.on("request", (request) => {
@@ -136,7 +151,8 @@ export const keyboard: Hands = {
     await expect(rowNamed(page, name)).toBeVisible();
     await moveTo(grid(page));
     await page.keyboard.press("Home");
-    const activeName = async () => page.locator(`[id="${await grid(page).getAttribute("aria-activedescendant")}"] a`).textContent();
+    const activeName = async () =>
+      page.locator(`[id="${await grid(page).getAttribute("aria-activedescendant")}"] a`).textContent();
     await repeat(page, "ArrowDown", async () => (await activeName()) === name);
     await page.keyboard.press("Enter");
   },
@@ -154,7 +170,8 @@ export const keyboard: Hands = {
 export async function shareTask(page: Page, { store, url, signIn }: Deployment, hands = mouse): Promise<Date> {
   const bucket = `reports-${++buckets}`;
   await createBucket(store, bucket, true);
-  const put = (key: string, body: string) => store.s3("PUT", bucket, key, { body, headers: { "Content-Type": "text/plain" } });
+  const put = (key: string, body: string) =>
+    store.s3("PUT", bucket, key, { body, headers: { "Content-Type": "text/plain" } });
   await put("2026/summary.txt", "Revenue is up.");
   await put("2026/details/q3.txt", "Third quarter");
   await put("2026/plan.txt", "The good plan");
