@@ -162,7 +162,7 @@ fuzz: ## every fuzz target for FUZZTIME
 e2e: binary ## the suites that run the real binary
 	$(TESTENV) MINIKV_TEST_PARTS=moves $(GO) test -p 1 -timeout 30m -count 1 ./e2e/...
 
-proto: ## regenerate proto/metapb from proto/*.proto
+proto: ## regenerate the Go code of proto/*.proto
 	$(GO) run ./internal/tools/protogen
 
 docs: ## regenerate the reference pages in docs/reference from the code

@@ -20,6 +20,7 @@ type Batch struct {
 	// the disk. While the cache has all rows, Pebble's own Get is quicker: it stops at the newest.
 	filters bool
 	it      *pebble.Iterator // of all such gets, which take as long as making one; nil: there was none
+	seen    uint32           // changes that it shows
 }
 
 // packed is how much smaller rows are on disk than in the cache, at most.
@@ -49,15 +50,22 @@ func (b *Batch) DeleteRange(lower, upper []byte) error {
 
 // Get appends the value of key to dst.
 func (b *Batch) Get(dst, key []byte) (value []byte, found bool, err error) {
+	if b.filters {
+		return b.Seek(dst, key)
+	}
+	dst, found, err = plain(b.b, dst, key)
+	return dst, found, errs.Wrap("kv.Get", err)
+}
+
+// Seek is Get for many keys in sorted order. It keeps its position in the tables between them.
+func (b *Batch) Seek(dst, key []byte) (value []byte, found bool, err error) {
 	switch {
-	case !b.filters:
-		dst, found, err = plain(b.b, dst, key)
-		return dst, found, errs.Wrap("kv.Get", err)
 	case b.it == nil:
 		b.it, err = b.b.NewIter(withFilters)
-	default:
+	case b.seen != b.b.Count():
 		b.it.SetOptions(withFilters) // shows it what the batch has changed
 	}
+	b.seen = b.b.Count()
 	if err == nil {
 		dst, found, err = seek(b.it, dst, key)
 	}

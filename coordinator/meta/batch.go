@@ -24,8 +24,14 @@ func (t *txn) batch(op *metapb.Batch, res *metapb.Result) error {
 	out := &metapb.BatchResult{Results: make([]*metapb.BatchOpResult, len(op.Ops))}
 	purges := slices.ContainsFunc(op.Ops, purge)
 	changed, resultBytes := map[string]bool{}, 0
+	ahead, err := t.readAhead(b.Id, op.Ops)
+	if err != nil {
+		return err
+	}
 	for i, o := range op.Ops {
-		t.op = uint16(i)
+		if t.op = uint16(i); ahead != nil {
+			t.ahead = ahead[i]
+		}
 		var r *metapb.BatchOpResult
 		if purges && purge(o) && changed[o.Key] { // the next newest version is looked for in what was there before the batch
 			err = refuse(errs.Unsupported, "a batch can remove a version only before its other changes of that key")
@@ -38,11 +44,10 @@ func (t *txn) batch(op *metapb.Batch, res *metapb.Result) error {
 		if purges && !o.GetGet() {
 			changed[o.Key] = true
 		}
-		var no *refusal
-		if errors.As(err, &no) {
-			no.op = uint32(i)
-		}
 		if err != nil {
+			if no, ok := errors.AsType[*refusal](err); ok {
+				no.op = uint32(i)
+			}
 			return err
 		}
 		out.Results[i] = r

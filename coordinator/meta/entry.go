@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/coordinator/kv"
+	"minikv/coordinator/meta/internal/codec"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -13,8 +14,8 @@ const CommandsMax = 1 << 16
 
 // DecodeEntry reads the payload of a log entry; errs.Corrupt.
 func DecodeEntry(b []byte) (*metapb.Entry, error) {
-	e := new(metapb.Entry)
-	if err := proto.Unmarshal(b, e); err != nil {
+	e, err := new(codec.Decoder).Entry(b)
+	if err != nil {
 		return nil, errs.WrapKind("meta.DecodeEntry", errs.Corrupt, err)
 	}
 	return e, nil
@@ -70,7 +71,7 @@ func CheckFields(c *metapb.Command) (level uint32, err error) {
 
 // setRow writes a row past the transaction.
 func setRow(b *kv.Batch, key []byte, m proto.Message) error {
-	v, err := marshal.Marshal(m)
+	v, err := codec.Append(make([]byte, 0, 128), m)
 	if err != nil {
 		return err
 	}

@@ -3,8 +3,7 @@ package meta
 import (
 	"errors"
 
-	"google.golang.org/protobuf/proto"
-
+	"minikv/coordinator/meta/internal/codec"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -51,7 +50,11 @@ func (t *txn) limitBatch(r *metapb.BatchOpResult, resultBytes *int) error {
 	if a := r.Row.GetAttributes(); a != nil && !t.m.trial {
 		r.Row.Attributes = &metapb.Attributes{ContentType: a.ContentType}
 	}
-	switch *resultBytes += proto.Size(r); {
+	var err error
+	if t.scratch, err = codec.Append(t.scratch[:0], r); err != nil {
+		return err
+	}
+	switch *resultBytes += len(t.scratch); {
 	case *resultBytes > batchResultBytesMax:
 		return errBatchResult()
 	case len(t.arena) > batchRowBytesMax:

@@ -1,12 +1,17 @@
 package meta
 
-import "encoding/binary"
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
 
 // Gateways name runs in blocks: all but the last 16 of a base's random bits are the same for a
 // whole block (gateway/payload).
 const (
 	blockPrefixBytes = 1 + 10 // of a run's base: pool and the block's random bits
 	blockRunsMax     = 1 << 16
+	meetMax          = 4  // new blocks of one command; each costs a pass over its changes
 	blocksCachedMax  = 64 // of 8 KiB each; a gateway uses one at a time
 )
 
@@ -41,8 +46,8 @@ func (p *published) surelyNot(t *txn, base []byte) (bool, error) {
 	block, run := blockOf(base)
 	b := p.blocks[block]
 	if b == nil {
-		if len(t.pending) > 0 {
-			return false, nil // a scan does not see those
+		if t.met++; t.met > meetMax {
+			return false, nil
 		}
 		var err error
 		if b, err = p.meet(t, block); err != nil {
@@ -52,10 +57,11 @@ func (p *published) surelyNot(t *txn, base []byte) (bool, error) {
 	return b.bits != nil && b.bits[run/64]>>(run%64)&1 == 0, nil
 }
 
-// meet looks whether a block has rows.
+// meet looks whether a block has rows, in the store or in the transaction.
 func (p *published) meet(t *txn, block [blockPrefixBytes]byte) (*blockRuns, error) {
-	b, empty := new(blockRuns), true
-	err := scanTable(t.b, runKey(block[:]), func(_, _ []byte) (bool, error) {
+	prefix := runKey(block[:])
+	b, empty := new(blockRuns), !slices.ContainsFunc(t.pending, func(c change) bool { return bytes.HasPrefix(c.key, prefix) })
+	err := scanTable(t.b, prefix, func(_, _ []byte) (bool, error) {
 		empty = false
 		return false, nil
 	})

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -103,10 +104,13 @@ func (t *txn) dropBody(l leave) error {
 
 // current is the row that a plain GET of the key answers with; nil when there is none.
 func (t *txn) current(bucket []byte, key string) (*metapb.ObjectRow, error) {
-	row := new(metapb.ObjectRow)
-	found, err := t.load(objectKey(bucket, key), row)
+	v, found, err := t.peek(t.objectKey(bucket, key))
 	if err != nil || !found {
 		return nil, err
+	}
+	row, err := t.decoder.ObjectRow(v)
+	if err != nil {
+		return nil, errs.WrapKind("meta.decodeRow", errs.Corrupt, err)
 	}
 	return row, nil
 }
@@ -138,7 +142,7 @@ func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRo
 	if err := t.countObject(b, key, row, 1); err != nil {
 		return err
 	}
-	return t.store(objectKey(b.Id, key), row)
+	return t.store(t.objectKey(b.Id, key), row)
 }
 
 // unpublish removes the current version of a key; a versioned bucket gets a delete

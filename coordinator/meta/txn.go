@@ -6,38 +6,41 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/coordinator/kv"
+	"minikv/coordinator/meta/internal/codec"
 	"minikv/proto/metapb"
 )
-
-// pendingLinearMax is how many changes are searched one by one before an index is built.
-const pendingLinearMax = 16
 
 // txn is what one command changes. Changes stay in the transaction until commit, so that a refusal
 // leaves no trace (M1); reads of single rows see them, scans do not.
 type txn struct {
-	m       *Machine
-	b       *kv.Batch
-	c       *metapb.Command
-	index   uint64
-	number  uint16 // of the command in the entry
-	op      uint16 // of the operation in the command
-	queued  uint32 // next number of a queue row in the entry
-	stats   counters
-	cluster *metapb.ClusterRow // set when changed
-	layout  bool               // pools, shards and volumes changed all at once
-	shards  []*metapb.ShardRow // changed
-	volumes []*metapb.VolumeRow
-	pools   []*metapb.PoolRow
-	buckets []string      // changed names
-	ended   [][idLen]byte // sessions that ended
-	usages  []usageChange
+	m         *Machine
+	b         *kv.Batch
+	c         *metapb.Command
+	index     uint64
+	number    uint16 // of the command in the entry
+	op        uint16 // of the operation in the command
+	queued    uint32 // next number of a queue row in the entry
+	met       int    // new blocks of runs; see published
+	stats     counters
+	cluster   *metapb.ClusterRow // set when changed
+	layout    bool               // pools, shards and volumes changed all at once
+	shards    []*metapb.ShardRow // changed
+	volumes   []*metapb.VolumeRow
+	pools     []*metapb.PoolRow
+	buckets   []string      // changed names
+	ended     [][idLen]byte // sessions that ended
+	usages    []usageChange
+	usageKeys usageKeys
 	// uncounted is what the sums did not have: see notCounted.
 	uncounted struct{ objects, bytes uint64 }
-	missing   []missingAt    // scratch of verify
-	confirm   []confirmed    // scratch of verify
-	arena     []byte         // keys and values of pending
-	pending   []change       // in order of first change
-	places    map[string]int // into pending, once there are many
+	missing   []missingAt // scratch of verify
+	confirm   []confirmed // scratch of verify
+	arena     []byte      // keys and values of pending
+	pending   []change    // in order of first change
+	places    places
+	ahead     change // the stored row of a batch's current operation; see readAhead
+	decoder   codec.Decoder
+	scratch   []byte
 }
 
 type change struct {
@@ -53,27 +56,13 @@ type counters struct {
 // begin makes the transaction empty for the next command.
 func (t *txn) begin(b *kv.Batch, index uint64, number uint16, c *metapb.Command) {
 	t.b, t.c, t.index, t.number, t.op = b, c, index, number, 0
-	t.queued = t.m.queued
+	t.queued, t.met = t.m.queued, 0
 	t.stats, t.cluster, t.layout = counters{}, nil, false
 	t.uncounted.objects, t.uncounted.bytes = 0, 0
 	t.shards, t.volumes, t.pools = nil, nil, nil
 	t.buckets, t.ended, t.usages = t.buckets[:0], t.ended[:0], t.usages[:0]
-	t.arena, t.pending, t.places = t.arena[:0], t.pending[:0], nil
-}
-
-func (t *txn) find(key []byte) int {
-	if t.places != nil {
-		if i, ok := t.places[string(key)]; ok {
-			return i
-		}
-		return -1
-	}
-	for i := range t.pending {
-		if bytes.Equal(t.pending[i].key, key) {
-			return i
-		}
-	}
-	return -1
+	t.arena, t.pending, t.places = t.arena[:0], t.pending[:0], t.places[:0]
+	t.ahead, t.usageKeys.of = change{}, nil
 }
 
 // Get appends the value of key, changes of this transaction included.
@@ -82,24 +71,36 @@ func (t *txn) Get(dst, key []byte) ([]byte, bool, error) {
 		v := t.pending[i].value
 		return append(dst, v...), v != nil, nil
 	}
+	if a := &t.ahead; a.key != nil && bytes.Equal(a.key, key) {
+		return append(dst, a.value...), a.value != nil, nil
+	}
 	return t.b.Get(dst, key)
 }
 
 // load reads a row.
 func (t *txn) load(key []byte, m proto.Message) (bool, error) {
-	n := len(t.arena)
-	v, found, err := t.Get(t.arena, key)
+	v, found, err := t.peek(key)
 	if err != nil || !found {
 		return false, err
 	}
-	t.arena = v[:n] // the bytes after n are free again: decoding copies
-	return true, decodeRow(v[n:], m)
+	return true, decodeRow(v, m)
+}
+
+// peek returns the value of a key. It is valid until the next use of the transaction.
+func (t *txn) peek(key []byte) (value []byte, found bool, err error) {
+	n := len(t.arena)
+	v, found, err := t.Get(t.arena, key)
+	if err != nil || !found {
+		return nil, false, err
+	}
+	t.arena = v[:n] // the bytes after n are free again
+	return v[n:], true, nil
 }
 
 // store writes a row.
 func (t *txn) store(key []byte, m proto.Message) error {
 	n := len(t.arena)
-	a, err := marshal.MarshalAppend(t.arena, m)
+	a, err := codec.Append(t.arena, m)
 	if err != nil {
 		return err
 	}
@@ -112,33 +113,13 @@ func (t *txn) store(key []byte, m proto.Message) error {
 	return nil
 }
 
-// put notes a change; it keeps both slices.
-func (t *txn) put(key, value []byte) {
-	if i := t.find(key); i >= 0 {
-		t.pending[i].value = value
-		return
-	}
-	t.pending = append(t.pending, change{key, value})
-	switch {
-	case t.places != nil:
-		t.places[string(key)] = len(t.pending) - 1
-	case len(t.pending) > pendingLinearMax:
-		t.places = make(map[string]int, 4*pendingLinearMax)
-		for i := range t.pending {
-			t.places[string(t.pending[i].key)] = i
-		}
-	}
-}
-
 // remove deletes a row.
 func (t *txn) remove(key []byte) { t.put(key, nil) }
 
 // commit moves the changes to the batch and to what the machine has cached.
 func (t *txn) commit() error {
-	for _, c := range t.pending {
-		if err := t.write(c); err != nil {
-			return err
-		}
+	if err := t.writePending(); err != nil {
+		return err
 	}
 	return t.m.absorb(t)
 }

@@ -28,9 +28,21 @@ type usageChange struct {
 	row, old *metapb.UsageRow // nil: none
 }
 
-func bucketUsageKey(id []byte) string { return string(tableKey(tableUsage, []byte{'b'}, id)) }
-func accountUsageKey(account string) string {
-	return string(tableKey(tableUsage, []byte{'a'}, []byte(account)))
+func bucketUsageKey(id []byte) string       { return string([]byte{tableUsage, 'b'}) + string(id) }
+func accountUsageKey(account string) string { return string([]byte{tableUsage, 'a'}) + account }
+
+// usageKeys are the keys of the usage rows of a bucket and its owner.
+type usageKeys struct {
+	of              *metapb.BucketRow
+	bucket, account string
+}
+
+// usageKeysOf keeps the keys of the last bucket, which most changes have in common.
+func (t *txn) usageKeysOf(b *metapb.BucketRow) *usageKeys {
+	if t.usageKeys.of != b {
+		t.usageKeys = usageKeys{b, bucketUsageKey(b.Id), accountUsageKey(b.Owner)}
+	}
+	return &t.usageKeys
 }
 
 // usage is a row that may be changed, as this transaction leaves it. nil: there is none,
@@ -73,7 +85,7 @@ func (t *txn) holds(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int
 	if o.DeleteMarker {
 		return nil
 	}
-	u, err := t.usage(bucketUsageKey(b.Id), false)
+	u, err := t.usage(t.usageKeysOf(b).bucket, false)
 	if err != nil || u == nil {
 		return err
 	}
@@ -100,7 +112,7 @@ func counted(u *metapb.UsageRow, key string, version []byte) bool {
 
 // sums changes those of a bucket and of its account.
 func (t *txn) sums(b *metapb.BucketRow, u *metapb.UsageRow, objects, bytes, uploads int64) error {
-	a, err := t.usage(accountUsageKey(b.Owner), true)
+	a, err := t.usage(t.usageKeysOf(b).account, true)
 	if err != nil {
 		return err
 	}

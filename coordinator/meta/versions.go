@@ -265,13 +265,8 @@ func (t *txn) settles(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by i
 // flush makes what was changed visible to scans. Only for commands whose parts stand for
 // themselves: a refusal can't take it back.
 func (t *txn) flush() error {
-	for _, c := range t.pending {
-		if err := t.write(c); err != nil {
-			return err
-		}
-	}
-	t.arena, t.pending, t.places = nil, t.pending[:0], nil
-	return nil
+	t.arena, t.ahead = nil, change{}
+	return t.writePending()
 }
 
 // setVersioning begins or suspends versions. There is no way back to a bucket that never had any.

@@ -23,7 +23,7 @@ import (
 
 var (
 	against = flag.String("against", "", "commit to compare with")
-	objects = flag.Int("objects", 300_000, "objects that each run writes")
+	objects = flag.Int("objects", 200_000, "objects that each run writes")
 	rounds  = flag.Int("rounds", 3, "runs of each workload; the median counts")
 	profile = flag.String("profile", "", "with -run, write a CPU profile to this file")
 	only    = flag.String("run", "", "run this workload once, and print its result as JSON")

@@ -116,11 +116,16 @@ func generate(ctx context.Context, req *pluginpb.CodeGeneratorRequest) (*pluginp
 	if resp.GetError() != "" {
 		return nil, errors.New(resp.GetError())
 	}
-	more, err := survey(req)
-	if err != nil {
-		return nil, err
+	for _, generator := range []func(*pluginpb.CodeGeneratorRequest) (*pluginpb.CodeGeneratorResponse, error){survey, codec} {
+		more, err := generator(req)
+		if err != nil {
+			return nil, err
+		}
+		if more.GetError() != "" {
+			return nil, errors.New(more.GetError())
+		}
+		resp.File = append(resp.File, more.File...)
 	}
-	resp.File = append(resp.File, more.File...)
 	return resp, nil
 }
 

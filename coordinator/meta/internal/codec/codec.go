@@ -1,0 +1,206 @@
+// Package codec decodes log entries and encodes the rows of objects faster than the protobuf
+// library, with the same results. internal/tools/protogen generates its code for each message.
+//
+// The generated code handles only well-formed input as the library writes it. For anything else,
+// such as an unknown field or invalid UTF-8, the library does the whole message again.
+package codec
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"minikv/proto/metapb"
+)
+
+// slabMax bounds the messages of one allocation. A message that is kept keeps them all in memory.
+const slabMax = 32
+
+// slab allocates messages of one type in groups that double in size.
+type slab[T any] struct {
+	free []T
+	size int
+}
+
+func (s *slab[T]) next() *T {
+	if len(s.free) == 0 {
+		s.size = min(slabMax, max(1, 2*s.size))
+		s.free = make([]T, s.size)
+	}
+	x := &s.free[0]
+	s.free = s.free[1:]
+	return x
+}
+
+// Decoder decodes messages. Their byte fields share one copy of the input. The zero value works; it
+// is not for concurrent use.
+type Decoder struct {
+	slabs
+	numbers []uint32 // allocated ahead for packed fields
+	failed  bool
+}
+
+// Entry decodes a log entry.
+func (d *Decoder) Entry(b []byte) (*metapb.Entry, error) {
+	d.failed = false
+	if x := d.decodeEntry(bytes.Clone(b)); !d.failed {
+		return x, nil
+	}
+	x := new(metapb.Entry)
+	return x, proto.Unmarshal(b, x)
+}
+
+// ObjectRow decodes the row of an object.
+func (d *Decoder) ObjectRow(b []byte) (*metapb.ObjectRow, error) {
+	d.failed = false
+	if x := d.decodeObjectRow(bytes.Clone(b)); !d.failed {
+		return x, nil
+	}
+	x := new(metapb.ObjectRow)
+	return x, proto.Unmarshal(b, x)
+}
+
+func (d *Decoder) expect(ok bool) { d.failed = d.failed || !ok }
+
+func decodeOther[M proto.Message](d *Decoder, b []byte, m M) M {
+	d.expect(proto.Unmarshal(b, m) == nil)
+	return m
+}
+
+// reader consumes the fields of one message.
+type reader struct {
+	d    *Decoder
+	rest []byte
+}
+
+// skip passes over what protowire has consumed; a negative length is its error.
+func (r *reader) skip(n int) {
+	if n < 0 {
+		r.d.failed, n = true, len(r.rest)
+	}
+	r.rest = r.rest[n:]
+}
+
+func (r *reader) varint() uint64 {
+	if b := r.rest; len(b) > 0 && b[0] < 0x80 {
+		r.rest = b[1:]
+		return uint64(b[0])
+	}
+	v, n := protowire.ConsumeVarint(r.rest)
+	r.skip(n)
+	return v
+}
+
+func (r *reader) fixed32() uint32 {
+	v, n := protowire.ConsumeFixed32(r.rest)
+	r.skip(n)
+	return v
+}
+
+func (r *reader) bytes() []byte {
+	v, n := protowire.ConsumeBytes(r.rest)
+	if r.skip(n); len(v) == 0 {
+		return nil
+	}
+	return slices.Clip(v)
+}
+
+func (r *reader) string() string {
+	v := r.bytes()
+	r.d.expect(utf8.Valid(v))
+	return string(v)
+}
+
+func (r *reader) packed() []uint32 {
+	d, list := r.d, reader{r.d, r.bytes()}
+	if len(d.numbers) < len(list.rest) { // a number has at least one byte
+		d.numbers = make([]uint32, max(len(list.rest), slabMax))
+	}
+	n := 0
+	for ; len(list.rest) > 0; n++ {
+		d.numbers[n] = uint32(list.varint())
+	}
+	out := d.numbers[:n:n]
+	d.numbers = d.numbers[n:]
+	return out
+}
+
+var deterministic = proto.MarshalOptions{Deterministic: true}
+
+// Append appends the deterministic encoding of any message to dst.
+func Append(dst []byte, m proto.Message) ([]byte, error) {
+	e := encoder{b: dst}
+	switch x := m.(type) {
+	case *metapb.ObjectRow:
+		e.encodeObjectRow(x)
+	case *metapb.InlineRow:
+		e.encodeInlineRow(x)
+	case *metapb.RunRow:
+		e.encodeRunRow(x)
+	case *metapb.QueueRow:
+		e.encodeQueueRow(x)
+	case *metapb.StagedRow:
+		e.encodeStagedRow(x)
+	case *metapb.Result:
+		e.encodeResult(x)
+	case *metapb.BatchOpResult:
+		e.encodeBatchOpResult(x)
+	default:
+		e.failed = true
+	}
+	if e.failed {
+		return deterministic.MarshalAppend(dst, m)
+	}
+	return e.b, nil
+}
+
+type encoder struct {
+	b      []byte
+	failed bool
+}
+
+func (e *encoder) varint(v uint64)  { e.b = binary.AppendUvarint(e.b, v) }
+func (e *encoder) bool(v bool)      { e.varint(protowire.EncodeBool(v)) }
+func (e *encoder) fixed32(v uint32) { e.b = binary.LittleEndian.AppendUint32(e.b, v) }
+
+func (e *encoder) bytes(v []byte) {
+	e.varint(uint64(len(v)))
+	e.b = append(e.b, v...)
+}
+
+func (e *encoder) string(v string) {
+	e.failed = e.failed || !utf8.ValidString(v)
+	e.varint(uint64(len(v)))
+	e.b = append(e.b, v...)
+}
+
+// begin leaves one byte for the length of a nested message, and returns where the message starts.
+func (e *encoder) begin() int {
+	e.b = append(e.b, 0)
+	return len(e.b)
+}
+
+// end fills in the length, and shifts the message if that takes more bytes.
+func (e *encoder) end(start int) {
+	n := len(e.b) - start
+	if more := protowire.SizeVarint(uint64(n)) - 1; more > 0 {
+		e.b = append(e.b, make([]byte, more)...)
+		copy(e.b[start+more:], e.b[start:start+n])
+	}
+	binary.PutUvarint(e.b[start-1:], uint64(n))
+}
+
+func (e *encoder) other(m proto.Message) {
+	start := e.begin()
+	b, err := deterministic.MarshalAppend(e.b, m)
+	if err != nil {
+		e.failed = true
+		return
+	}
+	e.b = b
+	e.end(start)
+}

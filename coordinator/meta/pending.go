@@ -1,0 +1,114 @@
+package meta
+
+import (
+	"bytes"
+	"hash/maphash"
+	"slices"
+	"strings"
+
+	"minikv/proto/metapb"
+)
+
+// pendingLinearMax is how many changes are searched one by one before an index is built. From then
+// on they are also written in the order of their keys, and a batch reads its rows in that order:
+// Pebble then follows mostly the path of the key before, which is in the processor's cache.
+const pendingLinearMax = 16
+
+// places is a hash table of the positions in txn.pending, plus one. Unlike a map, it needs no copy
+// of the keys. It is empty while there are few changes.
+type places []int32
+
+var placesSeed = maphash.MakeSeed()
+
+// slot returns where the key is in the table, or where it belongs.
+func (p places) slot(pending []change, key []byte) *int32 {
+	for i := maphash.Bytes(placesSeed, key); ; i++ {
+		s := &p[i&uint64(len(p)-1)]
+		if *s == 0 || bytes.Equal(pending[*s-1].key, key) {
+			return s
+		}
+	}
+}
+
+// find returns the position of a key in pending, or -1.
+func (t *txn) find(key []byte) int {
+	if len(t.places) > 0 {
+		return int(*t.places.slot(t.pending, key)) - 1
+	}
+	return slices.IndexFunc(t.pending, func(c change) bool { return bytes.Equal(c.key, key) })
+}
+
+// put notes a change; it keeps both slices.
+func (t *txn) put(key, value []byte) {
+	if i := t.find(key); i >= 0 {
+		t.pending[i].value = value
+		return
+	}
+	t.pending = append(t.pending, change{key, value})
+	switch n := len(t.pending); {
+	case n <= pendingLinearMax:
+	case 2*n <= len(t.places):
+		*t.places.slot(t.pending, key) = int32(n)
+	default:
+		size := 4 * max(len(t.places), 2*pendingLinearMax)
+		t.places = append(t.places[:0], make(places, size)...)
+		for i, c := range t.pending {
+			*t.places.slot(t.pending, c.key) = int32(i + 1)
+		}
+	}
+}
+
+// writePending moves the changes to the batch. Each key has one change, so their order is free.
+func (t *txn) writePending() error {
+	if len(t.pending) > pendingLinearMax {
+		slices.SortFunc(t.pending, func(a, b change) int { return bytes.Compare(a.key, b.key) })
+	}
+	for _, c := range t.pending {
+		if err := t.write(c); err != nil {
+			return err
+		}
+	}
+	t.pending, t.places = t.pending[:0], t.places[:0]
+	return nil
+}
+
+// readAheadBytesMax bounds the rows that a batch reads ahead; others are read when they are needed.
+const readAheadBytesMax = 8 << 20
+
+// readAhead returns the stored row of each operation's object, as it was before the command. A nil
+// key means that it was not read, and a nil value that there is no row.
+func (t *txn) readAhead(bucket []byte, ops []*metapb.BatchOp) ([]change, error) {
+	if len(ops) <= pendingLinearMax {
+		return nil, nil
+	}
+	order := make([]int32, len(ops))
+	for i := range order {
+		order[i] = int32(i)
+	}
+	// In descending order: going up, Pebble would first try the next few keys, in vain.
+	slices.SortFunc(order, func(a, b int32) int { return strings.Compare(ops[b].GetKey(), ops[a].GetKey()) })
+	rows, read := make([]change, len(ops)), 0
+	for _, i := range order {
+		key := objectKey(bucket, ops[i].GetKey())
+		value, found, err := t.b.Seek(nil, key)
+		if err != nil {
+			return nil, err
+		}
+		if found && value == nil {
+			value = []byte{}
+		}
+		rows[i] = change{key, value}
+		if read += len(key) + len(value); read > readAheadBytesMax {
+			break
+		}
+	}
+	return rows, nil
+}
+
+// objectKey is the function of that name, without an allocation for a key that was read ahead.
+func (t *txn) objectKey(bucket []byte, key string) []byte {
+	if k, n := t.ahead.key, 1+len(bucket); len(k) == n+len(key) && bytes.Equal(k[1:n], bucket) && string(k[n:]) == key {
+		return k
+	}
+	return objectKey(bucket, key)
+}
