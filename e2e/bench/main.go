@@ -29,7 +29,7 @@ import (
 type options struct {
 	bin, old, dir string
 	rows, peers   string
-	grow          string
+	grow, memory  string
 	stores        []spec // of -store
 	turn          time.Duration
 	rounds        int
@@ -52,6 +52,7 @@ func main() {
 	flag.BoolVar(&o.limits, "limits", false, "only measure the machine: hashing, writing, group commit and loopback")
 	flag.StringVar(&o.profiles, "profile", "", "directory for a CPU profile of each minikv store and row")
 	flag.StringVar(&o.grow, "grow", "", "only fill one process with small objects, and report at these counts, such as 100000,3000000")
+	flag.StringVar(&o.memory, "memory", "", "only fill one process with `OBJECTS:SIZE`, read, list and restart it, and report its peak memory")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -123,7 +124,7 @@ func (o *options) run(ctx context.Context) error {
 	own := o.stores
 	if own == nil {
 		own = []spec{{name: newStore, bin: o.bin}}
-		if o.grow == "" {
+		if o.grow == "" && o.memory == "" {
 			own = []spec{{name: oldStore, bin: o.old}, own[0], {name: controlStore, bin: o.bin}}
 		}
 	}
@@ -132,11 +133,13 @@ func (o *options) run(ctx context.Context) error {
 			return fmt.Errorf("store %s: %w; `make bench` builds the default binaries", own[i].name, err)
 		}
 	}
-	if o.grow != "" {
-		if len(own) > 1 {
-			return errors.New("-grow fills one store: pass -store at most once")
-		}
+	switch {
+	case o.grow != "" && o.memory != "", o.grow+o.memory != "" && len(own) > 1:
+		return errors.New("-grow and -memory fill one store: pass one of them, and -store at most once")
+	case o.grow != "":
 		return grow(ctx, own[0], o.dir, o.grow)
+	case o.memory != "":
+		return peakMemory(ctx, own[0], o.dir, o.memory)
 	}
 	stopCollector := startCollector(own)
 	return errors.Join(o.compare(ctx, own), stopCollector())

@@ -108,10 +108,12 @@ func (s *store) startMinikv(nodes int) error {
 	for i := range nodes {
 		members = append(members, fmt.Sprintf("n%d=%s", i+1, freeAddr()))
 	}
-	s.s3, s.rest = nil, nil
-	for _, member := range members {
+	for len(s.s3) < nodes { // a restart keeps the addresses
+		s.s3, s.rest = append(s.s3, "http://"+freeAddr()), append(s.rest, "http://"+freeAddr())
+	}
+	for i, member := range members {
 		name, rpc, _ := strings.Cut(member, "=")
-		s3, rest := freeAddr(), freeAddr()
+		s3, rest := strings.TrimPrefix(s.s3[i], "http://"), strings.TrimPrefix(s.rest[i], "http://")
 		args := []string{"serve", "--data", filepath.Join(s.dir, name), "--s3", s3, "--rest", rest, "--ballast.size", "1MiB", "--pprof"}
 		env := []string{"MINIKV_ROOT_USER=" + accessKey, "MINIKV_ROOT_PASSWORD=" + secretKey}
 		if nodes > 1 {
@@ -121,7 +123,6 @@ func (s *store) startMinikv(nodes int) error {
 		if err := s.spawn(env, append(args, s.flags...)...); err != nil {
 			return err
 		}
-		s.s3, s.rest = append(s.s3, "http://"+s3), append(s.rest, "http://"+rest)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"minikv/cmd/minikv/datadir"
 	"minikv/cmd/minikv/measure"
 	"minikv/cmd/minikv/operate"
+	"minikv/cmd/minikv/process"
 	"minikv/coordinator"
 	"minikv/gateway/objects"
 	"minikv/internal/config"
@@ -150,6 +151,8 @@ func baseCoordinatorConfig(cfg *config.Config, dir *datadir.Dir, log *zap.Logger
 		EpochInterval: cfg.EpochInterval, Day: cfg.LifecycleDay, HorizonLag: uint64(cfg.HorizonLag), QueueDelay: orNone(cfg.QueueDelay),
 		BallastBytes: orNone(cfg.Ballast),
 	}
+	caches := process.CachesForLimit()
+	c.KV.MemTableBytes, c.KV.CacheBytes, c.Raft.LogCacheBytes = uint64(caches.MemTable), caches.Blocks, int(caches.Log)
 	if cfg.VolumeReserve > 0 {
 		c.MinFree = func(uint64) uint64 { return uint64(cfg.VolumeReserve) }
 	}

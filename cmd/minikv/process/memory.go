@@ -72,3 +72,25 @@ func readLimit(name string) (int64, bool) {
 	n, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64) // "max" is no number
 	return n, err == nil && n > 0 && n < unlimited
 }
+
+// Caches are the sizes of a coordinator's caches, in bytes. Zero means the default.
+type Caches struct {
+	MemTable int64 // one of the three memtables of the metadata
+	Blocks   int64 // the block cache of the metadata
+	Log      int64 // the newest entries of the Raft log
+}
+
+// CachesForLimit sizes the caches by the limit that LimitMemory has set.
+func CachesForLimit() Caches { return cachesFor(debug.SetMemoryLimit(-1)) }
+
+// cachesFor gives the caches about a quarter of a limit of up to 1 GiB, where they reach their
+// defaults. The rest is for requests, the volume's index, and garbage. Of a higher limit, the block
+// cache gets an eighth of the excess.
+func cachesFor(limit int64) Caches {
+	const full, least = 1 << 30, 64 << 20
+	if limit == math.MaxInt64 {
+		return Caches{}
+	}
+	part := min(max(limit, least), full)
+	return Caches{MemTable: part / 16, Blocks: part/16 + max(0, limit-full)/8, Log: part / 32}
+}
