@@ -842,6 +842,12 @@ func (s *Survey) inSetLoadSteps(x *SetLoadSteps) {
 		return
 	}
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Number != 0 {
+		s.needs(11)
+	}
+	if x.Steps != 0 {
+		s.needs(11)
+	}
 }
 
 func (s *Survey) inRaiseLevel(x *RaiseLevel) {
