@@ -281,3 +281,19 @@ func TestZipAuthorizesEachKey(t *testing.T) {
 	x.refuses(403, "bkt/k", x.ann, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Keys: []string{"k"}})
 	x.refuses(404, "gone", x.owner, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Keys: []string{"gone"}})
 }
+
+func TestZipBreaksOffWhenAnObjectIsNoLongerAllowed(t *testing.T) {
+	x := startAdminAPI(t)
+	x.put("home/ann/a", strings.Repeat("x", 24<<20)) // more than the connection buffers
+	x.put("home/ann/b", "b")
+	request, err := http.NewRequestWithContext(t.Context(), "POST", x.REST+"/admin/v1/objects/zip", strings.NewReader(`{"bucket":"bkt","prefixes":["home/ann/"]}`))
+	require.NoError(t, err)
+	request.SetBasicAuth(x.ann.Key, x.ann.Secret)
+	response, err := http.DefaultTransport.RoundTrip(request)
+	require.NoError(t, err)
+	defer response.Body.Close()
+	require.Equal(t, http.StatusOK, response.StatusCode)
+	require.Empty(t, x.IAM(x.owner, nil, "DeleteUserPolicy", "UserName", "ann", "PolicyName", "p"))
+	_, err = io.Copy(io.Discard, response.Body)
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+}

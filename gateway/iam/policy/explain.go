@@ -44,12 +44,15 @@ func (m member) quoted(message string) Span {
 }
 
 // Deciding finds the statement whose verdict Decide returns, and its position in Text. The index is
-// -1 if the policy is silent.
+// -1 if the policy is silent, or takes too long.
 func (p *Policy) Deciding(r *Request) (index int, at Span) {
 	whole := p.Decide(r)
-	for i := 0; i < len(p.statements) && whole.Effect != Silent; i++ {
+	if whole.Effect == Silent || r.steps < 0 {
+		return -1, Span{}
+	}
+	for i := range p.statements {
 		single := Policy{statements: p.statements[i : i+1], heads: p.heads[i : i+1]}
-		if single.Decide(r) == whole {
+		if p.statements[i].deny == (whole.Effect == Deny) && single.Decide(r) == whole {
 			return i, p.statements[i].span
 		}
 	}

@@ -253,6 +253,7 @@ export function Accounts() {
         query={query}
         columns={columns}
         rowKey={(a) => a.AccountId}
+        selected={opened?.AccountId}
         text={(a) => `${a.name} ${a.AccountId}`}
       />
       {query.data?.length === 1 && (

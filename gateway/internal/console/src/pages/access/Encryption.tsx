@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { admin } from "../../lib/admin";
 import { copyText } from "../../lib/clipboard";
 import { minikv } from "../../lib/command";
-import { count, visible } from "../../lib/format";
+import { count } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { user } from "../../lib/session";
 import { Button } from "../../ui/Button";
@@ -18,7 +18,7 @@ import { runAction, toast, toastError } from "../../ui/Toast";
 import { Badge, Status, Time } from "../../ui/Values";
 import { anyKMSKey } from "./iam";
 import { NameField } from "./PolicyDialog";
-import { created, NameLink, Names } from "./parts";
+import { created, described, NameLink, Names } from "./parts";
 
 interface NamedKey {
   KeyId: string;
@@ -88,7 +88,7 @@ const keyColumns: Column<NamedKey>[] = [
     title: "Status",
     cell: (k) => <Status tone={k.Enabled ? "good" : "warn"}>{k.Enabled ? "Enabled" : "Disabled"}</Status>,
   },
-  { title: "Description", cell: (k) => k.Description && visible(k.Description) },
+  { title: "Description", cell: (k) => described(k.Description) },
   { title: "Key ID", optional: true, cell: (k) => <code>{k.KeyId}</code> },
   created((k) => k.CreationDate),
   { title: "", cell: (k) => <Menu label={`Actions for ${k.Name}`} items={keyItems(k)} /> },

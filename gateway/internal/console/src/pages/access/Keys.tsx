@@ -2,7 +2,6 @@
 import { CircleCheck, CircleOff, FileLock2, KeyRound, Plus, Trash2 } from "lucide";
 import { useState } from "preact/hooks";
 import { minikv } from "../../lib/command";
-import { visible } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { session, user } from "../../lib/session";
 import { Button } from "../../ui/Button";
@@ -18,7 +17,7 @@ import { newGrant } from "./grants";
 import { type AccessKey, iam, keysOf, may } from "./iam";
 import { showNewKey } from "./NewKey";
 import { type Draft, DraftField, textOf } from "./PolicyDialog";
-import { confirmDelete, created } from "./parts";
+import { confirmDelete, created, described } from "./parts";
 import { withInput } from "./policy";
 import { Statements } from "./Statements";
 
@@ -156,7 +155,7 @@ function KeyTable({ owner }: { owner: Owner }) {
         </div>
       ),
     },
-    { title: "Description", cell: (key) => key.Description && visible(key.Description) },
+    { title: "Description", cell: (key) => described(key.Description) },
     {
       title: "Status",
       cell: (key) =>

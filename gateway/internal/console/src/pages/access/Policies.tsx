@@ -1,10 +1,12 @@
 import { Copy, FileLock2, Pencil, Plus, Trash2 } from "lucide";
-import { minikv } from "../../lib/command";
-import { count, plural, visible } from "../../lib/format";
+import { useState } from "preact/hooks";
+import { aws, minikv } from "../../lib/command";
+import { count, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { href, navigate } from "../../lib/router";
 import { Button } from "../../ui/Button";
 import { openDialog } from "../../ui/Dialog";
+import { Field, Input } from "../../ui/Field";
 import { Menu, type MenuItem } from "../../ui/Menu";
 import { Page } from "../../ui/Page";
 import type { Column } from "../../ui/Table";
@@ -12,7 +14,7 @@ import { toastError } from "../../ui/Toast";
 import { Badge, Time } from "../../ui/Values";
 import { arn, describePolicy, iam, isBuiltIn, listPolicies, may, type Policy, policyPage } from "./iam";
 import { PolicyDialog } from "./PolicyDialog";
-import { confirmDelete, List, NameLink } from "./parts";
+import { confirmDelete, described, List, NameLink } from "./parts";
 import { withInput } from "./policy";
 
 export interface Version {
@@ -32,13 +34,26 @@ const currentDocument = async ({ Arn }: Policy) => getDocument(Arn, (await getPo
 
 const addCommand = (document: string, name: string) => withInput(minikv(["policy", "add", name, "-"]), document);
 
-function createPolicy(initial?: string): void {
+function CreatePolicy({ initial }: { initial?: string }) {
+  const [description, setDescription] = useState("");
   const save = async (PolicyDocument: string, PolicyName: string) => {
-    await iam("CreatePolicy", { PolicyName, PolicyDocument });
+    await iam("CreatePolicy", { PolicyName, PolicyDocument, Description: description });
     navigate(href(["policies", PolicyName]));
   };
-  openDialog(<PolicyDialog title="Create policy" initial={initial} save={save} command={addCommand} />);
+  const command = (document: string, name: string) =>
+    description
+      ? aws(["iam", "create-policy"], { "policy-name": name, description, "policy-document": JSON.parse(document) })
+      : addCommand(document, name);
+  return (
+    <PolicyDialog title="Create policy" initial={initial} save={save} command={command}>
+      <Field label="Description">
+        <Input value={description} onChange={setDescription} placeholder="Optional" />
+      </Field>
+    </PolicyDialog>
+  );
 }
+
+const createPolicy = (initial?: string) => openDialog(<CreatePolicy initial={initial} />);
 
 export async function editPolicy(policy: Policy): Promise<void> {
   const { PolicyName, AttachmentCount } = policy;
@@ -108,7 +123,7 @@ const columns: Column<Policy>[] = [
       </div>
     ),
   },
-  { title: "Description", optional: true, cell: (p) => <span class="muted">{visible(describePolicy(p) ?? "")}</span> },
+  { title: "Description", optional: true, cell: (p) => described(describePolicy(p)) },
   { title: "Attached to", numeric: true, sort: (p) => p.AttachmentCount, cell: (p) => count(p.AttachmentCount) },
   { title: "Version", cell: (p) => !isBuiltIn(p.Arn) && p.DefaultVersionId },
   {

@@ -93,8 +93,10 @@ export function PolicyDialog({ title, kind = "identity", stored, initial, save, 
       command={() => command(textOf(draft), name)}
       onSubmit={onSubmit}
     >
-      {children}
-      {!stored && <NameField value={name} onChange={setName} />}
+      <div class="columns fields">
+        {!stored && <NameField value={name} onChange={setName} />}
+        {children}
+      </div>
       {kind === "identity" ? (
         <DraftField value={draft} onChange={setDraft} />
       ) : (

@@ -16,15 +16,17 @@ import "./policy.css";
 /** Either a document, which decides alone, or the ARN of a user, group or role with all its policies. */
 type Props = { document: string; kind: PolicyKind; bucket?: string } | { arn: string };
 
-const titles = { allowed: "Allowed", explicitDeny: "Denied", implicitDeny: "Not allowed" };
-
 function Result({ result, document }: { result: Decision; document?: string }) {
   const statement = document && statementsOf(document)[result.Statement ?? -1];
   const managed = result.Policy && !result.Policy.includes("/") ? result.Policy : undefined;
   return (
-    <Notice tone={result.Allowed ? "good" : "warn"} title={titles[result.Decision]}>
+    <Notice tone={result.Allowed ? "good" : "warn"}>
       <p>
-        {result.Reason} {statement && `It begins in line ${result.Line}.`}
+        <strong>
+          {result.Decision === "implicitDeny" && "Not allowed. "}
+          {result.Reason}
+        </strong>{" "}
+        {statement && `It begins in line ${result.Line}.`}
         {managed && (
           <a href={href(["policies", managed], { statement: String(result.Statement) })}>Show the statement</a>
         )}

@@ -174,7 +174,7 @@ export function RolePage({ name }: { name: string }) {
           <>
             <div class="columns">
               <PoliciesCard holder={holderOf(role)} />
-              <Card title="Sessions">
+              <Card title="Details">
                 <Facts
                   rows={[
                     !!role.Description && ["Description", visible(role.Description)],

@@ -2,6 +2,7 @@ import { Ban, Check } from "lucide";
 import { visible } from "../../lib/format";
 import { type Column, Table } from "../../ui/Table";
 import { Badge } from "../../ui/Values";
+import { arn } from "./iam";
 import { many, principalsOf, type Statement, statementsOf } from "./policy";
 import "./access.css";
 
@@ -12,7 +13,13 @@ function Values({ title, values, except }: { title: string; values: string[]; ex
     <div class="stack access-values" data-title={title}>
       {except !== undefined && <span class="muted small">All except</span>}
       {values.map((value, i) => (
-        <code key={i}>{visible(String(value).replace(/^arn:aws:(s3:::|iam::)/, ""))}</code>
+        <code key={i}>
+          {visible(
+            String(value)
+              .replace(/^arn:aws:s3:::/, "")
+              .replace(arn(""), ""),
+          )}
+        </code>
       ))}
     </div>
   );

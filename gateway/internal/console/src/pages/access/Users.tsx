@@ -63,7 +63,7 @@ const columns: Column<User>[] = [
     title: "Groups",
     cell: (u) => <Lazy load={async (s) => <Names names={(await groupsOf(u.UserName, s)).map((g) => g.GroupName)} />} />,
   },
-  { title: "Policies", cell: (u) => <PolicyNames holder={holderOf(u)} /> },
+  { title: "Own policies", cell: (u) => <PolicyNames holder={holderOf(u)} /> },
   {
     title: "Active keys",
     numeric: true,

@@ -2,6 +2,7 @@
 import { type IconNode, SearchX } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { visible } from "../../lib/format";
 import { isDenied, isNotFound, messageOf } from "../../lib/http";
 import { type Query, useQuery } from "../../lib/query";
 import { href, navigate, param, route, setParams } from "../../lib/router";
@@ -25,11 +26,12 @@ interface ListProps<T> {
   rowKey: (row: T) => string;
   /** The text that the filter searches. */
   text: (row: T) => string;
+  selected?: string;
   empty?: ComponentChildren;
 }
 
 /** The main table of a page, with its filter. */
-export function List<T>({ label, query, columns, rowKey, text, empty }: ListProps<T>) {
+export function List<T>({ label, query, columns, rowKey, text, selected, empty }: ListProps<T>) {
   const filter = param("filter");
   return (
     <>
@@ -46,6 +48,7 @@ export function List<T>({ label, query, columns, rowKey, text, empty }: ListProp
               columns={columns}
               rows={all.filter((row) => contains(text(row), filter))}
               rowKey={rowKey}
+              selected={selected}
               empty={all.length > 0 ? <NoMatch clear={() => setParams({ filter: undefined })} /> : empty}
             />
           )}
@@ -85,11 +88,14 @@ export const created = <T,>(date: (row: T) => string): Column<T> => ({
   cell: (row) => <Time value={date(row)} />,
 });
 
+/** A description in a table cell. It needs no label in a narrow table. */
+export const described = (text: string | undefined) => text && <div class="row muted">{visible(text)}</div>;
+
 const namesShown = 3;
 
 /** The first few of some names. */
 export function Names({ names }: { names: string[] }) {
-  if (names.length === 0) return <span class="muted">None</span>;
+  if (names.length === 0) return <span class="muted access-none">None</span>;
   return (
     <span class="access-names">
       {names.slice(0, namesShown).map((name, i) => (
@@ -138,12 +144,16 @@ interface PickerProps {
 
 const optionsShown = 100;
 
+/** Enter in the filter must not submit the form. */
+const keepEnter = (event: KeyboardEvent) =>
+  event.key === "Enter" && (event.target as HTMLInputElement).type === "search" && event.preventDefault();
+
 /** Chooses any number of policies, groups or users. */
 export function Picker({ label, load, value, onChange }: PickerProps) {
   const query = useQuery(load, [], { manual: true });
   const [filter, setFilter] = useState("");
   return (
-    <fieldset class="stack tight">
+    <fieldset class="stack tight" onKeyDown={keepEnter}>
       <legend>{label}</legend>
       <Loaded query={query} rows={3}>
         {(all) => {
