@@ -70,7 +70,10 @@ test("a user for one folder sees it, uploads there, and reads why the rest is re
   await page.getByRole("link", { name: "design */" }).click();
   await expect(page.getByText("plan.txt")).toBeVisible();
   const file = { name: "sketch.txt", mimeType: "text/plain", buffer: Buffer.from("a sketch") };
-  await page.locator("input[type=file]:not([webkitdirectory])").first().setInputFiles(file);
+  const chooser = page.waitForEvent("filechooser");
+  await button(page, "Upload").click();
+  await page.getByRole("menuitem", { name: "Upload files" }).click();
+  await (await chooser).setFiles(file);
   await expect
     .poll(async () => (await store.s3Request("GET", "projects", "design */sketch.txt")).text())
     .toBe("a sketch");

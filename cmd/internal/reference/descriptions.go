@@ -219,7 +219,7 @@ var verbSections = []struct {
 			"and at most 36."},
 		{"sts/GetCallerIdentity", "Returns the ARN and the account of the caller."},
 	}},
-	{"The caller's own access", "These operations require no permission, and are not part of AWS's API.", []verb{
+	{"Own access and presigned URLs", "These operations require no permission, and are not part of AWS's API.", []verb{
 		{"iam/ListAccessibleBuckets", "Lists the buckets whose names start with `Prefix` and in which the caller may list, read or " +
 			"write something, including those that other accounts share with it. With `s3:ListAllMyBuckets`, it also lists " +
 			"all other buckets of the account. A bucket that the caller can use only because it is public is left out, unless " +

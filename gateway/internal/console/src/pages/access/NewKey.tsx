@@ -15,7 +15,7 @@ function clientSettings({ AccessKeyId: id, SecretAccessKey: secret = "" }: Acces
   const { s3_url: url, region } = session();
   return {
     aws: [
-      "Run these commands. Then pass --profile minikv to aws.",
+      `Run these commands, then pass --profile minikv to aws. Older versions also need --endpoint-url ${url}.`,
       ...Object.entries({ aws_access_key_id: id, aws_secret_access_key: secret, region, endpoint_url: url }).map(
         ([name, value]) => `aws configure --profile minikv set ${name} ${quote(value)}`,
       ),

@@ -42,8 +42,9 @@ function ClientIDs({ value, onChange }: { value: string; onChange: (value: strin
   );
 }
 
+/** Older versions of aws require the list of thumbprints. */
 const createCommand = (url: string, ids: string[]) =>
-  `${aws(["iam", "create-open-id-connect-provider"], { url })} --client-id-list ${ids.map(quote).join(" ")}`;
+  `${aws(["iam", "create-open-id-connect-provider"], { url, "thumbprint-list": [] })} --client-id-list ${ids.map(quote).join(" ")}`;
 
 function AddProvider() {
   const [url, setURL] = useState("");
