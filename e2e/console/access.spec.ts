@@ -184,6 +184,7 @@ test("a bucket policy is tested before it is saved", async ({ page, store }) => 
 
 for (const by of full ? ["form", "command"] : ["form"]) {
   test(`groups, roles, accounts and keys are managed by ${by}`, async ({ page, startStore }) => {
+    test.slow(by === "command", "each aws command takes a second or more");
     const store = await startStore();
     const finish = (form: Locator) => (by === "form" ? submit(form) : runInstead(form, store));
     const row = (name: string) => page.getByRole("row").filter({ hasText: name });
