@@ -13,8 +13,8 @@
 //	   in each direction, and while somebody waits, uploads and reads whose clients stand still (fewer than 64 KiB in 5 s) are ended.
 //
 // Why uploads cannot deadlock on the budget. A body takes memory chunk by chunk while a blob fills
-// and gives a blob's chunks back when the last prepare of the blob has returned; preparing takes no
-// memory and every prepare ends (VolumeTimeout). So memory can only be stuck in blobs that are
+// and gives a blob's chunks back when the last prepare of the blob has returned and it is hashed;
+// neither takes memory, and both end (VolumeTimeout). So memory can only be stuck in blobs that are
 // being filled. A part of the budget as large as a blob, the reserve, is kept for one filler at a
 // time: whoever is first in the queue when the rest is used up owns the reserve until its blob is
 // done. The owner needs at most a blob and has it, so it never waits for memory again before that

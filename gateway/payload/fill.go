@@ -28,6 +28,8 @@ type blob struct {
 	before  *blob         // the one before it in the body; nil: none, or settled
 	settled chan struct{} // closed when its counter is final, or the write has failed
 
+	awaitHash func() // returns when its bytes are hashed; set when it is full
+
 	refs int // guarded by w.mu: the hashing, the placing, and each prepare that has not returned
 
 	oneData  [1][]byte // room for small bodies
@@ -96,7 +98,7 @@ func (f *filler) peek() error {
 
 // fill reads the next blob, taking memory as bytes come. An empty blob means that the
 // body has ended. The blob is returned with an error too, to be unref'd, and once more
-// when f.h has hashed it.
+// by endHashing.
 func (w *Write) fill(ctx context.Context, f *filler) (*blob, error) {
 	b := &blob{refs: 2}
 	b.w, b.memory, b.account, b.interrupt = w, w.s.writes, w.account, w.interrupt

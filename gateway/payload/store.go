@@ -24,6 +24,8 @@ const (
 
 // Store turns bodies into blobs and blobs into bodies. Safe for concurrent use.
 type Store struct {
+	placing placingTime
+
 	place  Placement
 	opt    Options
 	writes *Budget

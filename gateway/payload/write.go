@@ -53,7 +53,7 @@ type Write struct {
 	ctx    context.Context // of calls to volumes
 	cancel context.CancelFunc
 	slots  chan struct{}  // blobs in flight
-	places sync.WaitGroup // blobs that look for a quorum
+	places sync.WaitGroup // blobs that look for a quorum, or are being hashed
 
 	mu          sync.Mutex
 	lanes       []*lane
@@ -112,6 +112,9 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 	}
 	h := digest.NewHasher(opt.Digests)
 	defer h.Release()
+	if w.cipher == nil { // which needs the digest before a blob is sent
+		h.AllowDelay(s.placing.hashDelay())
+	}
 	f := &filler{r: r, h: h, size: opt.Size, sizeMax: opt.SizeMax, inlineMax: opt.InlineMax, tags: w.cipher != nil}
 	if err = f.peek(); err == nil {
 		err = w.stream(ctx, f)
@@ -131,7 +134,7 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 }
 
 // stream fills blobs one after the other and sends each on its way. What is still to be hashed of
-// one is hashed meanwhile.
+// one is hashed meanwhile, also while the next ones fill.
 func (w *Write) stream(ctx context.Context, f *filler) error {
 	var before *blob
 	for index := 0; !f.ended; index++ {
@@ -143,20 +146,21 @@ func (w *Write) stream(ctx context.Context, f *filler) error {
 		if w.cipher != nil {
 			f.h.Wait() // sealing changes the bytes
 		}
+		b.awaitHash = f.h.Mark()
 		switch {
 		case last:
 			b.unref()
+			b.endHashing()
 		case index == 0 && f.ended && b.size <= f.inlineMax:
 			w.seal(b)
 			w.keep(b)
 			b.unref()
+			b.endHashing()
 		default:
 			b.index, b.before, b.settled = index, before, make(chan struct{})
 			before = b
 			err = w.send(ctx, b, f.ended && index == 0)
 		}
-		f.h.Wait()
-		b.unref()
 		if last || err != nil {
 			return err
 		}
@@ -200,6 +204,7 @@ func (w *Write) send(ctx context.Context, b *blob, only bool) error {
 	case w.slots <- struct{}{}:
 	case <-ctx.Done():
 		b.unref()
+		b.endHashing()
 		return ctx.Err()
 	}
 	w.start(ctx, b, true)
@@ -219,11 +224,12 @@ func (w *Write) start(ctx context.Context, b *blob, beside bool) {
 		w.fail(err)
 		close(b.settled)
 		b.unref()
+		b.endHashing()
 	case !beside:
-		w.place(ctx, a)
+		w.placeAndHash(ctx, a)
 	default:
 		w.places.Go(func() {
-			w.place(ctx, a)
+			w.placeAndHash(ctx, a)
 			<-w.slots
 		})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/minio/sha256-simd"
 
 	"minikv/internal/crc32c"
+	"minikv/internal/digest/md5lanes"
 )
 
 // BlockBytes is how much the Hasher feeds to one digest before it turns to the next: small enough
@@ -24,23 +25,19 @@ type Options struct {
 	Checksums Set
 }
 
-// MD5 is computed for each body alone. md5-simd hashes several at once: it halves the CPU from 8
-// uploads on, but is 1.6 times slower below 4, and lets uploads wait for one another (PUT of 16 MiB
-// with 16 clients: 21 instead of 38 a second).
-
 // Hasher computes several digests in one pass. Get one with NewHasher, give it back with Release.
 // Not for concurrent use.
 type Hasher struct {
 	opt    Options
 	n      uint64
-	md5    hash.Hash
+	md5    md5lanes.Stream
 	sha256 hash.Hash
 	sha1   hash.Hash
 	crc32  uint32
 	crc32c uint32
 	crc64  uint64
 	others []other
-	sides  []*side           // of Feed
+	side   *side             // of Feed; nil: not started
 	buf    [SumBytesMax]byte // for Sum: a local one would escape through hash.Hash
 }
 
@@ -66,17 +63,19 @@ type Sums struct {
 	others []Checksum
 }
 
-var hashers = sync.Pool{New: func() any { return &Hasher{md5: md5.New(), sha256: sha256.New(), sha1: sha1.New()} }}
+var hashers = sync.Pool{New: func() any {
+	return &Hasher{md5: md5lanes.Stream{Hash: md5.New()}, sha256: sha256.New(), sha1: sha1.New()}
+}}
 
 // NewHasher takes a hasher from the pool.
 func NewHasher(opt Options) *Hasher {
 	h := hashers.Get().(*Hasher)
 	opt.SHA256 = opt.SHA256 || opt.Checksums.Has(SHA256)
 	opt.MD5 = opt.MD5 || opt.Checksums.Has(MD5)
-	h.opt = opt
+	h.opt, h.md5.Delay = opt, 0
 	h.n, h.crc32, h.crc32c, h.crc64 = 0, 0, 0, 0
 	if opt.MD5 {
-		h.md5.Reset()
+		h.md5.Hash.Reset()
 	}
 	if opt.SHA256 {
 		h.sha256.Reset()
@@ -97,7 +96,11 @@ func NewHasher(opt Options) *Hasher {
 
 // Release waits for what was fed and gives the hasher back to the pool; it must not be used after.
 func (h *Hasher) Release() {
-	h.stopSides()
+	h.md5.Close()
+	if h.side != nil {
+		h.side.stop()
+		h.side = nil
+	}
 	hashers.Put(h)
 }
 
@@ -131,7 +134,7 @@ func (h *Hasher) block(b []byte, withMD5 bool) {
 		h.sha256.Write(b)
 	}
 	if h.opt.MD5 && withMD5 {
-		h.md5.Write(b)
+		h.md5.Hash.Write(b)
 	}
 	s := h.opt.Checksums
 	if s.Has(CRC32) {
@@ -156,7 +159,7 @@ func (h *Hasher) Sums() Sums {
 	h.Wait()
 	s := Sums{Size: h.n, opt: h.opt, crc32: h.crc32, crc32c: h.crc32c, crc64: h.crc64}
 	if h.opt.MD5 {
-		copy(s.MD5[:], h.md5.Sum(h.buf[:0]))
+		copy(s.MD5[:], h.md5.Hash.Sum(h.buf[:0]))
 	}
 	if h.opt.SHA256 {
 		copy(s.SHA256[:], h.sha256.Sum(h.buf[:0]))

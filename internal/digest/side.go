@@ -1,9 +1,12 @@
 package digest
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
-// side is a goroutine that feeds some digests of a Hasher beside its owner, who waits for it at
-// the latest in Release.
+// side is a goroutine that feeds all digests of a Hasher except MD5,
+// beside its owner, who waits for it at the latest in Release.
 type side struct {
 	work    chan []byte
 	pending sync.WaitGroup // pieces
@@ -39,40 +42,36 @@ func (s *side) stop() {
 // FeedBytesMin is the shortest piece that is worth a hand-over, in bytes: 80 us of MD5.
 const FeedBytesMin = 64 << 10
 
-// Feed is Write beside the caller: p must stay as it is until Wait, Write, Sums or Release has
-// returned. It waits while earlier pieces are still being hashed. It shortens a stream's time when
-// a core is idle, and costs a hand-over when none is.
+// Feed is Write in the background: p must stay as it is until Wait, Write, Sums or Release has
+// returned. It shortens a stream's time when a core is idle, and lets concurrent streams share the
+// work of MD5. CRCs alone are computed at once: they are fast while p is in the cache.
 func (h *Hasher) Feed(p []byte) {
 	h.n += uint64(len(p))
-	if len(h.sides) == 0 {
-		h.startSides()
+	if h.opt.MD5 {
+		h.md5.Feed(p)
 	}
-	for _, s := range h.sides {
-		s.give(p)
-	}
-}
-
-// startSides begins one goroutine for all digests, or two where something slow is wanted beside
-// MD5.
-func (h *Hasher) startSides() {
-	if !h.opt.MD5 || !h.slow() {
-		h.sides = append(h.sides, newSide(func(p []byte) { h.blocks(p, true) }))
+	if !h.slow() {
+		h.blocks(p, false)
 		return
 	}
-	h.sides = append(h.sides, newSide(func(p []byte) { h.md5.Write(p) }), newSide(func(p []byte) { h.blocks(p, false) }))
+	if h.side == nil {
+		h.side = newSide(func(p []byte) { h.blocks(p, false) })
+	}
+	h.side.give(p)
 }
+
+// Mark splits Wait in two, so that MD5 can go on while more is fed. The bytes fed so far are hashed
+// when wait has returned. Any goroutine may call wait, before Release.
+func (h *Hasher) Mark() (wait func()) {
+	if h.side != nil {
+		h.side.pending.Wait()
+	}
+	return h.md5.Mark()
+}
+
+// AllowDelay lets the MD5 of fed bytes begin up to d later, unless somebody waits for it. That saves
+// CPU time if other streams arrive meanwhile. Call it before Feed.
+func (h *Hasher) AllowDelay(d time.Duration) { h.md5.Delay = d }
 
 // Wait returns when all that was fed is hashed.
-func (h *Hasher) Wait() {
-	for _, s := range h.sides {
-		s.pending.Wait()
-	}
-}
-
-func (h *Hasher) stopSides() {
-	for _, s := range h.sides {
-		s.stop()
-	}
-	clear(h.sides)
-	h.sides = h.sides[:0]
-}
+func (h *Hasher) Wait() { h.Mark()() }

@@ -1,0 +1,184 @@
+package md5lanes
+
+import (
+	"crypto/md5"
+	"fmt"
+	"hash"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func randomBytes(n int) []byte {
+	data := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	return data
+}
+
+// FuzzKernels compares each kernel of this processor with crypto/md5. Each pair of bytes in cuts is
+// one lane: the length that is hashed beforehand, and the offset of its message in data.
+func FuzzKernels(f *testing.F) {
+	f.Add([]byte("abc"), []byte{0, 0, 1, 1})
+	f.Add(randomBytes(128), []byte{0, 0, 63, 0, 64, 1})
+	f.Add(randomBytes(3000), randomBytes(2*lanes))
+	f.Fuzz(func(t *testing.T, data, cuts []byte) {
+		for _, k := range supported() {
+			var hashes, want []hash.Hash
+			var pieces [][]byte
+			for i := range min(lanes, len(cuts)/2) {
+				before, message := data[:min(len(data), int(cuts[2*i]))], data[min(len(data), int(cuts[2*i+1])):]
+				hashes, want, pieces = append(hashes, md5.New()), append(want, md5.New()), append(pieces, message)
+				hashes[i].Write(before)
+				want[i].Write(before)
+				want[i].Write(message)
+			}
+			for range 2 * lanes { // two calls finish at least one lane
+				k.write(new(scratch), hashes, pieces)
+			}
+			for i, h := range hashes {
+				require.Empty(t, pieces[i])
+				require.Equal(t, want[i].Sum(nil), h.Sum(nil), "kernel %d, lane %d", k, i)
+			}
+		}
+	})
+}
+
+func TestKernelsPassTheKnownAnswerTest(t *testing.T) {
+	t.Log("kernels of this processor (1: AVX2, 2: AVX-512):", supported())
+	for _, k := range supported() {
+		require.True(t, k.correct(), "kernel %d", k)
+	}
+}
+
+func TestAKernelThatFailsIsNotUsed(t *testing.T) {
+	both := []kernel{avx512, avx2}
+	require.Equal(t, avx512, choose(both, func(kernel) bool { return true }))
+	require.Equal(t, avx2, choose(both, func(k kernel) bool { return k == avx2 }))
+	require.Equal(t, scalar, choose(both, func(kernel) bool { return false }))
+}
+
+func TestConcurrentStreams(t *testing.T) {
+	data := randomBytes(512 << 10)
+	for _, k := range append(supported(), scalar) {
+		for _, cores := range []int{1, 4} {
+			q := &scheduler{kernel: k, cores: cores}
+			var wg sync.WaitGroup
+			for seed := range uint64(20) {
+				wg.Go(func() {
+					r, s := rand.New(rand.NewPCG(seed, 0)), &Stream{Hash: md5.New(), Delay: time.Duration(seed%3) * time.Millisecond}
+					for range 4 {
+						body := data[r.IntN(len(data)):]
+						for rest := body; len(rest) > 0; {
+							n := min(len(rest), r.IntN(1<<r.IntN(20)))
+							q.feed(s, rest[:n])
+							if rest = rest[n:]; r.IntN(8) == 0 {
+								s.Wait()
+							} else if r.IntN(8) == 0 {
+								wg.Go(s.Mark())
+							}
+						}
+						s.Close()
+						assert.Equal(t, md5.Sum(body), [md5.Size]byte(s.Hash.Sum(nil)), "kernel %d, seed %d", k, seed)
+						s.Hash.Reset()
+					}
+				})
+			}
+			wg.Wait()
+			q.mu.Lock()
+			require.Equal(t, []int{0, 0}, []int{q.open, q.busy})
+			q.mu.Unlock()
+		}
+	}
+}
+
+// gatedHash blocks in Write, and has no state that a kernel could use.
+type gatedHash struct {
+	hash.Hash
+	writing *sync.WaitGroup
+}
+
+func (h gatedHash) Write(p []byte) (int, error) {
+	h.writing.Done()
+	h.writing.Wait()
+	return len(p), nil
+}
+
+// With enough cores, all streams are in crypto/md5 at the same time, as they would be without lanes.
+func TestStreamsDoNotShareWhileCoresAreFree(t *testing.T) {
+	synctest.Test(t, func(*testing.T) { // which fails if the streams block each other
+		const cores = 16
+		q := &scheduler{kernel: avx2, cores: cores}
+		var writing, wg sync.WaitGroup
+		writing.Add(cores)
+		for range cores {
+			wg.Go(func() {
+				s := &Stream{Hash: gatedHash{writing: &writing}}
+				q.feed(s, make([]byte, 1024))
+				s.Close()
+			})
+		}
+		wg.Wait()
+	})
+}
+
+func TestDelays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := &scheduler{kernel: avx2, cores: 1}
+		a, b := &Stream{Hash: md5.New(), Delay: time.Second}, &Stream{Hash: md5.New(), Delay: time.Second}
+		idle := func() bool {
+			synctest.Wait()
+			q.mu.Lock()
+			defer q.mu.Unlock()
+			return q.busy == 0
+		}
+		hashedAtOnce := func(s *Stream) bool {
+			q.feed(s, []byte("too short for a kernel"))
+			return idle()
+		}
+		require.True(t, hashedAtOnce(a), "a stream that is alone")
+
+		require.False(t, hashedAtOnce(b))
+		require.True(t, hashedAtOnce(a), "all streams have bytes")
+
+		require.False(t, hashedAtOnce(b))
+		begin := time.Now()
+		b.Wait()
+		require.Zero(t, time.Since(begin), "the owner needs the result")
+
+		require.False(t, hashedAtOnce(b))
+		time.Sleep(b.Delay) // of the bubble
+		require.True(t, idle(), "the delay is over")
+
+		b.Delay = 0
+		require.True(t, hashedAtOnce(b))
+		require.False(t, hashedAtOnce(a))
+		b.Close()
+		require.True(t, idle(), "the other stream has ended")
+	})
+}
+
+func BenchmarkKernels(b *testing.B) {
+	data := randomBytes(lanes * stepBytes)
+	for _, k := range append(supported(), scalar) {
+		for _, n := range []int{2, lanes} {
+			b.Run(fmt.Sprintf("kernel=%d/streams=%d", k, n), func(b *testing.B) {
+				hashes, pieces, memory := make([]hash.Hash, n), make([][]byte, n), new(scratch)
+				for i := range hashes {
+					hashes[i] = md5.New()
+				}
+				b.SetBytes(int64(n) * stepBytes)
+				for b.Loop() {
+					for i := range pieces {
+						pieces[i] = data[i*stepBytes:][:stepBytes]
+					}
+					k.write(memory, hashes, pieces)
+				}
+			})
+		}
+	}
+}
