@@ -8,6 +8,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/rpc/secure"
 )
 
 // dataCall is a call over a data connection.
@@ -71,7 +72,7 @@ func (c *VolumeClient) prepareData(ctx context.Context, h frameHeader, data [][]
 		out, crc := in.lend(out, n, seedOf(h.id, uint64(off), n))
 		off += n
 		pieceHeader{uint32(n), crc}.put(head[len(head)-pieceHeaderLen:])
-		if err = k.d.write(out, len(head)+n); err != nil {
+		if err = k.d.write(out); err != nil {
 			err = brokenConn(err)
 		}
 	}
@@ -103,19 +104,12 @@ func (p *pieces) lend(out net.Buffers, n int, crc uint32) (net.Buffers, uint32) 
 	return out, crc
 }
 
-// write writes all the bytes by one call; into TLS, which copies anyway, from one buffer.
-func (d *dataConn) write(out net.Buffers, n int) error {
-	if !d.tls {
-		_, err := out.WriteTo(d.Conn)
-		return err
+// write writes all the bytes with one system call.
+func (d *dataConn) write(out net.Buffers) error {
+	if t, ok := d.Conn.(secure.TLSConn); ok {
+		return t.WriteBuffers(out...)
 	}
-	b := buffers.Get(n)
-	defer buffers.Put(b)
-	at := 0
-	for _, s := range out {
-		at += copy((*b)[at:], s)
-	}
-	_, err := d.Conn.Write(*b)
+	_, err := out.WriteTo(d.Conn)
 	return err
 }
 

@@ -3,7 +3,6 @@ package rpc
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -17,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"minikv/internal/errs"
+	"minikv/internal/rpc/secure"
 )
 
 // Bounds of a peer's data connections.
@@ -33,7 +33,6 @@ const (
 // dataConn is a data connection of a client.
 type dataConn struct {
 	net.Conn
-	tls    bool
 	traces bool // the server accepts requests of version 2
 	used   bool // by an earlier call: the peer may have closed it since
 	since  time.Time
@@ -116,7 +115,6 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 	if marked, ok := conn.(acceptsTraces); ok {
 		c.Conn, c.traces = marked.Conn, true
 	}
-	_, c.tls = c.Conn.(*tls.Conn)
 	if d.all == nil {
 		d.all = map[*dataConn]struct{}{}
 	}
@@ -219,7 +217,7 @@ func hangUp(c net.Conn) {
 	if marked, ok := c.(acceptsTraces); ok {
 		c = marked.Conn
 	}
-	if t, ok := c.(*tls.Conn); ok {
+	if t, ok := c.(secure.TLSConn); ok {
 		c = t.NetConn()
 	}
 	_ = c.Close() // nobody waits for what it says

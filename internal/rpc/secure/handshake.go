@@ -120,14 +120,15 @@ func (c *Config) Client(ctx context.Context, conn net.Conn, p Protocol, e Expect
 	out := conn
 	var exported []byte
 	if c.TLS != nil {
-		t := tls.Client(conn, c.TLS.clientConfig(p, e, &s.Peer))
+		raw := &gatherConn{Conn: conn}
+		t := tls.Client(raw, c.TLS.clientConfig(p, e, &s.Peer))
 		if err := t.HandshakeContext(ctx); err != nil {
 			return nil, nil, refusal(op, err)
 		}
 		if exported, err = export(t); err != nil {
 			return nil, nil, errs.Wrap(op, err)
 		}
-		s.TLS, out = true, t
+		s.TLS, out = true, TLSConn{t, raw}
 	} else if !c.plaintextOK(conn) {
 		return nil, nil, errs.E(op, errs.AccessDenied, "plaintext to %s is not allowed", conn.RemoteAddr())
 	}
@@ -230,14 +231,15 @@ func (c *Config) Server(ctx context.Context, conn net.Conn, p Protocol, a Accept
 	out := conn
 	var exported []byte
 	if c.TLS != nil {
-		t := tls.Server(conn, c.TLS.serverConfig(&s.Peer, p, a.Also))
+		raw := &gatherConn{Conn: conn}
+		t := tls.Server(raw, c.TLS.serverConfig(&s.Peer, p, a.Also))
 		if err := t.HandshakeContext(ctx); err != nil {
 			return nil, nil, refusal(op, err)
 		}
 		if exported, err = export(t); err != nil {
 			return nil, nil, errs.Wrap(op, err)
 		}
-		s.TLS, out = true, t
+		s.TLS, out = true, TLSConn{t, raw}
 	} else if !c.plaintextOK(conn) {
 		return nil, nil, errs.E(op, errs.AccessDenied, "plaintext from %s is not allowed", conn.RemoteAddr())
 	}
@@ -246,7 +248,7 @@ func (c *Config) Server(ctx context.Context, conn net.Conn, p Protocol, a Accept
 		return nil, nil, err
 	}
 	s.Protocol, s.Features = Protocol(hello[9]), a.Features
-	if t, ok := out.(*tls.Conn); ok && t.ConnectionState().NegotiatedProtocol != s.Protocol.alpn() {
+	if t, ok := out.(TLSConn); ok && t.ConnectionState().NegotiatedProtocol != s.Protocol.alpn() {
 		return nil, nil, errs.E(op, errs.AccessDenied, "%s requested two different protocols", s.Peer)
 	}
 	if !s.TLS {

@@ -27,6 +27,9 @@ type Features uint8
 // FeatureTraces says that requests on a Data connection may carry a trace context.
 const FeatureTraces Features = 1
 
+// FeatureCallStreams says that the server has the gRPC method Calls.Run.
+const FeatureCallStreams Features = 2
+
 // CallProof is what goes with each call of the method, 32 bytes.
 func (s *Session) CallProof(method string) []byte {
 	p := s.proofs.call(method)
