@@ -201,5 +201,14 @@ func (c *Coordinator) Confirm(incarnation string, term uint64) error {
 	return c.node.Confirm(incarnation, term)
 }
 
+// CurrentTerm returns this coordinator's incarnation and term, for the reads that it forwards.
+func (c *Coordinator) CurrentTerm() (incarnation string, term uint64) { return c.node.CurrentTerm() }
+
+// ConfirmedBy counts the term of the coordinator that forwarded some reads as its confirmation. If
+// that makes a majority, it returns true and the context for exactly those reads.
+func (c *Coordinator) ConfirmedBy(ctx context.Context, incarnation string, term uint64) (context.Context, bool) {
+	return c.node.ConfirmedBy(ctx, incarnation, term)
+}
+
 // StepDown hands leadership to another coordinator, if there is one.
 func (c *Coordinator) StepDown() error { return c.node.StepDown() }

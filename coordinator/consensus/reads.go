@@ -2,8 +2,10 @@ package consensus
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -33,6 +35,10 @@ type reads struct {
 	ask  Confirmer // nil: a single voter only
 
 	asked, held atomic.Uint64 // reads, and the rounds of questions that served them; for Status
+
+	// Only rounds use these, one at a time.
+	fastest  []raft.ServerID // the voters that confirmed the last round
+	askedAll time.Time       // when a round last began by asking every voter
 
 	wg sync.WaitGroup // rounds and questions
 
@@ -72,8 +78,12 @@ func (r *reads) leading() (uint64, error) {
 // confirm returns nil when everything that was acknowledged before the call can be read here now.
 func (r *reads) confirm(ctx context.Context) error {
 	r.asked.Add(1)
-	if _, err := r.leading(); err != nil {
+	term, err := r.leading()
+	if err != nil {
 		return err
+	}
+	if confirmed, ok := ctx.Value(confirmedKey{r}).(uint64); ok && confirmed == term {
+		return nil
 	}
 	voters, err := r.raft.voters()
 	if err != nil {
@@ -143,7 +153,7 @@ func (r *reads) rounds() {
 	}
 }
 
-// oneRound asks all voters and returns as soon as a majority confirmed or can't any more.
+// oneRound returns as soon as a majority confirmed or can't any more.
 func (r *reads) oneRound() error {
 	const op = "consensus.Read"
 	r.held.Add(1)
@@ -157,18 +167,7 @@ func (r *reads) oneRound() error {
 	}
 	ctx, cancel := r.begin()
 	defer cancel()
-	answers := make(chan error, len(voters))
-	for _, v := range voters {
-		switch {
-		case v.ID == r.self:
-			answers <- nil
-		case r.ask == nil:
-			answers <- errs.E(op, errs.Unavailable, "cannot connect to %s", v.ID)
-		default:
-			r.wg.Go(func() { answers <- r.ask.Confirm(ctx, v, term) })
-		}
-	}
-	if err := majority(answers, len(voters)); err != nil {
+	if err := r.majority(ctx, voters, term); err != nil {
 		return errs.WrapKind(op, errs.Unavailable, err)
 	}
 	now, err := r.leading()
@@ -189,20 +188,64 @@ func (r *reads) begin() (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-func majority(answers <-chan error, voters int) error {
-	yes, no := 0, 0
-	for {
-		err := <-answers
-		if err == nil {
-			yes++
-		} else {
-			no++
-		}
-		if yes > voters/2 {
-			return nil
-		}
-		if no >= voters-voters/2 {
-			return err
+const (
+	// askOthersAfter is how long a round waits for the voters that it asked first. It is what a
+	// voter that stops responding adds to the reads of one round.
+	askOthersAfter = 25 * time.Millisecond
+	// askAllEvery is how often a round asks every voter at once, to find the fastest ones.
+	askAllEvery = 250 * time.Millisecond
+)
+
+// majority asks only as many voters as it needs, and the others once one refuses or is late. Time
+// decides who is asked, never whether the term is confirmed (I15).
+func (r *reads) majority(ctx context.Context, voters []raft.Server, term uint64) error {
+	type answer struct {
+		from raft.ServerID
+		err  error
+	}
+	need := len(voters)/2 + 1
+	others := make([]raft.Server, 0, len(voters))
+	for _, v := range voters {
+		switch {
+		case v.ID == r.self:
+			need--
+		case slices.Contains(r.fastest, v.ID):
+			others = slices.Insert(others, 0, v)
+		default:
+			others = append(others, v)
 		}
 	}
+	spare, answers := len(others)-need, make(chan answer, len(others))
+	if spare < 0 || need > 0 && r.ask == nil {
+		return errs.E("consensus.Read", errs.Unavailable, "cannot connect to a majority of the voters")
+	}
+	ask := func(n int) {
+		for _, v := range others[:n] {
+			r.wg.Go(func() { answers <- answer{v.ID, r.ask.Confirm(ctx, v, term)} })
+		}
+		others = others[n:]
+	}
+	if time.Since(r.askedAll) >= askAllEvery {
+		r.askedAll = time.Now()
+		ask(len(others))
+	} else {
+		ask(need)
+	}
+	late := time.NewTimer(askOthersAfter)
+	defer late.Stop()
+	for r.fastest = r.fastest[:0]; len(r.fastest) < need; {
+		select {
+		case a := <-answers:
+			if a.err == nil {
+				r.fastest = append(r.fastest, a.from)
+				continue
+			}
+			if spare--; spare < 0 {
+				return a.err
+			}
+		case <-late.C:
+		}
+		ask(len(others))
+	}
+	return nil
 }

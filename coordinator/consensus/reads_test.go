@@ -100,13 +100,13 @@ func TestReadsThatComeDuringARoundGetTheNextOne(t *testing.T) {
 		}
 		gate <- struct{}{} // one peer is a majority with ourselves
 		synctest.Wait()
-		if n := asked.Load(); n != 4 { // the second round, of nine
+		if n := asked.Load(); n != 3 { // the second round, of nine, asks only the peer that was faster
 			t.Fatalf("%d questions", n)
 		}
 		close(gate)
 		wg.Wait()
 		synctest.Wait()
-		if n := asked.Load(); n != 4 {
+		if n := asked.Load(); n != 3 {
 			t.Fatalf("%d questions", n)
 		}
 	})
