@@ -21,17 +21,41 @@ const staleReaders, staleWriters = 48, 16
 
 // TestAThawedLeaderServesNothingOld: a leader stands still while another one is elected and writes.
 // Requests wait at it when it goes on, before it can have noticed; each is answered with what is
-// there now, or not at all (I2, I14).
+// there now, or not at all (I2, I14). Every other request goes to a follower, which may forward it
+// to the old leader along with its term.
 func TestAThawedLeaderServesNothingOld(t *testing.T) {
 	t.Parallel() // most of it is waiting
-	r := newFaultRun(t, harness.Plan{Nodes: 3})
+	thawLeaders(t, newFaultRun(t, harness.Plan{Nodes: 3}))
+}
+
+// TestAThawedLeaderInAMixedCluster does the same during a rolling upgrade. The first leader runs the
+// last release. The leader that is frozen last runs this program, and has a follower that does not.
+func TestAThawedLeaderInAMixedCluster(t *testing.T) {
+	if !*faultAll {
+		t.Skip("slow: run .ci/run full faults")
+	}
+	t.Parallel()
+	r := newFaultRun(t, harness.Plan{Nodes: 3, Release: true})
+	old := r.f.Leader()
+	require.NoError(t, r.switchTo([]string{"followers"}, false))
+	thawLeaders(t, r)
+	for r.f.Leader() == old {
+		thawLeaders(t, r)
+	}
+	thawLeaders(t, r)
+}
+
+func thawLeaders(t *testing.T, r *faultRun) {
 	key := "key"
 	require.NoError(t, r.store(t.Context(), key, content{1, 100}))
 	for range *staleRounds {
 		leader := r.f.Leader()
 		var readers []*s3.Client
-		for range staleReaders {
+		for i := range staleReaders {
 			c := leader.AWS()
+			if i%2 == 1 {
+				c = r.gates[i/2%len(r.gates)].AWS()
+			}
 			harness.Eventually(t, 2*time.Minute, "a connection is there", func() error {
 				_, err := r.readOnce(c, key)
 				return err

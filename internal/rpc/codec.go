@@ -98,6 +98,11 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch m := v.(type) {
 	case outFrame:
 		return mem.BufferSlice{mem.NewBuffer(m.buf, &buffers)}, nil
+	case mem.Buffer: // frames that their sender keeps a reference to
+		m.Ref()
+		return mem.BufferSlice{m}, nil
+	case *outCall:
+		return m.marshal()
 	case proto.Message:
 		b := buffers.Get(proto.Size(m))
 		out, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend((*b)[:0], m)
@@ -115,6 +120,8 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *inFrame:
+		return m.unmarshal(data)
+	case *inCall:
 		return m.unmarshal(data)
 	case *inFrames:
 		return m.unmarshal(data)

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -32,6 +33,8 @@ type CoordinatorClient struct {
 	pool *Pool
 	cfg  CoordinatorConfig
 	find finder
+
+	currentTerm atomic.Pointer[func() (string, uint64)] // nil: this node has no coordinator
 
 	reads     share.Turns[*sharedRead]
 	proposals share.Turns[*sharedProposal]
@@ -117,6 +120,9 @@ func (c *CoordinatorClient) once(ctx context.Context, addr, method string, req, 
 	p, err := c.peer(addr)
 	if err != nil {
 		return remote{kind: errs.KindOf(err)}, false, err
+	}
+	if method == methodRead || method == methodReadSome {
+		ctx = c.withTerm(ctx)
 	}
 	return p.once(ctx, method, req, resp)
 }

@@ -44,8 +44,11 @@ type LocalCoordinator struct {
 	Status func() *coordpb.StatusReply
 	// Confirm returns nil when this coordinator is of the incarnation and its current term is term.
 	Confirm func(incarnation string, term uint64) error
-	Members Members
-	Reports Reports
+	// ConfirmedBy takes the term that a coordinator sent with its reads. If no other voter has to be
+	// asked, it returns true and the context in which Read serves them.
+	ConfirmedBy func(ctx context.Context, incarnation string, term uint64) (context.Context, bool)
+	Members     Members
+	Reports     Reports
 	// Admin does an operation of internal/ops here, where the coordinator leads.
 	Admin ops.Caller
 	// Leader is host:port of the RPC of the coordinator that leads, for errs.NotLeader; empty:
@@ -55,7 +58,7 @@ type LocalCoordinator struct {
 
 // RegisterCoordinator serves the coordinator.
 func RegisterCoordinator(s *Server, c LocalCoordinator) {
-	s.grpc.RegisterService(&coordinatorDesc, &coordinatorServer{c})
+	s.register(&coordinatorDesc, &coordinatorServer{c})
 }
 
 type coordinatorServer struct{ c LocalCoordinator }
@@ -94,6 +97,7 @@ func (s *coordinatorServer) propose(ctx context.Context, m *metapb.Command) (*me
 }
 
 func (s *coordinatorServer) read(ctx context.Context, m *metapb.Query) (*metapb.Answer, error) {
+	ctx, _ = s.confirmedByCaller(ctx)
 	return s.c.Read(ctx, m)
 }
 

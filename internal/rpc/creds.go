@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"net"
+	"sync/atomic"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc/credentials"
@@ -23,12 +24,14 @@ func (authInfo) AuthType() string { return "minikv" }
 
 // creds makes gRPC use our handshake.
 type creds struct {
-	cfg    *secure.Config
-	expect secure.Expect   // client
-	told   func(err error) // client: how the last handshake ended
-	log    *Refusals       // server
-	data   *dataServer     // server: gets the connections of its protocol
-	door   *secure.Door    // server
+	cfg      *secure.Config
+	expect   secure.Expect   // client
+	told     func(err error) // client: how the last handshake ended
+	features *atomic.Uint32  // client: gets what the server announced; may be nil
+	log      *Refusals       // server
+	data     *dataServer     // server: gets the connections of its protocol
+	door     *secure.Door    // server
+	without  secure.Features // server: not announced
 }
 
 var _ credentials.TransportCredentials = (*creds)(nil)
@@ -39,6 +42,9 @@ func (c *creds) ClientHandshake(ctx context.Context, _ string, conn net.Conn) (n
 	if err != nil {
 		return nil, nil, err
 	}
+	if c.features != nil {
+		c.features.Store(uint32(session.Features))
+	}
 	return out, newAuthInfo(session, nil), nil
 }
 
@@ -48,9 +54,9 @@ func (c *creds) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, 
 	if err != nil {
 		return nil, nil, err
 	}
-	accept := secure.Accept{Also: secure.Data}
+	accept := secure.Accept{Also: secure.Data, Features: secure.FeatureCallStreams &^ c.without}
 	if tracing.Enabled() {
-		accept.Features = secure.FeatureTraces
+		accept.Features |= secure.FeatureTraces
 	}
 	out, session, err := c.cfg.Server(context.Background(), conn, secure.GRPC, accept)
 	if err != nil {

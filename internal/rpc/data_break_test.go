@@ -71,7 +71,7 @@ func counted(p *Pool) func() int {
 func TestAPeerThatTakesNoMore(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: []LocalVolume{v.local()}, budget: semaphore.NewWeighted(receiveBudget)}
-	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { s.grpc.RegisterService(&volumeDesc, vs) })
+	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { s.register(&volumeDesc, vs) })
 	p := newPool(t, node(t, nil, "g1", gateway))
 	dials := counted(p)
 	c, err := NewVolumeClient(p, addr, "", VolumeRef{})
@@ -141,7 +141,7 @@ func TestAFrozenSenderHoldsNoBudget(t *testing.T) {
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) {
 		s.data.progress = 100 * time.Millisecond
 		s.data.serve(vs)
-		s.grpc.RegisterService(&volumeDesc, vs)
+		s.register(&volumeDesc, vs)
 	})
 	frozen, err := rawData(t, node(t, nil, "g1", gateway), addr)
 	require.NoError(t, err)

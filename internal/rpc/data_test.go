@@ -76,7 +76,7 @@ func TestTheBudgetOfDataComesBack(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: []LocalVolume{v.local()}, budget: semaphore.NewWeighted(BlobMax)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) {
-		s.grpc.RegisterService(&volumeDesc, vs)
+		s.register(&volumeDesc, vs)
 		s.data.serve(vs)
 	})
 	c, err := NewVolumeClient(newPool(t, node(t, nil, "g1", gateway)), addr, "", VolumeRef{})

@@ -19,10 +19,16 @@
 // leaves all of them unknown. A read joins only calls that begin after it arrived.
 // TestOneOfManyGoesAway, TestAllGoAway
 //
+// Frequent calls reuse long-lived gRPC streams, one call at a time, if the peer announces that it
+// can; see stream.go. TestRetiredStreamsLoseAndRepeatNothing, TestAStreamThatEndsDuringAProposal,
+// TestAPeerWithoutReusedStreams
+//
 // These guards have tests that fail without them:
 //
 //   - Every gRPC method refuses callers without proof, with another secret or authority, or with the
 //     wrong role: TestEveryMethodIsGuarded. Raft's port: TestStrangersAreRefused.
+//   - A reused stream proves the secret when it opens, and each call on it is checked for the
+//     caller's role before its request is decoded: TestEveryCallOnAStreamIsGuarded.
 //   - A caller that proves nothing gets little memory and little time: TestADoorIsBounded,
 //     TestStrangersDoNotStay, TestACrowdKeepsNobodyOut, TestACrowdKeepsNoCoordinatorOut,
 //     TestStopWaitsForNoStranger, TestACrowdDoesNotFillTheLog.

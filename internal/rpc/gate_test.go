@@ -22,13 +22,14 @@ import (
 	"minikv/internal/rpc/secure"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
+	"minikv/proto/rpcpb"
 	"minikv/proto/volumepb"
 )
 
 // TestServicesAreThoseOfTheProtoFiles: the descriptions of services are written by hand.
 func TestServicesAreThoseOfTheProtoFiles(t *testing.T) {
 	declared := map[string]bool{}
-	for _, f := range []protoreflect.FileDescriptor{volumepb.File_volume_proto, coordpb.File_coordinator_proto} {
+	for _, f := range []protoreflect.FileDescriptor{volumepb.File_volume_proto, coordpb.File_coordinator_proto, rpcpb.File_rpc_proto} {
 		for i := range f.Services().Len() {
 			methods := f.Services().Get(i).Methods()
 			for j := range methods.Len() {
@@ -38,7 +39,7 @@ func TestServicesAreThoseOfTheProtoFiles(t *testing.T) {
 		}
 	}
 	served := map[string]bool{}
-	for _, d := range []*grpc.ServiceDesc{&volumeDesc, &coordinatorDesc, &nodeDesc} {
+	for _, d := range []*grpc.ServiceDesc{&callsDesc, &volumeDesc, &coordinatorDesc, &nodeDesc} {
 		for _, m := range d.Methods {
 			served["/"+d.ServiceName+"/"+m.MethodName] = true
 		}
@@ -109,8 +110,14 @@ func knock(t *testing.T, conn *grpc.ClientConn, method string) codes.Code {
 	if err != nil {
 		return status.Code(err)
 	}
+	return knockWith(ss, requestFor(method))
+}
+
+func requestFor(method string) any {
 	var m any = &coordpb.StatusRequest{}
 	switch method {
+	case methodCalls:
+		m = &rpcpb.Call{Method: methodRead, TimeoutNs: uint64(time.Minute)}
 	case methodPrepare, methodSmall:
 		f := newOutFrame(0)
 		f.seal(frameHeader{id: blobID(1)}, 0, 0)
@@ -127,6 +134,10 @@ func knock(t *testing.T, conn *grpc.ClientConn, method string) codes.Code {
 	case methodList:
 		m = &volumepb.ListRequest{Limit: 1}
 	}
+	return m
+}
+
+func knockWith(ss grpc.ClientStream, m any) codes.Code {
 	ss.SendMsg(m)
 	ss.CloseSend()
 	for {

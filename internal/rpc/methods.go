@@ -13,6 +13,10 @@ const (
 	coordinatorService = "minikv.coordinator.v1.Coordinator"
 	nodeService        = "minikv.coordinator.v1.Node"
 
+	callsService = "minikv.rpc.v1.Calls"
+
+	methodCalls = "/" + callsService + "/Run"
+
 	methodPrepare = "/" + volumeService + "/Prepare"
 	methodSmall   = "/" + volumeService + "/PrepareSmall"
 	methodReadAt  = "/" + volumeService + "/ReadAt"
@@ -51,6 +55,7 @@ type rule struct {
 	roles      certs.Roles   // who may call it
 	timeout    time.Duration // of calls that bring no deadline
 	idempotent bool          // doing it twice is doing it once
+	streamed   bool          // it is frequent, has one reply, and may reuse a stream; see stream.go
 }
 
 const (
@@ -62,10 +67,12 @@ const (
 // rules is the one table of methods. Volumes read, list and prepare on one another to
 // repair and to move shards.
 var rules = map[string]rule{
-	methodPrepare: {roles: gateway | volume | coordinator, timeout: 30 * time.Second, idempotent: true},
-	methodSmall:   {roles: gateway | volume | coordinator, timeout: 30 * time.Second, idempotent: true},
+	methodCalls: {roles: gateway | volume | coordinator, timeout: streamTimeout}, // each call on it has its own rule
+
+	methodPrepare: {roles: gateway | volume | coordinator, timeout: 30 * time.Second, idempotent: true, streamed: true},
+	methodSmall:   {roles: gateway | volume | coordinator, timeout: 30 * time.Second, idempotent: true, streamed: true},
 	methodReadAt:  {roles: gateway | volume | coordinator, timeout: 30 * time.Second, idempotent: true},
-	methodCommit:  {roles: gateway | volume | coordinator, timeout: 10 * time.Second, idempotent: true},
+	methodCommit:  {roles: gateway | volume | coordinator, timeout: 10 * time.Second, idempotent: true, streamed: true},
 	methodAbort:   {roles: gateway, timeout: 10 * time.Second, idempotent: true},
 	methodDelete:  {roles: coordinator, timeout: 30 * time.Second, idempotent: true},
 	methodList:    {roles: volume | coordinator, timeout: 30 * time.Second, idempotent: true},
@@ -77,13 +84,13 @@ var rules = map[string]rule{
 	methodDigests: {roles: coordinator, timeout: 2 * time.Minute, idempotent: true},
 	methodCompact: {roles: coordinator, timeout: time.Hour, idempotent: true},
 
-	methodPropose:   {roles: gateway | coordinator, timeout: 10 * time.Second},
-	methodPropSome:  {roles: gateway | coordinator, timeout: 10 * time.Second},
-	methodRead:      {roles: gateway | volume | coordinator, timeout: 10 * time.Second, idempotent: true},
-	methodReadSome:  {roles: gateway | volume | coordinator, timeout: 10 * time.Second, idempotent: true},
+	methodPropose:   {roles: gateway | coordinator, timeout: 10 * time.Second, streamed: true},
+	methodPropSome:  {roles: gateway | coordinator, timeout: 10 * time.Second, streamed: true},
+	methodRead:      {roles: gateway | volume | coordinator, timeout: 10 * time.Second, idempotent: true, streamed: true},
+	methodReadSome:  {roles: gateway | volume | coordinator, timeout: 10 * time.Second, idempotent: true, streamed: true},
 	methodRunStates: {roles: volume | coordinator, timeout: 10 * time.Second, idempotent: true},
 	methodStatus:    {roles: gateway | volume | coordinator, timeout: 2 * time.Second, idempotent: true},
-	methodConfirm:   {roles: coordinator, timeout: 2 * time.Second, idempotent: true},
+	methodConfirm:   {roles: coordinator, timeout: 2 * time.Second, idempotent: true, streamed: true},
 	methodJoin:      {roles: gateway | volume | coordinator, timeout: 10 * time.Second, idempotent: true},
 	methodHeartbeat: {roles: volume, timeout: 5 * time.Second, idempotent: true},
 	methodNodes:     {roles: gateway | volume | coordinator, timeout: 5 * time.Second, idempotent: true},

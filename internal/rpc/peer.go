@@ -106,7 +106,7 @@ func (p *Pool) options(peer *Peer, e secure.Expect) []grpc.DialOption {
 		peer.refused.Store(&err)
 	}
 	return []grpc.DialOption{
-		grpc.WithTransportCredentials(&creds{cfg: p.security, expect: e, told: told}),
+		grpc.WithTransportCredentials(&creds{cfg: p.security, expect: e, told: told, features: &peer.features}),
 		grpc.WithPerRPCCredentials(callProof{}),
 		grpc.WithContextDialer(peer.way.through(p.dial)),
 		grpc.WithNoProxy(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithDisableHealthCheck(),
@@ -150,6 +150,9 @@ type Peer struct {
 	refused atomic.Pointer[error] // how the last handshake ended, if in distrust
 	silent  atomic.Pointer[error] // how the last call without an answer failed
 	data    *dataConns
+
+	features atomic.Uint32 // secure.Features of the latest connection
+	streams  streamPool
 }
 
 func (p *Peer) lastFailure() string {
@@ -191,6 +194,25 @@ type call struct {
 
 // start begins a call with a deadline (R2); finish must follow.
 func (p *Peer) start(ctx context.Context, method string, d *grpc.StreamDesc) (*call, error) {
+	c, err := p.admit(ctx, method)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.open(d); err != nil {
+		_, err = c.finish(err)
+		return nil, err
+	}
+	return c, nil
+}
+
+// open gives the call a stream of its own.
+func (c *call) open(d *grpc.StreamDesc) (err error) {
+	c.stream, err = c.p.conn.NewStream(withTrace(c.ctx), d, c.method, grpc.MaxRetryRPCBufferSize(1))
+	return err
+}
+
+// admit begins a call if the circuit allows it.
+func (p *Peer) admit(ctx context.Context, method string) (*call, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, errs.Wrap(opOf(method), err)
 	}
@@ -200,13 +222,7 @@ func (p *Peer) start(ctx context.Context, method string, d *grpc.StreamDesc) (*c
 		}
 		return nil, errs.E(opOf(method)+" "+p.addr, errs.Unavailable, "%s%s", SilentText, p.lastFailure())
 	}
-	c := p.begin(ctx, method)
-	var err error
-	if c.stream, err = p.conn.NewStream(withTrace(c.ctx), d, method, grpc.MaxRetryRPCBufferSize(1)); err != nil {
-		_, err = c.finish(err)
-		return nil, err
-	}
-	return c, nil
+	return p.begin(ctx, method), nil
 }
 
 // begin makes a call that the circuit allowed.
@@ -274,17 +290,26 @@ func (c *call) outcome(r remote) outcome {
 
 var unaryDesc = &grpc.StreamDesc{}
 
-// once makes a unary call. sent says whether the request may have reached the peer.
-func (p *Peer) once(ctx context.Context, method string, req, resp proto.Message) (r remote, sent bool, err error) {
-	c, err := p.start(ctx, method, unaryDesc)
+// once makes a call with one request and one reply. sent says whether the request may have reached
+// the peer. req may be marshaled twice.
+func (p *Peer) once(ctx context.Context, method string, req any, resp proto.Message) (r remote, sent bool, err error) {
+	c, err := p.admit(ctx, method)
 	if err != nil {
 		return remote{kind: errs.KindOf(err)}, false, err
 	}
-	if err = c.send(req); err == nil || err == io.EOF {
-		err = c.stream.RecvMsg(resp)
+	done := false
+	if c.reusesStream(req) {
+		done, err = c.exchange(req, resp)
+	}
+	if !done {
+		if err = c.open(unaryDesc); err == nil {
+			if err = c.send(req); err == nil || err == io.EOF {
+				err = c.stream.RecvMsg(resp)
+			}
+		}
 	}
 	r, err = c.finish(err)
-	return r, true, err
+	return r, c.sent, err
 }
 
 // unary makes a unary call, and once more if the connection broke and the table allows it (R4).

@@ -14,6 +14,10 @@ import (
 // readsMax bounds the queries of one ReadSome.
 const readsMax = 64
 
+// readsInTurn is how many queries one goroutine answers if they wait for no round. A goroutine costs
+// more than a query in the cache does, but queries that need the disk should overlap.
+const readsInTurn = 8
+
 // sharedRead is a small query that waits for a place in a call.
 type sharedRead struct {
 	q      *metapb.Query
@@ -135,11 +139,21 @@ func (s *coordinatorServer) readSome(ctx context.Context, m *coordpb.ReadSomeReq
 	}
 	reply := &coordpb.ReadSomeReply{Answers: make([]*metapb.Answer, n)}
 	failed := make([]error, n)
-	var wg sync.WaitGroup
-	for i := 1; i < n; i++ {
-		wg.Go(func() { reply.Answers[i], failed[i] = s.c.Read(memberContext(ctx, m.Traces, i), m.Queries[i]) })
+	ctx, confirmed := s.confirmedByCaller(ctx)
+	each := 1
+	if confirmed {
+		each = readsInTurn
 	}
-	reply.Answers[0], failed[0] = s.c.Read(memberContext(ctx, m.Traces, 0), m.Queries[0])
+	read := func(from int) {
+		for i := from; i < min(n, from+each); i++ {
+			reply.Answers[i], failed[i] = s.c.Read(memberContext(ctx, m.Traces, i), m.Queries[i])
+		}
+	}
+	var wg sync.WaitGroup
+	for from := each; from < n; from += each {
+		wg.Go(func() { read(from) })
+	}
+	read(0)
 	wg.Wait()
 	return reply, firstOf(failed)
 }

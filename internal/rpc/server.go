@@ -45,8 +45,9 @@ type ServerConfig struct {
 	Log        *zap.Logger // nil: none
 	StreamsMax uint32      // running calls of one connection; 0: 1,024
 
-	strangersFor  time.Duration // of tests; 0: 10 s
-	connectionAge time.Duration // of tests; 0: 5 min
+	strangersFor  time.Duration   // of tests; 0: 10 s
+	connectionAge time.Duration   // of tests; 0: 5 min
+	without       secure.Features // of tests: not announced, as by an older program
 }
 
 // Server answers calls of other nodes.
@@ -55,6 +56,11 @@ type Server struct {
 	grpc *grpc.Server
 	data *dataServer
 	door *secure.Door
+
+	refusals  *Refusals
+	handlers  map[string]streamedHandler // by method; complete before Serve
+	stopping  <-chan struct{}            // closed by Stop
+	beginStop func()
 }
 
 // NewServer makes a server without services.
@@ -80,24 +86,29 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	}
 	refusals := NewRefusals(cfg.Log)
 	s := &Server{cfg: cfg, data: newDataServer(cfg.Log, refusals), door: secure.NewDoor(strangersMax, cfg.strangersFor)}
+	stopping, stop := context.WithCancel(context.Background())
+	s.refusals, s.handlers, s.stopping, s.beginStop = refusals, map[string]streamedHandler{}, stopping.Done(), stop
 	s.grpc = grpc.NewServer(s.options(refusals)...)
+	s.grpc.RegisterService(&callsDesc, s)
 	return s, nil
 }
 
+func (s *Server) interceptUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, h grpc.UnaryHandler) (resp any, err error) {
+	defer recovered(s.cfg.Log, info.FullMethod, &err)
+	return unaryServer(ctx, req, info, h)
+}
+
+func (s *Server) interceptStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, h grpc.StreamHandler) (err error) {
+	defer recovered(s.cfg.Log, info.FullMethod, &err)
+	return streamServer(srv, ss, info, h)
+}
+
 func (s *Server) options(refusals *Refusals) []grpc.ServerOption {
-	unary := func(ctx context.Context, req any, info *grpc.UnaryServerInfo, h grpc.UnaryHandler) (resp any, err error) {
-		defer recovered(s.cfg.Log, info.FullMethod, &err)
-		return unaryServer(ctx, req, info, h)
-	}
-	streaming := func(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, h grpc.StreamHandler) (err error) {
-		defer recovered(s.cfg.Log, info.FullMethod, &err)
-		return streamServer(srv, ss, info, h)
-	}
 	return []grpc.ServerOption{
-		grpc.Creds(&creds{cfg: s.cfg.Security, log: refusals, data: s.data, door: s.door}),
+		grpc.Creds(&creds{cfg: s.cfg.Security, log: refusals, data: s.data, door: s.door, without: s.cfg.without}),
 		grpc.InTapHandle(gate{refusals}.tap),
-		grpc.UnaryInterceptor(unary),
-		grpc.StreamInterceptor(streaming),
+		grpc.UnaryInterceptor(s.interceptUnary),
+		grpc.StreamInterceptor(s.interceptStream),
 		grpc.ForceServerCodecV2(codec{}),
 		grpc.StaticStreamWindowSize(windowStream), grpc.StaticConnWindowSize(windowConn),
 		grpc.ReadBufferSize(bufferSize), grpc.WriteBufferSize(bufferSize),
@@ -132,6 +143,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		defer close(done)
 		s.door.Close() // else gRPC waits for handshakes
 		s.data.drain()
+		s.beginStop()
 		s.grpc.GracefulStop()
 		s.data.wait()
 	}()

@@ -9,6 +9,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/rpc/share"
 	"minikv/internal/tracing"
+	"minikv/proto/volumepb"
 )
 
 // Bounds of calls that carry several small blobs.
@@ -130,13 +131,17 @@ func (b *smallBlob) putTo(dst []byte) int {
 }
 
 func (c *VolumeClient) prepareSmall(ctx context.Context, f outFrame) (bool, error) {
-	k, err := c.peer.start(c.ref.outgoing(ctx), methodSmall, prepareDesc)
-	if err != nil {
-		f.drop()
-		return false, err
-	}
-	durable, _, err := k.prepared(k.send(f))
+	durable, _, err := c.prepareOnce(ctx, methodSmall, f)
 	return durable, err
+}
+
+// prepareOnce sends a call of one message, and releases f.
+func (c *VolumeClient) prepareOnce(ctx context.Context, method string, f outFrame) (bool, remote, error) {
+	frames := mem.NewBuffer(f.buf, &buffers)
+	defer frames.Free()
+	var reply volumepb.PrepareReply
+	r, _, err := c.peer.once(c.ref.outgoing(ctx), method, frames, &reply)
+	return reply.Durable && err == nil, r, err
 }
 
 // inFrames is a message of whole frames that came; the bytes stay in gRPC's buffer until free.

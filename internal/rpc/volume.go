@@ -62,15 +62,14 @@ func (r VolumeRef) outgoing(ctx context.Context) context.Context {
 
 func incomingRef(ctx context.Context) (VolumeRef, error) {
 	var r VolumeRef
-	md, _ := metadata.FromIncomingContext(ctx)
-	if v := md[headerVolume]; len(v) > 0 {
+	if v := metadata.ValueFromIncomingContext(ctx, headerVolume); len(v) > 0 {
 		n, err := strconv.ParseUint(v[0], 10, 32)
 		if err != nil {
 			return r, errs.E("rpc.Volume", errs.Invalid, "the volume number %q", v[0])
 		}
 		r.Number = uint32(n)
 	}
-	if v := md[headerIncarnation]; len(v) > 0 {
+	if v := metadata.ValueFromIncomingContext(ctx, headerIncarnation); len(v) > 0 {
 		r.Incarnation = v[0]
 	}
 	return r, nil

@@ -73,11 +73,16 @@ func (c *VolumeClient) prepareAlone(ctx context.Context, h frameHeader, data [][
 }
 
 func (c *VolumeClient) prepare(ctx context.Context, h frameHeader, data [][]byte) (bool, remote, error) {
+	in := pieces{data: data}
+	if n := int(h.total); n <= smallMax {
+		f := newOutFrame(n)
+		f.seal(h, n, in.copyTo(f.data()))
+		return c.prepareOnce(ctx, methodPrepare, f)
+	}
 	k, err := c.peer.start(c.ref.outgoing(ctx), methodPrepare, prepareDesc)
 	if err != nil {
 		return false, remote{kind: errs.KindOf(err)}, err
 	}
-	in := pieces{data: data}
 	for left := int(h.total); err == nil; {
 		n := min(left, FrameMax)
 		f := newOutFrame(n)

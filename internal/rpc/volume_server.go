@@ -27,7 +27,7 @@ const receiveBudget = 256 << 20
 // RegisterVolumes serves the volumes.
 func RegisterVolumes(s *Server, volumes ...LocalVolume) {
 	v := &volumeServer{volumes: volumes, budget: semaphore.NewWeighted(receiveBudget)}
-	s.grpc.RegisterService(&volumeDesc, v)
+	s.register(&volumeDesc, v)
 	s.data.serve(v)
 }
 

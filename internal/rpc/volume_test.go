@@ -244,7 +244,7 @@ func TestTheBudgetComesBack(t *testing.T) {
 	vs := &volumeServer{volumes: []LocalVolume{newMemVolume().local()}, budget: semaphore.NewWeighted(BlobMax)}
 	v := newMemVolume()
 	vs.volumes[0].Volume = v
-	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { s.grpc.RegisterService(&volumeDesc, vs) })
+	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { s.register(&volumeDesc, vs) })
 	c, err := NewVolumeClient(newPool(t, node(t, nil, "g1", gateway)), addr, "", VolumeRef{})
 	require.NoError(t, err)
 	data := [][]byte{randomBytes(BlobMax)}

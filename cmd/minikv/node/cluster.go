@@ -111,6 +111,7 @@ func openCluster(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log 
 		}
 		c.member.Group = c.coord
 		c.leader.Own(c.coord)
+		c.remote.SendTerm(c.coord.CurrentTerm)
 	}
 	if err = c.serve(fatal); err != nil {
 		return c, err
@@ -198,7 +199,7 @@ func (c *cluster) serve(fatal func(error)) (err error) {
 		self.Relay = c.relay
 		rpc.RegisterCoordinator(c.server, rpc.LocalCoordinator{
 			Coordinator: c.coord, Status: c.coordinatorReply, Confirm: c.coord.Confirm, Members: c.coord, Reports: c.coord, Leader: c.leaderAddress,
-			Admin: c.operator.Leading(),
+			Admin: c.operator.Leading(), ConfirmedBy: c.coord.ConfirmedBy,
 		})
 	}
 	rpc.RegisterNode(c.server, self)
