@@ -137,8 +137,8 @@ arch: ## who may import whom
 	$(GO) test ./e2e/arch
 
 generated: ## proto/metapb, the MD5 assembly and the generated pages of docs/reference are current
-	@cd internal/digest/md5lanes && before=$$(cat blocks_amd64.* | cksum) && $(GO) generate . && \
-	if [ "$$before" != "$$(cat blocks_amd64.* | cksum)" ]; then echo "$$PWD/blocks_amd64.* were stale: commit the new files"; exit 1; fi
+	@cd internal/digest/md5lanes && before=$$(cksum blocks_amd64.s) && $(GO) generate . && \
+	if [ "$$before" != "$$(cksum blocks_amd64.s)" ]; then echo "$$PWD/blocks_amd64.s was stale: commit the new file"; exit 1; fi
 	$(GO) test -vet=off ./internal/tools/... ./cmd/internal/reference
 
 bench: binary bin/minikv-2790657 ## clusters and single processes against a release and other servers, about 8 minutes; see docs/benchmarks.md

@@ -28,8 +28,8 @@ func TestAThawedLeaderServesNothingOld(t *testing.T) {
 	thawLeaders(t, newFaultRun(t, harness.Plan{Nodes: 3}))
 }
 
-// TestAThawedLeaderInAMixedCluster does the same during a rolling upgrade. The first leader runs the
-// last release. The leader that is frozen last runs this program, and has a follower that does not.
+// TestAThawedLeaderInAMixedCluster does the same during a rolling upgrade. The first leader runs
+// the last release. The last one runs this program, and has a follower that does not.
 func TestAThawedLeaderInAMixedCluster(t *testing.T) {
 	if !*faultAll {
 		t.Skip("slow: run .ci/run full faults")

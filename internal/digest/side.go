@@ -69,8 +69,8 @@ func (h *Hasher) Mark() (wait func()) {
 	return h.md5.Mark()
 }
 
-// AllowDelay lets the MD5 of fed bytes begin up to d later, unless somebody waits for it. That saves
-// CPU time if other streams arrive meanwhile. Call it before Feed.
+// AllowDelay lets the MD5 of fed bytes begin up to d later, unless somebody waits for it. That
+// saves CPU time if other streams arrive meanwhile. Call it before Feed.
 func (h *Hasher) AllowDelay(d time.Duration) { h.md5.Delay = d }
 
 // Wait returns when all that was fed is hashed.

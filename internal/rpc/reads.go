@@ -14,8 +14,8 @@ import (
 // readsMax bounds the queries of one ReadSome.
 const readsMax = 64
 
-// readsInTurn is how many queries one goroutine answers if they wait for no round. A goroutine costs
-// more than a query in the cache does, but queries that need the disk should overlap.
+// readsInTurn is how many queries one goroutine answers if they wait for no round. A goroutine
+// costs more than a query in the cache does, but queries that need the disk should overlap.
 const readsInTurn = 8
 
 // sharedRead is a small query that waits for a place in a call.

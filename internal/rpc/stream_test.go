@@ -58,7 +58,7 @@ func (r *streamRig) propose(ctx context.Context, sequence uint64) error {
 	return err
 }
 
-// Each call on a stream has its own headers and deadline (R2), and a failure arrives as it left (R3).
+// Each call on a stream has its own headers and deadline (R2), and failures keep their kind (R3).
 func TestCallsReuseAStream(t *testing.T) {
 	type seen struct {
 		stream  grpc.ServerTransportStream

@@ -22,3 +22,11 @@ func (k kernel) blocks(state *[4][lanes]uint32, data *[lanes]*byte, n int) {
 		blocksAVX2(state, data, n)
 	}
 }
+
+// The kernels hash n bytes, a positive multiple of 64, of each of eight streams.
+
+//go:noescape
+func blocksAVX2(state *[4][8]uint32, data *[8]*byte, n int)
+
+//go:noescape
+func blocksAVX512(state *[4][8]uint32, data *[8]*byte, n int)

@@ -1,9 +1,9 @@
 // Package md5lanes computes the MD5 sums of concurrent streams in background goroutines, up to
 // eight streams at once in the lanes of SIMD registers.
 //
-// Each step of MD5 depends on the previous one, so a single stream cannot use SIMD. Eight streams in
-// lanes take about a quarter longer than one stream takes with crypto/md5. Lanes therefore save CPU
-// time, but slow a stream down if it could have had a core of its own. Two rules follow:
+// Each step of MD5 depends on the previous one, so a single stream cannot use SIMD. Eight streams
+// in lanes take up to half as long again as one stream takes with crypto/md5. Lanes therefore save
+// CPU time, but slow a stream down if it could have had a core of its own. Two rules follow:
 //
 //   - Each stream gets its own worker, which uses crypto/md5, until half of the cores are hashing.
 //     The other half is needed to receive and store the data. Further streams share workers.
@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-//go:generate go run -C asmgen . -out ../blocks_amd64.s -stubs ../blocks_amd64.go -pkg md5lanes
+//go:generate go run -C asmgen . -out ../blocks_amd64.s -pkg md5lanes
 
 const (
 	// stepBytes is how much of each stream a worker hashes before it looks for new streams.

@@ -108,7 +108,7 @@ func (h gatedHash) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// With enough cores, all streams are in crypto/md5 at the same time, as they would be without lanes.
+// With enough cores, all streams are in crypto/md5 at the same time, as without lanes.
 func TestStreamsDoNotShareWhileCoresAreFree(t *testing.T) {
 	synctest.Test(t, func(*testing.T) { // which fails if the streams block each other
 		const cores = 16

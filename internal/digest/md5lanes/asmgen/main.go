@@ -99,8 +99,6 @@ func main() {
 
 func kernel(name string, set instructions, sines operand.Mem) {
 	build.TEXT(name, 0, "func(state *[4][8]uint32, data *[8]*byte, n int)")
-	build.Pragma("noescape")
-	build.Doc(name + " hashes n bytes, a positive multiple of 64, of each of eight streams.")
 	words := build.AllocLocal(16 * vectorBytes)
 	state := operand.Mem{Base: build.Load(build.Param("state"), build.GP64())}
 	pointers := operand.Mem{Base: build.Load(build.Param("data"), build.GP64())}
