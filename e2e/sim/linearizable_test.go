@@ -111,7 +111,7 @@ func simHistory(t *testing.T, s *sim, gates []*simGate, seed uint64) (h *hist.Hi
 	return r.History(), faults
 }
 
-// moved waits until the mover has left no object staged, whichever gateway held it during the faults.
+// moved waits until no object is staged, whichever gateway held the mover during the faults.
 func (s *sim) moved(g *simGate) {
 	for deadline := time.Now().Add(simCatchUp); ; harness.Pause(s.t.Context(), simWorkers) {
 		a, err := g.meta.Read(s.t.Context(), &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})

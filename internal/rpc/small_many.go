@@ -21,8 +21,8 @@ type manyVolume interface {
 	PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error)
 }
 
-// PrepareMany stores blobs of at most 64 KiB each, with one call for each MiB. An error says nothing
-// about any of them.
+// PrepareMany stores blobs of at most 64 KiB each, with one call for each MiB. An error says
+// nothing about any of them.
 func (c *VolumeClient) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
 	durable, err := c.prepareInCalls(ctx, manyBlobsMax, ids, epochs, data)
 	if errs.Is(err, errs.Invalid) && len(ids) > smallBlobsMax { // the node may run an older program
