@@ -108,7 +108,7 @@ func (o *Objects) publishPut(ctx context.Context, req *PutRequest, w *payload.Wr
 }
 
 func (o *Objects) writePut(ctx context.Context, req *PutRequest, set digest.Set, inlineMax int, key *seal.Key) (*payload.Write, error) {
-	if !req.remembered {
+	if !req.remembered || req.Body.Size >= 0 && req.Body.Size <= int64(inlineMax) { // then no volume is waited for
 		return o.write(ctx, req.Body, set, inlineMax, key)
 	}
 	s := o.spare(ctx, req.ask.Bucket)

@@ -106,7 +106,7 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 		}
 		w.blobBytes = int(object.SealableLen(uint64(w.blobBytes)))
 	}
-	if t.several() {
+	if inline := opt.Size >= 0 && opt.Size <= int64(min(opt.InlineMax, w.blobBytes)); t.several() && !inline {
 		w.ctx, w.cancel = context.WithCancel(ctx)
 		defer w.cancel() // of those still late: they are not listed, and they hold memory
 	}
