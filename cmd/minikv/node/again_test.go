@@ -65,6 +65,7 @@ func TestSetupWaitsForRoom(t *testing.T) {
 // be nobody's, and be collected.
 func TestBlobsWithoutMetadataAreRefused(t *testing.T) {
 	cfg := testConfig(t)
+	cfg.StagingMode = "off"
 	r := start(t, cfg)
 	status, text := r.do("PUT", "/k", "value")
 	require.Equal(t, 200, status, text)

@@ -213,7 +213,7 @@ func TestRangePagesOfARealStore(t *testing.T) {
 
 func TestMetricsStatusAndSecrets(t *testing.T) {
 	cfg := testConfig(t)
-	cfg.LogLevel, cfg.Pprof = "debug", true
+	cfg.LogLevel, cfg.Pprof, cfg.StagingMode = "debug", true, "off"
 	r := start(t, cfg)
 	r.do("PUT", "/k", "value")
 	status, text := r.do("GET", "/metrics", "")
