@@ -191,6 +191,11 @@ test("a user who is limited to a prefix finds it", async ({ page, store }) => {
   await page.getByRole("link", { name: "design/" }).click();
   await row(page, "logo.txt").click();
   await expect(drawer(page).locator(".preview pre")).toHaveText("design/logo.txt");
+  await button(page, "Close details").click();
+  await page.getByRole("navigation", { name: "Folders" }).getByRole("link", { name: "teams" }).click();
+  await choose(button(page, "Actions for all objects"), "Download as zip");
+  await expect(page.locator(".toast")).toContainText(/denied|permission|not allowed/i);
+  await page.goBack();
   await expect(button(page, "New folder")).toHaveAttribute("title", /s3:PutObject on teams\/design\//);
   await page.goto(store.first.consoleURL + objectsRoute("teams", { prefix: "finance/", key: "finance/salaries.txt" }));
   await expect(drawer(page)).toContainText("s3:GetObject on teams/finance/salaries.txt");

@@ -49,6 +49,7 @@ test("uploads last across pages, and can be paused and canceled", async ({ page,
   await page.route(/partNumber=1/, () => {});
   await drop(page, files.slice(0, 2));
   await expect(tray(page)).toContainText("18.0 MiB of 34.0 MiB");
+  await expect(tray(page)).toContainText("9.0 MiB of 17.0 MiB · Uploading");
   await button(page, "Pause all").click();
   await page.getByRole("navigation", { name: "Breadcrumb" }).getByRole("link", { name: "Buckets" }).click();
   await button(page, "Cancel dropped.bin").click();

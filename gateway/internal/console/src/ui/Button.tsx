@@ -53,7 +53,8 @@ export function LinkButton(props: { href: string; kind?: Kind; icon?: IconNode; 
   );
 }
 
-export function CopyButton({ text, label = "Copy", children }: { text: string; label?: string; children?: string }) {
+export function CopyButton(props: { text: string; label?: string; kind?: Kind; children?: string }) {
+  const { text, label = "Copy", kind = "plain", children } = props;
   const [copied, setCopied] = useState(false);
   const copy = () =>
     copyText(text).then(() => {
@@ -63,7 +64,7 @@ export function CopyButton({ text, label = "Copy", children }: { text: string; l
     }, toastError);
   return (
     <Button
-      kind={children ? "plain" : "quiet"}
+      kind={children ? kind : "quiet"}
       icon={copied ? Check : Copy}
       label={children ? undefined : label}
       onClick={copy}

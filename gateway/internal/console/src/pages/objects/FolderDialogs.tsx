@@ -10,7 +10,7 @@ import { Field, Input } from "../../ui/Field";
 import { ErrorNotice, Notice } from "../../ui/States";
 import { Stat } from "../../ui/Values";
 import { Summary } from "./bulk/Summary";
-import type { Selection } from "./bulk/selection";
+import { objectsOf, type Selection } from "./bulk/selection";
 import { findCommand, objectCommand } from "./commands";
 import { useTotals } from "./find";
 import { keyProblem } from "./keys";
@@ -49,9 +49,11 @@ export function SizeDialog({ selection }: { selection: Selection }) {
       </Button>
     </>
   );
-  const commands = selection.prefixes.map((prefix) =>
-    findCommand({ bucket: selection.bucket, prefix, sum_only: true }),
-  );
+  const { bucket, prefixes } = selection;
+  const commands = () => [
+    ...prefixes.map((prefix) => findCommand({ bucket, prefix, sum_only: true })),
+    ...objectsOf(selection).map(({ key }) => objectCommand("head-object", { bucket, key }, { query: "ContentLength" })),
+  ];
   return (
     <Dialog title="Size" footer={footer}>
       <Summary selection={selection} />

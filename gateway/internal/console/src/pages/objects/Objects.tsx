@@ -54,7 +54,8 @@ export function Objects({ name }: { name: string }) {
       <Menu class="button primary upload-menu" icon={Upload} items={[upload("files"), upload("folder")]}>
         Upload
       </Menu>
-      <Menu class="button plain square"
+      <Menu
+        class="button plain square"
         label={folder ? "Actions for this folder" : "Actions for all objects"}
         items={[whole.download, whole.size]}
       />

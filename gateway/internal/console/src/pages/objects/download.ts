@@ -1,7 +1,8 @@
 // Downloads and previews use tickets: URLs that the browser can open without the proof header.
 
-import { post } from "../../lib/http";
-import { toastError } from "../../ui/Toast";
+import { visible } from "../../lib/format";
+import { jsonBody, post, request } from "../../lib/http";
+import { toast, toastError } from "../../ui/Toast";
 import { objectsOf, type Selection } from "./bulk/selection";
 import { nameOf } from "./keys";
 import type { ObjectRef } from "./store";
@@ -42,5 +43,14 @@ export function zipName({ bucket, folder, entries, prefixes }: Selection): strin
 export async function downloadZip(selection: Selection): Promise<void> {
   const { bucket, folder, prefixes } = selection;
   const zip = { keys: objectsOf(selection).map(({ key }) => key), prefixes, base: folder, name: zipName(selection) };
-  await post<Ticket>("ticket", { bucket, zip }).then(save, toastError);
+  const slow = setTimeout(() => toast(`Preparing ${visible(zip.name)}`, "info"), 500);
+  try {
+    // The browser would report a refusal as a failed download, without the reason. The server checks
+    // all objects before the first byte, so the status of a request is enough to know.
+    await (await request("api/objects/zip", jsonBody({ bucket, ...zip }))).body?.cancel();
+    save(await post<Ticket>("ticket", { bucket, zip }));
+  } catch (error) {
+    toastError(error);
+  }
+  clearTimeout(slow);
 }

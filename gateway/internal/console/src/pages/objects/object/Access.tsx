@@ -112,6 +112,7 @@ function ACLDialog({ object, acl }: { object: ObjectRef; acl: ACL }) {
   const command = () => objectCommand("put-object-acl", object, headerFlags(grantHeaders(grants)));
   return (
     <FormDialog title="Edit access control list" submit="Save" done="ACL saved" onSubmit={save} command={command}>
+      <p class="muted">Grants apply in addition to policies, unless the bucket has disabled ACLs.</p>
       <div class="stack tight">
         {grants.map(row)}
         <div>

@@ -47,7 +47,10 @@ export function Preview({ object, head }: { object: ObjectRef; head: Head }) {
       !media && "The browser cannot show this as media.",
       content.kind === "binary" && `The first ${bytes(content.start.length)} in hexadecimal`,
       content.kind === "text" && !table && !content.whole && `The first ${bytes(textBytesMax)}`,
-      table && `Up to ${rowsMax} rows`,
+      table &&
+        content.kind === "text" &&
+        content.text.split("\n", rowsMax + 3).length > rowsMax + 2 &&
+        `The first ${rowsMax} rows`,
     ];
     return (
       <div class="preview">
@@ -56,7 +59,7 @@ export function Preview({ object, head }: { object: ObjectRef; head: Head }) {
           {content.kind === "text" && separator && (
             <Segmented label="Show as" value={mode} onChange={setMode} options={modes} />
           )}
-          <p class="muted small grow">{notes.filter(Boolean).join(" ") || "Preview"}</p>
+          <p class="muted small grow">{notes.filter(Boolean).join(" ") || (separator ? "" : "Preview")}</p>
           {content.kind === "text" && content.whole && !object.versionId && (
             <Button
               kind="quiet"

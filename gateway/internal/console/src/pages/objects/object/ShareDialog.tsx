@@ -52,7 +52,11 @@ export function ShareDialog({ object: { bucket, key, versionId } }: { object: Ob
   const footer = (
     <>
       <Button onClick={close}>Done</Button>
-      {link.data && <CopyButton text={link.data.Url}>Copy link</CopyButton>}
+      {link.data && (
+        <CopyButton kind="primary" text={link.data.Url}>
+          Copy link
+        </CopyButton>
+      )}
     </>
   );
   return (
@@ -66,14 +70,13 @@ export function ShareDialog({ object: { bucket, key, versionId } }: { object: Ob
       </Field>
       <Checkbox label="Download instead of opening in the browser" value={download} onChange={setDownload} />
       <div class="share-link stack tight">
-        <Loaded query={link} rows={2}>
+        <Loaded query={link} rows={1}>
           {({ Url, Expiration, LimitedBy }) => (
             <>
-              <textarea
+              <input
                 class="control mono"
                 aria-label="Link"
                 readOnly
-                rows={4}
                 value={Url}
                 onFocus={(e) => e.currentTarget.select()}
               />

@@ -171,9 +171,7 @@ function Panel({ fold }: { fold: () => void }) {
           <Interrupted key={record.id} record={record} />
         ))}
       </div>
-      {items.length > 0 && (
-        <List items={onlyFailed && counts.failed > 0 ? items.filter((item) => item.state === "failed") : items} />
-      )}
+      {items.length > 0 && <List onlyFailed={onlyFailed && counts.failed > 0} />}
       {(busy || counts.failed > 0) && (
         <footer class="row wrap">
           <div class="grow">
@@ -214,7 +212,10 @@ function Interrupted({ record }: { record: BatchRecord }) {
 
 const rowHeight = 52;
 
-function List({ items }: { items: Item[] }) {
+function List({ onlyFailed }: { onlyFailed: boolean }) {
+  // Reading the signal here renders the list again although its array is the same.
+  const all = uploads.value.items;
+  const items = onlyFailed ? all.filter((item) => item.state === "failed") : all;
   const scroller = useRef<HTMLDivElement>(null);
   const rows = useVisibleRows(scroller, items.length, rowHeight);
   // The list follows the running uploads until the user takes it over.
