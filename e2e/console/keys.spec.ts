@@ -66,6 +66,7 @@ for (const byCommand of full ? [false, true] : [false]) {
   const how = byCommand ? "by the shown commands" : "in the page";
 
   test(`odd keys in actions on many objects, ${how}`, async ({ page, store }) => {
+    test.slow(byCommand, "the commands start aws for each object");
     const bucket = `odd-many-${byCommand}`;
     // aws s3 takes an object whose key ends with a slash for a folder, and does not copy it.
     const keys = byCommand ? odd.filter((key) => !key.endsWith("/")) : odd;

@@ -23,7 +23,7 @@ export function NewFolderDialog({ bucket, folder }: { bucket: string; folder: st
     s3({ method: "PUT", bucket, key, headers: { "If-None-Match": "*" } }).catch((error: unknown) => {
       throw hasStatus(error, 412) ? new Error(`The folder ${visible(key)} already exists.`) : error;
     });
-  const command = objectCommand("put-object", { bucket, key }, { "if-none-match": "*" });
+  const command = objectCommand("put-object", { bucket, key });
   return (
     <FormDialog title="New folder" submit="Create folder" done="Folder created" onSubmit={create} command={command}>
       <Field label="Name" error={keyProblem(key)} hint={`In ${visible(`${bucket}/${folder}`)}`}>

@@ -46,7 +46,7 @@ export function EditTextDialog({ object, head, text: original }: { object: Objec
     const file = localName(object.key);
     const put = objectCommand("put-object", object, {
       body: file,
-      ...headerFlags({ ...shownHeaders, "If-Match": etag }),
+      ...headerFlags(shownHeaders ?? {}),
     });
     if (body.length <= inlineMax) return [`printf %s ${quote(body)} > ${quote(file)}`, put];
     return [downloadCommand(object), `$EDITOR ${quote(file)}`, put];
