@@ -164,7 +164,7 @@ export function Grid(props: Props) {
         </div>
         <div role="gridcell" class="title">
           <Icon icon={iconOf(row.key)} />
-          <a href={props.hrefOf(row)} tabIndex={-1} draggable={false}>
+          <a href={props.hrefOf(row)} tabIndex={-1} draggable={false} aria-label={visible(name)}>
             <Name value={name} />
           </a>
         </div>
