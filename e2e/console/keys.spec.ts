@@ -19,7 +19,7 @@ import {
   zipNames,
 } from "./harness/objects";
 import type { Store } from "./harness/store";
-import { expect, full, shownCommand, signIn, test } from "./harness/test";
+import { expect, full, fullTest, shownCommand, signIn, test } from "./harness/test";
 
 const odd = ["a/../b", "..", "//", "%2F", "+", "<b>", "-\u0001 'q'\n\u202egnp.exe"];
 
@@ -112,6 +112,8 @@ for (const byCommand of full ? [false, true] : [false]) {
     await finish(page, store, byCommand, "Delete", `Deleted ${objects}`);
     await expectKeys("%2F+//");
 
+    await open(page, store, bucket, { deleted: "1" });
+    await expect(grid(page).getByRole("row").filter({ hasText: "Deleted" })).toHaveText([/^\.\.\//, /^in\//]);
     await selectAll("in/", "Undelete", { deleted: "1" });
     await finish(page, store, byCommand, "Undelete", `Undeleted ${objects}`);
     await expectKeys("in/", "%2F+//");
@@ -123,7 +125,7 @@ for (const byCommand of full ? [false, true] : [false]) {
     expect(await store.s3("GET", bucket, "", { query: "versions&prefix=in/" })).not.toContain("<Key>");
   });
 
-  for (const [i, key] of odd.entries()) {
+  for (const [i, key] of (full ? odd : odd.slice(0, 2)).entries()) {
     test(`the object ${shown(key)}, ${how}`, async ({ page, store }) => {
       const bucket = `odd-${i}-${byCommand}`;
       const versioned = full || i === 0;
@@ -175,7 +177,7 @@ for (const byCommand of full ? [false, true] : [false]) {
   }
 }
 
-test("odd names in new folders, uploads, the path and searches", async ({ page, store }) => {
+fullTest("odd names in new folders, uploads, the path and searches", async ({ page, store }) => {
   const bucket = "odd-uploads";
   await prepare(page, store, bucket, false, []);
   await open(page, store, bucket);

@@ -16,7 +16,7 @@ import {
   zipNames,
 } from "./harness/objects";
 import type { Store } from "./harness/store";
-import { expect, full, shownCommand, signIn, test } from "./harness/test";
+import { expect, full, fullTest, shownCommand, signIn, test } from "./harness/test";
 
 /** Each object has its key as its text. */
 async function fill(store: Store, bucket: string, keys: string[]): Promise<void> {
@@ -72,7 +72,7 @@ test("a move keeps a source that changed, or that was not copied", async ({ page
   expect(await store.s3("GET", "racing", "in/changes")).toBe("newer");
 });
 
-test("Stop ends a copy, and the count is true", async ({ page, store }) => {
+fullTest("Stop ends a copy, and the count is true", async ({ page, store }) => {
   await createBucket(store, "stopping");
   await fill(
     store,
@@ -91,7 +91,7 @@ test("Stop ends a copy, and the count is true", async ({ page, store }) => {
   expect(await keysOf(store, "stopping")).toHaveLength(13);
 });
 
-test("an object that is too large for one copy is copied in parts", async ({ page, store }) => {
+fullTest("an object that is too large for one copy is copied in parts", async ({ page, store }) => {
   await createBucket(store, "parts");
   const headers = {
     "Content-Type": "text/x-big",
@@ -113,7 +113,7 @@ test("an object that is too large for one copy is copied in parts", async ({ pag
   expect(Object.fromEntries(copy.headers)).toMatchObject(expected);
 });
 
-test("the keyboard selects and deletes, and a bucket can be emptied", async ({ page, store }) => {
+fullTest("the keyboard selects and deletes, and a bucket can be emptied", async ({ page, store }) => {
   await createBucket(store, "letters", true);
   await fill(store, "letters", ["a", "b", "c", "d", "e"]);
   await open(page, store, "letters");
@@ -140,7 +140,7 @@ test("the keyboard selects and deletes, and a bucket can be emptied", async ({ p
   await store.s3("DELETE", "letters");
 });
 
-test("a selection that does not fit into a URL is downloaded too", async ({ page, context, store }) => {
+fullTest("a selection that does not fit into a URL is downloaded too", async ({ page, context, store }) => {
   await createBucket(store, "long");
   const keys = Array.from({ length: 40 }, () =>
     Buffer.from(crypto.getRandomValues(new Uint8Array(400))).toString("hex"),
@@ -263,7 +263,7 @@ for (const byCommand of full ? [false, true] : [false]) {
   });
 }
 
-test("the text editor shows what somebody else saved", async ({ page, store }) => {
+fullTest("the text editor shows what somebody else saved", async ({ page, store }) => {
   await createBucket(store, "shared");
   await fill(store, "shared", ["todo.txt"]);
   await open(page, store, "shared", { key: "todo.txt" });

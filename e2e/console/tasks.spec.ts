@@ -2,7 +2,7 @@
 import { bigBucket, bigFolder, largeIndexes, nameAt, seedKeys } from "./harness/keys";
 import { button, grid, objectsRoute, row } from "./harness/objects";
 import { keyboard, mouse, shareTask, uploadTask } from "./harness/tasks";
-import { expect, full, signIn, test } from "./harness/test";
+import { expect, full, fullTest, signIn, test } from "./harness/test";
 
 const week = 7 * 86_400_000;
 
@@ -12,8 +12,7 @@ test("an upload survives a reload and a restart of the server", async ({ page, s
   await uploadTask(page, { store, url: store.first.consoleURL, signIn }, full);
 });
 
-test("uploading and sharing work in a cluster", async ({ page, startStore }) => {
-  test.skip(!full, "only in the full run");
+fullTest("uploading and sharing work in a cluster", async ({ page, startStore }) => {
   const store = await startStore({ nodes: 3 });
   const deployment = { store, url: store.first.consoleURL, signIn };
   await shareTask(page, deployment);

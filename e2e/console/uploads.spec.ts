@@ -5,7 +5,7 @@ import type { Page } from "@playwright/test";
 import { drop, MiB, sha256Of, writeSample } from "./harness/files";
 import { button, choose, keysOf, objectsRoute, tray } from "./harness/objects";
 import type { Store } from "./harness/store";
-import { expect, signIn, test } from "./harness/test";
+import { expect, fullTest, signIn, test } from "./harness/test";
 
 /** Creates a bucket and local files of these sizes, opens the bucket, and returns the files' paths. */
 async function prepare(page: Page, store: Store, bucket: string, sizes: Record<string, number>): Promise<string[]> {
@@ -16,7 +16,7 @@ async function prepare(page: Page, store: Store, bucket: string, sizes: Record<s
   return Object.keys(sizes).map((name) => path.join(store.dir, bucket, name));
 }
 
-test("a folder keeps its files and empty folders, and existing keys are asked about", async ({ page, store }) => {
+fullTest("a folder keeps its files and empty folders, and existing keys are asked about", async ({ page, store }) => {
   // A directory reader returns 100 entries at a time.
   const names = Array.from({ length: 105 }, (_, i) => `tree/${i}.txt`);
   const [first = ""] = await prepare(page, store, "existing", Object.fromEntries(names.map((name) => [name, 5])));
@@ -40,7 +40,7 @@ test("a folder keeps its files and empty folders, and existing keys are asked ab
   expect(await sha256Of(stored)).toBe(writeSample(first, 5));
 });
 
-test("uploads last across pages, and can be paused and canceled", async ({ page, context, store }) => {
+fullTest("uploads last across pages, and can be paused and canceled", async ({ page, context, store }) => {
   const files = await prepare(page, store, "pausing", {
     "kept.bin": 17 * MiB,
     "dropped.bin": 17 * MiB,

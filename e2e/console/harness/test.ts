@@ -63,6 +63,9 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
   ],
 });
 
+/** Declares a test that the default run leaves out, to save time. */
+export const fullTest = full ? test : test.skip;
+
 /** Opens an address of the console, which may have a route, and signs in. */
 export async function signIn(page: Page, url: string, as: Credentials = root): Promise<void> {
   await page.goto(url);

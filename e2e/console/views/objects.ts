@@ -62,9 +62,11 @@ async function seed(store: Store): Promise<void> {
       banner.map((byte) => byte ^ 90),
     ),
     put("teaser.mp4", "video/mp4", new Uint8Array(2_400_000)),
-    put("draft-layout.pdf", "application/pdf", "draft"),
   ]);
-  await store.s3("DELETE", bucket, `${prefix}draft-layout.pdf`);
+  for (const key of ["draft-layout.pdf", "rejected/cover.pdf"]) {
+    await put(key, "application/pdf", "draft");
+    await store.s3("DELETE", bucket, prefix + key);
+  }
 }
 
 const folder = (query = {}) => objectsRoute(bucket, { prefix, ...query });

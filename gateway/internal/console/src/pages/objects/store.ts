@@ -21,6 +21,8 @@ export interface Entry {
   modified: number;
   versionId?: string;
   latest?: boolean;
+  /** Set for a folder that has only deleted objects. */
+  emptied?: boolean;
 }
 
 export interface Page {
@@ -95,6 +97,12 @@ export async function listVersions(request: ListRequest, afterVersionId?: string
 /** Lists one entry for each key: its current version, or the marker that deleted it. */
 export async function listWithDeleted(request: ListRequest): Promise<Page> {
   const { entries, truncated, last } = await listVersions(request);
+  const folders = entries.filter((entry) => entry.kind === "folder");
+  if (folders.length > 0) {
+    // A page of current objects reaches at least as far as one of versions.
+    const current = new Set((await listCurrent(request)).entries.map((entry) => entry.key));
+    for (const folder of folders) folder.emptied = !current.has(folder.key);
+  }
   return { entries: entries.filter((entry) => entry.latest !== false), truncated, last };
 }
 

@@ -136,6 +136,7 @@ export function Grid(props: Props) {
     const row = rows[index] as Entry;
     const name = row.key.slice(props.folder.length) || row.key;
     const selected = marks.has(row);
+    const deleted = row.kind === "marker" || row.emptied;
     const click = (event: MouseEvent) => {
       const on = event.target as Element;
       const link = on.closest("a");
@@ -153,7 +154,7 @@ export function Grid(props: Props) {
         role="row"
         key={`${row.kind === "folder"} ${row.key}`}
         id={`${id}-${index}`}
-        class={`${row.kind} ${index === current ? "current" : ""} ${row.key === props.openKey ? "open" : ""}`}
+        class={`${row.kind} ${deleted ? "deleted" : ""} ${index === current ? "current" : ""} ${row.key === props.openKey ? "open" : ""}`}
         aria-rowindex={offset === null ? undefined : offset + index + 2}
         aria-selected={selected}
         style={{ top: `${index * height}px` }}
@@ -170,7 +171,7 @@ export function Grid(props: Props) {
         </div>
         <div role="gridcell" class="size">
           {row.kind === "object" && <Size value={row.size} />}
-          {row.kind === "marker" && <Badge>Deleted</Badge>}
+          {deleted && <Badge>Deleted</Badge>}
         </div>
         <div role="gridcell" class="modified">
           {row.kind !== "folder" && <Time value={row.modified} />}
