@@ -109,7 +109,7 @@ test("every other setting has a form, and a command that does the same", async (
     {
       tab: "settings",
       button: "Edit object lock",
-      fill: type("Period", "5"),
+      fill: type(/^Period$/, "5"),
       query: "object-lock",
       has: "GOVERNANCE</Mode><Days>5",
     },
