@@ -11,7 +11,16 @@ async function seed(store: Store): Promise<void> {
   await store.s3Request("DELETE", "backups", "postgres/orders-2026-11-10.dump.zst", {
     as: { accessKey: "stranger", secretKey: "unknown" },
   });
-  await expect.poll(() => store.s3("GET", "audit-log")).toContain(".jsonl");
+}
+
+/** Makes a change, and waits until the audit bucket has its record. */
+async function auditedChange(store: Store): Promise<void> {
+  const keys = async () => (await store.s3("GET", "audit-log")).match(/(?<=<Key>)[^<]+/g) ?? [];
+  const seen = new Set(await keys());
+  await store.s3("PUT", "website", "robots.txt", { body: "User-agent: *" });
+  const delivered = async () =>
+    Promise.all((await keys()).filter((key) => !seen.has(key)).map((key) => store.s3("GET", "audit-log", key)));
+  await expect.poll(async () => (await delivered()).join()).toContain("robots.txt");
 }
 
 export const cluster: Views = {
@@ -31,7 +40,7 @@ export const cluster: Views = {
     },
     { name: "metrics", route: "#/metrics", shows: "Cores in use" },
     { name: "settings", route: "#/settings", shows: "audit.bucket" },
-    { name: "audit", route: "#/audit", shows: "PutObject" },
+    { name: "audit", route: "#/audit", shows: "PutObject", before: (_, store) => auditedChange(store) },
     {
       name: "nodes-denied",
       route: "#/nodes",

@@ -85,7 +85,7 @@ export function Chart(props: ChartProps) {
         width: element.clientWidth,
         height,
         legend: { show: false },
-        padding: [8, 16, 0, 0],
+        padding: [8, 28, 0, 0],
         cursor: { y: false, sync: { key: "charts" }, drag: { x: false } },
         scales: { y: { range: (_, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
         hooks: { setCursor: [(u) => setCursor(u.cursor.idx)] },

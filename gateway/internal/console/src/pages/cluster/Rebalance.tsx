@@ -14,7 +14,7 @@ import { Card, Page } from "../../ui/Page";
 import { Loaded, Notice } from "../../ui/States";
 import { Table } from "../../ui/Table";
 import { runAction, toast } from "../../ui/Toast";
-import { Badge, Facts, Meter, Size, Stat, Status } from "../../ui/Values";
+import { Badge, Facts, Meter, Stat, Status } from "../../ui/Values";
 import { sentence } from "./Health";
 import { HowToGrow } from "./Nodes";
 
@@ -128,7 +128,6 @@ function Replication({ pool }: { pool: Pool }) {
 
 function Moves({ moves: m }: { moves: RebalanceAnswer }) {
   const name = (volume: number) => m.volumes?.find((v) => v.volume === volume)?.node ?? `volume ${volume}`;
-  const largest = Math.max(1, ...(m.volumes ?? []).map((v) => v.bytes));
   return (
     <>
       {m.notes?.map((note) => (
@@ -174,13 +173,13 @@ function Moves({ moves: m }: { moves: RebalanceAnswer }) {
               ),
             },
             {
-              title: "Data",
+              title: "Disk in use",
               width: 260,
-              sort: (v) => v.bytes,
+              sort: (v) => v.disk_percent,
               cell: (v) => (
                 <div class="row space">
-                  <Meter value={v.bytes} max={largest} label={`Data on volume ${v.volume}`} />
-                  <Size value={v.bytes} />
+                  <Meter value={v.disk_percent} max={100} label={`Disk of volume ${v.volume}`} warn />
+                  {Math.round(v.disk_percent)}%
                 </div>
               ),
             },
@@ -189,12 +188,6 @@ function Moves({ moves: m }: { moves: RebalanceAnswer }) {
               numeric: true,
               sort: (v) => v.shards,
               cell: (v) => (v.planned_shards === v.shards ? v.shards : `${v.shards} → ${v.planned_shards}`),
-            },
-            {
-              title: "Disk full",
-              numeric: true,
-              sort: (v) => v.disk_percent,
-              cell: (v) => `${Math.round(v.disk_percent)}%`,
             },
             {
               title: "Busy",

@@ -57,7 +57,7 @@ export async function readAudit(
   const keys = await auditObjects(target, until, signal);
   const page: AuditPage = { records: [], scanned: 0, unreadable: 0, more: false };
   let read = 0;
-  while (read < keys.length && read < 60 * depth && page.records.length < 200 * depth) {
+  while (read < keys.length && read < 150 * depth && page.records.length < 200 * depth) {
     const batch = keys.slice(read, read + 3);
     read += batch.length;
     const bodies = await Promise.all(batch.map(async (key) => (await s3({ bucket, key, signal })).text()));
