@@ -16,6 +16,10 @@ import { type AuditRecord, readAudit } from "./records";
 import "./cluster.css";
 
 const targetOf = (r: AuditRecord) => [r.bucket, r.key].filter(Boolean).join("/") || (r.resource ?? "");
+/** For the admin API, the operation is only the service, and the action says what was done. */
+const operationOf = (r: AuditRecord) => (r.action && !r.action.startsWith("s3:") ? r.action : r.operation) || "Unknown";
+const reading =
+  /^(\w+:)?(Get|List|Head|Check|Simulate|Describe)|^(admin:)?(get|head|range|find|zip|status|settings|top|trace|log)$|\/(list|status|show|history|levels|plan)$/;
 const callerOf = (r: AuditRecord) => r.caller?.replace(/^arn:aws:\w+::\d+:/, "") ?? r.access_key ?? "unknown";
 
 function Result({ record: { allowed, status = 200, code } }: { record: AuditRecord }) {
@@ -24,10 +28,7 @@ function Result({ record: { allowed, status = 200, code } }: { record: AuditReco
 }
 
 const views: Record<string, (r: AuditRecord) => boolean> = {
-  "": (r) =>
-    !/^(Get|List|Head|Check)|^(get|range|status|settings|top|trace|log)$|\/(list|status|show|history|find|levels|plan|(Get|List|Check)\w+)$/.test(
-      r.operation ?? "",
-    ),
+  "": (r) => !reading.test(operationOf(r)),
   denied: (r) => r.status === 401 || r.status === 403,
   all: () => true,
 };
@@ -48,7 +49,7 @@ function Records({ target }: { target: string }) {
   const end = () => (Number.isNaN(Date.parse(`${until}Z`)) ? new Date() : new Date(`${until}Z`));
   const match = (r: AuditRecord) =>
     !!views[view]?.(r) &&
-    [r.caller, r.access_key, targetOf(r), r.operation, r.address, r.request_id]
+    [r.caller, r.access_key, targetOf(r), operationOf(r), r.address, r.request_id]
       .join(" ")
       .toLowerCase()
       .includes(search.toLowerCase());
@@ -112,7 +113,7 @@ function Records({ target }: { target: string }) {
                     title: "Operation",
                     cell: (r) => (
                       <button type="button" class="link" onClick={() => setOpen(r)}>
-                        {r.operation || "Unknown"}
+                        {operationOf(r)}
                       </button>
                     ),
                   },
@@ -138,11 +139,7 @@ function Records({ target }: { target: string }) {
         </Loaded>
       </Card>
       {open && (
-        <Drawer
-          title={open.operation || "Audit record"}
-          subtitle={exactTime(open.time)}
-          onClose={() => setOpen(undefined)}
-        >
+        <Drawer title={operationOf(open)} subtitle={exactTime(open.time)} onClose={() => setOpen(undefined)}>
           <Facts
             rows={Object.entries(open).map(([name, value]) => [name, <code key={name}>{visible(String(value))}</code>])}
           />

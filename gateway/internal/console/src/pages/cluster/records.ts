@@ -6,6 +6,7 @@ export interface AuditRecord {
   time: string;
   request_id?: string;
   operation?: string;
+  action?: string;
   bucket?: string;
   key?: string;
   resource?: string;
