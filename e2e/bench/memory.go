@@ -36,6 +36,7 @@ func peakMemory(ctx context.Context, of spec, dir, what string) error {
 	defer session.Close()
 	requests := func(op bench.Op, n int) func() error {
 		return func() error {
+			session.Close() // the server may have closed idle connections
 			if _, err := session.Turn(ctx, op, 0, int64(n)); err != nil {
 				return err
 			}
@@ -61,7 +62,6 @@ func peakMemory(ctx context.Context, of spec, dir, what string) error {
 	} {
 		run := p.run
 		if p.stop != nil {
-			session.Close()
 			s.stop(p.stop)
 			if err := s.startMinikv(1); err != nil {
 				return err
