@@ -222,3 +222,24 @@ func TestOIDCFailureNamesItsCheck(t *testing.T) {
 	private := newBrowser(t, open(t, s.Store, p.option(), func(o *gateway.Options) { o.ReachAllow = nil }).page)
 	require.Contains(t, private.send("POST", "oidc/start", "{}").expect("502 IDPCommunicationError").body, "reach.allow")
 }
+
+func TestShareLinkOutlastsSingleSignOn(t *testing.T) {
+	p := newProvider(t)
+	s := start(t, p.option())
+	p.register(s)
+	p.addRole(s, "staff", "groups", "staff", "s3:*")
+	b := newBrowser(t, s.page)
+	require.Equal(t, "#/", b.follow(p.authorize(b, "#/", claims{"groups": "staff"})))
+	b.send("PUT", object("rest", "k"), "text").expect("200")
+	type link struct{ URL, LimitedBy string }
+	presign := func(method string) link {
+		return decode[link](b.send("POST", "api/sts/Presign", jsonOf(claims{"Bucket": "rest", "Key": "k", "Method": method, "Endpoint": s.s3, "DurationSeconds": 604800})))
+	}
+	require.Equal(t, "session", presign("PUT").LimitedBy)
+	shared := presign("GET")
+	require.Empty(t, shared.LimitedBy)
+	require.Contains(t, shared.URL, "X-Amz-Expires=604800")
+	require.Equal(t, "text", b.navigate("GET", shared.URL, "").body)
+	s.signedIn(inproc.Root).send("POST", "api/iam/DeleteRolePolicy", `{"RoleName":"staff","PolicyName":"p"}`).expect("200")
+	b.navigate("GET", shared.URL, "").expect("403 AccessDenied")
+}

@@ -44,7 +44,7 @@ var presignVerb = verb("Presign", func(d *Draft, q *presignRequest) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	with, err := d.signingKey()
+	with, err := d.signingKey(q)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,9 @@ type signingKey struct {
 }
 
 // signingKey chooses credentials with the caller's rights that last no longer than the caller's.
-func (d *Draft) signingKey() (signingKey, error) {
+// The exception is a download link after single sign-on, since such a user has no access key that
+// could sign it. The link allows only its own request, and only while the role does.
+func (d *Draft) signingKey(q *presignRequest) (signingKey, error) {
 	with, session := signingKey{kind: "key", key: d.ask.Key, secret: d.ask.Secret}, d.ask.Session
 	switch {
 	case session != nil:
@@ -170,6 +172,9 @@ func (d *Draft) signingKey() (signingKey, error) {
 	// caller's own token.
 	twin := *session
 	twin.AccessKey, twin.Secret = newID("ASIA"), newSecret()
+	if d.ask.Console && session.Base == "" && q.Method == http.MethodGet {
+		twin.Expires = time.Now().Unix() + int64(q.DurationSeconds) + 1
+	}
 	if ends := time.Unix(twin.Expires, 0); with.expires.IsZero() || ends.Before(with.expires) {
 		with.kind, with.expires = "session", ends
 	}

@@ -231,7 +231,8 @@ var verbSections = []struct {
 		{"sts/Presign", "Returns a presigned URL for an object at `Endpoint`, the URL of the S3 API. `Method` is `GET` (the default) " +
 			"or `PUT`. `DurationSeconds` is at most 604,800 (7 days); the default is one hour. `Download` makes browsers save " +
 			"the object. The request fails if the caller may not do what the URL does. The URL expires no later than the " +
-			"caller's access key or temporary credentials. For a console sign-in by access key, that key signs it."},
+			"caller's access key or temporary credentials. For a console sign-in by access key, that key signs it. " +
+			"After single sign-on to the console, a `GET` URL can outlast the session."},
 	}},
 	{"Usage and quotas", "", []verb{
 		{"usage/ListUsage", "Lists the size, object count and quota of the account's buckets whose names start with " +
