@@ -14,7 +14,8 @@
 //	    or is refused (limits.go).
 //	M7  An entry with an unknown level or field stops Apply for good: guessing would make replicas differ.
 //	M8  The inline bytes of an object are a row as long as it lives, under whatever key, and then
-//	    while their queue row does; no other object shares them.
+//	    while their queue row does; no other object shares them. A move removes them at once, and
+//	    leaves a row with their run for as long.
 //	M9  A write names the revision of the bucket's documents that allowed it. It is refused when
 //	    the bucket has another one.
 package meta

@@ -2,8 +2,10 @@ package s3api
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 	"minikv/gateway"
 	"minikv/gateway/iam"
 	"minikv/gateway/objects"
+	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -151,4 +154,51 @@ func TestBatchOfGetsIsARead(t *testing.T) {
 			require.True(t, bytes.Equal(body, res.Entry(i, "key").Inline.GetData()), i)
 		}
 	}
+}
+
+// fullVolume refuses blobs while full is set.
+type fullVolume struct {
+	objects.Volume
+	full atomic.Bool
+}
+
+func (v *fullVolume) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (bool, error) {
+	if v.full.Load() {
+		return false, errs.E("test", errs.StorageFull, "the disk is full")
+	}
+	return v.Volume.Prepare(ctx, id, ep, data)
+}
+
+// Once the mover finds the volumes full, small writes get 507 like all others, and what is staged
+// stays readable. Both go on when there is space again (I11).
+func TestStagingStopsWhileVolumesAreFull(t *testing.T) {
+	t.Parallel()
+	v := new(fullVolume)
+	v.full.Store(true)
+	p := inproc.StartWithVolume(t, v, func(o *gateway.Options) {
+		o.Staging = objects.Staging{NewStores: true, Max: object.InlineMax, InlineMax: 10}
+		o.Node, o.WorkerInterval = "g", time.Millisecond
+	})
+	v.Volume = p.Blobs
+	c, ctx := p.Client(inproc.RootKey, inproc.RootSecret), t.Context()
+	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: new("full")})
+	require.NoError(t, err)
+	body := harness.Noise(1, 1000)
+	require.NoError(t, harness.PutKey(ctx, c, "full", "staged", body))
+	awaitStats := func(ok func(*metapb.StatsAnswer) bool) {
+		require.Eventually(t, func() bool {
+			a, err := p.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
+			return err == nil && ok(a.GetStats())
+		}, time.Minute, time.Millisecond)
+	}
+	awaitStats(func(s *metapb.StatsAnswer) bool { return len(s.Failing) == 1 })
+	for _, size := range []int{1, 1000} {
+		harness.RequireStatus(t, harness.PutKey(ctx, c, "full", "refused", body[:size]), 507, "InsufficientStorage")
+	}
+	require.Equal(t, body, harness.Get(t, c, "full", "staged"))
+
+	v.full.Store(false)
+	require.NoError(t, harness.PutKey(ctx, c, "full", "later", body))
+	awaitStats(func(s *metapb.StatsAnswer) bool { return s.InlineObjects == 0 && len(s.Failing) == 0 })
+	require.Equal(t, body, harness.Get(t, c, "full", "staged"))
 }

@@ -8,6 +8,7 @@
 //	P4 A Reader gives exactly the bytes asked for, each verified by the volume, or an error; never less without one.
 //	P5 Body memory stays within the Budget: uploads hold what their clients sent, rounded up to a chunk, and at most
 //	   blobsInFlight+1 blobs each; readers have a budget of their own, half as large, and at most two buffers of 1 MiB each.
+//	   The bodies of a WriteMany are their caller's, who limits them.
 //	P6 Nobody waits for memory because of others' crowds: the last quarter (for readers the last eighth) is for accounts that hold no
 //	   more than an equal part, accounts that wait are served in turn, bodies of at most 64 KiB have a sixteenth more to themselves
 //	   in each direction, and while somebody waits, uploads and reads whose clients stand still (fewer than 64 KiB in 5 s) are ended.
