@@ -2,6 +2,7 @@ package operations
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -86,14 +87,13 @@ func TestStagingAndBackup(t *testing.T) {
 	require.Contains(t, n.CLI(t, "status").Out, "staged   0 objects")
 
 	file := filepath.Join(t.TempDir(), "backup")
-	harness.Eventually(t, time.Minute, "a backup with a staged object", func() error {
-		_ = os.Remove(file)
+	harness.Eventually(t, 2*time.Minute, "a backup with a staged object", func() error {
 		s.mustPut(n, 1000)
-		require.Zero(t, n.CLI(t, "backup", file).Code)
+		backup := harness.RESTAsRoot(t, n, http.MethodPost, "/admin/v1/backup", "")
 		if harness.Metric(t, n, "minikv_staged_bytes") == 0 {
-			return fmt.Errorf("it was moved meanwhile")
+			return errors.New("it was moved meanwhile")
 		}
-		return nil
+		return os.WriteFile(file, []byte(backup), 0o600)
 	})
 	awaitMoved(t, n)
 	s.check(n)

@@ -25,13 +25,16 @@ type manyVolume interface {
 // nothing about any of them.
 func (c *VolumeClient) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
 	durable, err := c.prepareInCalls(ctx, manyBlobsMax, ids, epochs, data)
-	if errs.Is(err, errs.Invalid) && len(ids) > smallBlobsMax { // the node may run an older program
-		return c.prepareInCalls(ctx, smallBlobsMax, ids, epochs, data)
+	switch errs.KindOf(err) {
+	case errs.StorageFull, errs.StaleEpoch, errs.StaleShardEpoch:
+		return false, err
 	}
-	if errs.Is(err, errs.Unavailable) && ctx.Err() == nil { // the connection may have been an old one
-		return c.prepareInCalls(ctx, manyBlobsMax, ids, epochs, data)
+	if err == nil || ctx.Err() != nil {
+		return durable, err
 	}
-	return durable, err
+	// The connection may have been a dead one, or the node runs an older program, which cannot
+	// decode a call with so many blobs.
+	return c.prepareInCalls(ctx, smallBlobsMax, ids, epochs, data)
 }
 
 func (c *VolumeClient) prepareInCalls(ctx context.Context, most int, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
