@@ -27,10 +27,10 @@ const policies: [name: string, description: string, document: string][] = [
 
 /** For each user: its groups and its own policies. */
 const users: Record<string, [string[], string[]]> = {
-  "amara.okafor": [["administrators"], []],
+  "platform-oncall": [["administrators"], []],
   "airflow-prod": [["data-team"], ["backup-writer"]],
-  "jonas.lindqvist": [["data-team", "finance"], []],
-  "mei.tanaka": [["finance"], []],
+  "bi-reports": [["data-team", "finance"], []],
+  "billing-export": [["finance"], []],
   "postgres-backup": [[], ["backup-writer"]],
   "shop-frontend": [[], ["AmazonS3ReadOnlyAccess"]],
   "former-contractor": [[], []],
@@ -135,7 +135,7 @@ export const access: Views = {
   views: [
     { name: "users", route: "#/users", shows: "AmazonS3ReadOnlyAccess" },
     { name: "user", route: "#/users/airflow-prod", shows: "Model download" },
-    { name: "user-create", route: "#/users", shows: "mei.tanaka", open: (page) => click(page, "Create user") },
+    { name: "user-create", route: "#/users", shows: "billing-export", open: (page) => click(page, "Create user") },
     extra("user-tested", "#/users/airflow-prod", "Model download", (page) =>
       decide(page, "analytics-lake/events/pii/a"),
     ),
@@ -145,7 +145,7 @@ export const access: Views = {
     usersAnswer("users-denied", "do not have permission", 403, {
       code: "AccessDenied",
       message:
-        "User: arn:aws:iam::123456789012:user/mei.tanaka is not authorized to perform: iam:ListUsers on resource: arn:aws:iam::123456789012:user/",
+        "User: arn:aws:iam::123456789012:user/billing-export is not authorized to perform: iam:ListUsers on resource: arn:aws:iam::123456789012:user/",
     }),
     { ...extra("users-loading", "#/users", "Create user"), before: (page) => page.route("**/iam/ListUsers", () => {}) },
     extra("groups", "#/groups", "invoices-read"),

@@ -1,1 +1,0 @@
-import{a}from"./chunk-7RMMK43B.js";export{a as createBucket};
