@@ -17,6 +17,7 @@ function Values({ title, values, except }: { title: string; values: string[]; ex
           {visible(
             String(value)
               .replace(/^arn:aws:s3:::/, "")
+              .replace(arn("oidc-provider/"), "")
               .replace(arn(""), ""),
           )}
         </code>
