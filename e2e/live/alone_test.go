@@ -78,6 +78,14 @@ func TestTrace(t *testing.T) {
 	}
 	require.Regexp(t, `^\S+  local  403  s3.PutObject  "`+bucket+`/secret/\\x1b\[2Jlast"  \d{12}/ann  127.0.0.1  .*NoSecrets of policy ann/ann\n$`, filtered.out.String())
 
+	_, err = client.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: &bucket, Policy: aws.String(`{"Statement":[
+		{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::` + bucket + `/*"},
+		{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::` + bucket + `/public"}]}`)})
+	require.NoError(t, err)
+	require.Equal(t, 403, get(t, n.S3+"/"+bucket+"/public"))
+	recent := root.follow(t, n, "trace")
+	recent.await(&recent.out, "s3:GetObject is denied by statement #2 of the bucket policy")
+
 	r := n.CLI(t, "trace", "--node", "n7")
 	require.Equal(t, 3, r.Code)
 	require.Contains(t, r.Err, `there is no gateway "n7"; known: local`)
@@ -149,8 +157,8 @@ func TestLogAndTemporaryLevel(t *testing.T) {
 func TestStreamsAreLimitedAndEndAtShutdown(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--shutdown-timeout", "10m"}})
-	open := func() *http.Response {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.REST+"/admin/v1/log", nil)
+	open := func(request string) *http.Response {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.REST+"/admin/v1/log", strings.NewReader(request))
 		require.NoError(t, err)
 		req.SetBasicAuth(root.access, root.secret)
 		resp, err := http.DefaultClient.Do(req)
@@ -158,17 +166,18 @@ func TestStreamsAreLimitedAndEndAtShutdown(t *testing.T) {
 		t.Cleanup(func() { resp.Body.Close() })
 		return resp
 	}
-	trace := root.follow(t, n, "trace")
-	for range 15 {
-		require.Equal(t, 200, open().StatusCode)
+	trace := root.follow(t, n, "trace", "--bucket", "none")
+	require.Equal(t, 200, open(`{}`).StatusCode)
+	for range 14 {
+		require.Equal(t, 200, open(`{"no_requests":true}`).StatusCode)
 	}
-	refused := open()
+	refused := open(`{}`)
 	text, _ := io.ReadAll(refused.Body)
 	require.Equal(t, 503, refused.StatusCode)
 	require.Contains(t, string(text), "16 live streams")
 	require.Zero(t, n.CLI(t, "settings").Code, "other operations still work")
 
-	// Nobody reads the 15 streams, so these lines block their writes.
+	// Nobody reads the log streams, so these lines block the writes of the first.
 	for range 600 {
 		get(t, n.REST+"/kv/"+strings.Repeat("x", 7000))
 	}

@@ -38,7 +38,6 @@ func TestMinIOClient(t *testing.T) {
 
 	logs := mc(root, "logs", "store")
 	logs.await(&logs.out, "INFO  ready")
-	t.Log(logs.out.String())
 
 	denied := mc(addUser(t, n, "ann", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`), "trace", "store")
 	require.NotZero(t, denied.wait())

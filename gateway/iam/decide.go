@@ -55,6 +55,7 @@ type Decision struct {
 	By      Layer
 	Policy  string // the name of the user's, group's or role's policy that said so
 	Sid     string // of the policy's statement that said so
+	Denying int    // the position, from 1, of the statement that denied it; 0: none did
 	Limited bool   // the policy of the caller's key or session does not allow it
 }
 
@@ -91,7 +92,7 @@ func Decide(r *Request) Decision {
 	own := r.Who.Rights().ask(r, r.wide())
 	switch {
 	case own.Effect == policy.Deny:
-		return Decision{Denied: true, By: own.layer, Policy: own.name, Sid: own.Sid}
+		return Decision{Denied: true, By: own.layer, Policy: own.name, Sid: own.Sid, Denying: own.denying}
 	case r.Bucket != nil:
 		return r.onBucket(&own)
 	case own.Effect != policy.Allow || own.limited:
@@ -148,10 +149,11 @@ func (r *Request) onBucket(own *own) Decision {
 		return named == policy.Session || named == policy.Itself && !own.limited
 	}
 	if rules != nil && rules.Policy != nil {
-		switch v := r.ask(rules.Policy); {
+		q := r.query()
+		switch v := r.ask(rules.Policy, q); {
 		case v.Effect == policy.Deny && onPolicy && own.layer == ByOwner:
 		case v.Effect == policy.Deny:
-			return Decision{Denied: true, By: ByPolicy, Sid: v.Sid}
+			return Decision{Denied: true, By: ByPolicy, Sid: v.Sid, Denying: q.Denying()}
 		case v.Effect == policy.Allow && !closed && counts(v.Named):
 			return Decision{Allowed: true, By: ByPolicy, Sid: v.Sid}
 		}
@@ -179,7 +181,7 @@ func DecideIdentity(r *Request) Decision {
 		d.Limited = own.limited
 		return d
 	}
-	return Decision{Allowed: allowed, Denied: !allowed, By: own.layer, Policy: own.name, Sid: own.Sid}
+	return Decision{Allowed: allowed, Denied: !allowed, By: own.layer, Policy: own.name, Sid: own.Sid, Denying: own.denying}
 }
 
 func (r *Request) byACL() policy.Named {
@@ -219,11 +221,11 @@ func (r *Request) query() *policy.Request {
 	return q
 }
 
-func (r *Request) ask(p *policy.Policy) policy.Verdict {
+func (r *Request) ask(p *policy.Policy, q *policy.Request) policy.Verdict {
 	if r.wide() {
-		return p.Some(r.query())
+		return p.Some(q)
 	}
-	return p.Decide(r.query())
+	return p.Decide(q)
 }
 
 // Anonymous is who has not signed a request. Its canonical id is AWS's.

@@ -98,6 +98,7 @@ type own struct {
 	layer   Layer
 	name    string // of the policy
 	limited bool   // by its key or session
+	denying int    // position of the statement that denies
 }
 
 // ask asks the caller's own policies. Who has no rows is the root of its account.
@@ -126,7 +127,7 @@ func (x *Rights) ask(r *Request, some bool) (o own) {
 		p := &x.Policies[i]
 		switch v := verdict(p.Policy); v.Effect {
 		case policy.Deny:
-			return own{Verdict: v, layer: ByIdentity, name: p.Name}
+			return own{Verdict: v, layer: ByIdentity, name: p.Name, denying: q.Denying()}
 		case policy.Allow:
 			o.Verdict, o.name = v, p.Name
 		}
@@ -134,7 +135,7 @@ func (x *Rights) ask(r *Request, some bool) (o own) {
 	for _, p := range x.Limits {
 		switch v := verdict(p); v.Effect {
 		case policy.Deny:
-			return own{Verdict: v, layer: BySession}
+			return own{Verdict: v, layer: BySession, denying: q.Denying()}
 		case policy.Silent:
 			o.limited = true
 		}

@@ -112,7 +112,9 @@ func (j *Jobs) Start(q *ops.JobStartRequest, caller ops.Caller) (*ops.JobInfo, e
 	case <-wait.C:
 		j.save() // waits for the first write, so that a crash cannot forget a job that was reported
 	}
-	return &j.list(one.ID)[0], nil
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return new(one.JobInfo), nil
 }
 
 func (j *Jobs) admit(one *job) error {

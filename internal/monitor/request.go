@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -61,6 +62,7 @@ type Denial struct {
 	By       string // an iam.Layer
 	Policy   string
 	Sid      string
+	Position int // of the denying statement, from 1
 }
 
 // slowFrom is the duration from which a request is kept among the recent ones.
@@ -99,9 +101,16 @@ func (e *Ended) traced(node, viewer string) *ops.TracedRequest {
 		t.AccessKey = "" // root-user is a secret setting
 	}
 	if d := e.Denial; d.Refused {
-		t.Denied = &ops.TraceDenial{Action: d.Action, By: d.By, Policy: d.Policy, Statement: d.Sid, Text: d.text()}
+		t.Denied = &ops.TraceDenial{Action: d.Action, By: d.By, Policy: d.Policy, Statement: d.statement(), Text: d.text()}
 	}
 	return t
+}
+
+func (d Denial) statement() string {
+	if d.Sid == "" && d.Position > 0 {
+		return "#" + strconv.Itoa(d.Position)
+	}
+	return d.Sid
 }
 
 func (d Denial) text() string {
@@ -125,10 +134,10 @@ func (d Denial) text() string {
 	switch {
 	case !d.Explicit:
 		return rule + " does not allow " + action
-	case d.Sid == "":
-		return action + " is denied by a statement without a Sid in " + rule
+	case d.statement() == "":
+		return action + " is denied by " + rule
 	}
-	return action + " is denied by statement " + d.Sid + " of " + rule
+	return action + " is denied by statement " + d.statement() + " of " + rule
 }
 
 // matches applies all of a filter but its node.

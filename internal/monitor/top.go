@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"minikv/internal/errs"
 	"minikv/internal/ops"
+	"minikv/internal/pace"
 )
 
 // topNamesMax bounds the rows of a table at one gateway, since clients choose the names of buckets.
@@ -20,6 +22,9 @@ const (
 	topNamesMax = 500
 	topOthers   = "(others)"
 )
+
+// topTimeout is how long a frozen gateway can delay an update.
+const topTimeout = 3 * time.Second
 
 // topQuery reads and resets the counts that a gateway has collected for a top. The first read of an
 // ID starts counting.
@@ -137,9 +142,29 @@ func (o *operations) top(ctx context.Context, q *ops.TopRequest, send ops.Progre
 	}
 	query := &topQuery{ID: rand.Text(), Viewer: ops.Viewer(ctx), TopRequest: *q}
 	query.IntervalSeconds, query.Rows = cmp.Or(q.IntervalSeconds, 1), cmp.Or(q.Rows, 10)
-	defer func() { o.unwatch(ctx, nodes, query.ID) }()
+	var current atomic.Pointer[[]string]
+	current.Store(&nodes)
+	defer func() { o.unwatch(ctx, *current.Load(), query.ID) }()
 
-	callTop.askEach(ctx, o, nodes, query) // starts counting; a failure shows in the first event
+	ctx, cancel := context.WithCancel(ctx)
+	var listing sync.WaitGroup
+	defer listing.Wait()
+	defer cancel()
+	listing.Go(func() { // without a leader, listing the nodes takes longer than an interval
+		for q.Node == "" && pace.Sleep(ctx, peersMaxAge) == nil {
+			if names := which.of(o.peers(ctx, peersMaxAge)); ctx.Err() == nil {
+				current.Store(&names)
+			}
+		}
+	})
+	read := func() *ops.TopEvent {
+		ctx, cancel := context.WithTimeout(ctx, topTimeout)
+		defer cancel()
+		replies, missing := callTop.askEach(ctx, o, *current.Load(), query)
+		return topEvent(replies, missing, query.Rows)
+	}
+
+	read() // starts counting; a failure shows in the first event
 	tick := time.NewTicker(time.Duration(query.IntervalSeconds) * time.Second)
 	defer tick.Stop()
 	for sent := 0; q.Count == 0 || sent < q.Count; sent++ {
@@ -148,14 +173,11 @@ func (o *operations) top(ctx context.Context, q *ops.TopRequest, send ops.Progre
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		if q.Node == "" {
-			nodes = which.of(o.peers(ctx, peersMaxAge))
-		}
-		replies, missing := callTop.askEach(ctx, o, nodes, query)
+		ev := read()
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		if err := send(topEvent(replies, missing, query.Rows)); err != nil {
+		if err := send(ev); err != nil {
 			return nil, err
 		}
 	}

@@ -114,7 +114,7 @@ type TraceDenial struct {
 	Action    string `json:"action,omitempty"`    // the policy action that was refused
 	By        string `json:"by,omitempty"`        // kind of rule that refused; absent if no policy allows the action
 	Policy    string `json:"policy,omitempty"`    // name of the policy, if it has one
-	Statement string `json:"statement,omitempty"` // Sid of the statement
+	Statement string `json:"statement,omitempty"` // Sid of the statement, or else its position, such as #2
 	Text      string `json:"text"`                // the decision as a phrase
 }
 

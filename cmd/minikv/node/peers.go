@@ -161,7 +161,7 @@ func (p *peers) Ask(ctx context.Context, node, name string, request []byte) ([]b
 	call.Relayed = true
 	for _, r := range n.relays {
 		answer, err := p.c.pool.AskNode(ctx, r.address, call)
-		if !errs.Is(err, errs.Unavailable) { // else that coordinator is gone
+		if !errs.Is(err, errs.Unavailable) && !errs.Is(err, errs.NoSuchKey) { // else another coordinator may reach it
 			return answer, err
 		}
 	}

@@ -15,7 +15,12 @@ type Request struct {
 	Missing func(key string)
 
 	steps int // that are left
+
+	denying int
 }
+
+// Denying returns the position, from 1, of the statement that has denied the request, or 0.
+func (r *Request) Denying() int { return r.denying }
 
 // Settled is what Values gives for a key that was judged before, when an upload in parts began: its
 // parts do not say it again. Then the statement that asks for it denies nothing any more, and
@@ -74,6 +79,7 @@ func (p *Policy) decide(r *Request) (v Verdict) {
 		switch named := s.who.match(r.Who); {
 		case named == NotNamed || !s.deny && v.Effect == Allow && named <= v.Named || !s.covers(r) || !s.holds(r):
 		case s.deny:
+			r.denying = i + 1
 			return Verdict{Effect: Deny, Sid: s.sid}
 		default:
 			v = Verdict{Allow, s.sid, named}

@@ -1,13 +1,16 @@
 package console
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"minikv/gateway/admin"
 	"minikv/gateway/internal/request"
+	"minikv/internal/ops"
 )
 
 // forwardAdmin passes api/NAME to the admin API.
@@ -17,10 +20,16 @@ func (c *call) forwardAdmin() error {
 		return err
 	}
 	r, err := c.apiRequest(u, admin.Prefix+strings.TrimPrefix(c.path, "api/"), c.HTTP.URL.RawQuery)
-	if err == nil {
-		c.s.cfg.Admin.ServeHTTP(c.apiResponse(nil), r)
+	if err != nil {
+		return err
 	}
-	return err
+	if op, _ := ops.Find(strings.TrimPrefix(c.path, "api/")); op.Stream && !u.dev { // it ends with the sign-in
+		ctx, cancel := context.WithDeadline(r.Context(), time.UnixMilli(u.Expires))
+		defer cancel()
+		r = r.WithContext(ctx)
+	}
+	c.s.cfg.Admin.ServeHTTP(c.apiResponse(nil), r)
+	return nil
 }
 
 // forwardS3 passes s3/BUCKET?x-key=KEY to the S3 API. The key is not in the path, from which

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -125,10 +126,13 @@ func newTraceEntry(r *ops.TracedRequest) traceEntry {
 	return e
 }
 
-// logEntry is a log line as MinIO's clients decode it. They print the text as it is.
+// logEntry is a log line as MinIO's clients decode it. They print the message as it is.
 type logEntry struct {
-	Node string `json:"node"`
-	Text string `json:"ConsoleMsg"`
+	Deployment string    `json:"deploymentid"` // clients skip an entry without one
+	Node       string    `json:"node"`
+	Time       time.Time `json:"time"`
+	Level      string    `json:"level"`
+	Message    string    `json:"message"`
 }
 
 func (c *call) logs(query url.Values) error {
@@ -138,10 +142,11 @@ func (c *call) logs(query url.Values) error {
 	}
 	return stream(c, ops.Log, q, func(ev *ops.LogEvent) (entries []any) {
 		for _, n := range notices(ev.Nodes, ev.Dropped) {
-			entries = append(entries, logEntry{n.Node, n.Reason + "\n"})
+			entries = append(entries, logEntry{"minikv", n.Node, time.Now(), "WARN", n.Reason})
 		}
-		if ev.Line != nil {
-			entries = append(entries, logEntry{ev.Line.Node, ev.Line.Text() + "\n"})
+		if l := ev.Line; l != nil {
+			_, text, _ := strings.Cut(l.Text(), " ") // without the time
+			entries = append(entries, logEntry{"minikv", l.Node, l.Time, strings.ToUpper(l.Level), text})
 		}
 		return entries
 	})

@@ -71,7 +71,7 @@ func (r *Request) monitorEnd() {
 		action, d, refused = denied.Action, denied.Decision, denied.Action != ""
 	}
 	if refused {
-		e.Denial = monitor.Denial{Refused: true, Explicit: d.Denied, Action: string(action), By: string(d.By), Policy: d.Policy, Sid: d.Sid}
+		e.Denial = monitor.Denial{Refused: true, Explicit: d.Denied, Action: string(action), By: string(d.By), Policy: d.Policy, Sid: d.Sid, Position: d.Denying}
 	}
 	m.End(&r.running, &e)
 }

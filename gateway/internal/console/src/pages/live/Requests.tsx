@@ -46,7 +46,7 @@ export function Requests() {
       title="Requests"
       description="What all gateways are serving right now."
       badges={<StreamBadge query={query} paused={paused || !!held} />}
-      actions={<PauseButton paused={paused} onChange={setPaused} />}
+      actions={!held && <PauseButton paused={paused} onChange={setPaused} />}
       command={minikv([top ? "top" : "trace"], { ...filter, ...flags })}
     >
       <Tabs

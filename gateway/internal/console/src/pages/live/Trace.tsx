@@ -132,7 +132,7 @@ export function Trace({ filter, paused, frame }: TabProps) {
               <Card flush>
                 <Table
                   label="Requests"
-                  columns={columns}
+                  columns={open ? columns.slice(0, 4) : columns}
                   rows={lines.rows.map(([, r]) => r).filter((r) => withConsole || !isConsoleCall(r))}
                   rowKey={(r) => r.request_id}
                   selected={open?.request_id}
