@@ -20,7 +20,8 @@ var rootGroups = []struct{ title, commands string }{
 	{"Quota and Encryption", "usage quota kms keyring"},
 	{"Migration", "import export origin"},
 	{"Cluster", "node pool rebalance raft cert"},
-	{"Backup and Maintenance", "backup restore resume verify repair compact volume format clock"},
+	{"Backup and Maintenance", "backup restore resume verify repair compact job volume format clock"},
+	{"Monitoring", "trace top log metrics settings"},
 	{"Diagnostic", "bench doctor"},
 }
 

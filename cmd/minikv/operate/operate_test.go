@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/coordinator"
+	"minikv/internal/errs"
+	"minikv/internal/monitor"
 	"minikv/internal/ops"
 )
 
@@ -16,8 +18,15 @@ func TestEveryOperationIsDone(t *testing.T) {
 	done := maps.Clone(New(Parts{Coordinator: new(coordinator.Coordinator)}).table)
 	maps.Copy(done, NewGateway(nil).table)
 	var all []string
+	monitored := new(monitor.Monitor).Operations(nil, NewGateway(&Operator{}))
 	for _, s := range ops.All() {
 		all = append(all, s.Name)
+		if _, ok := done[s.Name]; ok {
+			continue
+		}
+		if _, err := monitored.Operate(t.Context(), s, []byte("not JSON"), nil); errs.Is(err, errs.Invalid) {
+			done[s.Name] = ops.Handler{}
+		}
 	}
 	slices.Sort(all)
 	require.Equal(t, all, slices.Sorted(maps.Keys(done)))
