@@ -63,7 +63,7 @@ function Verify() {
       title="Verify the data"
       operation="verify"
       request={() => ({ deep, repair, bytes_per_second: rate() })}
-      flags={() => ({ deep, repair, rate: rate() })}
+      flags={() => ({ deep, repair, limit: rate() })}
     >
       <Checkbox label="Repair what is missing or damaged" value={repair} onChange={setRepair} />
       <Checkbox
@@ -85,7 +85,7 @@ function CheckContents() {
       title="Check object contents"
       operation="verify/contents"
       request={() => ({ bucket, bytes_per_second: rate() })}
-      flags={() => ({ bucket: bucket || undefined, rate: rate() })}
+      flags={() => ({ bucket: bucket || undefined, limit: rate() })}
     >
       <Field label="Bucket">
         <Input value={bucket} onChange={setBucket} placeholder="All buckets" />
@@ -220,6 +220,7 @@ function Background({ status: { lifecycle: l, counts, level } }: { status: Statu
         ],
         !!l?.started_ms && ["Expired in that scan", expired],
         ["Deleted data not yet freed", counts ? bytes(counts.queued_bytes) : "Unknown"],
+        ["Small objects waiting for volumes", counts ? (counts.staged_objects ?? 0) : "Unknown"],
         ["Replicas to repair", counts?.under_replicated ?? "Unknown"],
         ["Incomplete uploads", counts ? `${counts.uploads}, with ${bytes(counts.upload_bytes)}` : "Unknown"],
         ["Format level", level ?? "Unknown"],
