@@ -41,7 +41,7 @@ export async function uploadTask(page: Page, { store, url, signIn }: Deployment,
   const write = (key: string, length: number) => sums.set(key, writeSample(path.join(local, key), length));
   write("film.mov", size);
   for (let i = 0; i < files; i++) write(`stills/day ${i % 3}/frame-${i}.raw`, (i * 7919) % 20_000);
-  const dropAll = () => drop(page, [path.join(local, "stills"), path.join(local, "film.mov")]);
+  const dropAll = () => drop(page, [path.join(local, "film.mov"), path.join(local, "stills")]);
 
   await signIn(page, `${url}#/buckets`);
   await button(page, "Create bucket").first().click();
@@ -74,7 +74,7 @@ export async function uploadTask(page: Page, { store, url, signIn }: Deployment,
     for (const key of await keysOf(store, bucket)) finished.add(`${key} 0`);
   };
 
-  await drop(page, [path.join(local, "film.mov"), path.join(local, "stills")]);
+  await dropAll();
   await reachLimit();
   const asked = page.waitForEvent("dialog").then((question) => question.accept().then(() => question.type()));
   await page.reload();
@@ -89,6 +89,7 @@ export async function uploadTask(page: Page, { store, url, signIn }: Deployment,
   await store.first.kill();
   limit = parts;
   for (const route of held) await route.abort("connectionreset");
+  await page.unrouteAll({ behavior: "ignoreErrors" });
   if (store.nodes.length === 1) await expect(tray(page)).toContainText("The server does not answer");
   await store.first.start();
 

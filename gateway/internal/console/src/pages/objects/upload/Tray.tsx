@@ -3,13 +3,13 @@
 import {
   ChevronDown,
   CircleAlert,
+  CircleArrowUp,
   CircleCheck,
   CircleMinus,
   CirclePause,
   Clock,
   type IconNode,
   Info,
-  LoaderCircle,
   Pause,
   Play,
   RotateCw,
@@ -40,7 +40,8 @@ import "./tray.css";
 
 const states: Record<State, [word: string, icon: IconNode, tone: string]> = {
   waiting: ["Waiting", Clock, "muted"],
-  sending: ["Uploading", LoaderCircle, "spin muted"],
+  // No spinner: drawing one for each row takes processor time from the uploads.
+  sending: ["Uploading", CircleArrowUp, "info"],
   retrying: ["Retrying", RotateCw, "warn"],
   paused: ["Paused", CirclePause, "muted"],
   conflict: ["Already exists", TriangleAlert, "warn"],

@@ -87,7 +87,7 @@ const waiting = new Set<Item>();
 const active = new Set<Item>();
 let readers: (() => void)[] = [];
 
-/** A snapshot for the tray, renewed a few times a second: thousands of files change faster. */
+/** A snapshot for the tray, renewed at intervals: thousands of files change faster. */
 export const uploads = signal({ items, summary: emptySummary() });
 
 /** Whether the tray is unfolded. It unfolds by itself when it has something to say. */
@@ -341,7 +341,7 @@ let timer: ReturnType<typeof setTimeout> | undefined;
 let samples: { time: number; bytes: number }[] = [];
 
 function changed(): void {
-  timer ??= setTimeout(publish, 200);
+  timer ??= setTimeout(publish, 400);
 }
 
 function publish(): void {
