@@ -39,11 +39,14 @@ func TestMinIOClient(t *testing.T) {
 	logs := mc(root, "logs", "store")
 	logs.await(&logs.out, "INFO  ready")
 
+	// mc discards the body of an error, so the reasons are read from the server.
+	refusals := root.follow(t, n, "trace", "--operation", "MinIOAdmin:trace", "--errors")
 	denied := mc(addUser(t, n, "ann", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`), "trace", "store")
 	require.NotZero(t, denied.wait())
-	require.Contains(t, denied.err.String(), "admin:ServerTrace")
+	refusals.await(&refusals.out, "no policy allows admin:ServerTrace")
+	require.NotContains(t, refusals.out.String(), "out 0 B")
 	internal := mc(root, "trace", "--call", "storage", "store")
 	require.NotZero(t, internal.wait())
-	require.Contains(t, internal.err.String(), "only S3 requests")
+	refusals.await(&refusals.out, "NotImplemented")
 	require.NoError(t, n.Stop())
 }
