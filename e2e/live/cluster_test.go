@@ -24,7 +24,8 @@ func joinGateway(t *testing.T, c *harness.Cluster, name string, release bool) *h
 	return g
 }
 
-// awaitSettings waits until exactly these nodes answer at n, and exactly those are named as missing.
+// awaitSettings waits until exactly these nodes answer at n, and exactly those are named as
+// missing.
 func awaitSettings(t *testing.T, n *harness.Node, answering, missing []string) (a ops.SettingsAnswer) {
 	t.Helper()
 	harness.Eventually(t, patience, "settings of all nodes", func() error {

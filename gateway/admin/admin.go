@@ -43,8 +43,8 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%s (%d): %s", e.Code, e.Status, e.Message) }
 
-// Serve answers an authorized request whose path below Prefix is name. An error has not been answered
-// unless the answer had begun, which the caller sees from w.
+// Serve answers an authorized request whose path below Prefix is name. An error has not been
+// answered unless the answer had begun, which the caller sees from w.
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, name string, body io.Reader) error {
 	spec, ok := ops.Find(name)
 	if !ok {

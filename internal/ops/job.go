@@ -16,7 +16,8 @@ var (
 	JobCancel = newOp[JobCancelRequest, JobInfo](Spec{Name: "job/cancel", Kind: Do, Place: Here})
 )
 
-// backgroundOps are the operations that job/start accepts, with a constructor of each one's request.
+// backgroundOps are the operations that job/start accepts, with a constructor of each one's
+// request.
 var backgroundOps = []struct {
 	name    string
 	request func() any
