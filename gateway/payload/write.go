@@ -113,7 +113,7 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 	h := digest.NewHasher(opt.Digests)
 	defer h.Release()
 	if w.cipher == nil { // which needs the digest before a blob is sent
-		h.AllowDelay(s.placing.hashDelay())
+		h.AllowDelay(w.hashDelay(opt.Size))
 	}
 	f := &filler{r: r, h: h, size: opt.Size, sizeMax: opt.SizeMax, inlineMax: opt.InlineMax, tags: w.cipher != nil}
 	if err = f.peek(); err == nil {
