@@ -14,7 +14,7 @@ import (
 
 // Bounds of calls that carry several small blobs.
 const (
-	smallMax      = 64 << 10 // bytes of a blob that shares a call
+	smallMax      = 64 << 10 // bytes of a blob in a call of several
 	smallBytesMax = FrameMax // of a call, headers included: one buffer of the pool
 	smallBlobsMax = 128      // of a call
 	inFramesBlobs = 8        // usual number of blobs in a call

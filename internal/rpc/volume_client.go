@@ -41,6 +41,10 @@ var (
 	readDesc    = &grpc.StreamDesc{ServerStreams: true}
 )
 
+// sharedMax is the largest blob that Prepare sends in a shared call. For larger ones, gRPC's copies
+// cost more than sharing saves: a blob of 64 KiB takes a third less CPU time on a data connection.
+const sharedMax = 32 << 10
+
 // Prepare stores a blob of at most BlobMax bytes, the concatenation of data, which may be reused
 // once Prepare has returned.
 func (c *VolumeClient) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (bool, error) {
@@ -52,7 +56,7 @@ func (c *VolumeClient) Prepare(ctx context.Context, id object.BlobID, ep object.
 		return false, errs.E(opOf(methodPrepare), errs.EntityTooLarge, "a blob of %d bytes", total)
 	}
 	h := frameHeader{id: id, epochs: ep, total: uint32(total)}
-	if total <= smallMax {
+	if total <= sharedMax {
 		return c.prepareShared(ctx, h, data)
 	}
 	return c.prepareAlone(ctx, h, data)
@@ -60,7 +64,7 @@ func (c *VolumeClient) Prepare(ctx context.Context, id object.BlobID, ep object.
 
 func (c *VolumeClient) prepareAlone(ctx context.Context, h frameHeader, data [][]byte) (bool, error) {
 	durable, r, err, direct := false, remote{}, error(nil), false
-	if h.total > smallMax {
+	if h.total > sharedMax {
 		durable, r, err, direct = c.prepareData(ctx, h, data)
 	}
 	if !direct {
