@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
@@ -225,7 +226,13 @@ func TestRights(t *testing.T) {
 	require.Equal(t, 403, get(t, n.S3+"/minikv/ours"))
 	limited.await(&limited.out, "minikv/ours")
 	require.NotContains(t, limited.out.String(), "theirs")
-	require.NotContains(t, viewer.run(t, n, "log", "--no-follow").Out, "theirs")
+	_, err = n.AWSAs(other.access, other.secret).DeleteObjects(t.Context(), &s3.DeleteObjectsInput{
+		Bucket: aws.String("theirs"), Delete: &types.Delete{Objects: []types.ObjectIdentifier{{Key: aws.String("their-key")}}},
+	})
+	require.NoError(t, err)
+	log := root.follow(t, n, "log")
+	log.await(&log.out, "their-key")
+	require.NotContains(t, viewer.run(t, n, "log", "--no-follow").Out, "their")
 
 	putPolicy(t, n, "viewer", allow("admin:ServerInfo"))
 	require.Equal(t, 6, limited.wait())

@@ -145,9 +145,10 @@ var callLog = newNodeCall("log", func(m *Monitor, _ context.Context, q *logQuery
 		}
 		lines = lines[max(0, len(lines)-max(last, 0)):]
 	}
-	for _, l := range lines {
+	for _, l := range slices.Backward(lines) { // if not all fit, the oldest are dropped
 		b.add(newLine(l.Time, ops.LogEvent{Line: l}))
 	}
+	slices.Reverse(b.Lines)
 	return b, nil
 })
 

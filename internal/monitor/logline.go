@@ -14,7 +14,7 @@ import (
 //	TIME <tab> LEVEL [<tab> LOGGER] <tab> MESSAGE [<tab> {FIELDS}]
 //	{"level":...,"time":...,"logger":...,"message":...,FIELDS}
 
-// headMax is how far into a line its message begins at most.
+// headMax is how far into a request line the name of its first field ends at most.
 const headMax = 128
 
 // beginsEntry tells the first line of an entry from the rest of a message with line breaks.
@@ -22,10 +22,14 @@ func beginsEntry(text []byte) bool {
 	return bytes.HasPrefix(text, []byte(`{"level":`)) || len(text) > 24 && text[4] == '-' && text[10] == 'T' && text[19] == '.'
 }
 
-// isRequestLine recognizes the line that each request writes.
+// isRequestLine recognizes the line that each request writes, and further lines whose first field
+// is a request ID, such as the keys of a DeleteObjects. Only root may read them. A panic is kept
+// with the rare lines.
 func isRequestLine(text []byte) bool {
 	head := text[:min(len(text), headMax)]
-	return bytes.Contains(head, []byte("\trequest\t{")) || bytes.Contains(head, []byte(`"message":"request",`))
+	has := func(s string) bool { return bytes.Contains(head, []byte(s)) }
+	return has("\trequest\t{") || has(`"message":"request",`) ||
+		has(`"request_id":`) && !has("\tpanic\t{") && !has(`"message":"panic",`)
 }
 
 // parseLogLine parses an entry. What it cannot parse, such as the fields of an entry that was cut

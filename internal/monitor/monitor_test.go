@@ -131,6 +131,42 @@ func TestLogLinesOfBothFormats(t *testing.T) {
 	}
 }
 
+func TestLinesWithKeysCountAsRequestLines(t *testing.T) {
+	for _, format := range []string{"console", "json"} {
+		m := newMonitor(t)
+		log, err := telemetry.NewLogger(m.Log, zap.DebugLevel, format)
+		require.NoError(t, err)
+		log, id := log.Named("console"), zap.String("request_id", "7RZ7AM5AECEJZHQZ")
+		log.Error("panic", id, zap.String("stack", "main.go"))
+		log.Info("deleted", id, zap.Strings("keys", []string{"k"}))
+		log.Info("not deleted", id, zap.Strings("keys", []string{"k"}))
+		require.NoError(t, log.Sync())
+
+		lines, _ := readLog(t, m, logQuery{LogRequest: ops.LogRequest{NoRequests: true}})
+		require.Len(t, lines, 1, format)
+		require.Equal(t, "panic", lines[0].Message)
+		lines, _ = readLog(t, m, logQuery{})
+		require.Len(t, lines, 3, format)
+	}
+}
+
+func TestLogKeepsTheNewestLinesIfNotAllFit(t *testing.T) {
+	m := newMonitor(t)
+	log, err := telemetry.NewLogger(m.Log, zap.DebugLevel, "console")
+	require.NoError(t, err)
+	const long = 300
+	for range long {
+		log.Info(strings.Repeat("x", queueBytesMax/200))
+	}
+	log.Error("the newest")
+	require.NoError(t, log.Sync())
+
+	lines, b := readLog(t, m, logQuery{})
+	require.Equal(t, "error", lines[len(lines)-1].Level)
+	require.NotZero(t, b.Dropped)
+	require.EqualValues(t, long+1, uint64(len(lines))+b.Dropped)
+}
+
 func FuzzLogLine(f *testing.F) {
 	f.Add([]byte("2026-01-02T03:04:05.000Z\tINFO\ts3\trequest\t{\"a\": 1}\n"))
 	f.Add([]byte(`{"level":"info","time":"2026-01-02T03:04:05.000Z","logger":"s3","message":"m","a":"cut`))
