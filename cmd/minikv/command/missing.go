@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -51,13 +52,23 @@ func runClient(e *env, c *cobra.Command, run func(ctx context.Context, cl *clien
 // streamState reports the nodes and the losses of a live stream on standard error.
 type streamState struct {
 	e       *env
-	missing []ops.MissingNode
+	missing []ops.MissingNode // at present
+	missed  []string          // names of the nodes that were missing at any time
 	dropped uint64
+}
+
+func (s *streamState) setMissing(missing []ops.MissingNode) {
+	s.missing = missing
+	for _, m := range missing {
+		if !slices.Contains(s.missed, m.Node) {
+			s.missed = append(s.missed, m.Node)
+		}
+	}
 }
 
 func (s *streamState) report(nodes *ops.StreamNodes, dropped *ops.StreamDropped) {
 	if nodes != nil {
-		s.missing = nodes.Missing
+		s.setMissing(nodes.Missing)
 		text := "watching " + orDash(strings.Join(nodes.Watching, ", "))
 		if len(nodes.Missing) > 0 {
 			text += "; " + missingText(nodes.Missing)
@@ -72,13 +83,25 @@ func (s *streamState) report(nodes *ops.StreamNodes, dropped *ops.StreamDropped)
 
 // end returns the result of the command. Ctrl-C is the normal end of a stream.
 func (s *streamState) end(ctx context.Context, err error) error {
-	switch {
-	case err != nil && ctx.Err() == nil:
+	if err != nil && ctx.Err() == nil {
 		return err
-	case s.dropped > 0 && len(s.missing) == 0:
-		return incompleteError(fmt.Sprintf("the result is incomplete: %d lines were dropped", s.dropped))
 	}
-	return lackingNodes(s.missing)
+	var gaps []string
+	if len(s.missing) > 0 {
+		gaps = append(gaps, missingText(s.missing))
+	}
+	for _, node := range s.missed {
+		if !slices.ContainsFunc(s.missing, func(m ops.MissingNode) bool { return m.Node == node }) {
+			gaps = append(gaps, "node "+printable(node)+" was missing for a time")
+		}
+	}
+	if s.dropped > 0 {
+		gaps = append(gaps, fmt.Sprintf("%d lines were dropped", s.dropped))
+	}
+	if len(gaps) == 0 {
+		return nil
+	}
+	return incompleteError("the result is incomplete: " + strings.Join(gaps, "; "))
 }
 
 // millisText shows a duration with about three digits.

@@ -47,7 +47,7 @@ func newTop(e *env) *cobra.Command {
 			if err := json.Unmarshal(event, &ev); err != nil {
 				return err
 			}
-			if state.missing = ev.Missing; e.json {
+			if state.setMissing(ev.Missing); e.json {
 				return printJSON(e.out, ev)
 			}
 			var screen bytes.Buffer
