@@ -106,6 +106,7 @@ func TestOneProcess(t *testing.T) {
 		root := await(t, r, id, map[string]int{"GetObject": 1}).at("GetObject")[0]
 		require.False(t, root.failed)
 		require.Subset(t, root.attributes, map[string]string{"http.response.status_code": "404", "minikv.error.code": "NoSuchKey"})
+		awaitText(t, func() string { return n.CLI(t, "trace", "--errors", "--no-follow", "--json").Out }, `"trace_id":"`+id+`"`)
 	})
 	t.Run("no secrets and no probes", func(t *testing.T) {
 		const secret = "hunter2-hunter2-hunter2-hunter2!"
