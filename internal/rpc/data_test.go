@@ -39,6 +39,8 @@ func reach(t *testing.T, c *VolumeClient) {
 	defer cancel()
 	_, err := c.Stats(ctx)
 	require.NoError(t, err)
+	// gRPC lets calls through before it reports the connection as ready.
+	require.Eventually(t, c.peer.data.ready, time.Minute, time.Millisecond)
 }
 
 // TestLargeBlobsGoOverOneConnection: one after the other, also after calls that failed
