@@ -63,3 +63,12 @@ test("an empty store shows the first steps, and keeps old data dated while the s
   await store.first.start();
   await expect(page.getByText(/Showing data from/)).toBeHidden();
 });
+
+test("a single process says how to grow, and offers no cluster actions", async ({ page, store }) => {
+  await signIn(page, `${store.first.consoleURL}#/nodes`);
+  await expect(page.getByText("This store is a single process")).toBeVisible();
+  await expect(page.getByRole("button", { name: /Add node|Add coordinator|Actions for/ })).toHaveCount(0);
+  await page.getByRole("link", { name: "Rebalancing" }).click();
+  await expect(page.getByText("In a cluster, shards move")).toBeVisible();
+  await expect(page.getByText("This store is a single process")).toBeVisible();
+});

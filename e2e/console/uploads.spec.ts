@@ -91,3 +91,17 @@ test("a quota pauses, a 503 and a lost response are retried, and a 413 names the
   await button(page, "Retry failed").click();
   await expect(tray(page)).toContainText("Uploaded 3 files");
 });
+
+fullTest("replacing the files of one upload does not replace those of another", async ({ page, store }) => {
+  const files = await prepare(page, store, "two-drops", { "a.txt": 1, "b.txt": 1 });
+  for (const key of ["a.txt", "b.txt"]) await store.s3("PUT", "two-drops", key, { body: "old" });
+  await drop(page, files.slice(0, 1));
+  await expect(tray(page).getByText(/Already exists/)).toHaveCount(1);
+  await drop(page, files.slice(1));
+  await expect(tray(page).getByText(/Already exists/)).toHaveCount(2);
+  await button(page, "Replace existing").click();
+  await expect(tray(page).getByRole("alert")).toContainText("two-drops/b.txt");
+  await button(page, "Skip existing").click();
+  await expect(tray(page)).toContainText(/Uploaded 1 of 2 files.*1 skipped/);
+  expect(await store.s3("GET", "two-drops", "b.txt")).toBe("old");
+});

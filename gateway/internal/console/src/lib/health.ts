@@ -9,6 +9,9 @@ export const StoreStatus = createContext<Query<StatusAnswer>>({ reload: () => {}
 /** Returns the status. The frame reloads it every five seconds. */
 export const useStatus = (): Query<StatusAnswer> => useContext(StoreStatus);
 
+/** A single process has a cluster ID too, but no address for other nodes. */
+export const isCluster = ({ nodes }: StatusAnswer): boolean => nodes.length !== 1 || !!nodes[0]?.address;
+
 export const serverInfo = { action: "admin:ServerInfo" };
 
 export function healthOf({ data, error }: Query<StatusAnswer>): { tone: "good" | "warn" | "bad"; word: string } {

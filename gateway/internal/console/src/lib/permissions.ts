@@ -43,3 +43,15 @@ export function useRefusal(permission: Permission | undefined): string | undefin
   }
   return entry.refusal.value;
 }
+
+/**
+ * The permission for a button that creates something. A policy may allow only some names, such as
+ * team-*, so this returns none if the user could create one of the things that exist.
+ */
+export function useCreatePermission(action: string, any: string, existing: string[] = []): Permission | undefined {
+  const permission = { action, resource: any };
+  if (!useRefusal(permission)) return undefined;
+  const families = Map.groupBy(existing, (resource) => resource.replace(/[-_.][^/]*$/, ""));
+  const samples = [...families.values()].slice(0, 200).map(([resource]) => ({ action, resource }));
+  return samples.map(useRefusal).includes("") ? undefined : permission;
+}

@@ -1,6 +1,7 @@
 import { Plus, Trash2, Users } from "lucide";
 import { useState } from "preact/hooks";
 import { minikv } from "../../lib/command";
+import { useCreatePermission } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
 import { href, navigate } from "../../lib/router";
 import { Button } from "../../ui/Button";
@@ -76,13 +77,14 @@ const columns: Column<Group>[] = [
 ];
 
 export function Groups() {
+  const query = useQuery(listGroups, []);
+  const needs = useCreatePermission(
+    "iam:CreateGroup",
+    arn("group/*"),
+    query.data?.map((e) => e.Arn),
+  );
   const create = (
-    <Button
-      kind="primary"
-      icon={Plus}
-      needs={may("CreateGroup", arn("group/*"))}
-      onClick={() => openDialog(<CreateGroup />)}
-    >
+    <Button kind="primary" icon={Plus} needs={needs} onClick={() => openDialog(<CreateGroup />)}>
       Create group
     </Button>
   );
@@ -90,7 +92,7 @@ export function Groups() {
     <Page title="Groups" description="Users that share policies." command={minikv(["group", "list"])} actions={create}>
       <List
         label="Groups"
-        query={useQuery(listGroups, [])}
+        query={query}
         columns={columns}
         rowKey={(g) => g.Arn}
         text={(g) => g.GroupName}

@@ -2,6 +2,7 @@ import { Copy, FileLock2, Pencil, Plus, Trash2 } from "lucide";
 import { useState } from "preact/hooks";
 import { aws, minikv } from "../../lib/command";
 import { count, plural } from "../../lib/format";
+import { useCreatePermission } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
 import { href, navigate } from "../../lib/router";
 import { Button } from "../../ui/Button";
@@ -138,8 +139,13 @@ const columns: Column<Policy>[] = [
 export function Policies() {
   const ownFirst = (a: Policy, b: Policy) => Number(isBuiltIn(a.Arn)) - Number(isBuiltIn(b.Arn));
   const query = useQuery(async (signal) => (await listPolicies(signal)).toSorted(ownFirst), []);
+  const needs = useCreatePermission(
+    "iam:CreatePolicy",
+    arn("policy/*"),
+    query.data?.map((e) => e.Arn),
+  );
   const create = (
-    <Button kind="primary" icon={Plus} needs={may("CreatePolicy", arn("policy/*"))} onClick={() => createPolicy()}>
+    <Button kind="primary" icon={Plus} needs={needs} onClick={() => createPolicy()}>
       Create policy
     </Button>
   );

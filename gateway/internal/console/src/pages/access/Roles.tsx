@@ -2,6 +2,7 @@ import { IdCard, Pencil, Plus, Trash2 } from "lucide";
 import { useState } from "preact/hooks";
 import { aws, minikv } from "../../lib/command";
 import { duration, visible } from "../../lib/format";
+import { useCreatePermission } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { Button } from "../../ui/Button";
@@ -119,13 +120,14 @@ const columns: Column<Role>[] = [
 ];
 
 export function Roles() {
+  const query = useQuery(listRoles, []);
+  const needs = useCreatePermission(
+    "iam:CreateRole",
+    arn("role/*"),
+    query.data?.map((e) => e.Arn),
+  );
   const create = (
-    <Button
-      kind="primary"
-      icon={Plus}
-      needs={may("CreateRole", arn("role/*"))}
-      onClick={() => openDialog(<CreateRole />)}
-    >
+    <Button kind="primary" icon={Plus} needs={needs} onClick={() => openDialog(<CreateRole />)}>
       Create role
     </Button>
   );
@@ -138,7 +140,7 @@ export function Roles() {
     >
       <List
         label="Roles"
-        query={useQuery(listRoles, [])}
+        query={query}
         columns={columns}
         rowKey={(r) => r.Arn}
         text={(r) => `${r.RoleName} ${r.Description ?? ""}`}

@@ -1,5 +1,6 @@
 import { CircleCheck, CircleOff, Plus, Trash2, User as UserIcon } from "lucide";
 import { minikv } from "../../lib/command";
+import { useCreatePermission } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { user as signedIn } from "../../lib/session";
@@ -75,8 +76,14 @@ const columns: Column<User>[] = [
 ];
 
 export function Users() {
+  const query = useQuery(listUsers, []);
+  const needs = useCreatePermission(
+    "iam:CreateUser",
+    arn("user/*"),
+    query.data?.map((e) => e.Arn),
+  );
   const create = (
-    <Button kind="primary" icon={Plus} needs={may("CreateUser", arn("user/*"))} onClick={() => createUser()}>
+    <Button kind="primary" icon={Plus} needs={needs} onClick={() => createUser()}>
       Create user
     </Button>
   );
@@ -89,7 +96,7 @@ export function Users() {
     >
       <List
         label="Users"
-        query={useQuery(listUsers, [])}
+        query={query}
         columns={columns}
         rowKey={(u) => u.Arn}
         text={(u) => u.UserName}

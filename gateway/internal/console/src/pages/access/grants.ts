@@ -73,6 +73,9 @@ export function statementsFor(grants: Grant[]): Statement[] {
 export function checkedStatements(grants: Grant[]): Statement[] {
   for (const grant of grants) {
     if (!/^([\w.-]+|\*)$/.test(grant.bucket)) throw new Error("Enter the name of a bucket, or * for all buckets.");
+    if (grant.bucket === "*" && grant.folder) {
+      throw new Error("A folder needs the name of its bucket. With *, it would also match inside all other folders.");
+    }
     if (!rights.some((right) => grant[right])) throw new Error(`Choose read, write or delete for ${grant.bucket}.`);
   }
   return statementsFor(grants);

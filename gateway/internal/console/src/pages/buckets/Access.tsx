@@ -89,8 +89,12 @@ const templateFor = (bucket: string) => ({
 
 function EditPolicy({ current }: { current: Current<string> }) {
   const [text, setText] = useState(current.value ? pretty(current.value) : documentOf([templateFor(current.bucket)]));
+  const next = () => {
+    if (!text.trim()) throw new Error("The policy is empty. To remove it, use Delete on the bucket's Access tab.");
+    return text.trim();
+  };
   return (
-    <EditDialog title="Bucket policy" wide current={current} next={() => text.trim() || undefined}>
+    <EditDialog title="Bucket policy" wide current={current} next={next}>
       <PolicyEditor value={text} onChange={setText} kind="bucket" bucket={current.bucket} />
       <TestFold document={text} kind="bucket" bucket={current.bucket} />
     </EditDialog>
@@ -258,7 +262,7 @@ function Policy({ bucket }: { bucket: string }) {
     return byPolicy ? (
       <Status tone="info">The policy has statements for everyone</Status>
     ) : (
-      <Status tone="good">Private</Status>
+      <Status tone="good">{info.data?.Public === false ? "Private" : "Not public by its policy"}</Status>
     );
   };
   return (

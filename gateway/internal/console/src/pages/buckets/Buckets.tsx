@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import { type Bucket, listBuckets } from "../../lib/buckets";
 import { aws, minikv } from "../../lib/command";
 import { bytes, count, plural } from "../../lib/format";
+import { useCreatePermission } from "../../lib/permissions";
 import { useQuery } from "../../lib/query";
 import { href, navigate, param, setParams } from "../../lib/router";
 import { Button } from "../../ui/Button";
@@ -127,8 +128,13 @@ const columns: Column<Bucket>[] = [
 export function Buckets() {
   const query = useQuery(listBuckets, [], { poll: 15_000 });
   const filter = param("filter");
+  const needs = useCreatePermission(
+    "s3:CreateBucket",
+    "*",
+    query.data?.map((b) => b.Name),
+  );
   const create = (
-    <Button kind="primary" icon={Plus} needs={{ action: "s3:CreateBucket" }} onClick={createBucket}>
+    <Button kind="primary" icon={Plus} needs={needs} onClick={createBucket}>
       Create bucket
     </Button>
   );

@@ -1,7 +1,8 @@
 import { useRef, useState } from "preact/hooks";
+import { findBucket } from "../../lib/buckets";
 import { aws } from "../../lib/command";
 import { parseBytes } from "../../lib/format";
-import { messageOf } from "../../lib/http";
+import { ApiError, isDenied, messageOf } from "../../lib/http";
 import { href, navigate } from "../../lib/router";
 import { s3 } from "../../lib/s3";
 import { FormDialog, openDialog } from "../../ui/Dialog";
@@ -12,6 +13,18 @@ import { quota } from "./quota";
 function nameProblem(name: string): string {
   if (/[^a-z0-9.-]/.test(name)) return "Use only lowercase letters, digits, dots and hyphens.";
   return name.length > 63 ? "Use at most 63 characters." : "";
+}
+
+async function exists(bucket: string): Promise<boolean> {
+  try {
+    await s3({ method: "HEAD", bucket });
+    return true;
+  } catch (error) {
+    // HEAD needs s3:ListBucket. For an invalid name, the creation has the better message.
+    if (isDenied(error)) return (await findBucket(bucket)) !== undefined;
+    if (error instanceof ApiError && [400, 404].includes(error.status)) return false;
+    throw error;
+  }
 }
 
 function CreateBucket() {
@@ -38,11 +51,7 @@ function CreateBucket() {
     const steps = settings();
     if (created.current !== bucket) {
       // S3 answers 200 for a bucket that the caller already owns, and its settings must not be replaced.
-      const exists = await s3({ method: "HEAD", bucket }).then(
-        () => true,
-        () => false,
-      );
-      if (exists) throw new Error(`The bucket ${bucket} already exists. Choose another name.`);
+      if (await exists(bucket)) throw new Error(`The bucket ${bucket} already exists. Choose another name.`);
       await s3({ method: "PUT", bucket, headers: locked ? { "x-amz-bucket-object-lock-enabled": "true" } : {} });
       created.current = bucket;
     }

@@ -2,7 +2,7 @@ import { ArrowDownToLine, Crown, Plus, RotateCcw, Trash2, Weight as WeightIcon }
 import { op } from "../../lib/admin";
 import { minikv } from "../../lib/command";
 import { bytes, count, duration, plural } from "../../lib/format";
-import { useStatus } from "../../lib/health";
+import { isCluster, useStatus } from "../../lib/health";
 import type { NodeVolume, StatusAnswer, StatusCoordinator, StatusNode, StatusVolume } from "../../lib/ops.gen";
 import { useQuery } from "../../lib/query";
 import { Button } from "../../ui/Button";
@@ -86,7 +86,7 @@ function NodeTable({ status, placed }: { status: StatusAnswer; placed: NodeVolum
           title: "Roles",
           cell: (n) => (
             <div class="row wrap roles">
-              {n.roles.map((role) => (
+              {n.roles?.map((role) => (
                 <Badge key={role}>{role}</Badge>
               ))}
             </div>
@@ -122,7 +122,8 @@ function NodeTable({ status, placed }: { status: StatusAnswer; placed: NodeVolum
         },
         {
           title: "",
-          cell: (n) => status.cluster && <NodeMenu node={n.node} volumes={placed.filter((v) => v.node === n.node)} />,
+          cell: (n) =>
+            isCluster(status) && <NodeMenu node={n.node} volumes={placed.filter((v) => v.node === n.node)} />,
         },
       ]}
     />
@@ -265,7 +266,7 @@ export function HowToGrow() {
 
 export function Nodes() {
   const status = useStatus();
-  const inCluster = !!status.data?.cluster;
+  const inCluster = !!status.data && isCluster(status.data);
   const list = useQuery(async (signal) => (inCluster ? (await op("node/list", {}, signal)).volumes : []), [inCluster], {
     poll: 5000,
   });

@@ -154,7 +154,9 @@ export function RenameDialog({ selection, bucket, onSuccess }: Props) {
         <Input required value={name} onChange={setName} />
       </Field>
       <p class="hint">
-        {hasVersions(bucket) && `This bucket has versions, so a rename is a copy and a delete. ${versionsStay}`} {asks}
+        {hasVersions(bucket) &&
+          `This bucket has versions, so a rename is a copy and a delete, which does not keep ACLs and object locks. ${versionsStay}`}{" "}
+        {asks}
       </p>
     </FormDialog>
   );

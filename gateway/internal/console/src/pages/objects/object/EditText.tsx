@@ -9,7 +9,7 @@ import { downloadCommand, headerFlags, localName, objectCommand } from "../comma
 import { nameOf } from "../keys";
 import { type Head, hasStatus, headObject, metadataHeaders, type ObjectRef, tagHeaders } from "../store";
 import { readContent } from "./content";
-import { keptHeaders } from "./rewrite";
+import { keptHeaders, useLossCheck } from "./rewrite";
 
 /** A longer text is not repeated in the command. */
 const inlineMax = 4000;
@@ -26,8 +26,12 @@ export function EditTextDialog({ object, head, text: original }: { object: Objec
   const [theirs, setTheirs] = useState<string>();
   const shownHeaders = useQuery(() => headersOf(object, head), [], { manual: true }).data;
   const body = text.replaceAll("\n", lineEnd);
+  const checkLoss = useLossCheck(object, ["ACL", "tags"]);
+  const locked =
+    head.headers.has("x-amz-object-lock-mode") || head.headers.get("x-amz-object-lock-legal-hold") === "ON";
 
   const save = async () => {
+    await checkLoss();
     const headers = { ...(await headersOf(object, await headObject(object))), "If-Match": etag };
     try {
       await s3({ method: "PUT", ...object, headers, body: new Blob([body]) });
@@ -64,6 +68,7 @@ export function EditTextDialog({ object, head, text: original }: { object: Objec
       <Field label="Text" hint={mixed ? "This text has mixed line endings. Saving turns them all into LF." : undefined}>
         <TextArea rows={theirs === undefined ? 18 : 9} value={text} onChange={setText} />
       </Field>
+      {locked && <p class="hint">Saving adds a version. Retention and legal hold stay with the old one.</p>}
       {theirs !== undefined && (
         <div class="stack tight">
           <h3>Their text</h3>

@@ -12,7 +12,7 @@ import { copyObject } from "../copy";
 import { fromHeader, fromMetadata, toHeader, toMetadata } from "../headers";
 import { getTags, type Head, headObject, type ObjectRef, putTags, storedHeaders } from "../store";
 import { describePairs, onObject, PairList, Section, useChangeCheck } from "./editing";
-import { keptHeaders } from "./rewrite";
+import { keptHeaders, useLossCheck } from "./rewrite";
 
 const metaPrefix = "x-amz-meta-";
 
@@ -87,9 +87,11 @@ function MetadataDialog({ object, head, bucket }: Props) {
   const [metadata, setMetadata] = useState(metadataOf(head));
   const describe = (of: Head) => describePairs([...headersOf(of), ...metadataOf(of)]);
   const check = useChangeCheck(describe(head));
+  const checkLoss = useLossCheck(object, ["ACL"]);
   const kept = useQuery(() => keptHeaders(object, head), [], { manual: true }).data;
   const save = async () => {
     const replacement = requestHeaders(headers, metadata);
+    await checkLoss();
     const current = await headObject(object);
     check(describe(current));
     await copyObject({

@@ -83,7 +83,7 @@ export function ShareDialog({ object: { bucket, key, versionId } }: { object: Ob
               <p class="hint" role="status">
                 Anyone with this link can read the object until{" "}
                 <time dateTime={Expiration}>{exactTime(Expiration)}</time> ({relativeTime(Expiration)}), also after you
-                sign out.
+                sign out.{!versionId && " If the object is replaced, the link gives the new content."}
               </p>
               {LimitedBy && <Notice tone="warn">{limits[LimitedBy]}</Notice>}
             </>

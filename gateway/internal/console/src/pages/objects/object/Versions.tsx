@@ -139,6 +139,7 @@ function RestoreDialog({ entry, object, bucket }: Props) {
         The version of {exactTime(entry.modified)} ({bytes(entry.size)}) is copied and becomes the current version of{" "}
         <strong>{visible(nameOf(object.key))}</strong>.{bucket?.Versioning === "Enabled" && " All other versions stay."}
       </p>
+      <p class="hint">The copy has that version's metadata and tags, but not its ACL or object lock.</p>
       {bucket?.Versioning === "Suspended" && (
         <Notice tone="warn">
           Versioning is suspended, so the copy replaces the version with the ID null for good.

@@ -163,9 +163,9 @@ function Panel({ fold }: { fold: () => void }) {
         />
         {conflict && (
           <ExistsQuestion
-            example={conflict.key}
-            number={counts.conflict}
-            answer={(replace) => queue.decideConflicts(replace ? "replace" : "skip")}
+            example={`${conflict.batch.bucket}/${conflict.key}`}
+            number={items.filter((item) => item.state === "conflict" && item.group === conflict.group).length}
+            answer={(replace) => queue.decideConflicts(conflict, replace ? "replace" : "skip")}
           />
         )}
         {interrupted.value.map((record) => (

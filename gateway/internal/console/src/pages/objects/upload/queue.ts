@@ -314,11 +314,11 @@ export function cancelAll(): void {
   wakeReaders();
 }
 
-/** Answers for all files that were dropped together with those that are waiting for an answer. */
-export function decideConflicts(decision: "replace" | "skip"): void {
+/** Answers for all files that were dropped together with this one. */
+export function decideConflicts({ group }: Item, decision: "replace" | "skip"): void {
+  group.decision = decision;
   for (const item of items) {
-    if (item.state !== "conflict") continue;
-    item.group.decision = decision;
+    if (item.state !== "conflict" || item.group !== group) continue;
     setState(item, decision === "replace" ? "waiting" : "skipped");
   }
   pump();
