@@ -282,6 +282,26 @@ func TestZipAuthorizesEachKey(t *testing.T) {
 	x.refuses(404, "gone", x.owner, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Keys: []string{"gone"}})
 }
 
+func TestZipAndRangeDecideByTagsThatTheCallerMayNotRead(t *testing.T) {
+	x := startAdminAPI(t)
+	for _, key := range []string{"open", "closed"} {
+		x.put(key+"/a", key)
+		x.Expect("200", x.owner, "PUT", "/bkt/"+key+"/a?tagging", "<Tagging><TagSet><Tag><Key>is</Key><Value>"+key+"</Value></Tag></TagSet></Tagging>")
+	}
+	for name, condition := range map[string]string{
+		"allowed": `{"StringEquals": {"s3:ExistingObjectTag/is": "open"}}`, "excepted": `{"StringNotEquals": {"s3:ExistingObjectTag/is": "closed"}}`,
+	} {
+		who := x.CreateUser(x.owner, name, `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:ListBucket", "Resource": "*"},
+			{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*", "Condition": `+condition+`}]}`)
+		status, body := x.post(who, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Prefixes: []string{"open/"}})
+		assert.Equal(t, http.StatusOK, status, "%s", body)
+		x.refuses(403, "closed/a", who, "objects/zip", bulk.ZipRequest{Bucket: "bkt", Prefixes: []string{"closed/"}})
+		_, body = x.Do(x.REST, who, "GET", "/range?include_values=true", "")
+		assert.Contains(t, string(body), `"value":"open"`, name)
+		assert.NotContains(t, string(body), `"value":"closed"`, name)
+	}
+}
+
 func TestZipBreaksOffWhenAnObjectIsNoLongerAllowed(t *testing.T) {
 	x := startAdminAPI(t)
 	x.put("home/ann/a", strings.Repeat("x", 24<<20)) // more than the connection buffers

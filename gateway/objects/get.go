@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"minikv/gateway/iam"
 	"minikv/gateway/payload"
 	"minikv/internal/errs"
@@ -163,6 +165,10 @@ func (o *Objects) OpenRow(ctx context.Context, ask Ask, bucket *metapb.BucketRow
 
 // MayRead returns the refusal that OpenRow would, without reading the body.
 func (o *Objects) MayRead(ctx context.Context, ask Ask, bucket *metapb.BucketRow, e ListEntry) error {
+	if e.hiddenTags != nil {
+		e.Row = proto.CloneOf(e.Row)
+		e.Row.Tags = e.hiddenTags
+	}
 	ask.Action, ask.Key, ask.object = iam.GetObject, object.Key(e.Key), lookedAt(e.Row)
 	if err := o.judge(ctx, &ask, bucket); err != nil {
 		return err
