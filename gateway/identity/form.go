@@ -115,7 +115,7 @@ func fill(form fields, at string, v reflect.Value) error {
 func lacking(request any) string {
 	v := reflect.ValueOf(request).Elem()
 	for i := 0; v.Kind() == reflect.Struct && i < v.NumField(); i++ {
-		if f := v.Type().Field(i); f.Tag.Get("here") == "no" && !v.Field(i).IsZero() {
+		if f := v.Type().Field(i); notImplemented(f) && !v.Field(i).IsZero() {
 			return f.Name
 		}
 	}

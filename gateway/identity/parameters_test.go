@@ -16,22 +16,6 @@ import (
 //go:embed testdata/parameters.txt
 var parameters string
 
-// unread are parameters that change no answer here, by their verbs; "": of any.
-var unread = map[string]string{
-	"": "MinimumSessionTokenSize ProviderId ResourceHandlingOption ContextEntries.member.1.ContextKeyType",
-
-	"ListPolicyVersions":      "Marker MaxItems", // there are at most five
-	"SimulatePrincipalPolicy": "Marker MaxItems", // all come at once
-
-	"ListAccountAliases":             "Marker MaxItems", // and these lists are always empty
-	"ListInstanceProfilesForRole":    "Marker MaxItems",
-	"ListMFADevices":                 "Marker MaxItems",
-	"ListSSHPublicKeys":              "Marker MaxItems",
-	"ListServiceSpecificCredentials": "Marker MaxItems AllUsers ServiceName",
-	"ListSigningCertificates":        "Marker MaxItems",
-	"ListVirtualMFADevices":          "Marker MaxItems AssignmentStatus",
-}
-
 // TestParametersOfTheSDK: each parameter that AWS's SDK sends is read, by the name that it has
 // there.
 func TestParametersOfTheSDK(t *testing.T) {

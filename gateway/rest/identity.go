@@ -37,7 +37,7 @@ func identityVerb(service string) handlerFunc {
 			return err
 		}
 		name := strings.TrimPrefix(c.req.Path, "/admin/v1/"+service+"/")
-		ask := c.IdentityAsk(c.ConditionKey, func(q any) error { return identity.FillJSON(body, q) })
+		ask := c.IdentityAsk(c.ConditionKey, func(q any) error { return identity.FillStrictJSON(name, body, q) })
 		answer, err := d.Do(c.ctx(), service, name, ask)
 		if err != nil {
 			return request.IdentityError(err)

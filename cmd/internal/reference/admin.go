@@ -27,7 +27,8 @@ func adminPage(p *page) {
   http://127.0.0.1:5000/admin/v1/iam/CreateUser`)
 	p.text("A successful operation returns 200 and a JSON object, from which empty fields may be omitted. A " +
 		"failure returns an HTTP error status and `{\"code\": ..., \"message\": ..., \"request_id\": ...}`. " +
-		"Sizes are in bytes. A timestamp is an RFC 3339 string. Later versions may add response fields.")
+		"Sizes are in bytes. A timestamp is an RFC 3339 string. Later versions may add response fields. " +
+		"A request with an unknown field is refused with 400.")
 	contents := []string{link(storeTitle, storeTitle), link(objectsTitle, objectsTitle)}
 	for _, section := range verbSections {
 		contents = append(contents, link(section.title, section.title))
