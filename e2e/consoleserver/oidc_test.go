@@ -2,6 +2,7 @@ package consoleserver
 
 import (
 	"crypto/ed25519"
+	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
@@ -242,4 +243,28 @@ func TestShareLinkOutlastsSingleSignOn(t *testing.T) {
 	require.Equal(t, "text", b.navigate("GET", shared.URL, "").body)
 	s.signedIn(inproc.Root).send("POST", "api/iam/DeleteRolePolicy", `{"RoleName":"staff","PolicyName":"p"}`).expect("200")
 	b.navigate("GET", shared.URL, "").expect("403 AccessDenied")
+}
+
+// A cookie is signed with the secret of its credentials, so whoever has assumed a role can make one.
+func TestOnlySingleSignOnExtendsShareLinks(t *testing.T) {
+	s := start(t)
+	root := s.signedIn(inproc.Root)
+	root.send("PUT", object("rest", "k"), "text").expect("200")
+	trust := `{"Statement":{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"AWS":"111111111111"}}}`
+	root.send("POST", "api/iam/CreateRole", jsonOf(claims{"RoleName": "job", "AssumeRolePolicyDocument": trust})).expect("200")
+	root.send("POST", "api/iam/AttachRolePolicy", `{"RoleName":"job","PolicyArn":"readonly"}`).expect("200")
+	temporary := decode[struct {
+		Credentials struct{ AccessKeyId, SecretAccessKey, SessionToken string }
+	}](root.send("POST", "api/sts/AssumeRole", `{"RoleArn":"arn:aws:iam::111111111111:role/job","RoleSessionName":"s1","DurationSeconds":900}`)).Credentials
+
+	b, encode := newBrowser(t, s.page), base64.RawURLEncoding.EncodeToString
+	binding := sha256.Sum256([]byte(b.proof))
+	text := encode([]byte(jsonOf(claims{"i": "1", "k": temporary.AccessKeyId, "t": temporary.SessionToken, "e": time.Now().Add(time.Hour).UnixMilli()})))
+	mac := hmac.New(sha256.New, []byte(temporary.SecretAccessKey))
+	fmt.Fprintf(mac, "minikv console session\n%s\n1\n%s", encode(binding[:]), text)
+	cookie := fmt.Sprintf("minikv-%x=%s.%s", binding[:6], text, encode(mac.Sum(nil)))
+
+	request := jsonOf(claims{"Bucket": "rest", "Key": "k", "Endpoint": s.s3, "DurationSeconds": 604800})
+	link := decode[struct{ Expiration time.Time }](b.send("POST", "api/sts/Presign", request, "Cookie", cookie))
+	require.WithinDuration(t, time.Now().Add(15*time.Minute), link.Expiration, 5*time.Minute)
 }

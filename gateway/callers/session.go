@@ -38,6 +38,9 @@ type Session struct {
 	Began   uint64              `json:"i"` // index of the state that allowed it
 	Issued  int64               `json:"w"` // in seconds since 1970
 	Expires int64               `json:"e"` // in seconds since 1970
+	// SingleSignOn marks a session that the web console has begun for a person, who never gets its
+	// secret.
+	SingleSignOn bool `json:"c,omitempty"`
 }
 
 // TokenMax is how long a token may be: browsers and proxies drop longer ones.

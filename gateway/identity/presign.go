@@ -172,7 +172,7 @@ func (d *Draft) signingKey(q *presignRequest) (signingKey, error) {
 	// caller's own token.
 	twin := *session
 	twin.AccessKey, twin.Secret = newID("ASIA"), newSecret()
-	if d.ask.Console && session.Base == "" && q.Method == http.MethodGet {
+	if session.SingleSignOn && q.Method == http.MethodGet {
 		twin.Expires = time.Now().Unix() + int64(q.DurationSeconds) + 1
 	}
 	if ends := time.Unix(twin.Expires, 0); with.expires.IsZero() || ends.Before(with.expires) {

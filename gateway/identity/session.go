@@ -272,7 +272,7 @@ func (d *Draft) assume(role *metapb.IdentityRow, digits string, q *assumeRequest
 	if err != nil {
 		return nil, err
 	}
-	s := &callers.Session{Of: role.Id, Account: role.Account, Name: q.RoleSessionName, Said: said}
+	s := &callers.Session{Of: role.Id, Account: role.Account, Name: q.RoleSessionName, Said: said, SingleSignOn: d.singleSignOn}
 	for _, t := range q.Tags {
 		if s.Tags == nil {
 			s.Tags = make(map[string]string)

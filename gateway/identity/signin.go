@@ -41,6 +41,7 @@ func (d *Draft) assumeFirstRole(q *WebSignIn) (*Credentials, error) {
 		return nil, err
 	}
 	name := sessionNameOf(q.Claims)
+	d.singleSignOn = true
 	providers := map[string]*metapb.IdentityRow{} // by account
 	for _, role := range roles {
 		account := d.x.settings.ByID(role.Account)

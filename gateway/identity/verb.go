@@ -76,7 +76,6 @@ type Ask struct {
 	// Key is the access key by which the caller is known, with its secret.
 	Key, Secret string
 	Session     *callers.Session          // of temporary credentials; nil: Key is an access key
-	Console     bool                      // the caller has signed in to the web console
 	Facts       func(key string) []string // what the conditions of policies ask about the request
 	// Heard is told of each decision about an identity, and of the verb before all. nil: nobody is.
 	Heard func(action iam.Action, arn string, d iam.Decision)
@@ -185,6 +184,8 @@ type Draft struct {
 	// indexed: the coordinators keep the members of groups and policies; see readMembers.
 	indexed bool
 	more    bool // the verb is to run again: the rest is too much for one change
+	// singleSignOn: the sessions that it makes are for the web console.
+	singleSignOn bool
 }
 
 // Who asks.
