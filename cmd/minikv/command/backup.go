@@ -24,12 +24,13 @@ func newBackup(e *env) *cobra.Command {
 		Use: "backup FILE", Short: "Back up the metadata of a running store", Args: oneArg("file"),
 		Example: "  minikv backup /backup/minikv-$(date +%F)\n  minikv backup - | ssh elsewhere 'cat >minikv-backup'",
 		Long: "Back up the metadata of a running store: buckets, object records, uploads, users and the " +
-			"cluster layout. Object data stays on the volumes and is not part of the backup.\n\n" +
+			"cluster layout. The data of small objects that are stored inline is included. " +
+			"All other object data stays on the volumes and is not part of the backup.\n\n" +
 			"Writes continue during the backup, which contains every write that was acknowledged before " +
 			"it started. FILE is created only after the backup is complete and verified. Use - for " +
 			"standard output.\n\n" +
-			"The backup contains object names and user metadata, so protect it like the store itself. " +
-			"Requires root credentials.",
+			"The backup contains object names, user metadata and the contents of small objects, " +
+			"so protect it like the store itself. Requires root credentials.",
 	}
 	conn.add(c, e)
 	c.RunE = func(cmd *cobra.Command, args []string) error {

@@ -107,7 +107,8 @@ function Backup() {
     <FormDialog title="Back up the metadata" submit="Download" onSubmit={download} command={minikv(["backup", name])}>
       <p>The file has the buckets, object records, users and the cluster's layout. Your browser shows the progress.</p>
       <Notice tone="warn">
-        Object data is not part of it. It contains object names, so protect it like the store itself.
+        Data on volumes is not part of it. It contains object names and the contents of small objects, so protect it
+        like the store itself.
       </Notice>
     </FormDialog>
   );
