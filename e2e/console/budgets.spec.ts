@@ -1,4 +1,4 @@
-// Measures the object pages and prints the figures. It asserts none of them, because they depend on
+// Measures the console and prints the figures. It asserts none of them, because they depend on
 // the machine. Run it with MINIKV_MEASURE=1 npx playwright test budgets.
 import path from "node:path";
 import type { Page } from "@playwright/test";
@@ -36,6 +36,19 @@ function timeToRow(page: Page, route: string, name: string): Promise<number> {
   };
   return page.evaluate(measure, [route, name]);
 }
+
+test("the first page", async ({ page, store }) => {
+  await signIn(page, store.first.consoleURL);
+  const devTools = await page.context().newCDPSession(page);
+  const times: number[] = [];
+  for (let i = 0; i < 9; i++) {
+    await devTools.send("Network.clearBrowserCache");
+    await page.reload({ waitUntil: "commit" });
+    const shown = await page.waitForFunction(() => document.querySelector(".stat-value") && performance.now());
+    times.push(Number(await shown.jsonValue()));
+  }
+  report("Overview, median and slowest of 9", `${median(times).toFixed(0)} ms, ${Math.max(...times).toFixed(0)} ms`);
+});
 
 test("a million keys", async ({ page, startStore }) => {
   const count = 1_000_000;
