@@ -24,7 +24,7 @@ type StatusAnswer struct {
 
 	Node      string `json:"node"`              // name of the node that responded
 	Version   string `json:"version"`           // minikv version
-	Cluster   string `json:"cluster,omitempty"` // cluster ID; absent for a single process
+	Cluster   string `json:"cluster,omitempty"` // cluster ID; absent until the store is initialized
 	Leader    string `json:"leader,omitempty"`  // node name of the Raft leader; absent if there is none
 	Term      uint64 `json:"term"`              // Raft term
 	Epoch     uint64 `json:"epoch"`             // current epoch
