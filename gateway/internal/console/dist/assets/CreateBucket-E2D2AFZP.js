@@ -1,1 +1,0 @@
-import{a}from"./chunk-5UEYAZDU.js";import"./chunk-XVLNUPLX.js";import"./chunk-AYVWMDMF.js";import"./chunk-M4DXFAIY.js";import"./chunk-U4HGNKY6.js";import"./chunk-23YMQF25.js";import"./chunk-LIDEVBUX.js";import"./chunk-L7WBTB4O.js";export{a as createBucket};

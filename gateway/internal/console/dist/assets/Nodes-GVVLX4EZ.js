@@ -1,1 +1,0 @@
-import{a,b}from"./chunk-CZTYUFUO.js";import"./chunk-LNDC4SP5.js";import"./chunk-5U4MOYFQ.js";import"./chunk-FW3V66CE.js";import"./chunk-GZ56WNP5.js";import"./chunk-U4HGNKY6.js";import"./chunk-LU5T4MEB.js";import"./chunk-2YUTEMHS.js";import"./chunk-OFNLRVTF.js";import"./chunk-LIDEVBUX.js";import"./chunk-L7WBTB4O.js";export{a as HowToGrow,b as Nodes};

@@ -1,1 +1,0 @@
-import{f as r,l as t}from"./chunk-L7WBTB4O.js";var n=r({reload:()=>{}}),d=()=>t(n),i={action:"admin:ServerInfo"};function f({data:e,error:o}){return o!==void 0||!e?{tone:"bad",word:"Unreachable"}:e.health==="healthy"?{tone:"good",word:"Healthy"}:e.health==="degraded"?{tone:"warn",word:"Degraded"}:{tone:"bad",word:"Unavailable"}}export{n as a,d as b,i as c,f as d};
