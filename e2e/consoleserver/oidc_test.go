@@ -245,7 +245,8 @@ func TestShareLinkOutlastsSingleSignOn(t *testing.T) {
 	b.navigate("GET", shared.URL, "").expect("403 AccessDenied")
 }
 
-// A cookie is signed with the secret of its credentials, so whoever has assumed a role can make one.
+// A cookie is signed with the secret of its credentials, so whoever has assumed a role can make
+// one.
 func TestOnlySingleSignOnExtendsShareLinks(t *testing.T) {
 	s := start(t)
 	root := s.signedIn(inproc.Root)
