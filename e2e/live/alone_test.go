@@ -168,11 +168,11 @@ func TestStreamsAreLimitedAndEndAtShutdown(t *testing.T) {
 		return resp
 	}
 	trace := root.follow(t, n, "trace", "--bucket", "none")
-	require.Equal(t, 200, open(`{}`).StatusCode)
+	require.Equal(t, 200, open(`{"follow":true}`).StatusCode)
 	for range 14 {
-		require.Equal(t, 200, open(`{"no_requests":true}`).StatusCode)
+		require.Equal(t, 200, open(`{"follow":true,"no_requests":true}`).StatusCode)
 	}
-	refused := open(`{}`)
+	refused := open(`{"follow":true}`)
 	text, _ := io.ReadAll(refused.Body)
 	require.Equal(t, 503, refused.StatusCode)
 	require.Contains(t, string(text), "16 live streams")

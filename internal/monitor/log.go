@@ -159,7 +159,7 @@ func (o *operations) log(ctx context.Context, q *ops.LogRequest, send ops.Progre
 		return nil, err
 	}
 	q.NoRequests = q.NoRequests || ops.Viewer(ctx) != "" // they show the keys of all accounts
-	s := &stream{o: o, which: which, follow: !q.NoFollow, keep: -1}
+	s := &stream{o: o, which: which, follow: q.Follow, keep: -1}
 	s.read = func(ctx context.Context, node string, before *batch) (*batch, error) {
 		query := logQuery{LogRequest: *q}
 		if before != nil {

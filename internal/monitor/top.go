@@ -167,7 +167,7 @@ func (o *operations) top(ctx context.Context, q *ops.TopRequest, send ops.Progre
 	read() // starts counting; a failure shows in the first event
 	tick := time.NewTicker(time.Duration(query.IntervalSeconds) * time.Second)
 	defer tick.Stop()
-	for sent := 0; q.Count == 0 || sent < q.Count; sent++ {
+	for sent := 0; q.Count == 0 && q.Follow || sent < max(q.Count, 1); sent++ {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -50,7 +50,7 @@ type TraceRequest struct {
 	SlowerMs float64 `json:"slower_ms,omitempty"` // only requests that took at least this many milliseconds
 	Probes   bool    `json:"probes,omitempty"`    // include health checks and metrics scrapes
 	NoRecent bool    `json:"no_recent,omitempty"` // do not begin with the last 200 failed or slow requests
-	NoFollow bool    `json:"no_follow,omitempty"` // end after those recent requests
+	Follow   bool    `json:"follow,omitempty"`    // continue with new requests until the client disconnects
 }
 
 // Check refuses filters that are out of range or leave nothing to show.
@@ -58,8 +58,8 @@ func (r *TraceRequest) Check() error {
 	switch {
 	case r.SlowerMs < 0:
 		return errs.E(Trace.Name, errs.Invalid, "slower_ms is %v; it must not be negative", r.SlowerMs)
-	case r.NoRecent && r.NoFollow:
-		return errs.E(Trace.Name, errs.Invalid, "no_recent and no_follow together leave nothing to show; set only one")
+	case r.NoRecent && !r.Follow:
+		return errs.E(Trace.Name, errs.Invalid, "no_recent leaves nothing to show unless follow is set")
 	}
 	return checkFilters(Trace.Name, r.Bucket, r.Prefix, r.Caller, r.Operation, r.Node)
 }
@@ -121,9 +121,10 @@ type TraceDenial struct {
 // TopRequest selects the requests that are counted.
 type TopRequest struct {
 	RequestFilter
-	IntervalSeconds int `json:"interval_seconds,omitempty"` // time between events, up to 60; 0 means 1
-	Rows            int `json:"rows,omitempty"`             // maximum rows of each table, up to 100; 0 means 10
-	Count           int `json:"count,omitempty"`            // end after this many events; 0 means never
+	IntervalSeconds int  `json:"interval_seconds,omitempty"` // time between events, up to 60; 0 means 1
+	Rows            int  `json:"rows,omitempty"`             // maximum rows of each table, up to 100; 0 means 10
+	Count           int  `json:"count,omitempty"`            // end after this many events; 0 means one, or never with follow
+	Follow          bool `json:"follow,omitempty"`           // continue until the client disconnects
 }
 
 // Check refuses numbers that are out of range.
@@ -175,7 +176,7 @@ type LogRequest struct {
 	Contains   string `json:"contains,omitempty"`    // only lines that contain this text, ignoring case
 	NoRequests bool   `json:"no_requests,omitempty"` // leave out the line of each request; always set for callers other than root
 	Last       *int   `json:"last,omitempty"`        // begin with this many earlier lines of each node, up to 1000; null means 1000
-	NoFollow   bool   `json:"no_follow,omitempty"`   // end after those lines
+	Follow     bool   `json:"follow,omitempty"`      // continue with new lines until the client disconnects
 }
 
 var logLevels = []string{"debug", "info", "warn", "error"}

@@ -29,11 +29,12 @@ func newLog(e *env) *cobra.Command {
 	c.Flags().StringVar(&q.Contains, "grep", "", "only lines that contain this text, ignoring case")
 	c.Flags().IntVar(q.Last, "last", ops.LogLinesKept, "begin with this many earlier lines of each node, up to 1000")
 	c.Flags().BoolVar(&q.NoRequests, "no-requests", false, "leave out the line of each request")
-	c.Flags().BoolVar(&q.NoFollow, "no-follow", false, "exit after the earlier lines")
+	noFollow := c.Flags().Bool("no-follow", false, "exit after the earlier lines")
 	runClient(e, c, func(ctx context.Context, cl *client.Client, _ []string) error {
 		if err := q.Check(); err != nil {
 			return usagef("%s", errs.Message(err))
 		}
+		q.Follow = !*noFollow
 		state := streamState{e: e}
 		_, err := ops.Call(ctx, cl, ops.Log, &q, func(event json.RawMessage) (err error) {
 			var ev ops.LogEvent

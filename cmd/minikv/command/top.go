@@ -41,6 +41,7 @@ func newTop(e *env) *cobra.Command {
 		case q.Count < 0:
 			return usagef("--count: %d is negative; use 0 to run until Ctrl-C", q.Count)
 		}
+		q.Follow = q.Count == 0
 		state, redraw := streamState{e: e}, isTerminal(e.out)
 		_, err := ops.Call(ctx, cl, ops.Top, &q, func(event json.RawMessage) error {
 			var ev ops.TopEvent

@@ -41,14 +41,15 @@ func newTrace(e *env) *cobra.Command {
 	c.Flags().DurationVar(&slower, "slower", 0, "only requests that took at least this long")
 	c.Flags().BoolVar(&q.Probes, "probes", false, "include health checks and metrics scrapes")
 	c.Flags().BoolVar(&q.NoRecent, "no-recent", false, "do not begin with the recent failed and slow requests")
-	c.Flags().BoolVar(&q.NoFollow, "no-follow", false, "exit after the recent failed and slow requests")
+	noFollow := c.Flags().Bool("no-follow", false, "exit after the recent failed and slow requests")
 	runClient(e, c, func(ctx context.Context, cl *client.Client, _ []string) error {
 		switch q.SlowerMs = float64(slower) / float64(time.Millisecond); {
 		case slower < 0:
 			return usagef("--slower: %s is negative; use a duration such as 500ms", slower)
-		case q.NoRecent && q.NoFollow:
+		case q.NoRecent && *noFollow:
 			return usagef("--no-recent and --no-follow together leave nothing to show; use only one")
 		}
+		q.Follow = !*noFollow
 		state := streamState{e: e}
 		_, err := ops.Call(ctx, cl, ops.Trace, &q, func(event json.RawMessage) (err error) {
 			var ev ops.TraceEvent

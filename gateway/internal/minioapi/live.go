@@ -81,7 +81,7 @@ func (c *call) trace(query url.Values) error {
 	if query.Get("s3") != "true" && query.Get("all") != "true" {
 		return s3.NewError(s3.CodeNotImplemented, "minikv traces only S3 requests: use --call s3. OpenTelemetry tracing shows the calls between nodes.")
 	}
-	q := &ops.TraceRequest{Errors: query.Get("err") == "true", NoRecent: true}
+	q := &ops.TraceRequest{Errors: query.Get("err") == "true", NoRecent: true, Follow: true}
 	if text := query.Get("threshold"); text != "" {
 		d, err := time.ParseDuration(text)
 		if err != nil || d < 0 {
@@ -136,7 +136,7 @@ type logEntry struct {
 }
 
 func (c *call) logs(query url.Values) error {
-	q := &ops.LogRequest{Node: query.Get("node"), NoRequests: true}
+	q := &ops.LogRequest{Node: query.Get("node"), NoRequests: true, Follow: true}
 	if last, err := strconv.Atoi(query.Get("limit")); err == nil && last > 0 {
 		q.Last = new(min(last, ops.LogLinesKept))
 	}

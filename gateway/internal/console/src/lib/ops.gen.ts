@@ -212,7 +212,7 @@ export type LogRequest = {
   contains?: string;
   no_requests?: boolean;
   last?: number;
-  no_follow?: boolean;
+  follow?: boolean;
 };
 
 export type LostBlobs = {
@@ -714,6 +714,7 @@ export type TopRequest = {
   interval_seconds?: number;
   rows?: number;
   count?: number;
+  follow?: boolean;
 };
 
 export type TopRow = {
@@ -752,7 +753,7 @@ export type TraceRequest = {
   slower_ms?: number;
   probes?: boolean;
   no_recent?: boolean;
-  no_follow?: boolean;
+  follow?: boolean;
 };
 
 export type TracedRequest = {

@@ -55,7 +55,7 @@ export function useStream<Event, State, T>(
       connection?.abort();
       connection = new AbortController();
       const { signal } = connection;
-      stream(name, request, receive, signal).catch((failure: unknown) => {
+      stream(name, { ...request, follow: true }, receive, signal).catch((failure: unknown) => {
         if (signal.aborted) return;
         error = failure;
         control.show();
