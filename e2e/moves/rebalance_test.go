@@ -247,12 +247,9 @@ func refuses(t *testing.T, n *harness.Node, name string, request any, cause stri
 
 func awaitRepaired(t *testing.T, n *harness.Node) {
 	t.Helper()
-	harness.Eventually(t, 2*time.Minute, "every replica is there", func() error {
-		st, err := n.Status()
-		if err == nil && st.UnderReplicated != 0 {
-			err = fmt.Errorf("%+v", st)
-		}
-		return err
+	// A staged object that moves while a volume is down gets fewer replicas.
+	harness.StatusShows(t, n, "every replica is there", func(st ops.StatusAnswer) bool {
+		return st.Counts != nil && st.Counts.UnderReplicated+st.Counts.StagedObjects == 0
 	})
 }
 
