@@ -70,6 +70,27 @@ const colours = HighlightStyle.define([
   { tag: [tags.number, tags.bool, tags.null], color: "var(--warn)" },
 ]);
 
+/** Chromium replaces highlighted text with inline styles, which the content security policy forbids. */
+function replaceSelection(event: InputEvent, view: EditorView): boolean {
+  const selection = getSelection();
+  if (event.inputType !== "insertText" || event.data === null || !selection || selection.isCollapsed) return false;
+  const range = selection.getRangeAt(0);
+  // The editor's own selection can extend beyond the lines that are rendered.
+  const { from, to } = view.state.selection.main.empty
+    ? {
+        from: view.posAtDOM(range.startContainer, range.startOffset),
+        to: view.posAtDOM(range.endContainer, range.endOffset),
+      }
+    : view.state.selection.main;
+  const insert = view.state.toText(event.data);
+  view.dispatch({
+    changes: { from, to, insert },
+    selection: { anchor: from + insert.length },
+    userEvent: "input.type",
+  });
+  return true;
+}
+
 export function createEditor(parent: HTMLElement, options: Options) {
   const view = new EditorView({
     parent,
@@ -79,6 +100,7 @@ export function createEditor(parent: HTMLElement, options: Options) {
       EditorView.contentAttributes.of({ "aria-label": options.label, tabindex: "0" }),
       EditorView.lineWrapping,
       EditorView.updateListener.of((update) => update.docChanged && options.onChange(update.state.doc.toString())),
+      EditorView.domEventHandlers({ beforeinput: replaceSelection }),
       lineNumbers(),
       history(),
       json(),
