@@ -28,10 +28,10 @@ function isFree(port: number): Promise<boolean> {
   });
 }
 
-/** Returns a free port below the ephemeral range. The port after it is free too. */
+/** Returns a free port below those that the Go tests use. The port after it is free too. */
 export async function freePort(): Promise<number> {
   for (;;) {
-    const port = 2 * randomInt(5000, 10000);
+    const port = 2 * randomInt(3500, 4500);
     if (taken.has(port)) continue;
     taken.add(port);
     if ((await isFree(port)) && (await isFree(port + 1))) return port;
