@@ -113,14 +113,6 @@ func (s *Server) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs
 	return s.Store.Prepare(ctx, id, ep, data)
 }
 
-// ReadAt is that of the store.
-func (s *Server) ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error) {
-	ctx, span := tracing.Start(ctx, "volume.read")
-	n, err := s.Store.ReadAt(ctx, id, dst, off)
-	span.Int("minikv.bytes", int64(n)).End(err)
-	return n, err
-}
-
 // PrepareMany is that of the store, unless the shard of a blob has moved on: errs.StaleShardEpoch.
 func (s *Server) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error) {
 	ctx, span := tracing.Start(ctx, "volume.prepare")

@@ -156,7 +156,9 @@ type BatchResult struct {
 	*metapb.BatchResult
 	Bucket *metapb.BucketRow
 
-	entries []ListEntry // for each result, its row and inline bytes; nil: none has such bytes
+	// entries has the row and inline bytes of each result; nil: none has such bytes. It is a pointer
+	// so that the type stays comparable.
+	entries *[]ListEntry
 }
 
 // mayBatch asks for each operation on its key.

@@ -46,7 +46,7 @@ func (o *Objects) batchOfGets(ctx context.Context, ask Ask, ops []BatchOp) (*Bat
 		results[i].Found, results[i].Row = found.Row != nil, found.Row
 		res.Results[i], entries[i] = &results[i], ListEntry{Row: found.Row, Inline: found.Inline}
 	}
-	res.entries = entries
+	res.entries = &entries
 	return res, nil
 }
 
@@ -56,12 +56,12 @@ func (o *Objects) fetchValues(ctx context.Context, res *BatchResult) {
 		if !slices.ContainsFunc(res.Results, func(r *metapb.BatchOpResult) bool { return r.Row.GetInline() }) {
 			return
 		}
-		res.entries = make([]ListEntry, len(res.Results))
+		res.entries = new(make([]ListEntry, len(res.Results)))
 		for i, r := range res.Results {
-			res.entries[i].Row = r.Row
+			(*res.entries)[i].Row = r.Row
 		}
 	}
-	for o.fetchInline(ctx, res.entries) {
+	for o.fetchInline(ctx, *res.entries) {
 	}
 }
 
@@ -69,7 +69,7 @@ func (o *Objects) fetchValues(ctx context.Context, res *BatchResult) {
 func (r *BatchResult) Entry(i int, key string) ListEntry {
 	e := ListEntry{Row: r.Results[i].Row}
 	if r.entries != nil {
-		e = r.entries[i]
+		e = (*r.entries)[i]
 	}
 	e.Key = key
 	return e

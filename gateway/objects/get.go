@@ -167,7 +167,7 @@ func (o *Objects) OpenRow(ctx context.Context, ask Ask, bucket *metapb.BucketRow
 func (o *Objects) MayRead(ctx context.Context, ask Ask, bucket *metapb.BucketRow, e ListEntry) error {
 	if e.hiddenTags != nil {
 		e.Row = proto.CloneOf(e.Row)
-		e.Row.Tags = e.hiddenTags
+		e.Row.Tags = *e.hiddenTags
 	}
 	ask.Action, ask.Key, ask.object = iam.GetObject, object.Key(e.Key), lookedAt(e.Row)
 	if err := o.judge(ctx, &ask, bucket); err != nil {

@@ -25,7 +25,8 @@ type ListEntry struct {
 	// Inline is the row's bytes, if they were asked for and came along.
 	Inline *metapb.InlineRow
 	// hiddenTags were removed from Row, since the asker may not read them. Policies still test them.
-	hiddenTags []*metapb.Pair
+	// It is a pointer so that the type stays comparable.
+	hiddenTags *[]*metapb.Pair
 }
 
 // List is a page of the current objects of the ask's bucket, with the attributes and tags of those
@@ -64,7 +65,7 @@ func (o *Objects) List(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery)
 			e.Row.Attributes = &metapb.Attributes{StorageClass: e.Row.GetAttributes().GetStorageClass()}
 		}
 		if read.Action = iam.GetObjectTagging; len(e.Row.Tags) > 0 && read.on(b) != nil {
-			e.hiddenTags, e.Row.Tags = e.Row.Tags, nil
+			e.hiddenTags, e.Row.Tags = new(e.Row.Tags), nil
 		}
 	}
 	return page, nil

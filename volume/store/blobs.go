@@ -6,6 +6,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/tracing"
 	"minikv/volume/index"
 	"minikv/volume/record"
 )
@@ -257,6 +258,13 @@ func (st *Store) Delete(ctx context.Context, ids ...object.BlobID) error {
 // len(dst) only at the blob's end. All is verified before it returns. Errors: errs.BlobMissing, and
 // errs.Corrupt naming segment and offset, with which nothing in dst counts. It allocates nothing.
 func (st *Store) ReadAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error) {
+	ctx, span := tracing.Start(ctx, "volume.read")
+	n, err := st.readAt(ctx, id, dst, off)
+	span.Int("minikv.bytes", int64(n)).End(err)
+	return n, err
+}
+
+func (st *Store) readAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, error) {
 	const op = "store.ReadAt"
 	if err := ctx.Err(); err != nil {
 		return 0, errs.Wrap(op, err)
