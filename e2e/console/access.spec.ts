@@ -1,7 +1,7 @@
 // Users, groups, roles, policies, keys and accounts, and the commands that their forms show.
 import type { Locator, Page } from "@playwright/test";
 import type { Credentials, Store } from "./harness/store";
-import { expect, full, shownCommand, signIn, test } from "./harness/test";
+import { expect, fullTest, shownCommand, signIn, test } from "./harness/test";
 
 const button = (within: Page | Locator, name: string) => within.getByRole("button", { name, exact: true }).first();
 
@@ -160,7 +160,7 @@ test("a policy is built, edited, tested and restored", async ({ page, store }) =
   expect(JSON.parse(await store.run("minikv policy show read-reports"))).toEqual(stored);
 });
 
-test("a bucket policy is tested before it is saved", async ({ page, store }) => {
+fullTest("a bucket policy is tested before it is saved", async ({ page, store }) => {
   const Statement = {
     Sid: "Site",
     Effect: "Allow",
@@ -182,8 +182,8 @@ test("a bucket policy is tested before it is saved", async ({ page, store }) => 
   expect(await store.run(await shownCommand(tester))).toContain('Allowed by statement "Site" of the bucket policy');
 });
 
-for (const by of full ? ["form", "command"] : ["form"]) {
-  test(`groups, roles, accounts and keys are managed by ${by}`, async ({ page, startStore }) => {
+for (const by of ["form", "command"]) {
+  fullTest(`groups, roles, accounts and keys are managed by ${by}`, async ({ page, startStore }) => {
     test.slow(by === "command", "each aws command takes a second or more");
     const store = await startStore();
     const finish = (form: Locator) => (by === "form" ? submit(form) : runInstead(form, store));

@@ -2,7 +2,7 @@
 // twin. Both buckets must end with the same configuration.
 import type { Locator, Page } from "@playwright/test";
 import type { Store } from "./harness/store";
-import { expect, full, shownCommand, signIn, test } from "./harness/test";
+import { expect, fullTest, shownCommand, signIn, test } from "./harness/test";
 
 interface Change {
   tab: string;
@@ -93,8 +93,7 @@ test("make a bucket public and add a lifecycle rule", async ({ page, store }) =>
   expect(await anonymous("it's public/a.txt")).toBe(403);
 });
 
-test("every other setting has a form, and a command that does the same", async ({ page, store }) => {
-  test.skip(!full, "it runs the AWS CLI for each setting");
+fullTest("every other setting has a form, and a command that does the same", async ({ page, store }) => {
   await createTwins(page, store, "forms");
   await store.s3("PUT", "log-target");
   const changes: Change[] = [
@@ -197,7 +196,7 @@ test("every other setting has a form, and a command that does the same", async (
   for (const change of changes) await apply(page, store, "forms", change);
 });
 
-test("an editor does not silently replace what somebody else saved", async ({ page, store }) => {
+fullTest("an editor does not silently replace what somebody else saved", async ({ page, store }) => {
   const tagging = (key: string) => `<Tagging><TagSet><Tag><Key>${key}</Key><Value>1</Value></Tag></TagSet></Tagging>`;
   await store.s3("PUT", "contested");
   await store.s3("PUT", "contested", "", { query: "tagging", body: tagging("first") });

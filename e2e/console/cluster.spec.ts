@@ -1,5 +1,5 @@
 import type { Page } from "@playwright/test";
-import { expect, shownCommand, signIn, test } from "./harness/test";
+import { expect, fullTest, shownCommand, signIn, test } from "./harness/test";
 
 const row = (page: Page, table: string, name: string) =>
   page.getByRole("table", { name: table }).getByRole("row").filter({ hasText: name });
@@ -47,24 +47,24 @@ test("add and drain a node, see a dead one, and sign in without a quorum", async
   await expect(page.getByText("a quorum needs a majority: start the others")).toBeVisible();
 });
 
-test("an empty store shows the first steps, and keeps old data dated while the server is down", async ({
-  page,
-  startStore,
-}) => {
-  const store = await startStore();
-  await signIn(page, store.first.consoleURL);
-  await expect(page.getByRole("heading", { name: "Get started" })).toBeVisible();
-  await page.keyboard.press("Control+k");
-  await page.keyboard.type("nod");
-  await page.keyboard.press("Enter");
-  await expect(page.getByText("This store is a single process")).toBeVisible();
-  await store.first.kill();
-  await expect(page.getByText(/Showing data from/)).toBeVisible();
-  await store.first.start();
-  await expect(page.getByText(/Showing data from/)).toBeHidden();
-});
+fullTest(
+  "an empty store shows the first steps, and keeps old data dated while the server is down",
+  async ({ page, startStore }) => {
+    const store = await startStore();
+    await signIn(page, store.first.consoleURL);
+    await expect(page.getByRole("heading", { name: "Get started" })).toBeVisible();
+    await page.keyboard.press("Control+k");
+    await page.keyboard.type("nod");
+    await page.keyboard.press("Enter");
+    await expect(page.getByText("This store is a single process")).toBeVisible();
+    await store.first.kill();
+    await expect(page.getByText(/Showing data from/)).toBeVisible();
+    await store.first.start();
+    await expect(page.getByText(/Showing data from/)).toBeHidden();
+  },
+);
 
-test("a single process says how to grow, and offers no cluster actions", async ({ page, store }) => {
+fullTest("a single process says how to grow, and offers no cluster actions", async ({ page, store }) => {
   await signIn(page, `${store.first.consoleURL}#/nodes`);
   await expect(page.getByText("This store is a single process")).toBeVisible();
   await expect(page.getByRole("button", { name: /Add node|Add coordinator|Actions for/ })).toHaveCount(0);

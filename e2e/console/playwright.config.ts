@@ -5,6 +5,8 @@ const chromium = process.env.CHROMIUM ?? execSync("command -v chromium || comman
 
 export default defineConfig({
   outputDir: "../../bin/console-results",
+  // The default run has time for the main user tasks, the guards and the views.
+  testIgnore: process.env.MINIKV_TEST_FULL ? [] : /(limits|live|objects|signin|uploads)\.spec\.ts$/,
   reporter: "list",
   workers: 1,
   forbidOnly: !!process.env.CI,
@@ -15,6 +17,7 @@ export default defineConfig({
     screenshot: "only-on-failure",
     viewport: { width: 1440, height: 900 },
     locale: "en-US",
+    contextOptions: { reducedMotion: "reduce" },
     timezoneId: "UTC",
     launchOptions: {
       executablePath: chromium,

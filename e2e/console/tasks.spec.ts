@@ -6,7 +6,7 @@ import { expect, full, fullTest, signIn, test } from "./harness/test";
 
 const week = 7 * 86_400_000;
 
-test("an upload survives a reload and a restart of the server", async ({ page, startStore }) => {
+fullTest("an upload survives a reload and a restart of the server", async ({ page, startStore }) => {
   test.setTimeout(full ? 1_800_000 : 180_000);
   const store = await startStore();
   await uploadTask(page, { store, url: store.first.consoleURL, signIn }, full);

@@ -26,16 +26,13 @@ export function watch(context: BrowserContext): string[] {
 
 interface TestFixtures {
   violations: string[];
-  /** Starts a store that only this test uses. */
+  /** Starts a store, which stops when the test ends. */
   startStore: (options?: StoreOptions) => Promise<Store>;
-}
-
-interface WorkerFixtures {
-  /** One process that the tests share. Each test uses buckets and users of its own. */
+  /** One process with the default settings. */
   store: Store;
 }
 
-export const test = base.extend<TestFixtures, WorkerFixtures>({
+export const test = base.extend<TestFixtures>({
   violations: [
     async ({ context }, use) => {
       const violations = watch(context);
@@ -53,14 +50,7 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
     });
     await Promise.all(stores.map((store) => store.stop()));
   },
-  store: [
-    async ({}, use) => {
-      const store = await Store.start();
-      await use(store);
-      await store.stop();
-    },
-    { scope: "worker" },
-  ],
+  store: async ({ startStore }, use) => use(await startStore()),
 });
 
 /** Declares a test that the default run leaves out, to save time. */

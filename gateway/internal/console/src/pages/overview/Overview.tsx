@@ -15,12 +15,13 @@ import { Icon } from "../../ui/Icon";
 import { Card, Page } from "../../ui/Page";
 import { Loaded } from "../../ui/States";
 import { Badge, Copyable, Facts, Meter, Size, Stat } from "../../ui/Values";
-import { createBucket } from "../buckets/CreateBucket";
 import { Charts, MissingNodes, useHistory } from "../cluster/Charts";
 import { Health } from "../cluster/Health";
 import { JobTable } from "../cluster/Jobs";
-import { MoveProgress } from "../cluster/Rebalance";
+import { MoveProgress } from "../cluster/MoveProgress";
 import "./overview.css";
+
+const createBucket = async () => (await import("../buckets/CreateBucket")).createBucket();
 
 /** Extrapolates the growth of the last day. It needs an hour of history. */
 function secondsUntilFull({ times, total, incomplete }: HistoryAnswer): number | undefined {
