@@ -19,7 +19,7 @@ const targetOf = (r: AuditRecord) => [r.bucket, r.key].filter(Boolean).join("/")
 /** For the admin API, the operation is only the service, and the action says what was done. */
 const operationOf = (r: AuditRecord) => (r.action && !r.action.startsWith("s3:") ? r.action : r.operation) || "Unknown";
 const reading =
-  /^(\w+:)?(Get|List|Head|Check|Simulate|Describe)|^(admin:)?(get|head|range|find|zip|status|settings|top|trace|log)$|\/(list|status|show|history|levels|plan)$/;
+  /^(\w+:)?(Get|List|Head|Check|Simulate|Describe)|^(admin:)?(get|head|range|find|zip|console-ticket|status|settings|top|trace|log)$|\/(list|status|show|history|levels|plan)$/;
 const callerOf = (r: AuditRecord) => r.caller?.replace(/^arn:aws:\w+::\d+:/, "") ?? r.access_key ?? "unknown";
 
 function Result({ record: { allowed, status = 200, code } }: { record: AuditRecord }) {
