@@ -255,7 +255,7 @@ func (p *planner) lookup(numbers []uint32) (out []*volume) {
 	return out
 }
 
-// apply simulates a move. A source gets no headroom back, because it keeps its blobs for a while.
+// apply simulates a move. A source gets no headroom back, because it deletes its blobs later.
 func (p *planner) apply(shard uint32, joining, leaving []*volume) Move {
 	size, next := p.size(shard), replaced(p.members[shard], joining, leaving)
 	m := Move{

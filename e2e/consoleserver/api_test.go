@@ -59,7 +59,7 @@ func TestUserHasOwnRights(t *testing.T) {
 	backup := decode[ticket](ann.send("POST", "ticket", `{"backup":{"name":"b"}}`))
 	ann.navigate("GET", backup.URL, "").expect("403 AccessDenied")
 
-	// Each request for a ticket is authorized anew.
+	// Each request for a ticket is authorized again.
 	own := ann.ticket("team", "ann/k", "save")
 	ann.navigate("GET", own.URL, "").expect("200")
 	root.send("POST", "api/iam/DeleteUserPolicy", `{"UserName":"ann","PolicyName":"p"}`).expect("200")

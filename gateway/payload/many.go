@@ -176,7 +176,7 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 	}
 }
 
-// settleMany waits for the verdicts. Blobs without a quorum begin anew, under another id.
+// settleMany waits for the verdicts. Blobs without a quorum are retried under another id.
 func settleMany(ctx context.Context, attempts []*attempt) error {
 	alone, failed := errgroup.WithContext(ctx)
 	alone.SetLimit(aloneMax)

@@ -25,7 +25,7 @@ func operate(c *call) error {
 		return err
 	}
 	name := strings.TrimPrefix(c.req.Path, admin.Prefix)
-	spec, _ := ops.Find(name) // an unknown one is for root, who is told so
+	spec, _ := ops.Find(name) // an unknown one needs root, who gets 404
 	var ctx context.Context
 	var err error
 	end := func() {}

@@ -5,7 +5,7 @@
 // repeat their call several times a second, so no node waits for a slow client.
 //
 //	M1 A node that does not answer is named in the response.
-//	M2 Lines that a stream loses are counted, and the client is told.
+//	M2 Lines that a stream loses are counted, and reported to the client.
 //	M3 While nobody watches, a request costs no allocation here.
 //	M4 Nothing here needs a leader or writes to the metadata.
 package monitor

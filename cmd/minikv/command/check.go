@@ -94,7 +94,7 @@ func newPolicyCheck(e *env) *cobra.Command {
 		"anonymous (the default), owner or a 12-digit account ID")
 	with := f.StringArray("with", nil, withHelp)
 	var file string
-	tell := func(out io.Writer, a *identity.PolicyReport) error {
+	report := func(out io.Writer, a *identity.PolicyReport) error {
 		for _, p := range a.Problems {
 			fmt.Fprintf(out, "%s:%d:%d: %s: %s\n", file, p.Line, p.Column, p.Severity, printable(p.Message))
 		}
@@ -130,12 +130,12 @@ func newPolicyCheck(e *env) *cobra.Command {
 		}
 		a, err := ask[*identity.PolicyReport](ctx, cl, "CheckPolicy", q)
 		if err == nil && e.json {
-			if failed := tell(io.Discard, a); failed != nil {
+			if failed := report(io.Discard, a); failed != nil {
 				err = errors.Join(printJSON(e.out, a), failed)
 			}
 		}
 		return a, err
-	}, func(a *identity.PolicyReport) error { return tell(e.out, a) })
+	}, func(a *identity.PolicyReport) error { return report(e.out, a) })
 	return c
 }
 

@@ -14,7 +14,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// rebalance changes what is asked of moves and tells how far they are.
+// rebalance changes the settings of shard moves and reports their progress.
 func (n nodeOperator) rebalance(ctx context.Context, change *metapb.SetRebalance) (*ops.RebalanceAnswer, error) {
 	row, p, err := n.coord.Rebalance(ctx, change)
 	if errs.Is(err, errs.Unsupported) && proto.Equal(change, &metapb.SetRebalance{}) { // a process alone has nothing to move

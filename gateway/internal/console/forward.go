@@ -132,7 +132,7 @@ func (c *call) apiResponse(adjust func(http.Header)) *apiResponse {
 // storedHeaders are the headers of an object that would affect a browser.
 var storedHeaders = []string{"Content-Type", "Content-Encoding", "Content-Disposition", "Content-Language", "Cache-Control", "Expires"}
 
-// isObject tells the response to GetObject and HeadObject from all others.
+// isObject reports whether a response is that of GetObject or HeadObject.
 func isObject(h http.Header) bool { return len(h["Accept-Ranges"]) > 0 }
 
 func present(h http.Header, contentType, disposition string) {

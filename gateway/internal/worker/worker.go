@@ -2,7 +2,7 @@
 //
 // Each worker has a row in the metadata, with its holder, its turn and its position. Every gateway
 // reads all rows regularly. It claims a worker that has work and is free, is held by its own node
-// (which has restarted), or has not advanced for a while. A claim begins a new turn, and the
+// (which has restarted), or has stopped making progress. A claim begins a new turn, and the
 // coordinators refuse the progress of older turns. So a frozen holder does no harm to the row, but
 // it may repeat a step: tasks must be safe to repeat.
 package worker

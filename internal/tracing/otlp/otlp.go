@@ -117,7 +117,7 @@ func (e *Exporter) Samples() []telemetry.Sample {
 	}
 }
 
-// queue wraps the SDK's batch processor, which does not tell how many spans it drops. It admits no
+// queue wraps the SDK's batch processor, which does not say how many spans it drops. It admits no
 // more spans than that one has room for.
 type queue struct {
 	sdktrace.SpanProcessor

@@ -24,7 +24,7 @@ export interface Copy {
 const partBytes = 256 << 20;
 
 /**
- * CopyObject moves no data and takes objects of any size, unless it must encrypt them anew. Then
+ * CopyObject moves no data and takes objects of any size, unless it must encrypt them again. Then
  * the limit is 5 GiB, and larger objects are copied in parts.
  */
 export async function copyObject(copy: Copy): Promise<void> {

@@ -37,7 +37,7 @@ interface Props {
 export function Metadata(props: Props) {
   const { object, head } = props;
   const tags = useQuery((signal) => getTags(object, signal), [object]);
-  // An old version cannot be written anew without becoming the current one.
+  // An old version cannot be written again without becoming the current one.
   const editor = !object.versionId && <MetadataDialog {...props} />;
   const write = onObject("s3:PutObject", object);
   return (

@@ -1,4 +1,4 @@
-// S3 changes an object's text or headers only by writing it anew, which resets everything else.
+// S3 changes an object's text or headers only by writing it again, which resets everything else.
 
 import { useRef } from "preact/hooks";
 import { isDenied } from "../../../lib/http";
@@ -17,7 +17,7 @@ export async function keptHeaders(object: ObjectRef, head: Head): Promise<Record
 const readers = { ACL: [getACL, "s3:GetObjectAcl"], tags: [getTags, "s3:GetObjectTagging"] } as const;
 
 /**
- * Returns a check for a form to run before it writes the object anew. It throws once if the user may
+ * Returns a check for a form to run before it writes the object again. It throws once if the user may
  * not read some of these properties, because the new object then lacks them.
  */
 export function useLossCheck(object: ObjectRef, properties: (keyof typeof readers)[]): () => Promise<void> {
