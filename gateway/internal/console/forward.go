@@ -74,7 +74,9 @@ func s3Target(escapedBucket, rawQuery string) (path, query string, err error) {
 	var kept []string
 	for param := range strings.SplitSeq(rawQuery, "&") {
 		escapedName, value, _ := strings.Cut(param, "=")
-		switch name, _ := url.QueryUnescape(escapedName); { // S3 refuses a malformed name
+		switch name, malformed := url.QueryUnescape(escapedName); {
+		case malformed != nil:
+			return "", "", badRequest("The name of a query parameter has a malformed percent escape.")
 		case name == "x-key":
 			// An empty key must not turn DeleteObject into DeleteBucket.
 			repeated := key != ""

@@ -17,6 +17,7 @@ func FuzzS3Target(f *testing.F) {
 		f.Add("bucket", key, "versionId=1&response-expires=0")
 	}
 	f.Add("a/b", "", "x-key=a&%78-key=b")
+	f.Add("bucket", "key", "response-%")
 	f.Fuzz(func(t *testing.T, bucket, key, query string) {
 		path, kept, err := s3Target(url.PathEscape(bucket), "x-key="+url.QueryEscape(key)+"&"+query)
 		if err != nil {
