@@ -34,7 +34,7 @@ func admissionOf(c *metapb.Command) admission {
 	switch op := c.Op.(type) {
 	case *metapb.Command_CreateBucket, *metapb.Command_PutObject, *metapb.Command_CopyObject, *metapb.Command_RenameObject,
 		*metapb.Command_CreateUpload, *metapb.Command_PutPart, *metapb.Command_CopyPart, *metapb.Command_CompleteUpload,
-		*metapb.Command_PutDataKey:
+		*metapb.Command_PutDataKey, *metapb.Command_StartRestore, *metapb.Command_PutBack:
 		return refused
 
 	case *metapb.Command_DeleteObjects, *metapb.Command_DeleteBucket, *metapb.Command_AbortUpload,
@@ -42,6 +42,8 @@ func admissionOf(c *metapb.Command) admission {
 		*metapb.Command_PruneCompleted, *metapb.Command_DropUnnamed:
 		return admitted
 	case *metapb.Command_ClaimWorker, *metapb.Command_AdvanceWorker, *metapb.Command_MoveStaged: // a move shrinks the metadata
+		return admitted
+	case *metapb.Command_SetSoftDelete, *metapb.Command_TrimHistory, *metapb.Command_PurgeHistory, *metapb.Command_InterruptRestore:
 		return admitted
 	case *metapb.Command_SetLock, *metapb.Command_SetBucketLock, *metapb.Command_SetVersioning, *metapb.Command_SetQuota,
 		*metapb.Command_CountUsage, *metapb.Command_Reseal:
@@ -56,6 +58,11 @@ func admissionOf(c *metapb.Command) admission {
 	case *metapb.Command_ChangeIdentity, *metapb.Command_SetBucketConfig, *metapb.Command_PutAcl, *metapb.Command_SetRing:
 		return metered
 
+	case *metapb.Command_SetSnapshot:
+		if op.SetSnapshot.GetRemove() {
+			return admitted
+		}
+		return refused
 	case *metapb.Command_PutTags:
 		if len(op.PutTags.GetTags()) > 0 {
 			return refused

@@ -68,6 +68,12 @@ type Config struct {
 	QueueDelay    time.Duration // bytes of the deleted wait so long; 0: 15 min, negative: none
 	CompletedKeep time.Duration // 0: 7 days
 
+	// SoftDelete is the default soft delete period of a new cluster. 0: off.
+	SoftDelete time.Duration
+	// SoftDeleteLimit is the size of the kept objects above which writes push out the oldest of
+	// them. 0: a tenth of what the volumes can hold.
+	SoftDeleteLimit uint64
+
 	// Day is how long one is for the rules by which objects expire. 0: 24 h; less is for tests.
 	Day time.Duration
 

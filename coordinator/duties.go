@@ -46,6 +46,8 @@ func (c *Coordinator) duties() []upkeep.Duty {
 		{Name: "hand over leadership on a full disk", Next: upkeep.Every(spaceEvery), Step: c.handOverIfFull},
 		{Name: "count buckets", Next: upkeep.Every(countEvery), Step: c.countBuckets},
 		c.clockDuty(),
+		c.trimDuty(),
+		c.restoreDuty(),
 	}
 	return append(duties, c.expire()...)
 }

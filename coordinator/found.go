@@ -7,12 +7,14 @@ import (
 	"crypto/rand"
 	"slices"
 	"strings"
+	"time"
 
 	"minikv/coordinator/consensus"
 	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
 	"minikv/coordinator/rebalance"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -53,6 +55,9 @@ func (c *Coordinator) foundIfEmpty(ctx context.Context) error {
 	defer done()
 	if cmd.Level, err = c.foundingLevel(ctx, op, meta.LevelOf(cmd)); err != nil {
 		return err
+	}
+	if cmd.Level >= object.LevelSoftDelete {
+		cmd.GetCreateCluster().KeepS = uint32(c.cfg.SoftDelete / time.Second)
 	}
 	r, err := c.node.Propose(ctx, cmd)
 	if err != nil {

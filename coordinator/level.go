@@ -38,6 +38,9 @@ func (c *Coordinator) allow(ctx context.Context, op string, cmd *metapb.Command)
 	if meta.Stages(cmd) { // from a gateway that has outlived a restore; only a person raises the level
 		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no staged objects")
 	}
+	if cmd.By != "" { // likewise
+		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no soft delete")
+	}
 	if done, err = c.lockLevel(ctx, op); err != nil {
 		return nil, err
 	}

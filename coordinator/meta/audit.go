@@ -14,7 +14,7 @@ import (
 // empty and not the last.
 func (v *view) audit(q *metapb.AuditQuery) (*metapb.AuditAnswer, error) {
 	a := auditor{v: v, sums: q.Sums, left: int(limited(q.Limit, queueLimitDefault, listLimitMax)), r: new(metapb.AuditAnswer)}
-	for _, table := range []byte{tableObjects, tableParts, tableVersions} {
+	for _, table := range []byte{tablePast, tableObjects, tableParts, tableVersions} {
 		lower := []byte{table}
 		if len(q.After) > 0 {
 			if q.After[0] > table {
@@ -52,11 +52,18 @@ func (a *auditor) row(key, value []byte) (more bool, err error) {
 }
 
 func (a *auditor) object(key, value []byte) error {
-	a.r.Objects++
-	o := new(metapb.ObjectRow)
-	if err := decodeRow(value, o); err != nil {
+	past := &metapb.PastRow{Was: new(metapb.ObjectRow)}
+	var err error
+	if key[0] == tablePast {
+		err = decodeRow(value, past)
+	} else {
+		a.r.Objects++
+		err = decodeRow(value, past.Was)
+	}
+	if err != nil {
 		return err
 	}
+	o := past.Was
 	switch run := object.RunOf(o); {
 	case run != nil:
 		if alive, err := a.run(run.Base); err != nil || !alive {
@@ -88,7 +95,7 @@ func (a *auditor) inline(key []byte, o *metapb.ObjectRow) error {
 		a.finding(key, "its bytes in the metadata are not there")
 	case uint64(len(bytes)) != object.InlineLen(row, o.Size) || crc32c.Checksum(bytes) != row.Crc:
 		a.finding(key, "its bytes in the metadata are damaged")
-	case o.Staged:
+	case o.Staged && key[0] != tablePast:
 		_, found, err := a.v.s.Get(nil, stagedKey(inlineOf(o)))
 		if err == nil && !found {
 			a.finding(key, "it is staged, but not queued for its move to volumes")
@@ -140,7 +147,11 @@ func (a *auditor) name(key []byte) string {
 		return fmt.Sprintf("object %q of bucket %x", key[1+bucketIDLen:], key[1:1+bucketIDLen])
 	case len(key) > 1+bucketIDLen:
 		if name, _, err := cutEscaped(key[1+bucketIDLen:]); err == nil {
-			return fmt.Sprintf("version of %q of bucket %x", name, key[1:1+bucketIDLen])
+			what := "version"
+			if key[0] == tablePast {
+				what = "soft-deleted version"
+			}
+			return fmt.Sprintf("%s of %q of bucket %x", what, name, key[1:1+bucketIDLen])
 		}
 	}
 	return fmt.Sprintf("row %x", key)

@@ -15,6 +15,9 @@ const bucketNameBytesMax = 255 // the name's rules are the gateway's
 // errs.StaleBucket, another revision of its documents errs.StaleIAM: authorize again. The row must
 // not be changed.
 func (t *txn) bucket(ref *metapb.BucketRef) (*metapb.BucketRow, error) {
+	if ref.GetAlias() != "" {
+		return nil, refuse(errs.AccessDenied, "the alias %s is read-only", ref.Alias)
+	}
 	b, err := t.bucketNamed(ref.GetName())
 	if err != nil {
 		return nil, err
@@ -122,6 +125,9 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 			return refuse(errs.BucketNotEmpty, "bucket %q is not empty", b.Name)
 		}
 	}
+	if b.Snapshots > 0 {
+		return refuse(errs.InvalidBucketState, "bucket %q has snapshots: remove them first with minikv snapshot rm", b.Name)
+	}
 	uploads, err := t.any(tableKey(tableUploads, b.Id))
 	if err != nil {
 		return err
@@ -131,7 +137,7 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 			return err
 		}
 	}
-	if err := t.removeDocuments(b.Id); err != nil {
+	if err := t.keepBucket(b); err != nil {
 		return err
 	}
 	if err := t.endUsage(b); err != nil {

@@ -30,7 +30,7 @@ func (t *txn) createCluster(op *metapb.CreateCluster, res *metapb.Result) error 
 	}
 	c := &metapb.ClusterRow{
 		Id: op.Id, CreatedMs: t.c.TimeMs, Level: t.c.Level, Epoch: epochFirst, Fsync: op.Fsync, HorizonIndex: t.index,
-		LayoutIndex: t.index,
+		LayoutIndex: t.index, KeepS: op.KeepS,
 	}
 	if c.Level >= object.LevelWorkers {
 		c.CreatedLevel = c.Level

@@ -44,7 +44,7 @@ func (t *txn) releaseParts(op *metapb.ReleaseParts, res *metapb.Result) error {
 	case len(row.BodyId) == idLen:
 		err = t.releaseBody(row.BodyId, limit, r)
 	case len(row.BucketId) == bucketIDLen:
-		err = t.abortAll(row.BucketId, limit, r)
+		err = t.abortAll(row.BucketId, binary.BigEndian.Uint64(op.QueueKey), limit, r)
 	default:
 		return refuse(errs.Invalid, "the queue row is of a run; its bytes go first")
 	}
@@ -79,9 +79,13 @@ func (t *txn) releaseBody(body []byte, limit uint32, r *metapb.ReleaseResult) er
 	return err
 }
 
-// abortAll ends uploads of a bucket that is gone.
-func (t *txn) abortAll(bucket []byte, limit uint32, r *metapb.ReleaseResult) error {
+// abortAll ends uploads of a bucket that is gone: those that began up to an entry, since the
+// bucket may have been restored.
+func (t *txn) abortAll(bucket []byte, upTo uint64, limit uint32, r *metapb.ReleaseResult) error {
 	return scanTable(t.b, tableKey(tableUploads, bucket), func(k, v []byte) (bool, error) {
+		if binary.BigEndian.Uint64(k[len(k)-idLen:]) > upTo {
+			return true, nil
+		}
 		if r.Released >= limit {
 			r.Done = false
 			return false, nil

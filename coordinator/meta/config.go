@@ -130,7 +130,7 @@ func scanConfig(r kv.Reader, bucket []byte, f func(name string, row *metapb.Conf
 
 // config reads documents of a bucket.
 func (v *view) config(q *metapb.GetConfigQuery) (*metapb.GetConfigAnswer, error) {
-	b, err := v.bucket(q.Bucket)
+	b, err := v.bucketOrAlias(q.Bucket)
 	if err != nil || b.Revision == 0 {
 		return &metapb.GetConfigAnswer{Bucket: b}, err
 	}

@@ -179,6 +179,9 @@ func auditDocuments(t require.TestingT, h *harness) {
 		revisions[string(b.Id)] = b.Revision
 		return true, err
 	}))
+	for _, b := range h.histories(0) { // deleted buckets that are kept
+		revisions[string(b.Bucket.Id)] = b.Bucket.Revision
+	}
 	require.NoError(t, scanTable(h.db, []byte{tableConfig}, func(k, v []byte) (bool, error) {
 		row := new(metapb.ConfigRow)
 		require.NoError(t, decodeRow(v, row))

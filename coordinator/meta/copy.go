@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -124,8 +126,19 @@ func (t *txn) amend(bucket *metapb.BucketRef, name, version string, res *metapb.
 	if err != nil {
 		return err
 	}
+	var was *metapb.ObjectRow
+	if p.top && t.keeps(b) && t.c.GetSetLock() == nil { // locks have no history
+		was = proto.CloneOf(p.row)
+	}
 	if err := change(p.row); err != nil {
 		return err
+	}
+	if was != nil && !proto.Equal(was, p.row) {
+		if err := t.keep(b, name, pastCurrent, was, false); err != nil {
+			return err
+		}
+		t.arrives(b, p.row)
+		t.wrote(0, pastRowBytes+2*len(name)+proto.Size(was))
 	}
 	res.Value = &metapb.Result_Put{Put: putResult(b, p.row)}
 	return t.store(p.object, p.row)

@@ -311,13 +311,7 @@ func audit(t *rapid.T, h *harness) {
 			return true, nil
 		}))
 	}
-	version := func(_, v []byte) {
-		row := new(metapb.ObjectRow)
-		require.NoError(t, decodeRow(v, row))
-		if row.DeleteMarker {
-			return
-		}
-		objects, bytes = objects+1, bytes+row.Size
+	reference := func(row *metapb.ObjectRow) {
 		if row.Run != nil {
 			runs[string(row.Run.Base)]++
 		}
@@ -326,9 +320,24 @@ func audit(t *rapid.T, h *harness) {
 		}
 		if row.Inline {
 			inline[string(inlineOf(row))] = row.Size
+		}
+	}
+	version := func(_, v []byte) {
+		row := new(metapb.ObjectRow)
+		require.NoError(t, decodeRow(v, row))
+		if row.DeleteMarker {
+			return
+		}
+		objects, bytes = objects+1, bytes+row.Size
+		if reference(row); row.Inline {
 			inlineObjects, inlineBytes = inlineObjects+1, inlineBytes+row.Size
 		}
 	}
+	each(tablePast, func(_, v []byte) {
+		row := new(metapb.PastRow)
+		require.NoError(t, decodeRow(v, row))
+		reference(row.Was)
+	})
 	each(tableObjects, version)
 	each(tableVersions, version)
 	each(tableParts, func(_, v []byte) {

@@ -42,6 +42,9 @@ func inlineOf(o *metapb.ObjectRow) []byte {
 // dropInline queues the bytes of a version that is gone: readers that found it still
 // get them for a while.
 func (t *txn) dropInline(version []byte) error {
+	if shared, err := t.unshareInline(version); err != nil || shared {
+		return err
+	}
 	return t.enqueue(&metapb.QueueRow{Inline: version})
 }
 

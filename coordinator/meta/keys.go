@@ -50,6 +50,17 @@ import (
 //	 L |                                             WalkRow
 //	 j | bucket id (8), or zeros | name              WorkerRow     background tasks of gateways
 //
+//	soft delete
+//	 h | bucket id (8) | key, escaped | kind (1) | stamp (12)  PastRow  what was replaced or removed
+//	 O | bucket id (8) | stamp (12) | kind (1) | key -             the same, in the order of trimming
+//	 H | bucket id (8)                               HistoryRow
+//	 U | 'h' | bucket id (8)                         UsageRow      the sums of its PastRows
+//	 N | bucket id (8) | name                        SnapshotRow
+//	 D | name, escaped | bucket id (8)               -             deleted buckets that are kept
+//	 I | version (12)                                SharedRow     further references to an InlineRow
+//	 T | Unix second (8)                             stamp         of the first change in that second
+//	 Y | stamp (12)                                  RestoreRow    restore jobs
+//
 //	cluster
 //	 C |                                             ClusterRow
 //	 P | pool (4)                                    PoolRow
@@ -101,6 +112,14 @@ const (
 	tableWorkers       = 'j'
 	tableStaged        = 'W'
 	tableMoved         = 'f'
+	tablePast          = 'h'
+	tablePastOrder     = 'O'
+	tableHistories     = 'H'
+	tableSnapshots     = 'N'
+	tableDeleted       = 'D'
+	tableShared        = 'I'
+	tableTimes         = 'T'
+	tableRestores      = 'Y'
 )
 
 // Lengths of ids in keys, in bytes.

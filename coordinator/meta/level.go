@@ -18,7 +18,8 @@ import (
 //	9  origins of buckets; sealed bytes, and keys for them; objects that their writers own
 //	10 limits on the work of commands; see docs/format.md
 //	11 workers, staged objects, automatic rebalancing
-const Level = object.LevelWorkers
+//	12 soft delete, snapshots of buckets, restore jobs
+const Level = object.LevelSoftDelete
 
 // LevelOf is the level that a command needs: the highest that proto/meta.proto says of a field that
 // is set in it. Who proposes one above the cluster's level makes sure before that every coordinator

@@ -79,6 +79,10 @@ func Weight(c *metapb.Command) int {
 		return len(op.Expire.GetItems())
 	case *metapb.Command_MoveStaged:
 		return len(op.MoveStaged.GetItems())
+	case *metapb.Command_PutBack:
+		return len(op.PutBack.GetItems())
+	case *metapb.Command_TrimHistory:
+		return trimRowsMax
 	case *metapb.Command_CompleteUpload:
 		return 128
 	case *metapb.Command_PutPart, *metapb.Command_CopyPart, *metapb.Command_SetBucketConfig:

@@ -22,9 +22,12 @@ func less(a, b []byte) bool { return b == nil || bytes.Compare(a, b) < 0 }
 // A marker (after) within a common prefix, or equal to it, has that prefix behind it: all its keys
 // belong to an entry that an earlier page showed.
 func (v *view) listObjects(q *metapb.ListObjectsQuery) (*metapb.ListObjectsAnswer, error) {
-	b, err := v.bucket(q.Bucket)
+	b, err := v.bucketOrAlias(q.Bucket)
 	if err != nil {
 		return nil, err
+	}
+	if b.At != nil {
+		return v.listAlias(b, q)
 	}
 	r := &metapb.ListObjectsAnswer{Bucket: b}
 	if q.Reverse && q.Delimiter != "" {

@@ -40,6 +40,7 @@ type Machine struct {
 	stats     metapb.StatsAnswer
 	counted   bool   // stats changed
 	queued    uint32 // queue rows of the entry so far
+	noted     int64  // the last second of table T, if noteTime has written it
 }
 
 // New makes the state machine over the rows of db. After a restore, make a new one.
@@ -196,6 +197,9 @@ func (m *Machine) count(d *counters) {
 		{&s.Queued, d.queued}, {&s.Missing, d.missing}, {&s.Sessions, d.sessions},
 		{&s.InlineObjects, d.inlineObjects}, {&s.InlineBytes, d.inlineBytes},
 		{&s.StagedObjects, d.stagedObjects}, {&s.StagedBytes, d.stagedBytes},
+		{&s.KeptRows, d.keptRows}, {&s.KeptBytes, d.keptBytes}, {&s.KeptMetadataBytes, d.keptMetadataBytes},
+		{&s.SnapshotBytes, d.snapshotBytes}, {&s.Restoring, d.restoring},
+		{&s.WrittenBytes, d.writtenBytes}, {&s.WrittenMetadataBytes, d.writtenMetadataBytes},
 	} {
 		*c.to = uint64(int64(*c.to) + c.by)
 	}
@@ -287,6 +291,20 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 		return t.advanceWorker(op.AdvanceWorker, res)
 	case *metapb.Command_MoveStaged:
 		return t.moveStaged(op.MoveStaged, res)
+	case *metapb.Command_SetSoftDelete:
+		return t.setSoftDelete(op.SetSoftDelete)
+	case *metapb.Command_TrimHistory:
+		return t.trimHistory(op.TrimHistory, res)
+	case *metapb.Command_PurgeHistory:
+		return t.purgeHistory(op.PurgeHistory)
+	case *metapb.Command_SetSnapshot:
+		return t.setSnapshot(op.SetSnapshot, res)
+	case *metapb.Command_StartRestore:
+		return t.startRestore(op.StartRestore, res)
+	case *metapb.Command_PutBack:
+		return t.putBack(op.PutBack, res)
+	case *metapb.Command_InterruptRestore:
+		return t.interruptRestore(op.InterruptRestore, res)
 	case *metapb.Command_ReleaseParts:
 		return t.releaseParts(op.ReleaseParts, res)
 	case *metapb.Command_CollectRuns:

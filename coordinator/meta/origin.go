@@ -26,8 +26,15 @@ func (t *txn) gone(b *metapb.BucketRow, key string) {
 // may have delete markers from before, which table g does not have.
 func (t *txn) setOrigin(b *metapb.BucketRow, has bool) error {
 	if !has {
-		b.Origin = 0
+		if b.Origin = 0; t.keeps(b) { // its history begins
+			if err := t.changeHistory(b, func(h *metapb.HistoryRow) { h.Floor = t.present() }); err != nil {
+				return err
+			}
+		}
 		return t.forgetGone(b.Id)
+	}
+	if b.Snapshots > 0 {
+		return refuse(errs.InvalidBucketState, "a bucket with snapshots can have no origin")
 	}
 	if b.Origin == 0 {
 		if some, err := t.any(tableKey(tableStacks, b.Id)); err != nil {

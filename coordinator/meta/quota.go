@@ -9,7 +9,8 @@ import (
 // back; a count finds what is there already.
 func bounded(c *metapb.Command) bool {
 	switch c.Op.(type) {
-	case *metapb.Command_DeleteObjects, *metapb.Command_Expire, *metapb.Command_ExpireDue, *metapb.Command_CountUsage:
+	case *metapb.Command_DeleteObjects, *metapb.Command_Expire, *metapb.Command_ExpireDue, *metapb.Command_CountUsage,
+		*metapb.Command_TrimHistory:
 		return false
 	}
 	return true
@@ -23,7 +24,7 @@ func (t *txn) withinQuota() error {
 		if r == nil {
 			continue
 		}
-		used, before := r.Bytes+r.UploadBytes, old.GetBytes()+old.GetUploadBytes()+t.uncounted.bytes
+		used, before := r.Bytes+r.UploadBytes+r.SnapshotBytes, old.GetBytes()+old.GetUploadBytes()+old.GetSnapshotBytes()+t.uncounted.bytes
 		what := "bucket"
 		if c.key[1] == 'a' {
 			what = "account"

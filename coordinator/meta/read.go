@@ -59,11 +59,11 @@ func (v *view) stale(caller *metapb.CallerRef) (bool, error) {
 	return staleCaller(v.s, c, caller)
 }
 
-func (v *view) answer(q *metapb.Query) (*metapb.Answer, error) {
+func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 	a := &metapb.Answer{Index: v.s.Index}
-	switch q := q.GetQ().(type) {
+	switch q := query.GetQ().(type) {
 	case *metapb.Query_GetBucket:
-		b, err := v.bucket(q.GetBucket.Name)
+		b, err := v.bucketOrAlias(q.GetBucket.Name)
 		a.A = &metapb.Answer_Bucket{Bucket: b}
 		return a, err
 	case *metapb.Query_GetConfig:
@@ -173,6 +173,8 @@ func (v *view) answer(q *metapb.Query) (*metapb.Answer, error) {
 		r, err := v.workers()
 		a.A = &metapb.Answer_Workers{Workers: r}
 		return a, err
+	case *metapb.Query_History, *metapb.Query_Moment, *metapb.Query_RestorePlan, *metapb.Query_Restores, *metapb.Query_Diff:
+		return a, v.answerHistory(query, a)
 	case *metapb.Query_Runs:
 		r, err := v.runs(q.Runs)
 		a.A = &metapb.Answer_Runs{Runs: r}
@@ -200,6 +202,18 @@ func (v *view) bucket(name string) (*metapb.BucketRow, error) {
 		return nil, refuse(errs.StaleIAM, "bucket %q has settings that the gateway's program is too old to know: update it", name)
 	}
 	return b, err
+}
+
+// bucketOrAlias is bucket for the queries that can read a bucket as of a moment.
+func (v *view) bucketOrAlias(name string) (*metapb.BucketRow, error) {
+	if _, _, ok := object.CutAlias(name); !ok || v.level < object.LevelSoftDelete {
+		return v.bucket(name)
+	}
+	p, err := v.history()
+	if err != nil {
+		return nil, err
+	}
+	return p.alias(name)
 }
 
 // levelToRead is the level that a gateway must know to authorize requests to a bucket correctly.

@@ -10,12 +10,17 @@ import (
 )
 
 func (v *view) getObject(q *metapb.GetObjectQuery) (*metapb.GetObjectAnswer, error) {
-	b, err := v.bucket(q.Bucket)
+	b, err := v.bucketOrAlias(q.Bucket)
 	if err != nil {
 		return nil, err
 	}
 	r := &metapb.GetObjectAnswer{Bucket: b}
-	p, err := placeOf(v.s, b, q.Key, q.Version)
+	var p place
+	if b.At != nil {
+		p.row, err = aliasObject(v.s, b, q.Key, q.Version)
+	} else {
+		p, err = placeOf(v.s, b, q.Key, q.Version)
+	}
 	r.Row = p.row
 	if err == nil {
 		err = v.showLock(r.Row)

@@ -7,6 +7,7 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -68,6 +69,9 @@ func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 	c.Keep = true // what was written, and perhaps locked, after the backup has no row
 	if len(lost) > 0 {
 		c.Level = max(c.Level, levelFewer)
+	}
+	if c.Level >= object.LevelSoftDelete { // the bytes of the history may be gone since the backup
+		c.HistoryFloor = &metapb.Moment{Stamp: stamp(epoch<<entriesBits, 0, 0), TimeMs: seconds * msPerSecond}
 	}
 	// A gateway may outlive the restore with rules that came after the backup, if that has none, too.
 	c.IdentityIndex = epoch << entriesBits

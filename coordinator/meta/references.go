@@ -71,15 +71,28 @@ func (t *txn) addBody(o *metapb.ObjectRow) error {
 		}
 		row.References++
 		return t.store(bodyKey(o.BodyId), row)
+	case o.Inline:
+		return t.shareInline(inlineOf(o))
 	}
 	return nil
 }
 
-// dropBody counts one reference less to what the object row points to. At 0 a body's parts are
-// released through the queue, in bounded commands (M6).
+// dropBody lets go of the bytes of a version that leaves.
 func (t *txn) dropBody(l leave) error {
-	o := l.row
-	t.dropDue(o)
+	t.unqueue(l.row)
+	return t.dropReference(l.row)
+}
+
+// unqueue removes the rows by which a version that leaves waits to expire or to be moved.
+func (t *txn) unqueue(o *metapb.ObjectRow) {
+	if t.dropDue(o); o.Staged {
+		t.remove(stagedKey(inlineOf(o)))
+	}
+}
+
+// dropReference counts one reference less to what the object row points to. At 0 a body's parts are
+// released through the queue, in bounded commands (M6).
+func (t *txn) dropReference(o *metapb.ObjectRow) error {
 	switch run := object.RunOf(o); {
 	case run != nil:
 		return t.dropRun(run.Base)
@@ -94,9 +107,6 @@ func (t *txn) dropBody(l leave) error {
 		}
 		return t.enqueue(&metapb.QueueRow{BodyId: o.BodyId})
 	case o.Inline:
-		if o.Staged {
-			t.remove(stagedKey(inlineOf(o)))
-		}
 		return t.dropInline(inlineOf(o))
 	}
 	return nil
@@ -121,6 +131,8 @@ func (t *txn) current(bucket []byte, key string) (*metapb.ObjectRow, error) {
 // A bucket that was never versioned has one version per key, the null version: the old one goes.
 // Others keep it: see versions.go.
 func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) error {
+	t.arrives(b, row)
+	t.wrote(0, rowBytesWritten(key, row))
 	if row.Staged {
 		if err := t.stage(b, key, row); err != nil {
 			return err
@@ -135,7 +147,7 @@ func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRo
 		if err != nil {
 			return err
 		}
-		if err := t.discard(b, key, l); err != nil {
+		if err := t.retire(b, key, l); err != nil {
 			return err
 		}
 	}
@@ -157,7 +169,7 @@ func (t *txn) unpublish(b *metapb.BucketRow, key string, old *metapb.ObjectRow) 
 	}
 	t.remove(objectKey(b.Id, key))
 	t.gone(b, key)
-	return t.discard(b, key, l)
+	return t.retire(b, key, l)
 }
 
 // discard gives up a version for good.
@@ -175,7 +187,9 @@ func (t *txn) countObject(b *metapb.BucketRow, key string, o *metapb.ObjectRow, 
 
 // marker is a new delete marker.
 func (t *txn) marker(b *metapb.BucketRow) *metapb.ObjectRow {
-	return &metapb.ObjectRow{Version: t.version(), DeleteMarker: true, ModifiedMs: t.now(), Owner: b.Owner}
+	row := &metapb.ObjectRow{Version: t.version(), DeleteMarker: true, ModifiedMs: t.now(), Owner: b.Owner}
+	t.arrives(b, row)
+	return row
 }
 
 func (t *txn) countStats(o *metapb.ObjectRow, by int64) {

@@ -90,11 +90,14 @@ func (t *txn) move(b *metapb.BucketRow, key string, c *metapb.Conditions, m *met
 		return nil, err
 	}
 	row := proto.CloneOf(src)
-	row.Version = t.version()
+	row.Version, row.Since, row.By = t.version(), nil, ""
 	if row.Inline {
 		row.InlineOf = inlineOf(src) // a batch moves thousands: their bytes are not copied
 	}
 	if err := t.due(b, key, row); err != nil {
+		return nil, err
+	}
+	if err := t.keep(b, m.Source, pastCurrent, src, false); err != nil {
 		return nil, err
 	}
 	t.remove(objectKey(b.Id, m.Source)) // and its references are the new row's

@@ -11,11 +11,7 @@ import (
 // source resolves what a copy reads: the version it names, refused when it is not the
 // one the gateway read.
 func (t *txn) source(s *metapb.Source) (*metapb.ObjectRow, error) {
-	b, err := t.bucket(s.GetBucket())
-	if err != nil {
-		return nil, err
-	}
-	row, err := t.object(b, s.Key, s.Version)
+	row, err := t.sourceObject(s)
 	if err != nil {
 		return nil, err
 	}
@@ -26,6 +22,17 @@ func (t *txn) source(s *metapb.Source) (*metapb.ObjectRow, error) {
 		return nil, err
 	}
 	return row, checkSource(s.Conditions, row)
+}
+
+func (t *txn) sourceObject(s *metapb.Source) (*metapb.ObjectRow, error) {
+	if s.GetBucket().GetAlias() != "" {
+		return t.aliasSource(s)
+	}
+	b, err := t.bucket(s.GetBucket())
+	if err != nil {
+		return nil, err
+	}
+	return t.object(b, s.Key, s.Version)
 }
 
 // object finds a version of a key: errs.NoSuchKey, errs.NoSuchVersion,

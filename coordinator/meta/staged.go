@@ -124,7 +124,11 @@ func (t *txn) moveItem(item *metapb.MoveItem) (bool, error) {
 		return false, err
 	}
 	t.remove(stagedKey(item.Version))
-	t.remove(inlineKey(item.Version))
+	if shared, err := t.unshareInline(item.Version); err != nil {
+		return false, err
+	} else if !shared { // else the history still reads them
+		t.remove(inlineKey(item.Version))
+	}
 	t.countStats(row, -1)
 	row.Inline, row.Staged, row.InlineOf = false, false, nil
 	object.SetRun(row, w.Run)

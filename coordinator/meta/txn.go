@@ -41,6 +41,8 @@ type txn struct {
 	ahead     change // the stored row of a batch's current operation; see readAhead
 	decoder   codec.Decoder
 	scratch   []byte
+	by        string // who makes the changes, for the history
+	recorded  bool   // a history has changed
 }
 
 type change struct {
@@ -51,12 +53,14 @@ type change struct {
 type counters struct {
 	buckets, objects, bytes, uploads, queued, missing, sessions, inlineObjects, inlineBytes int64
 	stagedObjects, stagedBytes                                                              int64
+	keptRows, keptBytes, keptMetadataBytes, snapshotBytes                                   int64
+	writtenBytes, writtenMetadataBytes, restoring                                           int64
 }
 
 // begin makes the transaction empty for the next command.
 func (t *txn) begin(b *kv.Batch, index uint64, number uint16, c *metapb.Command) {
 	t.b, t.c, t.index, t.number, t.op = b, c, index, number, 0
-	t.queued, t.met = t.m.queued, 0
+	t.queued, t.met, t.by, t.recorded = t.m.queued, 0, c.By, false
 	t.stats, t.cluster, t.layout = counters{}, nil, false
 	t.uncounted.objects, t.uncounted.bytes = 0, 0
 	t.shards, t.volumes, t.pools = nil, nil, nil
@@ -120,6 +124,11 @@ func (t *txn) remove(key []byte) { t.put(key, nil) }
 func (t *txn) commit() error {
 	if err := t.writePending(); err != nil {
 		return err
+	}
+	if t.recorded {
+		if err := t.noteTime(); err != nil {
+			return err
+		}
 	}
 	return t.m.absorb(t)
 }

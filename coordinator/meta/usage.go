@@ -151,7 +151,7 @@ func (t *txn) endUsage(b *metapb.BucketRow) error {
 	if err := t.sums(b, u, -int64(u.Objects), -int64(u.Bytes), -int64(u.UploadBytes)); err != nil {
 		return err
 	}
-	return t.dropUsage(key)
+	return cmpErr(t.sumSnapshots(b, u, -int64(u.SnapshotBytes)), t.dropUsage(key))
 }
 
 // dropUsage removes a row.

@@ -96,6 +96,14 @@ func (t *txn) push(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) 
 			return err
 		}
 	}
+	return t.cover(b, key, s, row, old)
+}
+
+// cover puts row on top of the stack of a key, whose current object is old.
+func (t *txn) cover(b *metapb.BucketRow, key string, s *metapb.StackRow, row, old *metapb.ObjectRow) error {
+	if err := t.keep(b, key, pastCurrent, old, false); err != nil {
+		return err
+	}
 	for _, top := range []*metapb.ObjectRow{old, s.Marker} { // one of them at most
 		if top == nil {
 			continue
@@ -139,7 +147,7 @@ func (t *txn) dropNull(b *metapb.BucketRow, key string, s *metapb.StackRow, cur 
 			return cur, err
 		}
 		t.remove(objectKey(b.Id, key))
-		return nil, t.discard(b, key, l)
+		return nil, t.retire(b, key, l)
 	case s.Marker.GetNullVersion():
 		s.Marker = nil
 	case len(s.Null) > 0:
@@ -171,6 +179,10 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 		return err
 	}
 	t.gone(b, key)
+	current := p.top && !p.row.DeleteMarker
+	if err := t.keep(b, key, pastVersion, p.row, !current); err != nil {
+		return err
+	}
 	s, err := stackOf(t, b.Id, key)
 	if err != nil {
 		return err
@@ -189,7 +201,7 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 		s.Marker = nil
 	} else {
 		t.remove(p.object)
-		if err := t.discard(b, key, l); err != nil {
+		if err := t.retire(b, key, l); err != nil {
 			return err
 		}
 	}
@@ -213,6 +225,7 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 		s.Marker = next
 		return t.storeStack(b.Id, key, s)
 	}
+	t.arrives(b, next)
 	if err := t.store(objectKey(b.Id, key), next); err != nil {
 		return err
 	}

@@ -145,6 +145,7 @@ func (t *txn) publishRun(w *metapb.Written) error {
 	}
 	key := runKey(w.Run.Base)
 	t.m.published.note(w.Run.Base)
+	t.wrote(int(w.Run.Length), 0)
 	for _, x := range t.missing {
 		if err := t.addMissing(x.blob, x.volume, MissingUnconfirmed); err != nil {
 			return err

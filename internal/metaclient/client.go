@@ -186,7 +186,7 @@ func (c *Client) RefreshLayout(ctx context.Context) error {
 }
 
 // asker says that this gateway heeds the documents of buckets.
-var asker = &metapb.Asker{Level: object.LevelWorkers}
+var asker = &metapb.Asker{Level: object.LevelSoftDelete}
 
 // Read answers q linearizably, trying again while no coordinator leads. It notes in q who asks.
 //
@@ -361,6 +361,6 @@ func refusal(op string, r *metapb.Result) error {
 func withSession(cmd *metapb.Command, s *session, sequence uint64) *metapb.Command {
 	return &metapb.Command{
 		Level: cmd.Level, Session: s.id, Sequence: sequence, LowestOutstanding: s.lowestOutstanding(),
-		Seed: cmd.Seed, IamRevision: cmd.IamRevision, Caller: cmd.Caller, Op: cmd.Op,
+		Seed: cmd.Seed, IamRevision: cmd.IamRevision, Caller: cmd.Caller, By: cmd.By, Op: cmd.Op,
 	}
 }

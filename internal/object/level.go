@@ -7,3 +7,6 @@ const LevelLimits = 10
 // LevelWorkers is the format level of background workers, staged small objects and automatic
 // rebalancing.
 const LevelWorkers = 11
+
+// LevelSoftDelete is the format level of soft delete, snapshots and restore jobs.
+const LevelSoftDelete = 12

@@ -886,8 +886,13 @@ type BucketRow struct {
 	// The bucket was created at level 10 or later: without ownership controls it is ObjectWriter.
 	ObjectWriter bool `protobuf:"varint,30,opt,name=object_writer,json=objectWriter,proto3" json:"object_writer,omitempty"`
 	// With object_writer: it has had a policy or an ACL, so other accounts may own objects in it.
-	Shared        bool   `protobuf:"varint,31,opt,name=shared,proto3" json:"shared,omitempty"`
-	Location      string `protobuf:"bytes,32,opt,name=location,proto3" json:"location,omitempty"` // the LocationConstraint of its creation, if that is an alias of region
+	Shared    bool    `protobuf:"varint,31,opt,name=shared,proto3" json:"shared,omitempty"`
+	Location  string  `protobuf:"bytes,32,opt,name=location,proto3" json:"location,omitempty"`               // the LocationConstraint of its creation, if that is an alias of region
+	KeepS     *uint32 `protobuf:"varint,40,opt,name=keep_s,json=keepS,proto3,oneof" json:"keep_s,omitempty"` // its own soft delete period, 0: off; unset: the store's default
+	Snapshots uint32  `protobuf:"varint,41,opt,name=snapshots,proto3" json:"snapshots,omitempty"`            // how many it has
+	// Only in answers about an alias: its name, and the moment that it shows.
+	Alias         string  `protobuf:"bytes,42,opt,name=alias,proto3" json:"alias,omitempty"`
+	At            *Moment `protobuf:"bytes,43,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1034,6 +1039,34 @@ func (x *BucketRow) GetLocation() string {
 	return ""
 }
 
+func (x *BucketRow) GetKeepS() uint32 {
+	if x != nil && x.KeepS != nil {
+		return *x.KeepS
+	}
+	return 0
+}
+
+func (x *BucketRow) GetSnapshots() uint32 {
+	if x != nil {
+		return x.Snapshots
+	}
+	return 0
+}
+
+func (x *BucketRow) GetAlias() string {
+	if x != nil {
+		return x.Alias
+	}
+	return ""
+}
+
+func (x *BucketRow) GetAt() *Moment {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
 // ConfigRow is a document of a bucket: its tags, its policy, ...
 type ConfigRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1125,9 +1158,12 @@ type ObjectRow struct {
 	Sealed     *Run   `protobuf:"bytes,23,opt,name=sealed,proto3" json:"sealed,omitempty"`                            // instead of run; see Slice
 	// Set if the default retention began at the trusted time because the leader's clock was far ahead
 	// of it: what that clock said, and how much longer the retention is if it was right; level 10.
-	LockClockMs   int64 `protobuf:"varint,30,opt,name=lock_clock_ms,json=lockClockMs,proto3" json:"lock_clock_ms,omitempty"`
-	LockAheadMs   int64 `protobuf:"varint,31,opt,name=lock_ahead_ms,json=lockAheadMs,proto3" json:"lock_ahead_ms,omitempty"`
-	Staged        bool  `protobuf:"varint,19,opt,name=staged,proto3" json:"staged,omitempty"` // with inline: the bytes wait to be moved to volumes, see StagedRow; level 11
+	LockClockMs int64 `protobuf:"varint,30,opt,name=lock_clock_ms,json=lockClockMs,proto3" json:"lock_clock_ms,omitempty"`
+	LockAheadMs int64 `protobuf:"varint,31,opt,name=lock_ahead_ms,json=lockAheadMs,proto3" json:"lock_ahead_ms,omitempty"`
+	Staged      bool  `protobuf:"varint,19,opt,name=staged,proto3" json:"staged,omitempty"` // with inline: the bytes wait to be moved to volumes, see StagedRow; level 11
+	// Only in buckets that keep a history; level 12.
+	Since         []byte `protobuf:"bytes,24,opt,name=since,proto3" json:"since,omitempty"` // stamp from which on it was the current object in this form; unset: its version
+	By            string `protobuf:"bytes,25,opt,name=by,proto3" json:"by,omitempty"`       // who made that change; see Command
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1335,6 +1371,20 @@ func (x *ObjectRow) GetStaged() bool {
 		return x.Staged
 	}
 	return false
+}
+
+func (x *ObjectRow) GetSince() []byte {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *ObjectRow) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
 }
 
 // DueRow is an object that goes at a time of its own. It may be another one by then.
@@ -2912,10 +2962,16 @@ type UsageRow struct {
 	QuotaObjects uint64                 `protobuf:"varint,5,opt,name=quota_objects,json=quotaObjects,proto3" json:"quota_objects,omitempty"`
 	// While a bucket from before there were counts is counted: a version is in the sums if it is
 	// younger than since, or its key is up to counted.
-	Since         []byte `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
-	Counted       string `protobuf:"bytes,7,opt,name=counted,proto3" json:"counted,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Since   []byte `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
+	Counted string `protobuf:"bytes,7,opt,name=counted,proto3" json:"counted,omitempty"`
+	// What only snapshots hold. It counts for quota_bytes.
+	SnapshotBytes uint64 `protobuf:"varint,8,opt,name=snapshot_bytes,json=snapshotBytes,proto3" json:"snapshot_bytes,omitempty"`
+	// In the row of a bucket's history: what soft delete keeps. See StatsAnswer.
+	KeptRows          uint64 `protobuf:"varint,9,opt,name=kept_rows,json=keptRows,proto3" json:"kept_rows,omitempty"`
+	KeptBytes         uint64 `protobuf:"varint,10,opt,name=kept_bytes,json=keptBytes,proto3" json:"kept_bytes,omitempty"`
+	KeptMetadataBytes uint64 `protobuf:"varint,11,opt,name=kept_metadata_bytes,json=keptMetadataBytes,proto3" json:"kept_metadata_bytes,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *UsageRow) Reset() {
@@ -2995,6 +3051,34 @@ func (x *UsageRow) GetCounted() string {
 		return x.Counted
 	}
 	return ""
+}
+
+func (x *UsageRow) GetSnapshotBytes() uint64 {
+	if x != nil {
+		return x.SnapshotBytes
+	}
+	return 0
+}
+
+func (x *UsageRow) GetKeptRows() uint64 {
+	if x != nil {
+		return x.KeptRows
+	}
+	return 0
+}
+
+func (x *UsageRow) GetKeptBytes() uint64 {
+	if x != nil {
+		return x.KeptBytes
+	}
+	return 0
+}
+
+func (x *UsageRow) GetKeptMetadataBytes() uint64 {
+	if x != nil {
+		return x.KeptMetadataBytes
+	}
+	return 0
 }
 
 // RingRow is a key that seals secrets, wrapped once for each slot. Any of them opens it.
@@ -3840,9 +3924,12 @@ type ClusterRow struct {
 	// (meta/lock.go). 0: none is known.
 	SureMs int64 `protobuf:"varint,13,opt,name=sure_ms,json=sureMs,proto3" json:"sure_ms,omitempty"`
 	// Since a restore, until the operator ends it: no volume drops bytes that no row names.
-	Keep          bool   `protobuf:"varint,14,opt,name=keep,proto3" json:"keep,omitempty"`
-	AcceptedMs    int64  `protobuf:"varint,20,opt,name=accepted_ms,json=acceptedMs,proto3" json:"accepted_ms,omitempty"`       // the time of the last AcceptClock; 0: there was none
-	CreatedLevel  uint32 `protobuf:"varint,21,opt,name=created_level,json=createdLevel,proto3" json:"created_level,omitempty"` // the level at which the store was created, if that was 11 or higher
+	Keep          bool    `protobuf:"varint,14,opt,name=keep,proto3" json:"keep,omitempty"`
+	AcceptedMs    int64   `protobuf:"varint,20,opt,name=accepted_ms,json=acceptedMs,proto3" json:"accepted_ms,omitempty"`       // the time of the last AcceptClock; 0: there was none
+	CreatedLevel  uint32  `protobuf:"varint,21,opt,name=created_level,json=createdLevel,proto3" json:"created_level,omitempty"` // the level at which the store was created, if that was 11 or higher
+	KeepS         uint32  `protobuf:"varint,30,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"`                      // the default soft delete period; 0: off
+	KeepSince     *Moment `protobuf:"bytes,31,opt,name=keep_since,json=keepSince,proto3" json:"keep_since,omitempty"`           // when the default was last turned on
+	HistoryFloor  *Moment `protobuf:"bytes,32,opt,name=history_floor,json=historyFloor,proto3" json:"history_floor,omitempty"`  // no bucket has a history before it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3989,6 +4076,27 @@ func (x *ClusterRow) GetCreatedLevel() uint32 {
 	return 0
 }
 
+func (x *ClusterRow) GetKeepS() uint32 {
+	if x != nil {
+		return x.KeepS
+	}
+	return 0
+}
+
+func (x *ClusterRow) GetKeepSince() *Moment {
+	if x != nil {
+		return x.KeepSince
+	}
+	return nil
+}
+
+func (x *ClusterRow) GetHistoryFloor() *Moment {
+	if x != nil {
+		return x.HistoryFloor
+	}
+	return nil
+}
+
 type SessionRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RenewedEpoch  uint64                 `protobuf:"varint,1,opt,name=renewed_epoch,json=renewedEpoch,proto3" json:"renewed_epoch,omitempty"`
@@ -4112,6 +4220,7 @@ type Command struct {
 	Seed              []byte                 `protobuf:"bytes,6,opt,name=seed,proto3" json:"seed,omitempty"`                    // 16 random bytes, stamped by the proposer
 	IamRevision       uint64                 `protobuf:"varint,7,opt,name=iam_revision,json=iamRevision,proto3" json:"iam_revision,omitempty"`
 	Caller            *CallerRef             `protobuf:"bytes,8,opt,name=caller,proto3" json:"caller,omitempty"` // unset: a key of the settings, or nobody
+	By                string                 `protobuf:"bytes,9,opt,name=by,proto3" json:"by,omitempty"`         // the access key and the user or role: see object.Actor
 	// Types that are valid to be assigned to Op:
 	//
 	//	*Command_OpenSession
@@ -4165,6 +4274,13 @@ type Command struct {
 	//	*Command_ClaimWorker
 	//	*Command_AdvanceWorker
 	//	*Command_MoveStaged
+	//	*Command_SetSoftDelete
+	//	*Command_TrimHistory
+	//	*Command_PurgeHistory
+	//	*Command_SetSnapshot
+	//	*Command_StartRestore
+	//	*Command_PutBack
+	//	*Command_InterruptRestore
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4254,6 +4370,13 @@ func (x *Command) GetCaller() *CallerRef {
 		return x.Caller
 	}
 	return nil
+}
+
+func (x *Command) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
 }
 
 func (x *Command) GetOp() isCommand_Op {
@@ -4722,6 +4845,69 @@ func (x *Command) GetMoveStaged() *MoveStaged {
 	return nil
 }
 
+func (x *Command) GetSetSoftDelete() *SetSoftDelete {
+	if x != nil {
+		if x, ok := x.Op.(*Command_SetSoftDelete); ok {
+			return x.SetSoftDelete
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTrimHistory() *TrimHistory {
+	if x != nil {
+		if x, ok := x.Op.(*Command_TrimHistory); ok {
+			return x.TrimHistory
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPurgeHistory() *PurgeHistory {
+	if x != nil {
+		if x, ok := x.Op.(*Command_PurgeHistory); ok {
+			return x.PurgeHistory
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetSnapshot() *SetSnapshot {
+	if x != nil {
+		if x, ok := x.Op.(*Command_SetSnapshot); ok {
+			return x.SetSnapshot
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetStartRestore() *StartRestore {
+	if x != nil {
+		if x, ok := x.Op.(*Command_StartRestore); ok {
+			return x.StartRestore
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPutBack() *PutBack {
+	if x != nil {
+		if x, ok := x.Op.(*Command_PutBack); ok {
+			return x.PutBack
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetInterruptRestore() *InterruptRestore {
+	if x != nil {
+		if x, ok := x.Op.(*Command_InterruptRestore); ok {
+			return x.InterruptRestore
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -4930,6 +5116,34 @@ type Command_MoveStaged struct {
 	MoveStaged *MoveStaged `protobuf:"bytes,122,opt,name=move_staged,json=moveStaged,proto3,oneof"`
 }
 
+type Command_SetSoftDelete struct {
+	SetSoftDelete *SetSoftDelete `protobuf:"bytes,150,opt,name=set_soft_delete,json=setSoftDelete,proto3,oneof"`
+}
+
+type Command_TrimHistory struct {
+	TrimHistory *TrimHistory `protobuf:"bytes,151,opt,name=trim_history,json=trimHistory,proto3,oneof"`
+}
+
+type Command_PurgeHistory struct {
+	PurgeHistory *PurgeHistory `protobuf:"bytes,152,opt,name=purge_history,json=purgeHistory,proto3,oneof"`
+}
+
+type Command_SetSnapshot struct {
+	SetSnapshot *SetSnapshot `protobuf:"bytes,153,opt,name=set_snapshot,json=setSnapshot,proto3,oneof"`
+}
+
+type Command_StartRestore struct {
+	StartRestore *StartRestore `protobuf:"bytes,154,opt,name=start_restore,json=startRestore,proto3,oneof"`
+}
+
+type Command_PutBack struct {
+	PutBack *PutBack `protobuf:"bytes,155,opt,name=put_back,json=putBack,proto3,oneof"`
+}
+
+type Command_InterruptRestore struct {
+	InterruptRestore *InterruptRestore `protobuf:"bytes,156,opt,name=interrupt_restore,json=interruptRestore,proto3,oneof"`
+}
+
 func (*Command_OpenSession) isCommand_Op() {}
 
 func (*Command_RenewSession) isCommand_Op() {}
@@ -5031,6 +5245,20 @@ func (*Command_ClaimWorker) isCommand_Op() {}
 func (*Command_AdvanceWorker) isCommand_Op() {}
 
 func (*Command_MoveStaged) isCommand_Op() {}
+
+func (*Command_SetSoftDelete) isCommand_Op() {}
+
+func (*Command_TrimHistory) isCommand_Op() {}
+
+func (*Command_PurgeHistory) isCommand_Op() {}
+
+func (*Command_SetSnapshot) isCommand_Op() {}
+
+func (*Command_StartRestore) isCommand_Op() {}
+
+func (*Command_PutBack) isCommand_Op() {}
+
+func (*Command_InterruptRestore) isCommand_Op() {}
 
 // CallerRef is for whom a request is made, if rows say what that caller may do.
 type CallerRef struct {
@@ -6057,6 +6285,7 @@ type BucketRef struct {
 	Id    []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// The row's, as it was then. If the bucket has another one when the command is applied: StaleIAM.
 	Revision      uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	Alias         string `protobuf:"bytes,4,opt,name=alias,proto3" json:"alias,omitempty"` // only of a copy's source: it is read as of this alias
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6110,6 +6339,13 @@ func (x *BucketRef) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *BucketRef) GetAlias() string {
+	if x != nil {
+		return x.Alias
+	}
+	return ""
 }
 
 // Written is what the gateway prepared on volumes and who confirmed it, or the bytes themselves.
@@ -6490,6 +6726,7 @@ type CreateCluster struct {
 	Pool          *PoolRow               `protobuf:"bytes,3,opt,name=pool,proto3" json:"pool,omitempty"`
 	Volumes       []*VolumeRow           `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Shards        []*ShardRow            `protobuf:"bytes,5,rep,name=shards,proto3" json:"shards,omitempty"`
+	KeepS         uint32                 `protobuf:"varint,6,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"` // see ClusterRow
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6557,6 +6794,13 @@ func (x *CreateCluster) GetShards() []*ShardRow {
 		return x.Shards
 	}
 	return nil
+}
+
+func (x *CreateCluster) GetKeepS() uint32 {
+	if x != nil {
+		return x.KeepS
+	}
+	return 0
 }
 
 type TickEpoch struct {
@@ -9936,6 +10180,9 @@ type Result struct {
 	//	*Result_Pool
 	//	*Result_Worker
 	//	*Result_Moved
+	//	*Result_Trimmed
+	//	*Result_Snapshot
+	//	*Result_Restore
 	Value         isResult_Value `protobuf_oneof:"value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10164,6 +10411,33 @@ func (x *Result) GetMoved() *MoveResult {
 	return nil
 }
 
+func (x *Result) GetTrimmed() *TrimResult {
+	if x != nil {
+		if x, ok := x.Value.(*Result_Trimmed); ok {
+			return x.Trimmed
+		}
+	}
+	return nil
+}
+
+func (x *Result) GetSnapshot() *SnapshotRow {
+	if x != nil {
+		if x, ok := x.Value.(*Result_Snapshot); ok {
+			return x.Snapshot
+		}
+	}
+	return nil
+}
+
+func (x *Result) GetRestore() *RestoreRow {
+	if x != nil {
+		if x, ok := x.Value.(*Result_Restore); ok {
+			return x.Restore
+		}
+	}
+	return nil
+}
+
 type isResult_Value interface {
 	isResult_Value()
 }
@@ -10232,6 +10506,18 @@ type Result_Moved struct {
 	Moved *MoveResult `protobuf:"bytes,121,opt,name=moved,proto3,oneof"`
 }
 
+type Result_Trimmed struct {
+	Trimmed *TrimResult `protobuf:"bytes,150,opt,name=trimmed,proto3,oneof"`
+}
+
+type Result_Snapshot struct {
+	Snapshot *SnapshotRow `protobuf:"bytes,151,opt,name=snapshot,proto3,oneof"`
+}
+
+type Result_Restore struct {
+	Restore *RestoreRow `protobuf:"bytes,152,opt,name=restore,proto3,oneof"`
+}
+
 func (*Result_Bucket) isResult_Value() {}
 
 func (*Result_Put) isResult_Value() {}
@@ -10263,6 +10549,12 @@ func (*Result_Pool) isResult_Value() {}
 func (*Result_Worker) isResult_Value() {}
 
 func (*Result_Moved) isResult_Value() {}
+
+func (*Result_Trimmed) isResult_Value() {}
+
+func (*Result_Snapshot) isResult_Value() {}
+
+func (*Result_Restore) isResult_Value() {}
 
 type MoveResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10756,6 +11048,11 @@ type Query struct {
 	//	*Query_Staged
 	//	*Query_Inlines
 	//	*Query_GetObjects
+	//	*Query_History
+	//	*Query_Moment
+	//	*Query_RestorePlan
+	//	*Query_Restores
+	//	*Query_Diff
 	Q             isQuery_Q `protobuf_oneof:"q"`
 	Asker         *Asker    `protobuf:"bytes,100,opt,name=asker,proto3" json:"asker,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -11051,6 +11348,51 @@ func (x *Query) GetGetObjects() *Batch {
 	return nil
 }
 
+func (x *Query) GetHistory() *HistoryQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_History); ok {
+			return x.History
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetMoment() *MomentQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Moment); ok {
+			return x.Moment
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetRestorePlan() *RestorePlanQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_RestorePlan); ok {
+			return x.RestorePlan
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetRestores() *RestoresQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Restores); ok {
+			return x.Restores
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetDiff() *DiffQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Diff); ok {
+			return x.Diff
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetAsker() *Asker {
 	if x != nil {
 		return x.Asker
@@ -11174,6 +11516,26 @@ type Query_GetObjects struct {
 	GetObjects *Batch `protobuf:"bytes,123,opt,name=get_objects,json=getObjects,proto3,oneof"` // only gets; the bucket by its name alone
 }
 
+type Query_History struct {
+	History *HistoryQuery `protobuf:"bytes,150,opt,name=history,proto3,oneof"`
+}
+
+type Query_Moment struct {
+	Moment *MomentQuery `protobuf:"bytes,151,opt,name=moment,proto3,oneof"`
+}
+
+type Query_RestorePlan struct {
+	RestorePlan *RestorePlanQuery `protobuf:"bytes,152,opt,name=restore_plan,json=restorePlan,proto3,oneof"`
+}
+
+type Query_Restores struct {
+	Restores *RestoresQuery `protobuf:"bytes,153,opt,name=restores,proto3,oneof"`
+}
+
+type Query_Diff struct {
+	Diff *DiffQuery `protobuf:"bytes,154,opt,name=diff,proto3,oneof"`
+}
+
 func (*Query_GetBucket) isQuery_Q() {}
 
 func (*Query_ListBuckets) isQuery_Q() {}
@@ -11229,6 +11591,16 @@ func (*Query_Staged) isQuery_Q() {}
 func (*Query_Inlines) isQuery_Q() {}
 
 func (*Query_GetObjects) isQuery_Q() {}
+
+func (*Query_History) isQuery_Q() {}
+
+func (*Query_Moment) isQuery_Q() {}
+
+func (*Query_RestorePlan) isQuery_Q() {}
+
+func (*Query_Restores) isQuery_Q() {}
+
+func (*Query_Diff) isQuery_Q() {}
 
 // Asker is what a gateway says of itself with each query. One that says nothing is of before there
 // were documents: it would not heed them, so it reads nothing of a bucket that has had any.
@@ -11318,6 +11690,11 @@ type Answer struct {
 	//	*Answer_Staged
 	//	*Answer_Inlines
 	//	*Answer_GetObjects
+	//	*Answer_History
+	//	*Answer_Moment
+	//	*Answer_RestorePlan
+	//	*Answer_Restores
+	//	*Answer_Diff
 	A             isAnswer_A `protobuf_oneof:"a"`
 	Stale         bool       `protobuf:"varint,100,opt,name=stale,proto3" json:"stale,omitempty"` // what the asker knows of its caller is older than the state: read that anew, then decide
 	unknownFields protoimpl.UnknownFields
@@ -11620,6 +11997,51 @@ func (x *Answer) GetGetObjects() *GetObjectsAnswer {
 	return nil
 }
 
+func (x *Answer) GetHistory() *HistoryAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_History); ok {
+			return x.History
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetMoment() *MomentAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Moment); ok {
+			return x.Moment
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetRestorePlan() *RestorePlanAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_RestorePlan); ok {
+			return x.RestorePlan
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetRestores() *RestoresAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Restores); ok {
+			return x.Restores
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetDiff() *DiffAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Diff); ok {
+			return x.Diff
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetStale() bool {
 	if x != nil {
 		return x.Stale
@@ -11743,6 +12165,26 @@ type Answer_GetObjects struct {
 	GetObjects *GetObjectsAnswer `protobuf:"bytes,123,opt,name=get_objects,json=getObjects,proto3,oneof"`
 }
 
+type Answer_History struct {
+	History *HistoryAnswer `protobuf:"bytes,150,opt,name=history,proto3,oneof"`
+}
+
+type Answer_Moment struct {
+	Moment *MomentAnswer `protobuf:"bytes,151,opt,name=moment,proto3,oneof"`
+}
+
+type Answer_RestorePlan struct {
+	RestorePlan *RestorePlanAnswer `protobuf:"bytes,152,opt,name=restore_plan,json=restorePlan,proto3,oneof"`
+}
+
+type Answer_Restores struct {
+	Restores *RestoresAnswer `protobuf:"bytes,153,opt,name=restores,proto3,oneof"`
+}
+
+type Answer_Diff struct {
+	Diff *DiffAnswer `protobuf:"bytes,154,opt,name=diff,proto3,oneof"`
+}
+
 func (*Answer_Bucket) isAnswer_A() {}
 
 func (*Answer_ListBuckets) isAnswer_A() {}
@@ -11798,6 +12240,16 @@ func (*Answer_Staged) isAnswer_A() {}
 func (*Answer_Inlines) isAnswer_A() {}
 
 func (*Answer_GetObjects) isAnswer_A() {}
+
+func (*Answer_History) isAnswer_A() {}
+
+func (*Answer_Moment) isAnswer_A() {}
+
+func (*Answer_RestorePlan) isAnswer_A() {}
+
+func (*Answer_Restores) isAnswer_A() {}
+
+func (*Answer_Diff) isAnswer_A() {}
 
 type GetBucketQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -13669,6 +14121,7 @@ type ListObjectsAnswer struct {
 	Bucket        *BucketRow             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Entries       []*ListEntry           `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
 	Truncated     bool                   `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Resume        string                 `protobuf:"bytes,4,opt,name=resume,proto3" json:"resume,omitempty"` // of an alias: the page is not full yet; ask again with this as start
 	Gone          *Gone                  `protobuf:"bytes,10,opt,name=gone,proto3" json:"gone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -13723,6 +14176,13 @@ func (x *ListObjectsAnswer) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *ListObjectsAnswer) GetResume() string {
+	if x != nil {
+		return x.Resume
+	}
+	return ""
 }
 
 func (x *ListObjectsAnswer) GetGone() *Gone {
@@ -15143,8 +15603,17 @@ type StatsAnswer struct {
 	StagedObjects uint64                 `protobuf:"varint,12,opt,name=staged_objects,json=stagedObjects,proto3" json:"staged_objects,omitempty"` // of the inline objects: they wait to be moved to volumes
 	StagedBytes   uint64                 `protobuf:"varint,13,opt,name=staged_bytes,json=stagedBytes,proto3" json:"staged_bytes,omitempty"`
 	Failing       []*WorkerRow           `protobuf:"bytes,14,rep,name=failing,proto3" json:"failing,omitempty"` // only in answers: the workers that have an error
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// What soft delete keeps, without what only snapshots hold.
+	KeptRows          uint64 `protobuf:"varint,20,opt,name=kept_rows,json=keptRows,proto3" json:"kept_rows,omitempty"`
+	KeptBytes         uint64 `protobuf:"varint,21,opt,name=kept_bytes,json=keptBytes,proto3" json:"kept_bytes,omitempty"`                           // on volumes
+	KeptMetadataBytes uint64 `protobuf:"varint,22,opt,name=kept_metadata_bytes,json=keptMetadataBytes,proto3" json:"kept_metadata_bytes,omitempty"` // rows and inline bytes
+	SnapshotBytes     uint64 `protobuf:"varint,23,opt,name=snapshot_bytes,json=snapshotBytes,proto3" json:"snapshot_bytes,omitempty"`               // sizes of the objects that only snapshots hold
+	// What was written while something was kept. Above the space limit, it pushes out as much.
+	WrittenBytes         uint64 `protobuf:"varint,24,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
+	WrittenMetadataBytes uint64 `protobuf:"varint,25,opt,name=written_metadata_bytes,json=writtenMetadataBytes,proto3" json:"written_metadata_bytes,omitempty"`
+	Restoring            uint64 `protobuf:"varint,26,opt,name=restoring,proto3" json:"restoring,omitempty"` // restore jobs that have not ended
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *StatsAnswer) Reset() {
@@ -15273,6 +15742,55 @@ func (x *StatsAnswer) GetFailing() []*WorkerRow {
 		return x.Failing
 	}
 	return nil
+}
+
+func (x *StatsAnswer) GetKeptRows() uint64 {
+	if x != nil {
+		return x.KeptRows
+	}
+	return 0
+}
+
+func (x *StatsAnswer) GetKeptBytes() uint64 {
+	if x != nil {
+		return x.KeptBytes
+	}
+	return 0
+}
+
+func (x *StatsAnswer) GetKeptMetadataBytes() uint64 {
+	if x != nil {
+		return x.KeptMetadataBytes
+	}
+	return 0
+}
+
+func (x *StatsAnswer) GetSnapshotBytes() uint64 {
+	if x != nil {
+		return x.SnapshotBytes
+	}
+	return 0
+}
+
+func (x *StatsAnswer) GetWrittenBytes() uint64 {
+	if x != nil {
+		return x.WrittenBytes
+	}
+	return 0
+}
+
+func (x *StatsAnswer) GetWrittenMetadataBytes() uint64 {
+	if x != nil {
+		return x.WrittenMetadataBytes
+	}
+	return 0
+}
+
+func (x *StatsAnswer) GetRestoring() uint64 {
+	if x != nil {
+		return x.Restoring
+	}
+	return 0
 }
 
 // MissingQuery pages through the replicas that lack a blob, in the order of blob ids.
@@ -15917,6 +16435,2106 @@ func (x *WholeSum) GetChecksum() *Checksum {
 	return nil
 }
 
+// Moment is a point in the log: the state before the change with this stamp.
+type Moment struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stamp         []byte                 `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"`                  // 12 bytes, like a version
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // 0: unknown
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Moment) Reset() {
+	*x = Moment{}
+	mi := &file_meta_proto_msgTypes[197]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Moment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Moment) ProtoMessage() {}
+
+func (x *Moment) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[197]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Moment.ProtoReflect.Descriptor instead.
+func (*Moment) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{197}
+}
+
+func (x *Moment) GetStamp() []byte {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+func (x *Moment) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+// PastRow is an object that was replaced or deleted, or a version that was removed. It has a
+// reference of its own to the object's bytes.
+type PastRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Was           *ObjectRow             `protobuf:"bytes,1,opt,name=was,proto3" json:"was,omitempty"`
+	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"` // who replaced or removed it
+	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Last          bool                   `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`     // the version was removed for good, so its size counts for the space limit
+	Spared        bool                   `protobuf:"varint,5,opt,name=spared,proto3" json:"spared,omitempty"` // its period is over, and a snapshot holds it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PastRow) Reset() {
+	*x = PastRow{}
+	mi := &file_meta_proto_msgTypes[198]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PastRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PastRow) ProtoMessage() {}
+
+func (x *PastRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[198]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PastRow.ProtoReflect.Descriptor instead.
+func (*PastRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{198}
+}
+
+func (x *PastRow) GetWas() *ObjectRow {
+	if x != nil {
+		return x.Was
+	}
+	return nil
+}
+
+func (x *PastRow) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *PastRow) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *PastRow) GetLast() bool {
+	if x != nil {
+		return x.Last
+	}
+	return false
+}
+
+func (x *PastRow) GetSpared() bool {
+	if x != nil {
+		return x.Spared
+	}
+	return false
+}
+
+// SharedRow counts the references to an InlineRow beyond the first.
+type SharedRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	References    uint64                 `protobuf:"varint,1,opt,name=references,proto3" json:"references,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedRow) Reset() {
+	*x = SharedRow{}
+	mi := &file_meta_proto_msgTypes[199]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedRow) ProtoMessage() {}
+
+func (x *SharedRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[199]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedRow.ProtoReflect.Descriptor instead.
+func (*SharedRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{199}
+}
+
+func (x *SharedRow) GetReferences() uint64 {
+	if x != nil {
+		return x.References
+	}
+	return 0
+}
+
+// HistoryRow belongs to a bucket that has had PastRows, snapshots or a period of its own.
+type HistoryRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Floor         *Moment                `protobuf:"bytes,2,opt,name=floor,proto3" json:"floor,omitempty"`               // earlier moments can't be shown, unless they are snapshots
+	Swept         []byte                 `protobuf:"bytes,3,opt,name=swept,proto3" json:"swept,omitempty"`               // trimming continues at this place in the order of the PastRows
+	CutMs         int64                  `protobuf:"varint,4,opt,name=cut_ms,json=cutMs,proto3" json:"cut_ms,omitempty"` // when it was last trimmed for lack of space
+	Deleted       *BucketRow             `protobuf:"bytes,5,opt,name=deleted,proto3" json:"deleted,omitempty"`           // set while the bucket is deleted
+	DeletedAt     *Moment                `protobuf:"bytes,6,opt,name=deleted_at,json=deletedAt,proto3" json:"deleted_at,omitempty"`
+	Quota         *UsageRow              `protobuf:"bytes,7,opt,name=quota,proto3" json:"quota,omitempty"` // of the deleted bucket
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryRow) Reset() {
+	*x = HistoryRow{}
+	mi := &file_meta_proto_msgTypes[200]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryRow) ProtoMessage() {}
+
+func (x *HistoryRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[200]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryRow.ProtoReflect.Descriptor instead.
+func (*HistoryRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{200}
+}
+
+func (x *HistoryRow) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *HistoryRow) GetFloor() *Moment {
+	if x != nil {
+		return x.Floor
+	}
+	return nil
+}
+
+func (x *HistoryRow) GetSwept() []byte {
+	if x != nil {
+		return x.Swept
+	}
+	return nil
+}
+
+func (x *HistoryRow) GetCutMs() int64 {
+	if x != nil {
+		return x.CutMs
+	}
+	return 0
+}
+
+func (x *HistoryRow) GetDeleted() *BucketRow {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+func (x *HistoryRow) GetDeletedAt() *Moment {
+	if x != nil {
+		return x.DeletedAt
+	}
+	return nil
+}
+
+func (x *HistoryRow) GetQuota() *UsageRow {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
+}
+
+type SnapshotRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	At            *Moment                `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotRow) Reset() {
+	*x = SnapshotRow{}
+	mi := &file_meta_proto_msgTypes[201]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotRow) ProtoMessage() {}
+
+func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[201]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotRow.ProtoReflect.Descriptor instead.
+func (*SnapshotRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{201}
+}
+
+func (x *SnapshotRow) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SnapshotRow) GetAt() *Moment {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+// RestoreSpec selects the changes that a restore reverts.
+type RestoreSpec struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	To            []byte                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`                                       // the first stamp
+	Until         []byte                 `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`                                 // the first stamp that it leaves alone; empty: the start of the job
+	AccessKey     string                 `protobuf:"bytes,4,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`        // only the changes of this key
+	User          string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`                                   // only those of this user or role
+	Undelete      bool                   `protobuf:"varint,6,opt,name=undelete,proto3" json:"undelete,omitempty"`                          // only give keys without an object the last one that they had
+	Partial       bool                   `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`                            // the history does not reach back to the moment: delete nothing
+	BlockPublic   bool                   `protobuf:"varint,8,opt,name=block_public,json=blockPublic,proto3" json:"block_public,omitempty"` // public ACLs do not return
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreSpec) Reset() {
+	*x = RestoreSpec{}
+	mi := &file_meta_proto_msgTypes[202]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreSpec) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreSpec) ProtoMessage() {}
+
+func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[202]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreSpec.ProtoReflect.Descriptor instead.
+func (*RestoreSpec) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{202}
+}
+
+func (x *RestoreSpec) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *RestoreSpec) GetTo() []byte {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *RestoreSpec) GetUntil() []byte {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *RestoreSpec) GetAccessKey() string {
+	if x != nil {
+		return x.AccessKey
+	}
+	return ""
+}
+
+func (x *RestoreSpec) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *RestoreSpec) GetUndelete() bool {
+	if x != nil {
+		return x.Undelete
+	}
+	return false
+}
+
+func (x *RestoreSpec) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *RestoreSpec) GetBlockPublic() bool {
+	if x != nil {
+		return x.BlockPublic
+	}
+	return false
+}
+
+// RestoreCounts counts what a restore does, by key.
+type RestoreCounts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Examined      uint64                 `protobuf:"varint,1,opt,name=examined,proto3" json:"examined,omitempty"`
+	Undeleted     uint64                 `protobuf:"varint,2,opt,name=undeleted,proto3" json:"undeleted,omitempty"`     // they had no object
+	Reverted      uint64                 `protobuf:"varint,3,opt,name=reverted,proto3" json:"reverted,omitempty"`       // they had another object
+	Deleted       uint64                 `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`         // they had no object at the moment
+	Versions      uint64                 `protobuf:"varint,5,opt,name=versions,proto3" json:"versions,omitempty"`       // versions and delete markers that return
+	Conflicts     uint64                 `protobuf:"varint,6,opt,name=conflicts,proto3" json:"conflicts,omitempty"`     // left alone because of a later change
+	Public        uint64                 `protobuf:"varint,7,opt,name=public,proto3" json:"public,omitempty"`           // objects that return with a public ACL
+	Unencrypted   uint64                 `protobuf:"varint,8,opt,name=unencrypted,proto3" json:"unencrypted,omitempty"` // unencrypted objects that replace encrypted ones
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreCounts) Reset() {
+	*x = RestoreCounts{}
+	mi := &file_meta_proto_msgTypes[203]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreCounts) ProtoMessage() {}
+
+func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[203]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreCounts.ProtoReflect.Descriptor instead.
+func (*RestoreCounts) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{203}
+}
+
+func (x *RestoreCounts) GetExamined() uint64 {
+	if x != nil {
+		return x.Examined
+	}
+	return 0
+}
+
+func (x *RestoreCounts) GetUndeleted() uint64 {
+	if x != nil {
+		return x.Undeleted
+	}
+	return 0
+}
+
+func (x *RestoreCounts) GetReverted() uint64 {
+	if x != nil {
+		return x.Reverted
+	}
+	return 0
+}
+
+func (x *RestoreCounts) GetDeleted() uint64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
+func (x *RestoreCounts) GetVersions() uint64 {
+	if x != nil {
+		return x.Versions
+	}
+	return 0
+}
+
+func (x *RestoreCounts) GetConflicts() uint64 {
+	if x != nil {
+		return x.Conflicts
+	}
+	return 0
+}
+
+func (x *RestoreCounts) GetPublic() uint64 {
+	if x != nil {
+		return x.Public
+	}
+	return 0
+}
+
+func (x *RestoreCounts) GetUnencrypted() uint64 {
+	if x != nil {
+		return x.Unencrypted
+	}
+	return 0
+}
+
+// RestoreRow is a restore job.
+type RestoreRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // the stamp of its start, and so the moment before it
+	BucketId      []byte                 `protobuf:"bytes,2,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Bucket        string                 `protobuf:"bytes,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Spec          *RestoreSpec           `protobuf:"bytes,4,opt,name=spec,proto3" json:"spec,omitempty"`
+	Cursor        string                 `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"` // all keys up to it are done
+	Counts        *RestoreCounts         `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
+	Conflicts     []string               `protobuf:"bytes,7,rep,name=conflicts,proto3" json:"conflicts,omitempty"` // the first of those keys
+	StartedMs     int64                  `protobuf:"varint,8,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
+	EndedMs       int64                  `protobuf:"varint,9,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"` // 0: it runs
+	Error         string                 `protobuf:"bytes,10,opt,name=error,proto3" json:"error,omitempty"`                    // why it waits, or why it has ended early
+	Canceled      bool                   `protobuf:"varint,11,opt,name=canceled,proto3" json:"canceled,omitempty"`
+	Incomplete    bool                   `protobuf:"varint,12,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // some of the history that it needed was gone
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreRow) Reset() {
+	*x = RestoreRow{}
+	mi := &file_meta_proto_msgTypes[204]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreRow) ProtoMessage() {}
+
+func (x *RestoreRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[204]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreRow.ProtoReflect.Descriptor instead.
+func (*RestoreRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{204}
+}
+
+func (x *RestoreRow) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *RestoreRow) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *RestoreRow) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *RestoreRow) GetSpec() *RestoreSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *RestoreRow) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *RestoreRow) GetCounts() *RestoreCounts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *RestoreRow) GetConflicts() []string {
+	if x != nil {
+		return x.Conflicts
+	}
+	return nil
+}
+
+func (x *RestoreRow) GetStartedMs() int64 {
+	if x != nil {
+		return x.StartedMs
+	}
+	return 0
+}
+
+func (x *RestoreRow) GetEndedMs() int64 {
+	if x != nil {
+		return x.EndedMs
+	}
+	return 0
+}
+
+func (x *RestoreRow) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *RestoreRow) GetCanceled() bool {
+	if x != nil {
+		return x.Canceled
+	}
+	return false
+}
+
+func (x *RestoreRow) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+// SetSoftDelete sets the period of a bucket, or the store's default.
+type SetSoftDelete struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`                   // empty: the default
+	KeepS         *uint32                `protobuf:"varint,2,opt,name=keep_s,json=keepS,proto3,oneof" json:"keep_s,omitempty"` // unset: the bucket follows the default
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSoftDelete) Reset() {
+	*x = SetSoftDelete{}
+	mi := &file_meta_proto_msgTypes[205]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSoftDelete) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSoftDelete) ProtoMessage() {}
+
+func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[205]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSoftDelete.ProtoReflect.Descriptor instead.
+func (*SetSoftDelete) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{205}
+}
+
+func (x *SetSoftDelete) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *SetSoftDelete) GetKeepS() uint32 {
+	if x != nil && x.KeepS != nil {
+		return *x.KeepS
+	}
+	return 0
+}
+
+// TrimHistory drops the oldest PastRows of a bucket.
+type TrimHistory struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	BucketId []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // empty: it drops the times of stamps instead
+	BeforeMs int64                  `protobuf:"varint,2,opt,name=before_ms,json=beforeMs,proto3" json:"before_ms,omitempty"`
+	Limit    uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // rows
+	// If one is set, space is short: it ends when it has dropped that much of both, and restore jobs
+	// do not hold it up.
+	Bytes         uint64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	MetadataBytes uint64 `protobuf:"varint,5,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrimHistory) Reset() {
+	*x = TrimHistory{}
+	mi := &file_meta_proto_msgTypes[206]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrimHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrimHistory) ProtoMessage() {}
+
+func (x *TrimHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[206]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrimHistory.ProtoReflect.Descriptor instead.
+func (*TrimHistory) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{206}
+}
+
+func (x *TrimHistory) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *TrimHistory) GetBeforeMs() int64 {
+	if x != nil {
+		return x.BeforeMs
+	}
+	return 0
+}
+
+func (x *TrimHistory) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *TrimHistory) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *TrimHistory) GetMetadataBytes() uint64 {
+	if x != nil {
+		return x.MetadataBytes
+	}
+	return 0
+}
+
+type TrimResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rows          uint64                 `protobuf:"varint,1,opt,name=rows,proto3" json:"rows,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	MetadataBytes uint64                 `protobuf:"varint,3,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"`
+	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"` // it has ended at its limit of rows
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrimResult) Reset() {
+	*x = TrimResult{}
+	mi := &file_meta_proto_msgTypes[207]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrimResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrimResult) ProtoMessage() {}
+
+func (x *TrimResult) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[207]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
+func (*TrimResult) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{207}
+}
+
+func (x *TrimResult) GetRows() uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *TrimResult) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *TrimResult) GetMetadataBytes() uint64 {
+	if x != nil {
+		return x.MetadataBytes
+	}
+	return 0
+}
+
+func (x *TrimResult) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+// PurgeHistory ends the history before this command. TrimHistory then drops its rows.
+type PurgeHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // empty: of all buckets
+	Bucket        string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeHistory) Reset() {
+	*x = PurgeHistory{}
+	mi := &file_meta_proto_msgTypes[208]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeHistory) ProtoMessage() {}
+
+func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[208]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
+func (*PurgeHistory) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{208}
+}
+
+func (x *PurgeHistory) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *PurgeHistory) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+// SetSnapshot creates or removes a snapshot.
+type SetSnapshot struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Moment        string                 `protobuf:"bytes,3,opt,name=moment,proto3" json:"moment,omitempty"` // see object.ParseMoment; empty: now
+	Remove        bool                   `protobuf:"varint,4,opt,name=remove,proto3" json:"remove,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSnapshot) Reset() {
+	*x = SetSnapshot{}
+	mi := &file_meta_proto_msgTypes[209]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSnapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSnapshot) ProtoMessage() {}
+
+func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[209]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSnapshot.ProtoReflect.Descriptor instead.
+func (*SetSnapshot) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{209}
+}
+
+func (x *SetSnapshot) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *SetSnapshot) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetSnapshot) GetMoment() string {
+	if x != nil {
+		return x.Moment
+	}
+	return ""
+}
+
+func (x *SetSnapshot) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
+// StartRestore creates a restore job. It recreates the bucket if that was deleted.
+type StartRestore struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	BucketId      []byte                 `protobuf:"bytes,2,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Spec          *RestoreSpec           `protobuf:"bytes,3,opt,name=spec,proto3" json:"spec,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartRestore) Reset() {
+	*x = StartRestore{}
+	mi := &file_meta_proto_msgTypes[210]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartRestore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartRestore) ProtoMessage() {}
+
+func (x *StartRestore) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[210]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartRestore.ProtoReflect.Descriptor instead.
+func (*StartRestore) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{210}
+}
+
+func (x *StartRestore) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *StartRestore) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *StartRestore) GetSpec() *RestoreSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+// PutBack is one atomic step of a restore job.
+type PutBack struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"` // the job's cursor as it was read; another one: Conflict
+	Seen          []byte                 `protobuf:"bytes,3,opt,name=seen,proto3" json:"seen,omitempty"`   // keys with a change from this stamp on are left alone
+	Items         []*PutBackItem         `protobuf:"bytes,4,rep,name=items,proto3" json:"items,omitempty"` // by ascending key
+	Cursor        string                 `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Unfinished    bool                   `protobuf:"varint,6,opt,name=unfinished,proto3" json:"unfinished,omitempty"` // more versions of the last item's key are to return
+	Done          bool                   `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"`
+	Examined      uint64                 `protobuf:"varint,8,opt,name=examined,proto3" json:"examined,omitempty"`
+	Conflicts     []string               `protobuf:"bytes,9,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	Incomplete    bool                   `protobuf:"varint,10,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutBack) Reset() {
+	*x = PutBack{}
+	mi := &file_meta_proto_msgTypes[211]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutBack) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutBack) ProtoMessage() {}
+
+func (x *PutBack) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[211]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutBack.ProtoReflect.Descriptor instead.
+func (*PutBack) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{211}
+}
+
+func (x *PutBack) GetJob() []byte {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *PutBack) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *PutBack) GetSeen() []byte {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
+func (x *PutBack) GetItems() []*PutBackItem {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *PutBack) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *PutBack) GetUnfinished() bool {
+	if x != nil {
+		return x.Unfinished
+	}
+	return false
+}
+
+func (x *PutBack) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+func (x *PutBack) GetExamined() uint64 {
+	if x != nil {
+		return x.Examined
+	}
+	return 0
+}
+
+func (x *PutBack) GetConflicts() []string {
+	if x != nil {
+		return x.Conflicts
+	}
+	return nil
+}
+
+func (x *PutBack) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+// PutBackItem says what a key gets back. With neither object nor delete, its current object stays.
+type PutBackItem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Object        []byte                 `protobuf:"bytes,2,opt,name=object,proto3" json:"object,omitempty"` // stamp of the PastRow of the object that becomes current
+	Delete        bool                   `protobuf:"varint,3,opt,name=delete,proto3" json:"delete,omitempty"`
+	Versions      [][]byte               `protobuf:"bytes,4,rep,name=versions,proto3" json:"versions,omitempty"` // stamps of the PastRows of removed versions, newest version first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutBackItem) Reset() {
+	*x = PutBackItem{}
+	mi := &file_meta_proto_msgTypes[212]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutBackItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutBackItem) ProtoMessage() {}
+
+func (x *PutBackItem) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[212]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutBackItem.ProtoReflect.Descriptor instead.
+func (*PutBackItem) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{212}
+}
+
+func (x *PutBackItem) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *PutBackItem) GetObject() []byte {
+	if x != nil {
+		return x.Object
+	}
+	return nil
+}
+
+func (x *PutBackItem) GetDelete() bool {
+	if x != nil {
+		return x.Delete
+	}
+	return false
+}
+
+func (x *PutBackItem) GetVersions() [][]byte {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+// InterruptRestore records why a job waits, or ends it.
+type InterruptRestore struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	End           bool                   `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"` // without an error: it is canceled
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InterruptRestore) Reset() {
+	*x = InterruptRestore{}
+	mi := &file_meta_proto_msgTypes[213]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InterruptRestore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InterruptRestore) ProtoMessage() {}
+
+func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[213]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InterruptRestore.ProtoReflect.Descriptor instead.
+func (*InterruptRestore) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{213}
+}
+
+func (x *InterruptRestore) GetJob() []byte {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *InterruptRestore) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *InterruptRestore) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
+// HistoryQuery reads what buckets keep, deleted ones included.
+type HistoryQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`                      // with its snapshots; empty: all buckets
+	KeptOnly      bool                   `protobuf:"varint,2,opt,name=kept_only,json=keptOnly,proto3" json:"kept_only,omitempty"` // only those with a HistoryRow
+	NowMs         int64                  `protobuf:"varint,3,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`          // by which periods end
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryQuery) Reset() {
+	*x = HistoryQuery{}
+	mi := &file_meta_proto_msgTypes[214]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryQuery) ProtoMessage() {}
+
+func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[214]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryQuery.ProtoReflect.Descriptor instead.
+func (*HistoryQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{214}
+}
+
+func (x *HistoryQuery) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *HistoryQuery) GetKeptOnly() bool {
+	if x != nil {
+		return x.KeptOnly
+	}
+	return false
+}
+
+func (x *HistoryQuery) GetNowMs() int64 {
+	if x != nil {
+		return x.NowMs
+	}
+	return 0
+}
+
+type HistoryAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeepS         uint32                 `protobuf:"varint,1,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"` // the default
+	Buckets       []*BucketHistory       `protobuf:"bytes,2,rep,name=buckets,proto3" json:"buckets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryAnswer) Reset() {
+	*x = HistoryAnswer{}
+	mi := &file_meta_proto_msgTypes[215]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryAnswer) ProtoMessage() {}
+
+func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[215]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryAnswer.ProtoReflect.Descriptor instead.
+func (*HistoryAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{215}
+}
+
+func (x *HistoryAnswer) GetKeepS() uint32 {
+	if x != nil {
+		return x.KeepS
+	}
+	return 0
+}
+
+func (x *HistoryAnswer) GetBuckets() []*BucketHistory {
+	if x != nil {
+		return x.Buckets
+	}
+	return nil
+}
+
+type BucketHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        *BucketRow             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	KeepS         uint32                 `protobuf:"varint,2,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"` // in effect
+	Floor         *Moment                `protobuf:"bytes,3,opt,name=floor,proto3" json:"floor,omitempty"`
+	Kept          *UsageRow              `protobuf:"bytes,4,opt,name=kept,proto3" json:"kept,omitempty"`
+	OldestMs      int64                  `protobuf:"varint,5,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"`    // of the next PastRow to be trimmed; 0: there is none
+	Due           bool                   `protobuf:"varint,6,opt,name=due,proto3" json:"due,omitempty"`                              // TrimHistory has work
+	DeletedMs     int64                  `protobuf:"varint,7,opt,name=deleted_ms,json=deletedMs,proto3" json:"deleted_ms,omitempty"` // 0: the bucket exists
+	CutMs         int64                  `protobuf:"varint,8,opt,name=cut_ms,json=cutMs,proto3" json:"cut_ms,omitempty"`
+	Snapshots     []*SnapshotRow         `protobuf:"bytes,9,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BucketHistory) Reset() {
+	*x = BucketHistory{}
+	mi := &file_meta_proto_msgTypes[216]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BucketHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BucketHistory) ProtoMessage() {}
+
+func (x *BucketHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[216]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
+func (*BucketHistory) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{216}
+}
+
+func (x *BucketHistory) GetBucket() *BucketRow {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *BucketHistory) GetKeepS() uint32 {
+	if x != nil {
+		return x.KeepS
+	}
+	return 0
+}
+
+func (x *BucketHistory) GetFloor() *Moment {
+	if x != nil {
+		return x.Floor
+	}
+	return nil
+}
+
+func (x *BucketHistory) GetKept() *UsageRow {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+func (x *BucketHistory) GetOldestMs() int64 {
+	if x != nil {
+		return x.OldestMs
+	}
+	return 0
+}
+
+func (x *BucketHistory) GetDue() bool {
+	if x != nil {
+		return x.Due
+	}
+	return false
+}
+
+func (x *BucketHistory) GetDeletedMs() int64 {
+	if x != nil {
+		return x.DeletedMs
+	}
+	return 0
+}
+
+func (x *BucketHistory) GetCutMs() int64 {
+	if x != nil {
+		return x.CutMs
+	}
+	return 0
+}
+
+func (x *BucketHistory) GetSnapshots() []*SnapshotRow {
+	if x != nil {
+		return x.Snapshots
+	}
+	return nil
+}
+
+// MomentQuery finds a moment, and the bucket that had the name then.
+type MomentQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Moment        string                 `protobuf:"bytes,2,opt,name=moment,proto3" json:"moment,omitempty"` // see object.ParseMoment; empty: the oldest that is kept
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MomentQuery) Reset() {
+	*x = MomentQuery{}
+	mi := &file_meta_proto_msgTypes[217]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MomentQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MomentQuery) ProtoMessage() {}
+
+func (x *MomentQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[217]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MomentQuery.ProtoReflect.Descriptor instead.
+func (*MomentQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{217}
+}
+
+func (x *MomentQuery) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *MomentQuery) GetMoment() string {
+	if x != nil {
+		return x.Moment
+	}
+	return ""
+}
+
+type MomentAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        *BucketRow             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	At            *Moment                `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
+	NotKept       string                 `protobuf:"bytes,3,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"` // why the bucket can't be shown as of that moment; empty: it can
+	Complete      bool                   `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`             // the history reaches back to the creation of the bucket
+	Deleted       bool                   `protobuf:"varint,5,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Snapshot      bool                   `protobuf:"varint,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Off           bool                   `protobuf:"varint,7,opt,name=off,proto3" json:"off,omitempty"` // soft delete is off for the bucket
+	Documents     []*Document            `protobuf:"bytes,8,rep,name=documents,proto3" json:"documents,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MomentAnswer) Reset() {
+	*x = MomentAnswer{}
+	mi := &file_meta_proto_msgTypes[218]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MomentAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MomentAnswer) ProtoMessage() {}
+
+func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[218]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MomentAnswer.ProtoReflect.Descriptor instead.
+func (*MomentAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{218}
+}
+
+func (x *MomentAnswer) GetBucket() *BucketRow {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *MomentAnswer) GetAt() *Moment {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *MomentAnswer) GetNotKept() string {
+	if x != nil {
+		return x.NotKept
+	}
+	return ""
+}
+
+func (x *MomentAnswer) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *MomentAnswer) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+func (x *MomentAnswer) GetSnapshot() bool {
+	if x != nil {
+		return x.Snapshot
+	}
+	return false
+}
+
+func (x *MomentAnswer) GetOff() bool {
+	if x != nil {
+		return x.Off
+	}
+	return false
+}
+
+func (x *MomentAnswer) GetDocuments() []*Document {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
+// RestorePlanQuery reads the next step of a job, or a page of what a job would do.
+type RestorePlanQuery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Job   []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	// Instead of a job:
+	Bucket        string       `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	BucketId      []byte       `protobuf:"bytes,3,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Spec          *RestoreSpec `protobuf:"bytes,4,opt,name=spec,proto3" json:"spec,omitempty"`
+	After         string       `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestorePlanQuery) Reset() {
+	*x = RestorePlanQuery{}
+	mi := &file_meta_proto_msgTypes[219]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestorePlanQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestorePlanQuery) ProtoMessage() {}
+
+func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[219]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestorePlanQuery.ProtoReflect.Descriptor instead.
+func (*RestorePlanQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{219}
+}
+
+func (x *RestorePlanQuery) GetJob() []byte {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *RestorePlanQuery) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *RestorePlanQuery) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *RestorePlanQuery) GetSpec() *RestoreSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *RestorePlanQuery) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type RestorePlanAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          *PutBack               `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	Counts        *RestoreCounts         `protobuf:"bytes,2,opt,name=counts,proto3" json:"counts,omitempty"`
+	Changes       []*Change              `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`       // without a job: one for each key that is changed or left alone
+	Impossible    string                 `protobuf:"bytes,4,opt,name=impossible,proto3" json:"impossible,omitempty"` // instead: why the restore cannot go on
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestorePlanAnswer) Reset() {
+	*x = RestorePlanAnswer{}
+	mi := &file_meta_proto_msgTypes[220]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestorePlanAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestorePlanAnswer) ProtoMessage() {}
+
+func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[220]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestorePlanAnswer.ProtoReflect.Descriptor instead.
+func (*RestorePlanAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{220}
+}
+
+func (x *RestorePlanAnswer) GetStep() *PutBack {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+func (x *RestorePlanAnswer) GetCounts() *RestoreCounts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *RestorePlanAnswer) GetChanges() []*Change {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *RestorePlanAnswer) GetImpossible() string {
+	if x != nil {
+		return x.Impossible
+	}
+	return ""
+}
+
+// Change is how a key differs between two states.
+type Change struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Kind          uint32                 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`                   // object.ChangeAdded and so on
+	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`                   // of the object in the second state, else in the first
+	TimeMs        int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // of the key's last change; 0: unknown
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Change) Reset() {
+	*x = Change{}
+	mi := &file_meta_proto_msgTypes[221]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Change) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Change) ProtoMessage() {}
+
+func (x *Change) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[221]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Change.ProtoReflect.Descriptor instead.
+func (*Change) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{221}
+}
+
+func (x *Change) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Change) GetKind() uint32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
+func (x *Change) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Change) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *Change) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+type RestoresQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoresQuery) Reset() {
+	*x = RestoresQuery{}
+	mi := &file_meta_proto_msgTypes[222]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoresQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoresQuery) ProtoMessage() {}
+
+func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[222]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoresQuery.ProtoReflect.Descriptor instead.
+func (*RestoresQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{222}
+}
+
+type RestoresAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Jobs          []*RestoreRow          `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"` // oldest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoresAnswer) Reset() {
+	*x = RestoresAnswer{}
+	mi := &file_meta_proto_msgTypes[223]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoresAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoresAnswer) ProtoMessage() {}
+
+func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[223]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoresAnswer.ProtoReflect.Descriptor instead.
+func (*RestoresAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{223}
+}
+
+func (x *RestoresAnswer) GetJobs() []*RestoreRow {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+// DiffQuery reads a page of the keys that differ between two moments.
+type DiffQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Prefix        string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"` // see object.ParseMoment
+	To            string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`     // empty: now
+	After         string                 `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiffQuery) Reset() {
+	*x = DiffQuery{}
+	mi := &file_meta_proto_msgTypes[224]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiffQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiffQuery) ProtoMessage() {}
+
+func (x *DiffQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[224]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiffQuery.ProtoReflect.Descriptor instead.
+func (*DiffQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{224}
+}
+
+func (x *DiffQuery) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *DiffQuery) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *DiffQuery) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *DiffQuery) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *DiffQuery) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type DiffAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changes       []*Change              `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`     // after of the next page; empty: there is none
+	Pinned        string                 `protobuf:"bytes,3,opt,name=pinned,proto3" json:"pinned,omitempty"` // without to: the present as a moment, so that further pages are consistent
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiffAnswer) Reset() {
+	*x = DiffAnswer{}
+	mi := &file_meta_proto_msgTypes[225]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiffAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiffAnswer) ProtoMessage() {}
+
+func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[225]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiffAnswer.ProtoReflect.Descriptor instead.
+func (*DiffAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{225}
+}
+
+func (x *DiffAnswer) GetChanges() []*Change {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *DiffAnswer) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *DiffAnswer) GetPinned() string {
+	if x != nil {
+		return x.Pinned
+	}
+	return ""
+}
+
 var file_meta_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
@@ -16013,7 +18631,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vLockDefault\x12\x18\n" +
 	"\x04mode\x18\x01 \x01(\rB\x04\x88\xb5\x18\bR\x04mode\x12\x18\n" +
 	"\x04days\x18\x02 \x01(\rB\x04\x88\xb5\x18\bR\x04days\x12\x1a\n" +
-	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xe7\x03\n" +
+	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xea\x04\n" +
 	"\tBucketRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -16035,11 +18653,16 @@ const file_meta_proto_rawDesc = "" +
 	"\x06origin\x18\x14 \x01(\x04R\x06origin\x12#\n" +
 	"\robject_writer\x18\x1e \x01(\bR\fobjectWriter\x12\x16\n" +
 	"\x06shared\x18\x1f \x01(\bR\x06shared\x12\x1a\n" +
-	"\blocation\x18  \x01(\tR\blocation\"o\n" +
+	"\blocation\x18  \x01(\tR\blocation\x12\x1a\n" +
+	"\x06keep_s\x18( \x01(\rH\x00R\x05keepS\x88\x01\x01\x12\x1c\n" +
+	"\tsnapshots\x18) \x01(\rR\tsnapshots\x12\x14\n" +
+	"\x05alias\x18* \x01(\tR\x05alias\x12&\n" +
+	"\x02at\x18+ \x01(\v2\x16.minikv.meta.v1.MomentR\x02atB\t\n" +
+	"\a_keep_s\"o\n" +
 	"\tConfigRow\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12*\n" +
-	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\"\xda\x06\n" +
+	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\"\x80\a\n" +
 	"\tObjectRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\fR\aversion\x12!\n" +
 	"\fnull_version\x18\x02 \x01(\bR\vnullVersion\x12#\n" +
@@ -16072,7 +18695,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x06sealed\x18\x17 \x01(\v2\x13.minikv.meta.v1.RunR\x06sealed\x12\"\n" +
 	"\rlock_clock_ms\x18\x1e \x01(\x03R\vlockClockMs\x12\"\n" +
 	"\rlock_ahead_ms\x18\x1f \x01(\x03R\vlockAheadMs\x12\x16\n" +
-	"\x06staged\x18\x13 \x01(\bR\x06staged\"O\n" +
+	"\x06staged\x18\x13 \x01(\bR\x06staged\x12\x14\n" +
+	"\x05since\x18\x18 \x01(\fR\x05since\x12\x0e\n" +
+	"\x02by\x18\x19 \x01(\tR\x02by\"O\n" +
 	"\x06DueRow\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x1b\n" +
 	"\tbucket_id\x18\x02 \x01(\fR\bbucketId\x12\x10\n" +
@@ -16225,7 +18850,7 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"ChangedRow\x12\x14\n" +
 	"\x05rules\x18\x01 \x01(\x04R\x05rules\x12\x10\n" +
-	"\x03any\x18\x02 \x01(\x04R\x03any\"\xd3\x01\n" +
+	"\x03any\x18\x02 \x01(\x04R\x03any\"\xe6\x02\n" +
 	"\bUsageRow\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12!\n" +
@@ -16234,7 +18859,13 @@ const file_meta_proto_rawDesc = "" +
 	"quotaBytes\x12#\n" +
 	"\rquota_objects\x18\x05 \x01(\x04R\fquotaObjects\x12\x14\n" +
 	"\x05since\x18\x06 \x01(\fR\x05since\x12\x18\n" +
-	"\acounted\x18\a \x01(\tR\acounted\"\x8c\x01\n" +
+	"\acounted\x18\a \x01(\tR\acounted\x12%\n" +
+	"\x0esnapshot_bytes\x18\b \x01(\x04R\rsnapshotBytes\x12\x1b\n" +
+	"\tkept_rows\x18\t \x01(\x04R\bkeptRows\x12\x1d\n" +
+	"\n" +
+	"kept_bytes\x18\n" +
+	" \x01(\x04R\tkeptBytes\x12.\n" +
+	"\x13kept_metadata_bytes\x18\v \x01(\x04R\x11keptMetadataBytes\"\x8c\x01\n" +
 	"\aRingRow\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12.\n" +
 	"\x05slots\x18\x02 \x03(\v2\x18.minikv.meta.v1.RingSlotR\x05slots\x12\x1a\n" +
@@ -16308,7 +18939,7 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"started_ms\x18\x04 \x01(\x03R\tstartedMs\"'\n" +
 	"\x0fMissingCountRow\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\x04R\x05count\"\xe4\x03\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\"\xef\x04\n" +
 	"\n" +
 	"ClusterRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1d\n" +
@@ -16330,7 +18961,11 @@ const file_meta_proto_rawDesc = "" +
 	"\x04keep\x18\x0e \x01(\bR\x04keep\x12\x1f\n" +
 	"\vaccepted_ms\x18\x14 \x01(\x03R\n" +
 	"acceptedMs\x12#\n" +
-	"\rcreated_level\x18\x15 \x01(\rR\fcreatedLevel\"l\n" +
+	"\rcreated_level\x18\x15 \x01(\rR\fcreatedLevel\x12\x15\n" +
+	"\x06keep_s\x18\x1e \x01(\rR\x05keepS\x125\n" +
+	"\n" +
+	"keep_since\x18\x1f \x01(\v2\x16.minikv.meta.v1.MomentR\tkeepSince\x12;\n" +
+	"\rhistory_floor\x18  \x01(\v2\x16.minikv.meta.v1.MomentR\fhistoryFloor\"l\n" +
 	"\n" +
 	"SessionRow\x12#\n" +
 	"\rrenewed_epoch\x18\x01 \x01(\x04R\frenewedEpoch\x12\x16\n" +
@@ -16338,7 +18973,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xa0\x1d\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xc5!\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -16347,7 +18982,8 @@ const file_meta_proto_rawDesc = "" +
 	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\x12\x12\n" +
 	"\x04seed\x18\x06 \x01(\fR\x04seed\x12!\n" +
 	"\fiam_revision\x18\a \x01(\x04R\viamRevision\x127\n" +
-	"\x06caller\x18\b \x01(\v2\x19.minikv.meta.v1.CallerRefB\x04\x88\xb5\x18\bR\x06caller\x12@\n" +
+	"\x06caller\x18\b \x01(\v2\x19.minikv.meta.v1.CallerRefB\x04\x88\xb5\x18\bR\x06caller\x12\x14\n" +
+	"\x02by\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x02by\x12@\n" +
 	"\fopen_session\x18\x14 \x01(\v2\x1b.minikv.meta.v1.OpenSessionH\x00R\vopenSession\x12C\n" +
 	"\rrenew_session\x18\x15 \x01(\v2\x1c.minikv.meta.v1.RenewSessionH\x00R\frenewSession\x12F\n" +
 	"\x0ecreate_cluster\x18\x16 \x01(\v2\x1d.minikv.meta.v1.CreateClusterH\x00R\rcreateCluster\x12:\n" +
@@ -16410,7 +19046,14 @@ const file_meta_proto_rawDesc = "" +
 	"\fclaim_worker\x18x \x01(\v2\x1b.minikv.meta.v1.ClaimWorkerB\x04\x88\xb5\x18\vH\x00R\vclaimWorker\x12L\n" +
 	"\x0eadvance_worker\x18y \x01(\v2\x1d.minikv.meta.v1.AdvanceWorkerB\x04\x88\xb5\x18\vH\x00R\radvanceWorker\x12C\n" +
 	"\vmove_staged\x18z \x01(\v2\x1a.minikv.meta.v1.MoveStagedB\x04\x88\xb5\x18\vH\x00R\n" +
-	"moveStagedB\x04\n" +
+	"moveStaged\x12N\n" +
+	"\x0fset_soft_delete\x18\x96\x01 \x01(\v2\x1d.minikv.meta.v1.SetSoftDeleteB\x04\x88\xb5\x18\fH\x00R\rsetSoftDelete\x12G\n" +
+	"\ftrim_history\x18\x97\x01 \x01(\v2\x1b.minikv.meta.v1.TrimHistoryB\x04\x88\xb5\x18\fH\x00R\vtrimHistory\x12J\n" +
+	"\rpurge_history\x18\x98\x01 \x01(\v2\x1c.minikv.meta.v1.PurgeHistoryB\x04\x88\xb5\x18\fH\x00R\fpurgeHistory\x12G\n" +
+	"\fset_snapshot\x18\x99\x01 \x01(\v2\x1b.minikv.meta.v1.SetSnapshotB\x04\x88\xb5\x18\fH\x00R\vsetSnapshot\x12J\n" +
+	"\rstart_restore\x18\x9a\x01 \x01(\v2\x1c.minikv.meta.v1.StartRestoreB\x04\x88\xb5\x18\fH\x00R\fstartRestore\x12;\n" +
+	"\bput_back\x18\x9b\x01 \x01(\v2\x17.minikv.meta.v1.PutBackB\x04\x88\xb5\x18\fH\x00R\aputBack\x12V\n" +
+	"\x11interrupt_restore\x18\x9c\x01 \x01(\v2 .minikv.meta.v1.InterruptRestoreB\x04\x88\xb5\x18\fH\x00R\x10interruptRestoreB\x04\n" +
 	"\x02op\"[\n" +
 	"\tCallerRef\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\bR\x02id\x12\x1e\n" +
@@ -16486,11 +19129,12 @@ const file_meta_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\tB\x04\x88\xb5\x18\bR\aversion\x12.\n" +
 	"\x04lock\x18\x04 \x01(\v2\x14.minikv.meta.v1.LockB\x04\x88\xb5\x18\bR\x04lock\x12\x1c\n" +
 	"\x06bypass\x18\x05 \x01(\bB\x04\x88\xb5\x18\bR\x06bypass\"\r\n" +
-	"\vDropUnnamed\"Q\n" +
+	"\vDropUnnamed\"m\n" +
 	"\tBucketRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12 \n" +
-	"\brevision\x18\x03 \x01(\x04B\x04\x88\xb5\x18\x04R\brevision\"\xde\x01\n" +
+	"\brevision\x18\x03 \x01(\x04B\x04\x88\xb5\x18\x04R\brevision\x12\x1a\n" +
+	"\x05alias\x18\x04 \x01(\tB\x04\x88\xb5\x18\fR\x05alias\"\xde\x01\n" +
 	"\aWritten\x12%\n" +
 	"\x03run\x18\x01 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x122\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1a.minikv.meta.v1.ShardWriteR\x06shards\x12!\n" +
@@ -16522,13 +19166,14 @@ const file_meta_proto_rawDesc = "" +
 	"\x16_if_unmodified_since_s\"\x1d\n" +
 	"\vOpenSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\"\x0e\n" +
-	"\fRenewSession\"\xc9\x01\n" +
+	"\fRenewSession\"\xe6\x01\n" +
 	"\rCreateCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05fsync\x18\x02 \x01(\tR\x05fsync\x12+\n" +
 	"\x04pool\x18\x03 \x01(\v2\x17.minikv.meta.v1.PoolRowR\x04pool\x123\n" +
 	"\avolumes\x18\x04 \x03(\v2\x19.minikv.meta.v1.VolumeRowR\avolumes\x120\n" +
-	"\x06shards\x18\x05 \x03(\v2\x18.minikv.meta.v1.ShardRowR\x06shards\"\x8e\x01\n" +
+	"\x06shards\x18\x05 \x03(\v2\x18.minikv.meta.v1.ShardRowR\x06shards\x12\x1b\n" +
+	"\x06keep_s\x18\x06 \x01(\rB\x04\x88\xb5\x18\fR\x05keepS\"\x8e\x01\n" +
 	"\tTickEpoch\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x1f\n" +
 	"\vhorizon_lag\x18\x02 \x01(\x04R\n" +
@@ -16822,7 +19467,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05items\x18\x02 \x03(\v2\x18.minikv.meta.v1.MoveItemB\x04\x88\xb5\x18\vR\x05items\"c\n" +
 	"\bMoveItem\x12\x1e\n" +
 	"\aversion\x18\x01 \x01(\fB\x04\x88\xb5\x18\vR\aversion\x127\n" +
-	"\awritten\x18\x02 \x01(\v2\x17.minikv.meta.v1.WrittenB\x04\x88\xb5\x18\vR\awritten\"\x81\b\n" +
+	"\awritten\x18\x02 \x01(\v2\x17.minikv.meta.v1.WrittenB\x04\x88\xb5\x18\vR\awritten\"\xaf\t\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
@@ -16846,7 +19491,10 @@ const file_meta_proto_rawDesc = "" +
 	"\trebalance\x18  \x01(\v2\x1c.minikv.meta.v1.RebalanceRowH\x00R\trebalance\x12-\n" +
 	"\x04pool\x18! \x01(\v2\x17.minikv.meta.v1.PoolRowH\x00R\x04pool\x123\n" +
 	"\x06worker\x18x \x01(\v2\x19.minikv.meta.v1.WorkerRowH\x00R\x06worker\x122\n" +
-	"\x05moved\x18y \x01(\v2\x1a.minikv.meta.v1.MoveResultH\x00R\x05movedB\a\n" +
+	"\x05moved\x18y \x01(\v2\x1a.minikv.meta.v1.MoveResultH\x00R\x05moved\x127\n" +
+	"\atrimmed\x18\x96\x01 \x01(\v2\x1a.minikv.meta.v1.TrimResultH\x00R\atrimmed\x12:\n" +
+	"\bsnapshot\x18\x97\x01 \x01(\v2\x1b.minikv.meta.v1.SnapshotRowH\x00R\bsnapshot\x127\n" +
+	"\arestore\x18\x98\x01 \x01(\v2\x1a.minikv.meta.v1.RestoreRowH\x00R\arestoreB\a\n" +
 	"\x05value\"&\n" +
 	"\n" +
 	"MoveResult\x12\x18\n" +
@@ -16889,7 +19537,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2\x1d.minikv.meta.v1.BatchOpResultR\aresults\"?\n" +
 	"\rReleaseResult\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\rR\breleased\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\"\xe3\r\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\"\x8e\x10\n" +
 	"\x05Query\x12?\n" +
 	"\n" +
 	"get_bucket\x18\x01 \x01(\v2\x1e.minikv.meta.v1.GetBucketQueryH\x00R\tgetBucket\x12E\n" +
@@ -16929,12 +19577,17 @@ const file_meta_proto_rawDesc = "" +
 	"\x06staged\x18y \x01(\v2\x1b.minikv.meta.v1.StagedQueryH\x00R\x06staged\x128\n" +
 	"\ainlines\x18z \x01(\v2\x1c.minikv.meta.v1.InlinesQueryH\x00R\ainlines\x128\n" +
 	"\vget_objects\x18{ \x01(\v2\x15.minikv.meta.v1.BatchH\x00R\n" +
-	"getObjects\x12+\n" +
+	"getObjects\x129\n" +
+	"\ahistory\x18\x96\x01 \x01(\v2\x1c.minikv.meta.v1.HistoryQueryH\x00R\ahistory\x126\n" +
+	"\x06moment\x18\x97\x01 \x01(\v2\x1b.minikv.meta.v1.MomentQueryH\x00R\x06moment\x12F\n" +
+	"\frestore_plan\x18\x98\x01 \x01(\v2 .minikv.meta.v1.RestorePlanQueryH\x00R\vrestorePlan\x12<\n" +
+	"\brestores\x18\x99\x01 \x01(\v2\x1d.minikv.meta.v1.RestoresQueryH\x00R\brestores\x120\n" +
+	"\x04diff\x18\x9a\x01 \x01(\v2\x19.minikv.meta.v1.DiffQueryH\x00R\x04diff\x12+\n" +
 	"\x05asker\x18d \x01(\v2\x15.minikv.meta.v1.AskerR\x05askerB\x03\n" +
 	"\x01q\"P\n" +
 	"\x05Asker\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x121\n" +
-	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\xf3\r\n" +
+	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\xa3\x10\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x123\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRowH\x00R\x06bucket\x12F\n" +
@@ -16974,7 +19627,12 @@ const file_meta_proto_rawDesc = "" +
 	"\x06staged\x18y \x01(\v2\x1c.minikv.meta.v1.StagedAnswerH\x00R\x06staged\x129\n" +
 	"\ainlines\x18z \x01(\v2\x1d.minikv.meta.v1.InlinesAnswerH\x00R\ainlines\x12C\n" +
 	"\vget_objects\x18{ \x01(\v2 .minikv.meta.v1.GetObjectsAnswerH\x00R\n" +
-	"getObjects\x12\x14\n" +
+	"getObjects\x12:\n" +
+	"\ahistory\x18\x96\x01 \x01(\v2\x1d.minikv.meta.v1.HistoryAnswerH\x00R\ahistory\x127\n" +
+	"\x06moment\x18\x97\x01 \x01(\v2\x1c.minikv.meta.v1.MomentAnswerH\x00R\x06moment\x12G\n" +
+	"\frestore_plan\x18\x98\x01 \x01(\v2!.minikv.meta.v1.RestorePlanAnswerH\x00R\vrestorePlan\x12=\n" +
+	"\brestores\x18\x99\x01 \x01(\v2\x1e.minikv.meta.v1.RestoresAnswerH\x00R\brestores\x121\n" +
+	"\x04diff\x18\x9a\x01 \x01(\v2\x1a.minikv.meta.v1.DiffAnswerH\x00R\x04diff\x12\x14\n" +
 	"\x05stale\x18d \x01(\bR\x05staleB\x03\n" +
 	"\x01a\"$\n" +
 	"\x0eGetBucketQuery\x12\x12\n" +
@@ -17115,11 +19773,12 @@ const file_meta_proto_rawDesc = "" +
 	"\areverse\x18\b \x01(\bR\areverse\x12\x1f\n" +
 	"\vwant_inline\x18\t \x01(\bR\n" +
 	"wantInline\x12\x1b\n" +
-	"\twant_gone\x18\x14 \x01(\rR\bwantGone\"\xc3\x01\n" +
+	"\twant_gone\x18\x14 \x01(\rR\bwantGone\"\xdb\x01\n" +
 	"\x11ListObjectsAnswer\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x123\n" +
 	"\aentries\x18\x02 \x03(\v2\x19.minikv.meta.v1.ListEntryR\aentries\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12(\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x16\n" +
+	"\x06resume\x18\x04 \x01(\tR\x06resume\x12(\n" +
 	"\x04gone\x18\n" +
 	" \x01(\v2\x14.minikv.meta.v1.GoneR\x04gone\"8\n" +
 	"\x04Gone\x12\x12\n" +
@@ -17219,7 +19878,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vQueueAnswer\x124\n" +
 	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"\f\n" +
 	"\n" +
-	"StatsQuery\"\xd5\x03\n" +
+	"StatsQuery\"\xe1\x05\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +
@@ -17235,7 +19894,15 @@ const file_meta_proto_rawDesc = "" +
 	"\vnext_due_ms\x18\v \x01(\x03R\tnextDueMs\x12%\n" +
 	"\x0estaged_objects\x18\f \x01(\x04R\rstagedObjects\x12!\n" +
 	"\fstaged_bytes\x18\r \x01(\x04R\vstagedBytes\x123\n" +
-	"\afailing\x18\x0e \x03(\v2\x19.minikv.meta.v1.WorkerRowR\afailing\"j\n" +
+	"\afailing\x18\x0e \x03(\v2\x19.minikv.meta.v1.WorkerRowR\afailing\x12\x1b\n" +
+	"\tkept_rows\x18\x14 \x01(\x04R\bkeptRows\x12\x1d\n" +
+	"\n" +
+	"kept_bytes\x18\x15 \x01(\x04R\tkeptBytes\x12.\n" +
+	"\x13kept_metadata_bytes\x18\x16 \x01(\x04R\x11keptMetadataBytes\x12%\n" +
+	"\x0esnapshot_bytes\x18\x17 \x01(\x04R\rsnapshotBytes\x12#\n" +
+	"\rwritten_bytes\x18\x18 \x01(\x04R\fwrittenBytes\x124\n" +
+	"\x16written_metadata_bytes\x18\x19 \x01(\x04R\x14writtenMetadataBytes\x12\x1c\n" +
+	"\trestoring\x18\x1a \x01(\x04R\trestoring\"j\n" +
 	"\fMissingQuery\x120\n" +
 	"\x05after\x18\x01 \x01(\v2\x1a.minikv.meta.v1.MissingRowR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
@@ -17278,7 +19945,186 @@ const file_meta_proto_rawDesc = "" +
 	"\bWholeSum\x12\x10\n" +
 	"\x03row\x18\x01 \x01(\tR\x03row\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x124\n" +
-	"\bchecksum\x18\x03 \x01(\v2\x18.minikv.meta.v1.ChecksumR\bchecksum*9\n" +
+	"\bchecksum\x18\x03 \x01(\v2\x18.minikv.meta.v1.ChecksumR\bchecksum\"7\n" +
+	"\x06Moment\x12\x14\n" +
+	"\x05stamp\x18\x01 \x01(\fR\x05stamp\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"\x8b\x01\n" +
+	"\aPastRow\x12+\n" +
+	"\x03was\x18\x01 \x01(\v2\x19.minikv.meta.v1.ObjectRowR\x03was\x12\x0e\n" +
+	"\x02by\x18\x02 \x01(\tR\x02by\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12\x12\n" +
+	"\x04last\x18\x04 \x01(\bR\x04last\x12\x16\n" +
+	"\x06spared\x18\x05 \x01(\bR\x06spared\"+\n" +
+	"\tSharedRow\x12\x1e\n" +
+	"\n" +
+	"references\x18\x01 \x01(\x04R\n" +
+	"references\"\x97\x02\n" +
+	"\n" +
+	"HistoryRow\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
+	"\x05floor\x18\x02 \x01(\v2\x16.minikv.meta.v1.MomentR\x05floor\x12\x14\n" +
+	"\x05swept\x18\x03 \x01(\fR\x05swept\x12\x15\n" +
+	"\x06cut_ms\x18\x04 \x01(\x03R\x05cutMs\x123\n" +
+	"\adeleted\x18\x05 \x01(\v2\x19.minikv.meta.v1.BucketRowR\adeleted\x125\n" +
+	"\n" +
+	"deleted_at\x18\x06 \x01(\v2\x16.minikv.meta.v1.MomentR\tdeletedAt\x12.\n" +
+	"\x05quota\x18\a \x01(\v2\x18.minikv.meta.v1.UsageRowR\x05quota\"I\n" +
+	"\vSnapshotRow\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +
+	"\x02at\x18\x02 \x01(\v2\x16.minikv.meta.v1.MomentR\x02at\"\x87\x02\n" +
+	"\vRestoreSpec\x12\x1c\n" +
+	"\x06prefix\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06prefix\x12\x14\n" +
+	"\x02to\x18\x02 \x01(\fB\x04\x88\xb5\x18\fR\x02to\x12\x1a\n" +
+	"\x05until\x18\x03 \x01(\fB\x04\x88\xb5\x18\fR\x05until\x12#\n" +
+	"\n" +
+	"access_key\x18\x04 \x01(\tB\x04\x88\xb5\x18\fR\taccessKey\x12\x18\n" +
+	"\x04user\x18\x05 \x01(\tB\x04\x88\xb5\x18\fR\x04user\x12 \n" +
+	"\bundelete\x18\x06 \x01(\bB\x04\x88\xb5\x18\fR\bundelete\x12\x1e\n" +
+	"\apartial\x18\a \x01(\bB\x04\x88\xb5\x18\fR\apartial\x12'\n" +
+	"\fblock_public\x18\b \x01(\bB\x04\x88\xb5\x18\fR\vblockPublic\"\xa3\x02\n" +
+	"\rRestoreCounts\x12 \n" +
+	"\bexamined\x18\x01 \x01(\x04B\x04\x88\xb5\x18\fR\bexamined\x12\"\n" +
+	"\tundeleted\x18\x02 \x01(\x04B\x04\x88\xb5\x18\fR\tundeleted\x12 \n" +
+	"\breverted\x18\x03 \x01(\x04B\x04\x88\xb5\x18\fR\breverted\x12\x1e\n" +
+	"\adeleted\x18\x04 \x01(\x04B\x04\x88\xb5\x18\fR\adeleted\x12 \n" +
+	"\bversions\x18\x05 \x01(\x04B\x04\x88\xb5\x18\fR\bversions\x12\"\n" +
+	"\tconflicts\x18\x06 \x01(\x04B\x04\x88\xb5\x18\fR\tconflicts\x12\x1c\n" +
+	"\x06public\x18\a \x01(\x04B\x04\x88\xb5\x18\fR\x06public\x12&\n" +
+	"\vunencrypted\x18\b \x01(\x04B\x04\x88\xb5\x18\fR\vunencrypted\"\xfb\x02\n" +
+	"\n" +
+	"RestoreRow\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1b\n" +
+	"\tbucket_id\x18\x02 \x01(\fR\bbucketId\x12\x16\n" +
+	"\x06bucket\x18\x03 \x01(\tR\x06bucket\x12/\n" +
+	"\x04spec\x18\x04 \x01(\v2\x1b.minikv.meta.v1.RestoreSpecR\x04spec\x12\x16\n" +
+	"\x06cursor\x18\x05 \x01(\tR\x06cursor\x125\n" +
+	"\x06counts\x18\x06 \x01(\v2\x1d.minikv.meta.v1.RestoreCountsR\x06counts\x12\x1c\n" +
+	"\tconflicts\x18\a \x03(\tR\tconflicts\x12\x1d\n" +
+	"\n" +
+	"started_ms\x18\b \x01(\x03R\tstartedMs\x12\x19\n" +
+	"\bended_ms\x18\t \x01(\x03R\aendedMs\x12\x14\n" +
+	"\x05error\x18\n" +
+	" \x01(\tR\x05error\x12\x1a\n" +
+	"\bcanceled\x18\v \x01(\bR\bcanceled\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\f \x01(\bR\n" +
+	"incomplete\"Z\n" +
+	"\rSetSoftDelete\x12\x1c\n" +
+	"\x06bucket\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06bucket\x12 \n" +
+	"\x06keep_s\x18\x02 \x01(\rB\x04\x88\xb5\x18\fH\x00R\x05keepS\x88\x01\x01B\t\n" +
+	"\a_keep_s\"\xb8\x01\n" +
+	"\vTrimHistory\x12!\n" +
+	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\fR\bbucketId\x12!\n" +
+	"\tbefore_ms\x18\x02 \x01(\x03B\x04\x88\xb5\x18\fR\bbeforeMs\x12\x1a\n" +
+	"\x05limit\x18\x03 \x01(\rB\x04\x88\xb5\x18\fR\x05limit\x12\x1a\n" +
+	"\x05bytes\x18\x04 \x01(\x04B\x04\x88\xb5\x18\fR\x05bytes\x12+\n" +
+	"\x0emetadata_bytes\x18\x05 \x01(\x04B\x04\x88\xb5\x18\fR\rmetadataBytes\"q\n" +
+	"\n" +
+	"TrimResult\x12\x12\n" +
+	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12%\n" +
+	"\x0emetadata_bytes\x18\x03 \x01(\x04R\rmetadataBytes\x12\x12\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"O\n" +
+	"\fPurgeHistory\x12!\n" +
+	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\fR\bbucketId\x12\x1c\n" +
+	"\x06bucket\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\x06bucket\"\x81\x01\n" +
+	"\vSetSnapshot\x12\x1c\n" +
+	"\x06bucket\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06bucket\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\x04name\x12\x1c\n" +
+	"\x06moment\x18\x03 \x01(\tB\x04\x88\xb5\x18\fR\x06moment\x12\x1c\n" +
+	"\x06remove\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\x06remove\"\x86\x01\n" +
+	"\fStartRestore\x12\x1c\n" +
+	"\x06bucket\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06bucket\x12!\n" +
+	"\tbucket_id\x18\x02 \x01(\fB\x04\x88\xb5\x18\fR\bbucketId\x125\n" +
+	"\x04spec\x18\x03 \x01(\v2\x1b.minikv.meta.v1.RestoreSpecB\x04\x88\xb5\x18\fR\x04spec\"\xda\x02\n" +
+	"\aPutBack\x12\x16\n" +
+	"\x03job\x18\x01 \x01(\fB\x04\x88\xb5\x18\fR\x03job\x12\x1a\n" +
+	"\x05after\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\x05after\x12\x18\n" +
+	"\x04seen\x18\x03 \x01(\fB\x04\x88\xb5\x18\fR\x04seen\x127\n" +
+	"\x05items\x18\x04 \x03(\v2\x1b.minikv.meta.v1.PutBackItemB\x04\x88\xb5\x18\fR\x05items\x12\x1c\n" +
+	"\x06cursor\x18\x05 \x01(\tB\x04\x88\xb5\x18\fR\x06cursor\x12$\n" +
+	"\n" +
+	"unfinished\x18\x06 \x01(\bB\x04\x88\xb5\x18\fR\n" +
+	"unfinished\x12\x18\n" +
+	"\x04done\x18\a \x01(\bB\x04\x88\xb5\x18\fR\x04done\x12 \n" +
+	"\bexamined\x18\b \x01(\x04B\x04\x88\xb5\x18\fR\bexamined\x12\"\n" +
+	"\tconflicts\x18\t \x03(\tB\x04\x88\xb5\x18\fR\tconflicts\x12$\n" +
+	"\n" +
+	"incomplete\x18\n" +
+	" \x01(\bB\x04\x88\xb5\x18\fR\n" +
+	"incomplete\"\x83\x01\n" +
+	"\vPutBackItem\x12\x16\n" +
+	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x03key\x12\x1c\n" +
+	"\x06object\x18\x02 \x01(\fB\x04\x88\xb5\x18\fR\x06object\x12\x1c\n" +
+	"\x06delete\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\x06delete\x12 \n" +
+	"\bversions\x18\x04 \x03(\fB\x04\x88\xb5\x18\fR\bversions\"^\n" +
+	"\x10InterruptRestore\x12\x16\n" +
+	"\x03job\x18\x01 \x01(\fB\x04\x88\xb5\x18\fR\x03job\x12\x1a\n" +
+	"\x05error\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\x05error\x12\x16\n" +
+	"\x03end\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\x03end\"Z\n" +
+	"\fHistoryQuery\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x1b\n" +
+	"\tkept_only\x18\x02 \x01(\bR\bkeptOnly\x12\x15\n" +
+	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\"_\n" +
+	"\rHistoryAnswer\x12\x15\n" +
+	"\x06keep_s\x18\x01 \x01(\rR\x05keepS\x127\n" +
+	"\abuckets\x18\x02 \x03(\v2\x1d.minikv.meta.v1.BucketHistoryR\abuckets\"\xd5\x02\n" +
+	"\rBucketHistory\x121\n" +
+	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x12\x15\n" +
+	"\x06keep_s\x18\x02 \x01(\rR\x05keepS\x12,\n" +
+	"\x05floor\x18\x03 \x01(\v2\x16.minikv.meta.v1.MomentR\x05floor\x12,\n" +
+	"\x04kept\x18\x04 \x01(\v2\x18.minikv.meta.v1.UsageRowR\x04kept\x12\x1b\n" +
+	"\toldest_ms\x18\x05 \x01(\x03R\boldestMs\x12\x10\n" +
+	"\x03due\x18\x06 \x01(\bR\x03due\x12\x1d\n" +
+	"\n" +
+	"deleted_ms\x18\a \x01(\x03R\tdeletedMs\x12\x15\n" +
+	"\x06cut_ms\x18\b \x01(\x03R\x05cutMs\x129\n" +
+	"\tsnapshots\x18\t \x03(\v2\x1b.minikv.meta.v1.SnapshotRowR\tsnapshots\"=\n" +
+	"\vMomentQuery\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
+	"\x06moment\x18\x02 \x01(\tR\x06moment\"\xa0\x02\n" +
+	"\fMomentAnswer\x121\n" +
+	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x12&\n" +
+	"\x02at\x18\x02 \x01(\v2\x16.minikv.meta.v1.MomentR\x02at\x12\x19\n" +
+	"\bnot_kept\x18\x03 \x01(\tR\anotKept\x12\x1a\n" +
+	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x12\x18\n" +
+	"\adeleted\x18\x05 \x01(\bR\adeleted\x12\x1a\n" +
+	"\bsnapshot\x18\x06 \x01(\bR\bsnapshot\x12\x10\n" +
+	"\x03off\x18\a \x01(\bR\x03off\x126\n" +
+	"\tdocuments\x18\b \x03(\v2\x18.minikv.meta.v1.DocumentR\tdocuments\"\xa0\x01\n" +
+	"\x10RestorePlanQuery\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\fR\x03job\x12\x16\n" +
+	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x1b\n" +
+	"\tbucket_id\x18\x03 \x01(\fR\bbucketId\x12/\n" +
+	"\x04spec\x18\x04 \x01(\v2\x1b.minikv.meta.v1.RestoreSpecR\x04spec\x12\x14\n" +
+	"\x05after\x18\x05 \x01(\tR\x05after\"\xc9\x01\n" +
+	"\x11RestorePlanAnswer\x12+\n" +
+	"\x04step\x18\x01 \x01(\v2\x17.minikv.meta.v1.PutBackR\x04step\x125\n" +
+	"\x06counts\x18\x02 \x01(\v2\x1d.minikv.meta.v1.RestoreCountsR\x06counts\x120\n" +
+	"\achanges\x18\x03 \x03(\v2\x16.minikv.meta.v1.ChangeR\achanges\x12\x1e\n" +
+	"\n" +
+	"impossible\x18\x04 \x01(\tR\n" +
+	"impossible\"k\n" +
+	"\x06Change\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x17\n" +
+	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\x12\x0e\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\"\x0f\n" +
+	"\rRestoresQuery\"@\n" +
+	"\x0eRestoresAnswer\x12.\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x1a.minikv.meta.v1.RestoreRowR\x04jobs\"u\n" +
+	"\tDiffQuery\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x04 \x01(\tR\x02to\x12\x14\n" +
+	"\x05after\x18\x05 \x01(\tR\x05after\"j\n" +
+	"\n" +
+	"DiffAnswer\x120\n" +
+	"\achanges\x18\x01 \x03(\v2\x16.minikv.meta.v1.ChangeR\achanges\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12\x16\n" +
+	"\x06pinned\x18\x03 \x01(\tR\x06pinned*9\n" +
 	"\n" +
 	"Versioning\x12\x0f\n" +
 	"\vUNVERSIONED\x10\x00\x12\v\n" +
@@ -17301,7 +20147,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 197)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 226)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(*CounterRange)(nil),              // 1: minikv.meta.v1.CounterRange
@@ -17501,7 +20347,36 @@ var file_meta_proto_goTypes = []any{
 	(*AuditAnswer)(nil),               // 195: minikv.meta.v1.AuditAnswer
 	(*Dangling)(nil),                  // 196: minikv.meta.v1.Dangling
 	(*WholeSum)(nil),                  // 197: minikv.meta.v1.WholeSum
-	(*descriptorpb.FieldOptions)(nil), // 198: google.protobuf.FieldOptions
+	(*Moment)(nil),                    // 198: minikv.meta.v1.Moment
+	(*PastRow)(nil),                   // 199: minikv.meta.v1.PastRow
+	(*SharedRow)(nil),                 // 200: minikv.meta.v1.SharedRow
+	(*HistoryRow)(nil),                // 201: minikv.meta.v1.HistoryRow
+	(*SnapshotRow)(nil),               // 202: minikv.meta.v1.SnapshotRow
+	(*RestoreSpec)(nil),               // 203: minikv.meta.v1.RestoreSpec
+	(*RestoreCounts)(nil),             // 204: minikv.meta.v1.RestoreCounts
+	(*RestoreRow)(nil),                // 205: minikv.meta.v1.RestoreRow
+	(*SetSoftDelete)(nil),             // 206: minikv.meta.v1.SetSoftDelete
+	(*TrimHistory)(nil),               // 207: minikv.meta.v1.TrimHistory
+	(*TrimResult)(nil),                // 208: minikv.meta.v1.TrimResult
+	(*PurgeHistory)(nil),              // 209: minikv.meta.v1.PurgeHistory
+	(*SetSnapshot)(nil),               // 210: minikv.meta.v1.SetSnapshot
+	(*StartRestore)(nil),              // 211: minikv.meta.v1.StartRestore
+	(*PutBack)(nil),                   // 212: minikv.meta.v1.PutBack
+	(*PutBackItem)(nil),               // 213: minikv.meta.v1.PutBackItem
+	(*InterruptRestore)(nil),          // 214: minikv.meta.v1.InterruptRestore
+	(*HistoryQuery)(nil),              // 215: minikv.meta.v1.HistoryQuery
+	(*HistoryAnswer)(nil),             // 216: minikv.meta.v1.HistoryAnswer
+	(*BucketHistory)(nil),             // 217: minikv.meta.v1.BucketHistory
+	(*MomentQuery)(nil),               // 218: minikv.meta.v1.MomentQuery
+	(*MomentAnswer)(nil),              // 219: minikv.meta.v1.MomentAnswer
+	(*RestorePlanQuery)(nil),          // 220: minikv.meta.v1.RestorePlanQuery
+	(*RestorePlanAnswer)(nil),         // 221: minikv.meta.v1.RestorePlanAnswer
+	(*Change)(nil),                    // 222: minikv.meta.v1.Change
+	(*RestoresQuery)(nil),             // 223: minikv.meta.v1.RestoresQuery
+	(*RestoresAnswer)(nil),            // 224: minikv.meta.v1.RestoresAnswer
+	(*DiffQuery)(nil),                 // 225: minikv.meta.v1.DiffQuery
+	(*DiffAnswer)(nil),                // 226: minikv.meta.v1.DiffAnswer
+	(*descriptorpb.FieldOptions)(nil), // 227: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	1,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
@@ -17512,346 +20387,393 @@ var file_meta_proto_depIdxs = []int32{
 	10,  // 5: minikv.meta.v1.Acl.grants:type_name -> minikv.meta.v1.Grant
 	0,   // 6: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
 	12,  // 7: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
-	6,   // 8: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
-	7,   // 9: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
-	8,   // 10: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 11: minikv.meta.v1.ObjectRow.tags:type_name -> minikv.meta.v1.Pair
-	2,   // 12: minikv.meta.v1.ObjectRow.run:type_name -> minikv.meta.v1.Run
-	9,   // 13: minikv.meta.v1.ObjectRow.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 14: minikv.meta.v1.ObjectRow.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 15: minikv.meta.v1.ObjectRow.seal:type_name -> minikv.meta.v1.Seal
-	2,   // 16: minikv.meta.v1.ObjectRow.sealed:type_name -> minikv.meta.v1.Run
-	18,  // 17: minikv.meta.v1.WalkRow.walk:type_name -> minikv.meta.v1.Walk
-	19,  // 18: minikv.meta.v1.WalkRow.run:type_name -> minikv.meta.v1.Expired
-	19,  // 19: minikv.meta.v1.WalkRow.all:type_name -> minikv.meta.v1.Expired
-	15,  // 20: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
-	3,   // 21: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
-	2,   // 22: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	8,   // 23: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 24: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 25: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 26: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 27: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
-	27,  // 28: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
-	7,   // 29: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
-	4,   // 30: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
-	123, // 31: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
-	6,   // 32: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
-	6,   // 33: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
-	31,  // 34: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
-	6,   // 35: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
-	36,  // 36: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
-	2,   // 37: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	2,   // 38: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	49,  // 39: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
-	50,  // 40: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	71,  // 41: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	72,  // 42: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	73,  // 43: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	74,  // 44: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	76,  // 45: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	79,  // 46: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	81,  // 47: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	83,  // 48: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	86,  // 49: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	89,  // 50: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	91,  // 51: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	93,  // 52: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	94,  // 53: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	96,  // 54: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	97,  // 55: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	98,  // 56: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	101, // 57: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	102, // 58: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	103, // 59: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	105, // 60: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	78,  // 61: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	88,  // 62: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	90,  // 63: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
-	51,  // 64: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
-	56,  // 65: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
-	57,  // 66: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
-	58,  // 67: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
-	59,  // 68: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
-	52,  // 69: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
-	60,  // 70: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
-	62,  // 71: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
-	63,  // 72: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
-	64,  // 73: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
-	65,  // 74: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	54,  // 75: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	106, // 76: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	107, // 77: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	108, // 78: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	109, // 79: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	110, // 80: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	111, // 81: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	113, // 82: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	114, // 83: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	115, // 84: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	112, // 85: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	116, // 86: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	104, // 87: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	75,  // 88: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	117, // 89: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	118, // 90: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	119, // 91: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	30,  // 92: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	32,  // 93: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	55,  // 94: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	53,  // 95: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	36,  // 96: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	66,  // 97: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	66,  // 98: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 99: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	66,  // 100: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	61,  // 101: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	18,  // 102: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	66,  // 103: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 104: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	66,  // 105: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 106: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	2,   // 107: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	68,  // 108: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	21,  // 109: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	69,  // 110: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	42,  // 111: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	43,  // 112: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	40,  // 113: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	77,  // 114: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	6,   // 115: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	66,  // 116: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	6,   // 117: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	66,  // 118: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 119: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	8,   // 120: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 121: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 122: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 123: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 124: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	66,  // 125: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 126: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	80,  // 127: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	67,  // 128: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	82,  // 129: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	66,  // 130: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	84,  // 131: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	70,  // 132: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	66,  // 133: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 134: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	85,  // 135: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	66,  // 136: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 137: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	8,   // 138: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 139: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	7,   // 140: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 141: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 142: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 143: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	67,  // 144: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	70,  // 145: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	66,  // 146: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 147: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	87,  // 148: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	66,  // 149: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	6,   // 150: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	66,  // 151: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 152: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	9,   // 153: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	66,  // 154: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	8,   // 155: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 156: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 157: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 158: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 159: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	27,  // 160: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	66,  // 161: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	92,  // 162: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	7,   // 163: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	67,  // 164: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	92,  // 165: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	85,  // 166: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	7,   // 167: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	67,  // 168: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	7,   // 169: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	92,  // 170: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	95,  // 171: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	70,  // 172: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	7,   // 173: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	82,  // 174: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	92,  // 175: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	66,  // 176: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	99,  // 177: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	70,  // 178: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	100, // 179: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	87,  // 180: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	80,  // 181: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	67,  // 182: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	41,  // 183: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	41,  // 184: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	118, // 185: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	120, // 186: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	67,  // 187: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	13,  // 188: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	123, // 189: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	125, // 190: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	26,  // 191: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	127, // 192: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	128, // 193: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	33,  // 194: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	35,  // 195: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	34,  // 196: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	46,  // 197: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	43,  // 198: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	40,  // 199: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	44,  // 200: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	42,  // 201: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	24,  // 202: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	122, // 203: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	7,   // 204: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 205: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	5,   // 206: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	124, // 207: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 208: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 209: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	123, // 210: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	126, // 211: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	132, // 212: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	146, // 213: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	148, // 214: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	161, // 215: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	168, // 216: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	170, // 217: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	172, // 218: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	175, // 219: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	177, // 220: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	180, // 221: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	182, // 222: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	185, // 223: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	187, // 224: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	191, // 225: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	189, // 226: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	194, // 227: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	150, // 228: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	133, // 229: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	135, // 230: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	137, // 231: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	142, // 232: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	139, // 233: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	165, // 234: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	144, // 235: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	156, // 236: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	158, // 237: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	151, // 238: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	98,  // 239: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	130, // 240: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	50,  // 241: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	13,  // 242: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	147, // 243: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	149, // 244: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	162, // 245: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	169, // 246: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	171, // 247: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	173, // 248: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	176, // 249: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	179, // 250: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	181, // 251: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	184, // 252: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	186, // 253: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	188, // 254: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	193, // 255: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	190, // 256: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	195, // 257: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	21,  // 258: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	134, // 259: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	136, // 260: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	138, // 261: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	143, // 262: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	140, // 263: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	166, // 264: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	145, // 265: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	157, // 266: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	159, // 267: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	152, // 268: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	154, // 269: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	13,  // 270: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	77,  // 271: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	32,  // 272: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	30,  // 273: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 274: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 275: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 276: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 277: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	32,  // 278: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	141, // 279: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	34,  // 280: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	13,  // 281: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	34,  // 282: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	35,  // 283: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	32,  // 284: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	37,  // 285: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	13,  // 286: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	13,  // 287: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	15,  // 288: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	28,  // 289: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	21,  // 290: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	153, // 291: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	21,  // 292: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	2,   // 293: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	13,  // 294: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	155, // 295: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	121, // 296: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	15,  // 297: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	21,  // 298: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	24,  // 299: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	160, // 300: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	21,  // 301: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	13,  // 302: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	164, // 303: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	163, // 304: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	21,  // 305: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	13,  // 306: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	167, // 307: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	163, // 308: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	15,  // 309: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	13,  // 310: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	26,  // 311: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	29,  // 312: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	13,  // 313: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	26,  // 314: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 315: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	13,  // 316: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	174, // 317: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	26,  // 318: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	25,  // 319: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	28,  // 320: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	1,   // 321: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	178, // 322: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	46,  // 323: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	42,  // 324: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	40,  // 325: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	43,  // 326: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	44,  // 327: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	39,  // 328: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	183, // 329: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	17,  // 330: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	24,  // 331: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	41,  // 332: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	41,  // 333: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	41,  // 334: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	2,   // 335: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	192, // 336: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	196, // 337: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	197, // 338: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	2,   // 339: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	7,   // 340: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	198, // 341: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	198, // 342: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	343, // [343:343] is the sub-list for method output_type
-	343, // [343:343] is the sub-list for method input_type
-	343, // [343:343] is the sub-list for extension type_name
-	341, // [341:343] is the sub-list for extension extendee
-	0,   // [0:341] is the sub-list for field type_name
+	198, // 8: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
+	6,   // 9: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
+	7,   // 10: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
+	8,   // 11: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 12: minikv.meta.v1.ObjectRow.tags:type_name -> minikv.meta.v1.Pair
+	2,   // 13: minikv.meta.v1.ObjectRow.run:type_name -> minikv.meta.v1.Run
+	9,   // 14: minikv.meta.v1.ObjectRow.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 15: minikv.meta.v1.ObjectRow.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 16: minikv.meta.v1.ObjectRow.seal:type_name -> minikv.meta.v1.Seal
+	2,   // 17: minikv.meta.v1.ObjectRow.sealed:type_name -> minikv.meta.v1.Run
+	18,  // 18: minikv.meta.v1.WalkRow.walk:type_name -> minikv.meta.v1.Walk
+	19,  // 19: minikv.meta.v1.WalkRow.run:type_name -> minikv.meta.v1.Expired
+	19,  // 20: minikv.meta.v1.WalkRow.all:type_name -> minikv.meta.v1.Expired
+	15,  // 21: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
+	3,   // 22: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
+	2,   // 23: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
+	8,   // 24: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 25: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
+	9,   // 26: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 27: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 28: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
+	27,  // 29: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
+	7,   // 30: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
+	4,   // 31: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
+	123, // 32: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
+	6,   // 33: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
+	6,   // 34: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
+	31,  // 35: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
+	6,   // 36: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
+	36,  // 37: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
+	2,   // 38: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
+	2,   // 39: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
+	198, // 40: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
+	198, // 41: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
+	49,  // 42: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
+	50,  // 43: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
+	71,  // 44: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	72,  // 45: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	73,  // 46: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	74,  // 47: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	76,  // 48: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	79,  // 49: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	81,  // 50: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	83,  // 51: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	86,  // 52: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	89,  // 53: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	91,  // 54: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	93,  // 55: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	94,  // 56: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	96,  // 57: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	97,  // 58: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	98,  // 59: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	101, // 60: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	102, // 61: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	103, // 62: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	105, // 63: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	78,  // 64: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	88,  // 65: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	90,  // 66: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	51,  // 67: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
+	56,  // 68: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
+	57,  // 69: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
+	58,  // 70: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
+	59,  // 71: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
+	52,  // 72: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
+	60,  // 73: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
+	62,  // 74: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
+	63,  // 75: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
+	64,  // 76: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
+	65,  // 77: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
+	54,  // 78: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	106, // 79: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	107, // 80: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	108, // 81: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	109, // 82: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	110, // 83: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	111, // 84: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	113, // 85: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	114, // 86: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	115, // 87: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	112, // 88: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	116, // 89: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	104, // 90: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	75,  // 91: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	117, // 92: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	118, // 93: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	119, // 94: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	206, // 95: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	207, // 96: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	209, // 97: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	210, // 98: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	211, // 99: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	212, // 100: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	214, // 101: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	30,  // 102: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	32,  // 103: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	55,  // 104: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	53,  // 105: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	36,  // 106: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	66,  // 107: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	66,  // 108: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 109: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	66,  // 110: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	61,  // 111: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	18,  // 112: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	66,  // 113: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 114: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	66,  // 115: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 116: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	2,   // 117: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	68,  // 118: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	21,  // 119: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	69,  // 120: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	42,  // 121: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	43,  // 122: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	40,  // 123: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	77,  // 124: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	6,   // 125: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	66,  // 126: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	6,   // 127: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	66,  // 128: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,   // 129: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	8,   // 130: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 131: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	9,   // 132: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 133: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 134: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	66,  // 135: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 136: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	80,  // 137: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	67,  // 138: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	82,  // 139: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	66,  // 140: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	84,  // 141: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	70,  // 142: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	66,  // 143: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 144: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	85,  // 145: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	66,  // 146: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 147: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	8,   // 148: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 149: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	7,   // 150: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 151: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 152: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 153: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	67,  // 154: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	70,  // 155: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	66,  // 156: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 157: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	87,  // 158: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	66,  // 159: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	6,   // 160: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	66,  // 161: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 162: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	9,   // 163: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	66,  // 164: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	8,   // 165: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 166: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	9,   // 167: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 168: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 169: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	27,  // 170: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	66,  // 171: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	92,  // 172: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	7,   // 173: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	67,  // 174: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	92,  // 175: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	85,  // 176: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	7,   // 177: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	67,  // 178: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	7,   // 179: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	92,  // 180: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	95,  // 181: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	70,  // 182: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	7,   // 183: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	82,  // 184: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	92,  // 185: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	66,  // 186: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	99,  // 187: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	70,  // 188: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	100, // 189: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	87,  // 190: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	80,  // 191: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	67,  // 192: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	41,  // 193: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	41,  // 194: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	118, // 195: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	120, // 196: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	67,  // 197: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	13,  // 198: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	123, // 199: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	125, // 200: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	26,  // 201: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	127, // 202: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	128, // 203: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	33,  // 204: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	35,  // 205: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	34,  // 206: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	46,  // 207: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	43,  // 208: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	40,  // 209: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	44,  // 210: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	42,  // 211: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	24,  // 212: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	122, // 213: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	208, // 214: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	202, // 215: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	205, // 216: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	7,   // 217: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 218: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	5,   // 219: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	124, // 220: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 221: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 222: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	123, // 223: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	126, // 224: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	132, // 225: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	146, // 226: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	148, // 227: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	161, // 228: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	168, // 229: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	170, // 230: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	172, // 231: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	175, // 232: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	177, // 233: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	180, // 234: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	182, // 235: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	185, // 236: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	187, // 237: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	191, // 238: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	189, // 239: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	194, // 240: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	150, // 241: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	133, // 242: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	135, // 243: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	137, // 244: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	142, // 245: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	139, // 246: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	165, // 247: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	144, // 248: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	156, // 249: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	158, // 250: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	151, // 251: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	98,  // 252: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	215, // 253: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	218, // 254: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	220, // 255: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	223, // 256: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	225, // 257: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	130, // 258: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	50,  // 259: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	13,  // 260: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	147, // 261: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	149, // 262: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	162, // 263: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	169, // 264: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	171, // 265: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	173, // 266: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	176, // 267: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	179, // 268: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	181, // 269: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	184, // 270: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	186, // 271: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	188, // 272: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	193, // 273: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	190, // 274: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	195, // 275: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	21,  // 276: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	134, // 277: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	136, // 278: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	138, // 279: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	143, // 280: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	140, // 281: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	166, // 282: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	145, // 283: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	157, // 284: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	159, // 285: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	152, // 286: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	154, // 287: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	216, // 288: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	219, // 289: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	221, // 290: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	224, // 291: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	226, // 292: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	13,  // 293: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	77,  // 294: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	32,  // 295: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	30,  // 296: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 297: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 298: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 299: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 300: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	32,  // 301: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	141, // 302: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	34,  // 303: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	13,  // 304: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	34,  // 305: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	35,  // 306: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	32,  // 307: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	37,  // 308: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	13,  // 309: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	13,  // 310: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	15,  // 311: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	28,  // 312: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	21,  // 313: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	153, // 314: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	21,  // 315: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	2,   // 316: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	13,  // 317: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	155, // 318: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	121, // 319: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	15,  // 320: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	21,  // 321: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	24,  // 322: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	160, // 323: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	21,  // 324: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	13,  // 325: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	164, // 326: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	163, // 327: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	21,  // 328: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	13,  // 329: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	167, // 330: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	163, // 331: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	15,  // 332: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	13,  // 333: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	26,  // 334: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	29,  // 335: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	13,  // 336: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	26,  // 337: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 338: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	13,  // 339: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	174, // 340: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	26,  // 341: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	25,  // 342: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	28,  // 343: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	1,   // 344: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	178, // 345: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	46,  // 346: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	42,  // 347: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	40,  // 348: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	43,  // 349: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	44,  // 350: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	39,  // 351: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	183, // 352: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	17,  // 353: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	24,  // 354: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	41,  // 355: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	41,  // 356: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	41,  // 357: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	2,   // 358: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	192, // 359: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	196, // 360: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	197, // 361: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	2,   // 362: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	7,   // 363: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	15,  // 364: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	198, // 365: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	13,  // 366: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	198, // 367: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	34,  // 368: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	198, // 369: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	203, // 370: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	204, // 371: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	203, // 372: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	213, // 373: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	217, // 374: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	13,  // 375: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	198, // 376: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	34,  // 377: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	202, // 378: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	13,  // 379: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	198, // 380: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	77,  // 381: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	203, // 382: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	212, // 383: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	204, // 384: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	222, // 385: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	205, // 386: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	222, // 387: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	227, // 388: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	227, // 389: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	390, // [390:390] is the sub-list for method output_type
+	390, // [390:390] is the sub-list for method input_type
+	390, // [390:390] is the sub-list for extension type_name
+	388, // [388:390] is the sub-list for extension extendee
+	0,   // [0:388] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -17859,6 +20781,7 @@ func file_meta_proto_init() {
 	if File_meta_proto != nil {
 		return
 	}
+	file_meta_proto_msgTypes[12].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[25].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[42].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[48].OneofWrappers = []any{
@@ -17913,6 +20836,13 @@ func file_meta_proto_init() {
 		(*Command_ClaimWorker)(nil),
 		(*Command_AdvanceWorker)(nil),
 		(*Command_MoveStaged)(nil),
+		(*Command_SetSoftDelete)(nil),
+		(*Command_TrimHistory)(nil),
+		(*Command_PurgeHistory)(nil),
+		(*Command_SetSnapshot)(nil),
+		(*Command_StartRestore)(nil),
+		(*Command_PutBack)(nil),
+		(*Command_InterruptRestore)(nil),
 	}
 	file_meta_proto_msgTypes[69].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[95].OneofWrappers = []any{}
@@ -17942,6 +20872,9 @@ func file_meta_proto_init() {
 		(*Result_Pool)(nil),
 		(*Result_Worker)(nil),
 		(*Result_Moved)(nil),
+		(*Result_Trimmed)(nil),
+		(*Result_Snapshot)(nil),
+		(*Result_Restore)(nil),
 	}
 	file_meta_proto_msgTypes[128].OneofWrappers = []any{
 		(*Query_GetBucket)(nil),
@@ -17972,6 +20905,11 @@ func file_meta_proto_init() {
 		(*Query_Staged)(nil),
 		(*Query_Inlines)(nil),
 		(*Query_GetObjects)(nil),
+		(*Query_History)(nil),
+		(*Query_Moment)(nil),
+		(*Query_RestorePlan)(nil),
+		(*Query_Restores)(nil),
+		(*Query_Diff)(nil),
 	}
 	file_meta_proto_msgTypes[130].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
@@ -18002,15 +20940,21 @@ func file_meta_proto_init() {
 		(*Answer_Staged)(nil),
 		(*Answer_Inlines)(nil),
 		(*Answer_GetObjects)(nil),
+		(*Answer_History)(nil),
+		(*Answer_Moment)(nil),
+		(*Answer_RestorePlan)(nil),
+		(*Answer_Restores)(nil),
+		(*Answer_Diff)(nil),
 	}
 	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[205].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   197,
+			NumMessages:   226,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -25,6 +25,9 @@ func (s *Survey) inCommand(x *Command) {
 		s.needs(8)
 		s.inCallerRef(x.Caller)
 	}
+	if len(x.By) > 0 {
+		s.needs(12)
+	}
 	switch o := x.Op.(type) {
 	case *Command_OpenSession:
 		s.inOpenSession(o.OpenSession)
@@ -150,6 +153,27 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_MoveStaged:
 		s.needs(11)
 		s.inMoveStaged(o.MoveStaged)
+	case *Command_SetSoftDelete:
+		s.needs(12)
+		s.inSetSoftDelete(o.SetSoftDelete)
+	case *Command_TrimHistory:
+		s.needs(12)
+		s.inTrimHistory(o.TrimHistory)
+	case *Command_PurgeHistory:
+		s.needs(12)
+		s.inPurgeHistory(o.PurgeHistory)
+	case *Command_SetSnapshot:
+		s.needs(12)
+		s.inSetSnapshot(o.SetSnapshot)
+	case *Command_StartRestore:
+		s.needs(12)
+		s.inStartRestore(o.StartRestore)
+	case *Command_PutBack:
+		s.needs(12)
+		s.inPutBack(o.PutBack)
+	case *Command_InterruptRestore:
+		s.needs(12)
+		s.inInterruptRestore(o.InterruptRestore)
 	}
 }
 
@@ -198,6 +222,9 @@ func (s *Survey) inCreateCluster(x *CreateCluster) {
 		for _, e := range x.Shards {
 			s.inShardRow(e)
 		}
+	}
+	if x.KeepS != 0 {
+		s.needs(12)
 	}
 }
 
@@ -943,6 +970,146 @@ func (s *Survey) inMoveStaged(x *MoveStaged) {
 	}
 }
 
+func (s *Survey) inSetSoftDelete(x *SetSoftDelete) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Bucket) > 0 {
+		s.needs(12)
+	}
+	if x.KeepS != nil {
+		s.needs(12)
+	}
+}
+
+func (s *Survey) inTrimHistory(x *TrimHistory) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.BucketId) > 0 {
+		s.needs(12)
+	}
+	if x.BeforeMs != 0 {
+		s.needs(12)
+	}
+	if x.Limit != 0 {
+		s.needs(12)
+	}
+	if x.Bytes != 0 {
+		s.needs(12)
+	}
+	if x.MetadataBytes != 0 {
+		s.needs(12)
+	}
+}
+
+func (s *Survey) inPurgeHistory(x *PurgeHistory) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.BucketId) > 0 {
+		s.needs(12)
+	}
+	if len(x.Bucket) > 0 {
+		s.needs(12)
+	}
+}
+
+func (s *Survey) inSetSnapshot(x *SetSnapshot) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Bucket) > 0 {
+		s.needs(12)
+	}
+	if len(x.Name) > 0 {
+		s.needs(12)
+	}
+	if len(x.Moment) > 0 {
+		s.needs(12)
+	}
+	if x.Remove {
+		s.needs(12)
+	}
+}
+
+func (s *Survey) inStartRestore(x *StartRestore) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Bucket) > 0 {
+		s.needs(12)
+	}
+	if len(x.BucketId) > 0 {
+		s.needs(12)
+	}
+	if x.Spec != nil {
+		s.needs(12)
+		s.inRestoreSpec(x.Spec)
+	}
+}
+
+func (s *Survey) inPutBack(x *PutBack) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Job) > 0 {
+		s.needs(12)
+	}
+	if len(x.After) > 0 {
+		s.needs(12)
+	}
+	if len(x.Seen) > 0 {
+		s.needs(12)
+	}
+	if len(x.Items) > 0 {
+		s.needs(12)
+		for _, e := range x.Items {
+			s.inPutBackItem(e)
+		}
+	}
+	if len(x.Cursor) > 0 {
+		s.needs(12)
+	}
+	if x.Unfinished {
+		s.needs(12)
+	}
+	if x.Done {
+		s.needs(12)
+	}
+	if x.Examined != 0 {
+		s.needs(12)
+	}
+	if len(x.Conflicts) > 0 {
+		s.needs(12)
+	}
+	if x.Incomplete {
+		s.needs(12)
+	}
+}
+
+func (s *Survey) inInterruptRestore(x *InterruptRestore) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Job) > 0 {
+		s.needs(12)
+	}
+	if len(x.Error) > 0 {
+		s.needs(12)
+	}
+	if x.End {
+		s.needs(12)
+	}
+}
+
 func (s *Survey) inPoolRow(x *PoolRow) {
 	if x == nil {
 		return
@@ -999,6 +1166,9 @@ func (s *Survey) inBucketRef(x *BucketRef) {
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
 	if x.Revision != 0 {
 		s.needs(4)
+	}
+	if len(x.Alias) > 0 {
+		s.needs(12)
 	}
 }
 
@@ -1507,6 +1677,56 @@ func (s *Survey) inMoveItem(x *MoveItem) {
 	if x.Written != nil {
 		s.needs(11)
 		s.inWritten(x.Written)
+	}
+}
+
+func (s *Survey) inRestoreSpec(x *RestoreSpec) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Prefix) > 0 {
+		s.needs(12)
+	}
+	if len(x.To) > 0 {
+		s.needs(12)
+	}
+	if len(x.Until) > 0 {
+		s.needs(12)
+	}
+	if len(x.AccessKey) > 0 {
+		s.needs(12)
+	}
+	if len(x.User) > 0 {
+		s.needs(12)
+	}
+	if x.Undelete {
+		s.needs(12)
+	}
+	if x.Partial {
+		s.needs(12)
+	}
+	if x.BlockPublic {
+		s.needs(12)
+	}
+}
+
+func (s *Survey) inPutBackItem(x *PutBackItem) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Key) > 0 {
+		s.needs(12)
+	}
+	if len(x.Object) > 0 {
+		s.needs(12)
+	}
+	if x.Delete {
+		s.needs(12)
+	}
+	if len(x.Versions) > 0 {
+		s.needs(12)
 	}
 }
 

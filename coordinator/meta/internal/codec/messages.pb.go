@@ -266,6 +266,10 @@ func (d *Decoder) decodeObjectRow(b []byte) *metapb.ObjectRow {
 			x.LockAheadMs = int64(r.varint())
 		case 152:
 			x.Staged = r.varint() != 0
+		case 194:
+			x.Since = r.bytes()
+		case 202:
+			x.By = r.string()
 		default:
 			d.failed = true
 		}
@@ -377,6 +381,14 @@ func (e *encoder) encodeObjectRow(x *metapb.ObjectRow) {
 		start := e.begin()
 		e.encodeRun(x.Sealed)
 		e.end(start)
+	}
+	if len(x.Since) > 0 {
+		e.varint(194)
+		e.bytes(x.Since)
+	}
+	if len(x.By) > 0 {
+		e.varint(202)
+		e.string(x.By)
 	}
 	if x.LockClockMs != 0 {
 		e.varint(240)
@@ -545,6 +557,8 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 66:
 			d.expect(x.Caller == nil)
 			x.Caller = decodeOther(d, r.bytes(), new(metapb.CallerRef))
+		case 74:
+			x.By = r.string()
 		case 162:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_OpenSession{OpenSession: decodeOther(d, r.bytes(), new(metapb.OpenSession))}
@@ -700,6 +714,27 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 978:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_MoveStaged{MoveStaged: decodeOther(d, r.bytes(), new(metapb.MoveStaged))}
+		case 1202:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_SetSoftDelete{SetSoftDelete: decodeOther(d, r.bytes(), new(metapb.SetSoftDelete))}
+		case 1210:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_TrimHistory{TrimHistory: decodeOther(d, r.bytes(), new(metapb.TrimHistory))}
+		case 1218:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_PurgeHistory{PurgeHistory: decodeOther(d, r.bytes(), new(metapb.PurgeHistory))}
+		case 1226:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_SetSnapshot{SetSnapshot: decodeOther(d, r.bytes(), new(metapb.SetSnapshot))}
+		case 1234:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_StartRestore{StartRestore: decodeOther(d, r.bytes(), new(metapb.StartRestore))}
+		case 1242:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_PutBack{PutBack: decodeOther(d, r.bytes(), new(metapb.PutBack))}
+		case 1250:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_InterruptRestore{InterruptRestore: decodeOther(d, r.bytes(), new(metapb.InterruptRestore))}
 		default:
 			d.failed = true
 		}
@@ -974,6 +1009,15 @@ func (e *encoder) encodeResult(x *metapb.Result) {
 	case *metapb.Result_Moved:
 		e.varint(970)
 		e.other(o.Moved)
+	case *metapb.Result_Trimmed:
+		e.varint(1202)
+		e.other(o.Trimmed)
+	case *metapb.Result_Snapshot:
+		e.varint(1210)
+		e.other(o.Snapshot)
+	case *metapb.Result_Restore:
+		e.varint(1218)
+		e.other(o.Restore)
 	}
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }

@@ -1,0 +1,228 @@
+package meta
+
+import (
+	"bytes"
+	"slices"
+
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// A bucket that has a soft delete period or a snapshot keeps a history. Whatever stops being the
+// current object of a key becomes a PastRow, under the stamp of that change. A new key writes no
+// such row: its own says since when it is there. So a key as of a moment is its first PastRow from
+// that moment on, or else its current object, provided that this was there before the moment.
+
+// The kinds of PastRows.
+const (
+	pastCurrent = 0 // the current object of the key until the stamp
+	pastVersion = 1 // a version or delete marker that was removed by its id
+)
+
+// commandLen is the part of a stamp that the operations of one command share.
+const commandLen = 10
+
+// pastRowBytes estimates what a PastRow and its place in the order take beside their key and value.
+const pastRowBytes = 64
+
+func pastPrefix(bucket []byte, key string) []byte {
+	return appendEscaped(named(tablePast, bucket, ""), key)
+}
+
+func pastKey(bucket []byte, key string, kind byte, stamp []byte) []byte {
+	return append(append(pastPrefix(bucket, key), kind), stamp...)
+}
+
+func orderKey(bucket, stamp []byte, kind byte, key string) []byte {
+	k := make([]byte, 0, 2+len(bucket)+len(stamp)+len(key))
+	return append(append(append(append(append(k, tablePastOrder), bucket...), stamp...), kind), key...)
+}
+
+func historyKey(bucket []byte) []byte            { return tableKey(tableHistories, bucket) }
+func sharedKey(version []byte) []byte            { return tableKey(tableShared, version) }
+func snapshotKey(bucket []byte, n string) []byte { return named(tableSnapshots, bucket, n) }
+func keptUsageKey(id []byte) string              { return string([]byte{tableUsage, 'h'}) + string(id) }
+
+// periodOf returns the soft delete period of a bucket in seconds. One with an origin has none: the
+// objects there have no history.
+func periodOf(c *metapb.ClusterRow, b *metapb.BucketRow) uint32 {
+	switch {
+	case b.Origin != 0:
+		return 0
+	case b.KeepS != nil:
+		return *b.KeepS
+	}
+	return c.KeepS
+}
+
+func keepsHistory(c *metapb.ClusterRow, b *metapb.BucketRow) bool {
+	return b.Snapshots > 0 || periodOf(c, b) > 0
+}
+
+func (t *txn) keeps(b *metapb.BucketRow) bool { return keepsHistory(t.m.cluster, b) }
+
+// sinceOf returns the stamp from which on a row was the current object.
+func sinceOf(o *metapb.ObjectRow) []byte {
+	if len(o.Since) > 0 {
+		return o.Since
+	}
+	return o.Version
+}
+
+func before(a, b []byte) bool { return bytes.Compare(a, b) < 0 }
+
+// arrives notes in a row that this operation makes it the current object, or changes it there.
+func (t *txn) arrives(b *metapb.BucketRow, row *metapb.ObjectRow) {
+	if !t.keeps(b) {
+		return
+	}
+	t.recorded, row.By, row.Since = true, t.by, nil
+	if now := t.version(); !bytes.Equal(row.Version, now) {
+		row.Since = now
+	}
+}
+
+// wrote counts what a client's write adds, as long as it could push something out of the history.
+// Deletes and restores take no new room.
+func (t *txn) wrote(volumeBytes, metadataBytes int) {
+	if t.m.stats.KeptRows > 0 && t.c.GetPutBack() == nil {
+		t.stats.writtenBytes += int64(volumeBytes)
+		t.stats.writtenMetadataBytes += int64(metadataBytes)
+	}
+}
+
+// rowBytesWritten is what wrote counts for the row of an object: about what its PastRow will take.
+func rowBytesWritten(key string, o *metapb.ObjectRow) int {
+	n := pastRowBytes + rowBytesGuess + 2*len(key)
+	if o.Inline {
+		n += int(o.Size)
+	}
+	return n
+}
+
+// needsPast reports whether a row that goes must be kept. No moment lies within a command.
+func (t *txn) needsPast(b *metapb.BucketRow, kind byte, was *metapb.ObjectRow) bool {
+	return was != nil && t.keeps(b) && (kind == pastVersion || !bytes.HasPrefix(sinceOf(was), t.version()[:commandLen]))
+}
+
+// keep gives a row to the history, with a reference of its own to the bytes. last says that the
+// version goes for good. Call it after the last refusal, and before the row is edited or dropped.
+func (t *txn) keep(b *metapb.BucketRow, key string, kind byte, was *metapb.ObjectRow, last bool) error {
+	if !t.needsPast(b, kind, was) {
+		return nil
+	}
+	if err := t.addBody(was); err != nil {
+		return err
+	}
+	return t.storePast(b, key, kind, was, last)
+}
+
+// retire is discard for the current object of a key. The history takes over its reference, which
+// saves reading and writing the row of its run.
+func (t *txn) retire(b *metapb.BucketRow, key string, l leave) error {
+	if !t.needsPast(b, pastCurrent, l.row) {
+		return t.discard(b, key, l)
+	}
+	if err := t.countObject(b, key, l.row, -1); err != nil {
+		return err
+	}
+	t.unqueue(l.row)
+	return t.storePast(b, key, pastCurrent, l.row, true)
+}
+
+func (t *txn) storePast(b *metapb.BucketRow, key string, kind byte, was *metapb.ObjectRow, last bool) error {
+	u, err := t.usage(keptUsageKey(b.Id), true)
+	if err != nil {
+		return err
+	}
+	if u.KeptRows == 0 {
+		if err := t.changeHistory(b, func(*metapb.HistoryRow) {}); err != nil {
+			return err
+		}
+	}
+	now, row, used := t.version(), &metapb.PastRow{Was: was, By: t.by, TimeMs: t.now(), Last: last}, len(t.arena)
+	if err := t.store(pastKey(b.Id, key, kind, now), row); err != nil {
+		return err
+	}
+	t.put(orderKey(b.Id, now, kind, key), []byte{})
+	t.recorded = true
+	t.countKept(u, row, key, len(t.arena)-used, 1)
+	return nil
+}
+
+// countKept adds a PastRow with a value of that size to the sums (1), or takes it out (-1).
+func (t *txn) countKept(u *metapb.UsageRow, row *metapb.PastRow, key string, valueBytes int, by int64) {
+	onVolumes, inMetadata := int64(0), int64(pastRowBytes+2*len(key)+valueBytes)
+	switch {
+	case !row.Last:
+	case row.Was.Inline:
+		inMetadata += int64(row.Was.Size)
+	default:
+		onVolumes = int64(row.Was.Size)
+	}
+	u.KeptRows = uint64(int64(u.KeptRows) + by)
+	u.KeptBytes = uint64(int64(u.KeptBytes) + by*onVolumes)
+	u.KeptMetadataBytes = uint64(int64(u.KeptMetadataBytes) + by*inMetadata)
+	t.stats.keptRows += by
+	t.stats.keptBytes += by * onVolumes
+	t.stats.keptMetadataBytes += by * inMetadata
+}
+
+// changeHistory changes the HistoryRow of a bucket, which it creates if necessary.
+func (t *txn) changeHistory(b *metapb.BucketRow, change func(*metapb.HistoryRow)) error {
+	h := &metapb.HistoryRow{Name: b.Name}
+	if _, err := t.load(historyKey(b.Id), h); err != nil {
+		return err
+	}
+	change(h)
+	return t.store(historyKey(b.Id), h)
+}
+
+// present returns the moment before this command. Its time is the first that means no earlier one.
+func (t *txn) present() *metapb.Moment {
+	return &metapb.Moment{Stamp: stamp(t.index, t.number, 0), TimeMs: t.now()}
+}
+
+// latest returns a moment that is not before any of the given ones, by stamp and by time.
+func latest(moments ...*metapb.Moment) *metapb.Moment {
+	out := new(metapb.Moment)
+	for _, m := range moments {
+		out.Stamp = slices.MaxFunc([][]byte{out.Stamp, m.GetStamp()}, bytes.Compare)
+		out.TimeMs = max(out.TimeMs, m.GetTimeMs())
+	}
+	return out
+}
+
+// floorOf returns the oldest moment from which on the history of a bucket has no gap.
+func floorOf(c *metapb.ClusterRow, b *metapb.BucketRow, h *metapb.HistoryRow) *metapb.Moment {
+	if b.KeepS != nil {
+		return latest(h.Floor, c.HistoryFloor)
+	}
+	return latest(h.Floor, c.HistoryFloor, c.KeepSince)
+}
+
+// shareInline counts one more reference to inline bytes.
+func (t *txn) shareInline(version []byte) error {
+	row := new(metapb.SharedRow)
+	if _, err := t.load(sharedKey(version), row); err != nil {
+		return err
+	}
+	row.References++
+	return t.store(sharedKey(version), row)
+}
+
+// unshareInline counts one reference less. It returns false if that was the last one.
+func (t *txn) unshareInline(version []byte) (shared bool, err error) {
+	if t.m.cluster.Level < object.LevelSoftDelete {
+		return false, nil
+	}
+	row := new(metapb.SharedRow)
+	if found, err := t.load(sharedKey(version), row); err != nil || !found {
+		return false, err
+	}
+	if row.References--; row.References == 0 {
+		t.remove(sharedKey(version))
+		return true, nil
+	}
+	return true, t.store(sharedKey(version), row)
+}

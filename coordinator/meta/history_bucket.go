@@ -1,0 +1,82 @@
+package meta
+
+import (
+	"encoding/binary"
+	"math"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// A deleted bucket with a history leaves its row in its HistoryRow, and its documents stay. Its
+// name is free at once.
+
+func deletedPrefix(name string) []byte { return appendEscaped([]byte{tableDeleted}, name) }
+
+func deletedKey(b *metapb.BucketRow) []byte { return append(deletedPrefix(b.Name), b.Id...) }
+
+// createdAt returns the stamp of a bucket's creation.
+func createdAt(b *metapb.BucketRow) []byte {
+	id := binary.BigEndian.Uint64(b.Id)
+	return stamp(id>>16, uint16(id), 0)
+}
+
+// keepBucket is for a bucket that is deleted, before its usage ends.
+func (t *txn) keepBucket(b *metapb.BucketRow) error {
+	kept := t.keeps(b)
+	if !kept && t.m.cluster.Level >= object.LevelSoftDelete {
+		var err error
+		if _, kept, err = t.peek(historyKey(b.Id)); err != nil {
+			return err
+		}
+	}
+	if !kept {
+		return t.removeDocuments(b.Id)
+	}
+	u, err := t.usage(bucketUsageKey(b.Id), false)
+	if err != nil {
+		return err
+	}
+	t.recorded = true
+	t.put(deletedKey(b), []byte{})
+	return t.changeHistory(b, func(h *metapb.HistoryRow) {
+		h.Deleted, h.DeletedAt = b, t.present()
+		h.Quota = &metapb.UsageRow{QuotaBytes: u.GetQuotaBytes(), QuotaObjects: u.GetQuotaObjects()}
+	})
+}
+
+// forgetBucket removes what is left of a deleted bucket whose history is empty.
+func (t *txn) forgetBucket(b *metapb.BucketRow) error {
+	t.remove(deletedKey(b))
+	t.remove(historyKey(b.Id))
+	return cmpErr(t.removeDocuments(b.Id), t.dropUsage(keptUsageKey(b.Id)))
+}
+
+// revive brings back a deleted bucket, empty, with its id, documents and quota. The uploads that
+// were open are aborted first: they are in no sums any more.
+func (t *txn) revive(h *metapb.HistoryRow) error {
+	b := proto.CloneOf(h.Deleted)
+	if other, err := t.bucketNamed(b.Name); err != nil || other != nil {
+		return cmpErr(err, refuse(errs.Conflict, "another bucket has the name %q by now: delete it, or copy the objects from the alias %s",
+			b.Name, object.Alias(b.Name, "TIME")))
+	}
+	aborted := &metapb.ReleaseResult{Done: true}
+	if err := t.abortAll(b.Id, math.MaxUint64, releaseLimitMax, aborted); err != nil {
+		return err
+	}
+	if !aborted.Done {
+		return refuse(errs.Conflict, "the open uploads of the deleted bucket %q are still being aborted: try again after queue.delay", b.Name)
+	}
+	u, err := t.usage(bucketUsageKey(b.Id), true)
+	if err != nil {
+		return err
+	}
+	u.QuotaBytes, u.QuotaObjects = h.Quota.GetQuotaBytes(), h.Quota.GetQuotaObjects()
+	t.stats.buckets++
+	t.remove(deletedKey(b))
+	h.Deleted, h.DeletedAt, h.Quota = nil, nil, nil
+	return cmpErr(t.store(historyKey(b.Id), h), t.storeBucket(b))
+}

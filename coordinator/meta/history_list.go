@@ -1,0 +1,254 @@
+package meta
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// walkKeysMax bounds the keys that one query of the past looks at. Tests lower it.
+var walkKeysMax = 10000
+
+// keyWalk goes through the keys of a bucket that have a current object or a history, in order.
+type keyWalk struct {
+	bucket        []byte
+	objects, past *kv.Iter
+	pastKey       string // that past is at; empty: it has ended
+	key           string // that the walk is at; empty: it has ended
+	err           error
+}
+
+// walkKeys calls f with a walk through the keys with a prefix, from a key on.
+func walkKeys(r kv.Reader, bucket []byte, prefix, from string, f func(*keyWalk) error) (err error) {
+	w := &keyWalk{bucket: bucket}
+	lower := objectKey(bucket, prefix)
+	if w.objects, err = r.Iter(lower, prefixEnd(lower)); err != nil {
+		return err
+	}
+	lower = appendEscapedOpen(tableKey(tablePast, bucket), prefix)
+	if w.past, err = r.Iter(lower, prefixEnd(lower)); err != nil {
+		return errors.Join(err, w.objects.Close())
+	}
+	w.seek(max(prefix, from))
+	err = f(w)
+	return cmpErr(err, errors.Join(w.err, w.objects.Err(), w.past.Err(), w.objects.Close(), w.past.Close()))
+}
+
+// seek goes to the first key that is not before from.
+func (w *keyWalk) seek(from string) {
+	w.objects.SeekGE(objectKey(w.bucket, from))
+	w.seekPast(appendEscapedOpen(tableKey(tablePast, w.bucket), from))
+	w.settle()
+}
+
+func (w *keyWalk) seekPast(to []byte) {
+	if w.pastKey = ""; w.past.SeekGE(to) && w.err == nil {
+		w.pastKey, _, w.err = cutEscaped(w.past.Key()[objectKeyAt:])
+	}
+}
+
+func (w *keyWalk) settle() {
+	if w.key = w.pastKey; w.objects.Valid() && (w.key == "" || string(w.objects.Key()[objectKeyAt:]) < w.key) {
+		w.key = string(w.objects.Key()[objectKeyAt:])
+	}
+}
+
+func (w *keyWalk) hasObject() bool {
+	return w.objects.Valid() && string(w.objects.Key()[objectKeyAt:]) == w.key
+}
+
+func (w *keyWalk) next() {
+	if w.hasObject() {
+		w.objects.Next()
+	}
+	if w.pastKey == w.key {
+		w.seekPast(prefixEnd(pastPrefix(w.bucket, w.key)))
+	}
+	w.settle()
+}
+
+// current returns the current object of the key, or nil.
+func (w *keyWalk) current() (*metapb.ObjectRow, error) {
+	if !w.hasObject() {
+		return nil, nil
+	}
+	v, err := w.objects.Value()
+	if err != nil {
+		return nil, err
+	}
+	row := new(metapb.ObjectRow)
+	return row, decodeRow(v, row)
+}
+
+// each calls f for the key's PastRows of a kind from a stamp on, until f returns false.
+func (w *keyWalk) each(kind byte, from []byte, f func(at []byte, row *metapb.PastRow) bool) error {
+	if w.pastKey != w.key {
+		return nil
+	}
+	prefix := pastKey(w.bucket, w.key, kind, nil)
+	for ok := w.past.SeekGE(slices.Concat(prefix, from)); ok && bytes.HasPrefix(w.past.Key(), prefix); ok = w.past.Next() {
+		v, err := w.past.Value()
+		if err != nil {
+			return err
+		}
+		row := new(metapb.PastRow)
+		if err := decodeRow(v, row); err != nil || !f(bytes.Clone(w.past.Key()[len(prefix):]), row) {
+			return err
+		}
+	}
+	return nil
+}
+
+// at returns the object of the key as of a stamp, or nil, and the PastRow that has replaced it.
+func (w *keyWalk) at(stamp []byte) (row *metapb.ObjectRow, past *metapb.PastRow, err error) {
+	err = w.each(pastCurrent, stamp, func(_ []byte, first *metapb.PastRow) bool {
+		past = first
+		return false
+	})
+	if row = past.GetWas(); row == nil && err == nil {
+		row, err = w.current()
+	}
+	if err != nil || row == nil || !before(sinceOf(row), stamp) {
+		return nil, nil, err
+	}
+	return row, past, nil
+}
+
+// listAlias reads a page of the listing of an alias. If it has looked at many keys before the page
+// is full, it says where to resume.
+func (v *view) listAlias(b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*metapb.ListObjectsAnswer, error) {
+	if q.Reverse || q.End != "" {
+		return nil, refuse(errs.Invalid, "an alias is listed in ascending order, and without an end")
+	}
+	r := &metapb.ListObjectsAnswer{Bucket: b}
+	lower, upper := listBounds(b.Id, q)
+	if q.Limit == 0 || !less(lower, upper) {
+		return r, nil
+	}
+	p := newPage(int(min(q.Limit, listLimitMax)))
+	err := walkKeys(v.s, b.Id, q.Prefix, string(lower[objectKeyAt:]), func(w *keyWalk) error {
+		for n := 0; w.key != "" && !p.truncated; n++ {
+			if n == walkKeysMax {
+				r.Resume, p.truncated = w.key, true
+				break
+			}
+			row, _, err := w.at(b.At.Stamp)
+			if err != nil {
+				return err
+			}
+			switch common := commonPrefix([]byte(w.key), q.Prefix, q.Delimiter); {
+			case row == nil:
+				w.next()
+			case common != nil:
+				p.add(common, nil)
+				w.seek(string(prefixEnd(common))) // keys are UTF-8, so there is an end
+			default:
+				value, err := marshal.Marshal(forAlias(row))
+				if err != nil {
+					return err
+				}
+				p.add([]byte(w.key), value)
+				w.next()
+			}
+		}
+		return nil
+	})
+	r.Entries, r.Truncated = p.entries(), p.truncated
+	if err == nil && q.WantInline {
+		err = v.attachInline(r.Entries)
+	}
+	return r, err
+}
+
+// sameObject reports whether two rows, which may be nil, differ only in their version, time, lock
+// and storage class, and in where their bytes are.
+func sameObject(a, b *metapb.ObjectRow) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	seen := func(o *metapb.ObjectRow) *metapb.ObjectRow {
+		attributes := new(metapb.Attributes)
+		proto.Merge(attributes, o.Attributes)
+		attributes.StorageClass = ""
+		return &metapb.ObjectRow{
+			Size: o.Size, Etag: o.Etag, EtagParts: o.EtagParts, Owner: o.Owner, Attributes: attributes, Tags: o.Tags, Acl: o.Acl, Seal: o.Seal,
+		}
+	}
+	return a.Size == b.Size && bytes.Equal(a.Etag, b.Etag) && proto.Equal(seen(a), seen(b))
+}
+
+// changeOf describes how a key gets from one object to another. One of them may be nil.
+func changeOf(key string, from, to *metapb.ObjectRow) *metapb.Change {
+	switch {
+	case from == nil:
+		return &metapb.Change{Key: key, Kind: object.ChangeAdded, Size: to.Size}
+	case to == nil:
+		return &metapb.Change{Key: key, Kind: object.ChangeDeleted, Size: from.Size}
+	}
+	return &metapb.Change{Key: key, Kind: object.ChangeModified, Size: to.Size}
+}
+
+// changesMax bounds the changes in one answer.
+const changesMax = 1000
+
+// diff reads a page of the keys that differ between two moments of a bucket.
+func (p history) diff(q *metapb.DiffQuery) (*metapb.DiffAnswer, error) {
+	from, err := p.shown(q.Bucket, q.From)
+	if err != nil {
+		return nil, err
+	}
+	a, end := new(metapb.DiffAnswer), p.now
+	if q.To != "" {
+		to, err := p.shown(q.Bucket, q.To)
+		if err != nil {
+			return nil, err
+		}
+		if !bytes.Equal(from.b.Id, to.b.Id) {
+			return nil, refuse(errs.Invalid, "bucket %q was deleted and created again between the two moments", q.Bucket)
+		}
+		end = to.at.Stamp
+	} else if periodOf(p.c, from.b) > 0 && !from.deleted() {
+		a.Pinned = hex.EncodeToString(p.now)
+	}
+	return a, walkKeys(p.r, from.b.Id, q.Prefix, q.After+"\x00", func(w *keyWalk) error {
+		for n, last := 0, ""; w.key != ""; n++ {
+			if n == walkKeysMax || len(a.Changes) == changesMax {
+				a.Next = last
+				break
+			}
+			first, replaced, err := w.at(from.at.Stamp)
+			if err != nil {
+				return err
+			}
+			second, _, err := w.at(end)
+			if err != nil {
+				return err
+			}
+			if !bytes.Equal(sinceOfAny(first), sinceOfAny(second)) && !sameObject(first, second) {
+				c := changeOf(w.key, first, second)
+				if c.By, c.TimeMs = replaced.GetBy(), replaced.GetTimeMs(); second != nil {
+					c.By, c.TimeMs = second.By, max(c.TimeMs, second.ModifiedMs)
+				}
+				a.Changes = append(a.Changes, c)
+			}
+			last = w.key
+			w.next()
+		}
+		return nil
+	})
+}
+
+func sinceOfAny(o *metapb.ObjectRow) []byte {
+	if o == nil {
+		return nil
+	}
+	return sinceOf(o)
+}

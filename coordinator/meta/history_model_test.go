@@ -1,0 +1,328 @@
+package meta
+
+import (
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"pgregory.net/rapid"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+var modelKeys = []string{"a", "b", "c", "dir/a", "dir/b"}
+
+// seenObject is what a client reads of an object.
+type seenObject struct{ version, content string }
+
+// bucketCopy is a bucket as it was read at a moment.
+type bucketCopy struct {
+	bucket, moment string
+	id, at         []byte
+	objects        map[string]seenObject
+}
+
+// copyOf reads a bucket or an alias key by key, and checks that its listings agree.
+func (h *harness) copyOf(t require.TestingT, name string) (id []byte, objects map[string]seenObject, err error) {
+	objects, entries := map[string]seenObject{}, []string{}
+	for _, key := range modelKeys {
+		a, err := h.m.Read(&metapb.Query{Asker: &metapb.Asker{Level: Level}, Q: &metapb.Query_GetObject{
+			GetObject: &metapb.GetObjectQuery{Bucket: name, Key: key, WantInline: true},
+		}})
+		if err != nil {
+			require.Equal(t, errs.NoSuchBucket, errs.KindOf(err), "%v", err)
+			return nil, nil, err
+		}
+		o := a.GetGetObject().Row
+		if id = a.GetGetObject().Bucket.Id; o == nil || o.DeleteMarker {
+			continue
+		}
+		require.Equal(t, o.Inline, len(a.GetGetObject().Inline.GetData()) > 0, "inline bytes of %s in %s", key, name)
+		objects[key] = seenObject{fmt.Sprintf("%x %d", o.Version, o.ModifiedMs), fmt.Sprintf("%x %d %v", o.Etag, o.Size, o.Tags)}
+		entries = append(entries, strings.SplitAfter(key, "/")[0])
+	}
+	require.Equal(t, slices.Sorted(maps.Keys(objects)), h.listAll(name, ""), name)
+	require.Equal(t, slices.Compact(entries), append([]string{}, h.listAll(name, "/")...), name)
+	return id, objects, nil
+}
+
+func (h *harness) listAll(name, delimiter string) (keys []string) {
+	for q := (&metapb.ListObjectsQuery{Bucket: name, Delimiter: delimiter, Limit: 2}); ; {
+		page := h.list(q)
+		for _, e := range page.Entries {
+			keys, q.After = append(keys, e.Key), e.Key
+		}
+		if q.Start = page.Resume; !page.Truncated {
+			return keys
+		}
+	}
+}
+
+// historyModel copies the buckets after every command, and notes who changed each key last.
+type historyModel struct {
+	*world
+	t         *rapid.T
+	copies    []bucketCopy
+	now       map[string]bucketCopy
+	snapshots map[string]bucketCopy // by alias
+	changed   map[string]modelChange
+	entries   []*metapb.Entry
+	answers   [][]*metapb.Result
+}
+
+type modelChange struct {
+	at []byte
+	by string
+}
+
+func (m *historyModel) do(c *metapb.Command) *metapb.Result {
+	h := m.h
+	c = proto.CloneOf(h.stamped(c))
+	hash, r := h.hash(), h.apply(c)[0]
+	m.entries, m.answers = append(m.entries, &metapb.Entry{Level: Level, Commands: []*metapb.Command{c}}), append(m.answers, []*metapb.Result{r})
+	if r.Failed {
+		require.Equal(m.t, hash, h.hash(), "a refusal left a trace")
+		return r
+	}
+	if b := r.GetBucket(); b != nil {
+		m.rebind(b)
+	}
+	if up := r.GetUpload(); up != nil {
+		m.uploads = append(m.uploads, &upload{h: h, ref: &metapb.UploadRef{Bucket: c.GetCreateUpload().Bucket, Key: up.Key, UploadId: up.Id}})
+	}
+	for _, b := range m.buckets {
+		now, was := bucketCopy{bucket: b.Name, at: stamp(h.index+1, 0, 0)}, m.now[b.Name]
+		now.id, now.objects, _ = h.copyOf(m.t, b.Name)
+		for _, key := range modelKeys {
+			if now.objects[key] != was.objects[key] {
+				m.changed[string(now.id)+key] = modelChange{stamp(h.index, 0, 0), c.By}
+			}
+		}
+		now.moment = hex.EncodeToString(now.at)
+		if m.now[b.Name] = now; now.id != nil {
+			m.copies = append(m.copies, now)
+		}
+	}
+	audit(m.t, h)
+	auditUsage(m.t, h)
+	auditStaged(m.t, h)
+	auditHistory(m.t, h)
+	return r
+}
+
+func (m *historyModel) write() {
+	t := m.t
+	b, key := rapid.SampledFrom(m.buckets).Draw(t, "bucket"), rapid.SampledFrom(modelKeys).Draw(t, "key")
+	var c *metapb.Command
+	switch n := rapid.IntRange(0, 9).Draw(t, "write"); n {
+	case 0, 1:
+		c = putCommand(b, key, newObject(fmt.Sprint(m.h.index), 3), staged("abc"), nil)
+	case 2:
+		c = putCommand(b, key, newObject(fmt.Sprint(m.h.index), 9), m.h.written(9), nil)
+	case 3:
+		c = deleteCommand(b, &metapb.DeleteKey{Key: key})
+	case 4:
+		c = &metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: key, Tags: []*metapb.Pair{{Name: "n", Value: fmt.Sprint(m.h.index)}}}}}
+	default:
+		c = m.command(t)
+	}
+	c.By = rapid.SampledFrom([]string{"ann", "bob"}).Draw(t, "by")
+	m.do(c)
+}
+
+// view compares a past moment with its copy (I20). It may be refused only below the floor.
+func (m *historyModel) view(then bucketCopy) (shown bool) {
+	id, objects, err := m.h.copyOf(m.t, object.Alias(then.bucket, then.moment))
+	if err == nil {
+		require.Equal(m.t, then.id, id)
+		require.Equal(m.t, then.objects, objects, "%s as of %s", then.bucket, then.moment)
+		return true
+	}
+	for _, b := range m.h.histories(m.h.time) {
+		if string(b.Bucket.Id) == string(then.id) && b.KeepS > 0 && len(then.moment) == 2*versionLen {
+			require.True(m.t, before(then.at, b.Floor.Stamp), "%s as of %s: %v", then.bucket, then.moment, err)
+		}
+	}
+	return false
+}
+
+// restore runs a job, perhaps while others write (I21).
+func (m *historyModel) restore(then bucketCopy) {
+	t, h := m.t, m.h
+	spec := &metapb.RestoreSpec{To: then.at, AccessKey: rapid.SampledFrom([]string{"", "", "ann"}).Draw(t, "key"), Undelete: rapid.IntRange(0, 3).Draw(t, "undelete") == 0}
+	shown, racing := m.view(then), rapid.Bool().Draw(t, "racing")
+	job := m.do(startRestore(then.bucket, then.id, spec)).GetRestore()
+	if job == nil {
+		return
+	}
+	m.rebind(h.read(&metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: then.bucket}}}).GetBucket())
+	for steps := 0; job.EndedMs == 0; steps++ {
+		require.Less(t, steps, 200, "the job does not end")
+		plan := h.planOf(job.Id)
+		if racing && plan.Impossible == "" {
+			m.write()
+		}
+		was, changed := m.now[then.bucket], maps.Clone(m.changed)
+		r := &metapb.Result{Failed: true}
+		if plan.Impossible == "" {
+			r = m.do(&metapb.Command{By: "job", Op: &metapb.Command_PutBack{PutBack: plan.Step}})
+		}
+		if r.Failed {
+			require.True(t, racing || errs.Kind(r.Kind) == errs.QuotaExceeded, "%s%s", plan.Impossible, r.Message)
+			m.do(&metapb.Command{Op: &metapb.Command_InterruptRestore{InterruptRestore: &metapb.InterruptRestore{Job: job.Id, End: true}}})
+			return
+		}
+		for _, key := range modelKeys {
+			if old := was.objects[key]; old.content != m.now[then.bucket].objects[key].content {
+				last := changed[string(then.id)+key]
+				require.True(t, !before(last.at, then.at) && before(last.at, job.Id) && object.IsActor(last.by, spec.AccessKey, "") ||
+					spec.Undelete && old == seenObject{}, "%s was changed last at %x by %s", key, last.at, last.by)
+				require.False(t, spec.Undelete && old != seenObject{}, "an undelete replaced %s", key)
+			}
+		}
+		job = r.GetRestore()
+	}
+	for _, key := range modelKeys {
+		switch want, got := then.objects[key].content, m.now[then.bucket].objects[key].content; {
+		case racing || !shown || spec.AccessKey != "":
+		case spec.Undelete:
+			require.True(t, want == "" || got != "", "%s is still deleted", key)
+		default:
+			require.Equal(t, want, got, key)
+		}
+	}
+}
+
+// Every past view equals the copy that was taken at that moment, under random operations, trims,
+// snapshots and restores. References and sums agree with a count of everything, all along.
+func TestHistoryModel(tb *testing.T) {
+	defer func(keys, rows int) { walkKeysMax, putBackRowsMax = keys, rows }(walkKeysMax, putBackRowsMax)
+	walkKeysMax, putBackRowsMax = 3, 2
+	views := 0
+	rapid.Check(tb, func(t *rapid.T) {
+		h := newHarness(rapidTB{tb, t}, 1)
+		m := &historyModel{
+			world: &world{h: h}, t: t, now: map[string]bucketCopy{}, snapshots: map[string]bucketCopy{}, changed: map[string]modelChange{},
+			entries: []*metapb.Entry{{Level: Level, Commands: []*metapb.Command{h.first()}}}, answers: [][]*metapb.Result{nil},
+		}
+		m.do(setSoftDelete("", 3600))
+		for i := range 2 {
+			m.buckets = append(m.buckets, &metapb.BucketRef{Name: fmt.Sprint("bucket", i)})
+			m.do(createBucket(m.buckets[i].Name, "alice"))
+			m.do(createUpload(m.buckets[i], "dir/a"))
+		}
+		m.do(setVersioning(m.buckets[1], metapb.Versioning_ENABLED))
+		for range rapid.IntRange(10, 40).Draw(t, "steps") {
+			then := rapid.SampledFrom(m.copies).Draw(t, "then")
+			switch rapid.IntRange(0, 23).Draw(t, "step") {
+			case 12, 13:
+				m.restore(then)
+			case 14, 15:
+				m.do(trimCommand(then.id, h.time-rapid.Int64Range(-2000, 5000).Draw(t, "age"), rapid.Uint32Range(0, 3).Draw(t, "limit")))
+			case 16, 17: // a new second begins
+				h.time = (max(h.time, h.m.cluster.SureMs)/1000 + 1) * 1000
+				for _, b := range m.buckets {
+					if now := m.now[b.Name]; now.id != nil {
+						now.moment = momentText(h.time)
+						m.copies = append(m.copies, now)
+					}
+				}
+			case 18, 19:
+				op := &metapb.SetSnapshot{Bucket: then.bucket, Name: rapid.SampledFrom([]string{"x", "y"}).Draw(t, "name"), Moment: then.moment}
+				alias := object.Alias(op.Bucket, op.Name)
+				if _, op.Remove = m.snapshots[alias]; rapid.Bool().Draw(t, "now") {
+					then, op.Moment = m.now[then.bucket], ""
+				}
+				if then.moment = op.Name; !m.do(snapshotCommand(op)).Failed {
+					if m.snapshots[alias] = then; op.Remove {
+						delete(m.snapshots, alias)
+					}
+				}
+			case 20:
+				m.do(setSoftDelete(rapid.SampledFrom([]string{"", then.bucket}).Draw(t, "of"), rapid.SampledFrom([]uint32{60, 60, 0}).Draw(t, "period")))
+			case 21:
+				m.do(&metapb.Command{Op: &metapb.Command_PurgeHistory{PurgeHistory: &metapb.PurgeHistory{BucketId: then.id, Bucket: then.bucket}}})
+			case 22: // all versions, and the bucket
+				b := rapid.SampledFrom(m.buckets).Draw(t, "wiped")
+				var keys []*metapb.DeleteKey
+				for _, e := range h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Limit: 1000}).GetEntries() {
+					keys = append(keys, &metapb.DeleteKey{Key: e.Key, Version: object.VersionText(e.Row.Version, e.Row.NullVersion)})
+				}
+				m.do(deleteCommand(b, keys...))
+				m.do(&metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: b}}})
+			default:
+				m.write()
+			}
+			m.view(then)
+			for _, s := range m.snapshots {
+				require.True(t, m.view(s), "snapshot %s", s.moment)
+			}
+		}
+		for _, then := range m.copies {
+			if m.view(then) {
+				views++
+			}
+		}
+		other := emptyHarness(rapidTB{tb, t})
+		other.replay(t, m.entries, m.answers)
+		require.Equal(t, h.hash(), other.hash(), "replicas differ")
+	})
+	require.NotZero(tb, views)
+}
+
+// auditHistory recounts the shared inline bytes and the sums of the history.
+func auditHistory(t require.TestingT, h *harness) {
+	inline, want := map[string]uint64{}, new(txn)
+	sums := map[string]*metapb.UsageRow{}
+	for _, table := range []byte{tableObjects, tableVersions, tablePast} {
+		require.NoError(t, scanTable(h.db, []byte{table}, func(k, v []byte) (bool, error) {
+			row := &metapb.PastRow{Was: new(metapb.ObjectRow)}
+			if table != tablePast {
+				require.NoError(t, decodeRow(v, row.Was))
+			} else {
+				require.NoError(t, decodeRow(v, row))
+				id := k[1:objectKeyAt]
+				key, rest, _ := cutEscaped(k[objectKeyAt:])
+				_, ordered, _ := h.db.Get(nil, orderKey(id, rest[1:], rest[0], key))
+				require.True(t, ordered)
+				if sums[string(id)] == nil {
+					sums[string(id)] = new(metapb.UsageRow)
+				}
+				if row.Spared {
+					want.stats.snapshotBytes += int64(row.Was.Size)
+				} else {
+					want.countKept(sums[string(id)], row, key, len(v), 1)
+				}
+			}
+			if row.Was.Inline {
+				inline[string(inlineOf(row.Was))]++
+			}
+			return true, nil
+		}))
+	}
+	shared := 0
+	for version, references := range inline {
+		row := new(metapb.SharedRow)
+		_, err := load(h.db, sharedKey([]byte(version)), row)
+		require.NoError(t, err)
+		require.Equal(t, references, 1+row.References)
+		shared += min(1, int(row.References))
+	}
+	require.Equal(t, []int{shared, h.rows(tablePast)}, []int{h.rows(tableShared), h.rows(tablePastOrder)})
+	for id, sum := range sums {
+		row := new(metapb.UsageRow)
+		_, err := load(h.db, []byte(keptUsageKey([]byte(id))), row)
+		require.NoError(t, err)
+		require.True(t, proto.Equal(sum, row), "%v and %v", sum, row)
+	}
+	s, n := h.stats(), want.stats
+	require.Equal(t, []int64{n.keptRows, n.keptBytes, n.keptMetadataBytes, n.snapshotBytes},
+		[]int64{int64(s.KeptRows), int64(s.KeptBytes), int64(s.KeptMetadataBytes), int64(s.SnapshotBytes)})
+}

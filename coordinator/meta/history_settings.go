@@ -1,0 +1,130 @@
+package meta
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// snapshotsMax bounds the snapshots of a bucket: trimming reads them all.
+const snapshotsMax = 1000
+
+// existingBucket finds a bucket for a command of an operator, who names no revision.
+func (t *txn) existingBucket(name string) (*metapb.BucketRow, error) {
+	b, err := t.bucketNamed(name)
+	if err == nil && b == nil {
+		err = refuse(errs.NoSuchBucket, "there is no bucket %q", name)
+	}
+	return b, err
+}
+
+func (t *txn) storeBucket(b *metapb.BucketRow) error {
+	t.buckets = append(t.buckets, b.Name)
+	return t.store(bucketKey(b.Name), b)
+}
+
+// setSoftDelete sets a period. A history begins when its period does.
+func (t *txn) setSoftDelete(op *metapb.SetSoftDelete) error {
+	if op.GetKeepS() > uint32(object.KeepMax/time.Second) || op.Bucket == "" && op.KeepS == nil {
+		return refuse(errs.Invalid, "a soft delete period is off, or at most %d days", object.KeepMax/(24*time.Hour))
+	}
+	if err := t.announceLevel(); err != nil {
+		return err
+	}
+	if op.Bucket == "" {
+		c := t.clusterNow()
+		if c.KeepS == 0 && *op.KeepS > 0 {
+			c.KeepSince = t.present()
+		}
+		c.KeepS = *op.KeepS
+		return t.layoutChanged()
+	}
+	old, err := t.existingBucket(op.Bucket)
+	if err != nil {
+		return err
+	}
+	b := proto.CloneOf(old)
+	b.KeepS = op.KeepS
+	return t.changeKeeping(old, b)
+}
+
+// changeKeeping stores a bucket whose period or snapshots have changed.
+func (t *txn) changeKeeping(old, b *metapb.BucketRow) error {
+	err := t.changeHistory(old, func(h *metapb.HistoryRow) {
+		if h.Floor = floorOf(t.m.cluster, old, h); !t.keeps(old) {
+			h.Floor = latest(h.Floor, t.present())
+		}
+	})
+	return cmpErr(err, t.storeBucket(b))
+}
+
+// purgeHistory makes all earlier moments unreadable at once, except for snapshots.
+func (t *txn) purgeHistory(op *metapb.PurgeHistory) error {
+	if err := t.announceLevel(); err != nil {
+		return err
+	}
+	if len(op.BucketId) == 0 {
+		c := t.clusterNow()
+		c.HistoryFloor = t.present()
+		return t.setCluster(c)
+	}
+	b, _, err := t.history().bucketByID(op.BucketId, op.Bucket)
+	if err != nil {
+		return err
+	}
+	return t.changeHistory(b, func(h *metapb.HistoryRow) { h.Floor = t.present() })
+}
+
+// setSnapshot names a moment or removes that name, in constant time: trimming does the rest.
+func (t *txn) setSnapshot(op *metapb.SetSnapshot, res *metapb.Result) error {
+	old, err := t.existingBucket(op.Bucket)
+	if err != nil {
+		return err
+	}
+	if err := object.CheckSnapshotName(op.Name); err != nil {
+		return refuse(errs.Invalid, "%s", errs.Message(err))
+	}
+	b, key, row := proto.CloneOf(old), snapshotKey(old.Id, op.Name), &metapb.SnapshotRow{Name: op.Name, At: t.present()}
+	found, err := t.load(key, row)
+	res.Value = &metapb.Result_Snapshot{Snapshot: row}
+	switch {
+	case err != nil:
+		return err
+	case op.Remove && !found:
+		return refuse(errs.NoSuchKey, "bucket %q has no snapshot %q", b.Name, op.Name)
+	case op.Remove:
+		b.Snapshots--
+		t.remove(key)
+		err = t.changeHistory(b, func(h *metapb.HistoryRow) {
+			if before(row.At.Stamp, h.Swept) {
+				h.Swept = row.At.Stamp
+			}
+		})
+		return cmpErr(err, t.storeBucket(b))
+	case found:
+		return refuse(errs.Conflict, "bucket %q has a snapshot %q already", b.Name, op.Name)
+	case b.Snapshots >= snapshotsMax:
+		return refuse(errs.LimitExceeded, "a bucket has at most %d snapshots", snapshotsMax)
+	case b.Origin != 0:
+		return refuse(errs.InvalidBucketState, "bucket %q can have no snapshot while it has an origin", b.Name)
+	}
+	if op.Moment != "" {
+		then, err := t.history().shown(b.Name, op.Moment)
+		if err != nil {
+			return err
+		}
+		if then.deleted() {
+			return refuse(errs.InvalidBucketState, "bucket %q was created after that moment", b.Name)
+		}
+		row.At = then.at
+	}
+	if err := t.announceLevel(); err != nil {
+		return err
+	}
+	b.Snapshots++
+	return cmpErr(t.changeKeeping(old, b), t.store(key, row))
+}

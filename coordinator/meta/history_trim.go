@@ -1,0 +1,184 @@
+package meta
+
+import (
+	"bytes"
+	"slices"
+
+	"minikv/coordinator/kv"
+	"minikv/proto/metapb"
+)
+
+// Limits of one TrimHistory.
+const (
+	trimRowsMax  = 1000
+	trimBytesMax = 8 << 20 // of the rows that it reads
+)
+
+// trimHistory drops the oldest PastRows of a bucket, and raises its floor above them. What a
+// snapshot shows is spared.
+func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
+	out := new(metapb.TrimResult)
+	res.Value = &metapb.Result_Trimmed{Trimmed: out}
+	if len(op.BucketId) == 0 {
+		return t.trimTimes(op.BeforeMs)
+	}
+	past, h := t.history(), new(metapb.HistoryRow)
+	if found, err := t.load(historyKey(op.BucketId), h); err != nil || !found {
+		return err
+	}
+	b, _, err := past.bucketByID(op.BucketId, h.Name)
+	if err != nil {
+		return err
+	}
+	forSpace := op.Bytes > 0 || op.MetadataBytes > 0
+	end, err := past.trimEnd(b, h, op.BeforeMs, forSpace)
+	if err != nil {
+		return err
+	}
+	snapshots, err := snapshotsOf(t.b, b.Id)
+	if err != nil {
+		return err
+	}
+	limit, read, table := uint64(limited(op.Limit, trimRowsMax, trimRowsMax)), 0, tableKey(tablePastOrder, b.Id)
+	ended, floor := true, floorOf(past.c, b, h).Stamp
+	err = scan(t.b, slices.Concat(table, h.Swept), prefixEnd(table), func(k, _ []byte) (bool, error) {
+		place := k[len(table):]
+		at := bytes.Clone(place[:versionLen])
+		enough := forSpace && out.Bytes >= op.Bytes && out.MetadataBytes >= op.MetadataBytes
+		if enough || !before(at, end) {
+			ended = false
+			return false, nil
+		}
+		if out.More = out.Rows == limit || read > trimBytesMax; out.More {
+			ended = false
+			return false, nil
+		}
+		row, size, err := t.trimRow(b, bytes.Clone(k), snapshots)
+		if err != nil {
+			return false, err
+		}
+		if !before(at, floor) {
+			h.Floor = latest(h.Floor, momentAfter(at, row.TimeMs))
+			if forSpace {
+				h.CutMs = t.now()
+			}
+		}
+		h.Swept, read = append(bytes.Clone(place), 0), read+size
+		out.Rows, out.Bytes, out.MetadataBytes = out.Rows+1, uint64(-t.stats.keptBytes), uint64(-t.stats.keptMetadataBytes)
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
+	if ended && h.Deleted != nil && before(h.DeletedAt.Stamp, end) {
+		return t.forgetBucket(b)
+	}
+	return t.store(historyKey(b.Id), h)
+}
+
+// momentAfter returns the first moment that shows the command with a stamp and a time.
+func momentAfter(at []byte, ms int64) *metapb.Moment {
+	next := make([]byte, versionLen)
+	copy(next, prefixEnd(at[:commandLen]))
+	return &metapb.Moment{Stamp: next, TimeMs: (ms/msPerSecond + 1) * msPerSecond}
+}
+
+// trimEnd returns the stamp before which the rows of a bucket may be dropped: those from before a
+// time, unless a restore job needs them, and all that are below the floor.
+func (p history) trimEnd(b *metapb.BucketRow, h *metapb.HistoryRow, beforeMs int64, forSpace bool) ([]byte, error) {
+	end, err := stampAt(p.r, beforeMs, p.now)
+	if periodOf(p.c, b) == 0 {
+		end = p.now
+	}
+	if err == nil && !forSpace && p.restoring {
+		err = scanRestores(p.r, func(job *metapb.RestoreRow) {
+			if job.EndedMs == 0 && bytes.Equal(job.BucketId, b.Id) && before(job.Spec.To, end) {
+				end = job.Spec.To
+			}
+		})
+	}
+	return latest(&metapb.Moment{Stamp: end}, floorOf(p.c, b, h)).Stamp, err
+}
+
+// trimRow drops or spares the PastRow at a place in the order. It returns the row and its size.
+func (t *txn) trimRow(b *metapb.BucketRow, order []byte, snapshots []*metapb.SnapshotRow) (*metapb.PastRow, int, error) {
+	place := order[1+bucketIDLen:]
+	at, kind, key := place[:versionLen], place[versionLen], string(place[versionLen+1:])
+	row, rowKey := new(metapb.PastRow), pastKey(b.Id, key, kind, at)
+	value, found, err := t.peek(rowKey)
+	if err != nil || !found {
+		return nil, 0, cmpErr(err, broken("the history of %q lacks its row of %x", key, at))
+	}
+	size := len(value)
+	if err := decodeRow(value, row); err != nil {
+		return nil, 0, err
+	}
+	if row.Spared {
+		err = t.countSpared(b, row, -1)
+	} else {
+		var u *metapb.UsageRow
+		if u, err = t.usage(keptUsageKey(b.Id), true); err == nil {
+			t.countKept(u, row, key, size, -1)
+		}
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	// The first snapshot after the row came shows it, if the row was still there.
+	i, _ := slices.BinarySearchFunc(snapshots, append(bytes.Clone(sinceOf(row.Was)), 0), func(s *metapb.SnapshotRow, since []byte) int {
+		return bytes.Compare(s.At.Stamp, since)
+	})
+	if row.Spared = kind == pastCurrent && i < len(snapshots) && !before(at, snapshots[i].At.Stamp); row.Spared {
+		return row, size, cmpErr(t.countSpared(b, row, 1), t.store(rowKey, row))
+	}
+	t.remove(rowKey)
+	t.remove(order)
+	return row, size, t.dropReference(row.Was)
+}
+
+// countSpared adds an object that only snapshots hold to the sums that quotas bound (1), or takes
+// it out (-1). The sums of a bucket that was deleted meanwhile no longer have it.
+func (t *txn) countSpared(b *metapb.BucketRow, row *metapb.PastRow, by int64) error {
+	size := by * int64(row.Was.Size)
+	t.stats.snapshotBytes += size
+	u, err := t.usage(bucketUsageKey(b.Id), false)
+	if err != nil || u == nil {
+		return err
+	}
+	return t.sumSnapshots(b, u, max(size, -int64(u.SnapshotBytes)))
+}
+
+func (t *txn) sumSnapshots(b *metapb.BucketRow, u *metapb.UsageRow, bytes int64) error {
+	a, err := t.usage(accountUsageKey(b.Owner), true)
+	if err == nil {
+		u.SnapshotBytes = uint64(int64(u.SnapshotBytes) + bytes)
+		a.SnapshotBytes = uint64(int64(a.SnapshotBytes) + bytes)
+	}
+	return err
+}
+
+// trimTimes forgets the stamps of the seconds before a time, so no view can name those any more.
+func (t *txn) trimTimes(beforeMs int64) error {
+	some := false
+	err := scan(t.b, []byte{tableTimes}, timeKey(beforeMs), func(_, _ []byte) (bool, error) {
+		some = true
+		return false, nil
+	})
+	if err != nil || !some {
+		return err
+	}
+	c := t.clusterNow()
+	c.HistoryFloor = latest(c.HistoryFloor, &metapb.Moment{TimeMs: beforeMs})
+	t.m.noted = 0
+	return cmpErr(t.setCluster(c), t.b.DeleteRange([]byte{tableTimes}, timeKey(beforeMs)))
+}
+
+// snapshotsOf returns the snapshots of a bucket, oldest first.
+func snapshotsOf(r kv.Reader, bucket []byte) (all []*metapb.SnapshotRow, err error) {
+	err = scanTable(r, tableKey(tableSnapshots, bucket), func(_, v []byte) (bool, error) {
+		all = append(all, new(metapb.SnapshotRow))
+		return true, decodeRow(v, all[len(all)-1])
+	})
+	slices.SortStableFunc(all, func(a, b *metapb.SnapshotRow) int { return bytes.Compare(a.At.GetStamp(), b.At.GetStamp()) })
+	return all, err
+}

@@ -1,0 +1,305 @@
+package meta
+
+import (
+	"bytes"
+	"cmp"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/proto/metapb"
+)
+
+// A restore job is a row. The leader reads its next step and proposes that as PutBack, which
+// changes the keys and moves the cursor at once. So a job survives any crash.
+
+// Limits of the rows of restore jobs.
+const (
+	restoresMax     = 1000 // running or ended; the oldest ended one makes room
+	conflictsMax    = 100  // keys that a job names
+	conflictsBytes  = 8 << 10
+	restoreTextMax  = 2048
+	putBackItemsMax = 2000 // items and versions together
+)
+
+func restoreKey(id []byte) []byte { return tableKey(tableRestores, id) }
+
+func scanRestores(r kv.Reader, f func(*metapb.RestoreRow)) error {
+	return scanTable(r, []byte{tableRestores}, func(_, v []byte) (bool, error) {
+		job := new(metapb.RestoreRow)
+		err := decodeRow(v, job)
+		if err == nil {
+			f(job)
+		}
+		return true, err
+	})
+}
+
+func (t *txn) startRestore(op *metapb.StartRestore, res *metapb.Result) error {
+	past := t.history()
+	b, h, err := past.bucketByID(op.BucketId, op.Bucket)
+	if err != nil {
+		return err
+	}
+	spec, impossible, err := past.reachable(b, h, op.Spec)
+	switch {
+	case err != nil:
+		return err
+	case impossible != "":
+		return refuse(errs.InvalidBucketState, "%s", impossible)
+	case len(spec.Prefix)+len(spec.AccessKey)+len(spec.User) > restoreTextMax || before(past.now, spec.Until):
+		return refuse(errs.Invalid, "the prefix, key or user of the restore is too long, or its end is in the future")
+	case spec.Partial && !op.Spec.Partial && !spec.Undelete:
+		return refuse(errs.InvalidBucketState, "the history of bucket %q no longer reaches back to that moment", b.Name)
+	}
+	if err := t.makeRoomForRestore(); err != nil {
+		return err
+	}
+	if h.Deleted != nil {
+		if err := t.revive(h); err != nil {
+			return err
+		}
+	}
+	job := &metapb.RestoreRow{Id: past.now, BucketId: b.Id, Bucket: b.Name, Spec: spec, Counts: new(metapb.RestoreCounts), StartedMs: t.now()}
+	t.stats.restoring++
+	return t.storeRestore(job, res)
+}
+
+func (t *txn) makeRoomForRestore() error {
+	n, oldest := 0, []byte(nil)
+	err := scanRestores(t.b, func(job *metapb.RestoreRow) {
+		if n++; oldest == nil && job.EndedMs != 0 {
+			oldest = job.Id
+		}
+	})
+	switch {
+	case err != nil || n < restoresMax:
+		return err
+	case oldest == nil:
+		return refuse(errs.LimitExceeded, "%d restore jobs are running: wait for one, or cancel one", n)
+	}
+	t.remove(restoreKey(oldest))
+	return nil
+}
+
+func (t *txn) storeRestore(job *metapb.RestoreRow, res *metapb.Result) error {
+	res.Value = &metapb.Result_Restore{Restore: job}
+	return t.store(restoreKey(job.Id), job)
+}
+
+func (t *txn) runningRestore(id []byte) (*metapb.RestoreRow, error) {
+	job := new(metapb.RestoreRow)
+	switch found, err := t.load(restoreKey(id), job); {
+	case err != nil:
+		return nil, err
+	case !found:
+		return nil, refuse(errs.NoSuchKey, "there is no restore job %x", id)
+	case job.EndedMs != 0:
+		return nil, refuse(errs.Conflict, "restore job %x has ended", id)
+	}
+	job.Counts = cmp.Or(job.Counts, new(metapb.RestoreCounts))
+	return job, nil
+}
+
+func (t *txn) endRestore(job *metapb.RestoreRow) {
+	job.EndedMs = max(1, t.now())
+	t.stats.restoring--
+}
+
+func (t *txn) interruptRestore(op *metapb.InterruptRestore, res *metapb.Result) error {
+	job, err := t.runningRestore(op.Job)
+	if err != nil {
+		return err
+	}
+	if len(op.Error) > restoreTextMax {
+		return refuse(errs.Invalid, "the error of a restore job has at most %d bytes", restoreTextMax)
+	}
+	if job.Error = op.Error; op.End {
+		job.Canceled = op.Error == ""
+		t.endRestore(job)
+	}
+	return t.storeRestore(job, res)
+}
+
+// putBack carries out a step of a job. It never flushes, because a quota may refuse it at its end.
+func (t *txn) putBack(op *metapb.PutBack, res *metapb.Result) error {
+	job, err := t.runningRestore(op.Job)
+	if err != nil {
+		return err
+	}
+	b, h, err := t.history().bucketByID(job.BucketId, job.Bucket)
+	if err != nil {
+		return err
+	}
+	if job.Cursor != op.After || h.Deleted != nil || !t.keeps(b) || before(op.Seen, floorOf(t.m.cluster, b, h).Stamp) {
+		return refuse(errs.Conflict, "the job or the history has changed since the step was planned")
+	}
+	if err := checkPutBack(op); err != nil {
+		return err
+	}
+	t.by = RestoreActor(job.Id)
+	job.Cursor, job.Error, job.Incomplete = op.Cursor, "", job.Incomplete || op.Incomplete
+	job.Counts.Examined += op.Examined
+	for _, key := range op.Conflicts {
+		noteConflict(job, key)
+	}
+	for i, item := range op.Items {
+		t.op = uint16(i)
+		versions := job.Counts.Versions
+		if err := t.putBackKey(b, job, item, op.Seen); err != nil {
+			return err
+		}
+		if op.Unfinished && i == len(op.Items)-1 && job.Counts.Versions == versions {
+			job.Cursor = item.Key // another step would get no further
+		}
+		if len(t.arena) > batchRowBytesMax {
+			return refuse(errs.LimitExceeded, "the step writes more than %d MiB of metadata", batchRowBytesMax>>20)
+		}
+	}
+	if op.Done {
+		t.endRestore(job)
+	}
+	return t.storeRestore(job, res)
+}
+
+func checkPutBack(op *metapb.PutBack) error {
+	rows, last := 0, op.After
+	for _, item := range op.Items {
+		if rows += 1 + len(item.Versions); rows > putBackItemsMax || item.Key <= last {
+			return refuse(errs.Invalid, "a step has ascending keys, and at most %d items and versions", putBackItemsMax)
+		}
+		last = item.Key
+	}
+	return nil
+}
+
+func noteConflict(job *metapb.RestoreRow, key string) {
+	if job.Counts.Conflicts++; len(job.Conflicts) == conflictsMax {
+		return
+	}
+	size := len(key)
+	for _, k := range job.Conflicts {
+		size += len(k)
+	}
+	if size <= conflictsBytes {
+		job.Conflicts = append(job.Conflicts, key)
+	}
+}
+
+// changedSince reports whether a key has a change from a stamp on.
+func (t *txn) changedSince(b *metapb.BucketRow, key string, cur *metapb.ObjectRow, seen []byte) (changed bool, err error) {
+	changed = cur != nil && !before(sinceOf(cur), seen)
+	for kind := byte(pastCurrent); kind <= pastVersion && !changed && err == nil; kind++ {
+		if kind == pastVersion && b.Versioning == metapb.Versioning_UNVERSIONED {
+			break
+		}
+		err = scan(t.b, pastKey(b.Id, key, kind, seen), pastKey(b.Id, key, kind+1, nil), func(_, _ []byte) (bool, error) {
+			changed = true
+			return false, nil
+		})
+	}
+	return changed, err
+}
+
+// pastObject reads a row of the history as it returns.
+func (t *txn) pastObject(job *metapb.RestoreRow, key string, kind byte, at []byte) (*metapb.ObjectRow, error) {
+	row := new(metapb.PastRow)
+	if found, err := t.load(pastKey(job.BucketId, key, kind, at), row); err != nil || !found {
+		return nil, cmpErr(err, refuse(errs.Conflict, "the history was trimmed since the step was planned"))
+	}
+	return returning(row.Was, job.Spec), nil
+}
+
+// putBackKey brings back the removed versions of a key, and then its current object (I21).
+func (t *txn) putBackKey(b *metapb.BucketRow, job *metapb.RestoreRow, item *metapb.PutBackItem, seen []byte) error {
+	was, err := t.current(b.Id, item.Key)
+	if err != nil {
+		return err
+	}
+	if changed, err := t.changedSince(b, item.Key, was, seen); err != nil || changed {
+		noteConflict(job, item.Key)
+		return err
+	}
+	cur, replaces := was, item.Delete || len(item.Object) > 0
+	for _, at := range item.Versions {
+		row, err := t.pastObject(job, item.Key, pastVersion, at)
+		if err != nil {
+			return err
+		}
+		var inserted bool
+		if cur, inserted, err = t.insert(b, item.Key, row, cur, replaces); err != nil {
+			return err
+		} else if inserted {
+			job.Counts.Versions++
+		}
+	}
+	if !replaces {
+		return nil
+	}
+	var want *metapb.ObjectRow
+	if !item.Delete {
+		if want, err = t.pastObject(job, item.Key, pastCurrent, item.Object); err != nil {
+			return err
+		}
+	}
+	if !sameObject(was, want) {
+		countPutBack(job.Counts, was, want)
+	}
+	switch {
+	case sameObject(cur, want):
+		return nil
+	case want == nil:
+		return t.unpublish(b, item.Key, cur)
+	}
+	return t.republish(b, item.Key, want, cur)
+}
+
+// republish makes an object of the history a new version of now, without its lock.
+func (t *txn) republish(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow) (err error) {
+	if row.Inline {
+		err = t.copyInline(t.version(), inlineOf(row))
+	} else {
+		err = t.addBody(row)
+	}
+	if err != nil {
+		return err
+	}
+	row.Version, row.InlineOf, row.ModifiedMs, row.ReplacedMs = t.version(), nil, t.now(), 0
+	row.Lock, row.LockClockMs, row.LockAheadMs = nil, 0, 0
+	return t.publish(b, key, row, cur)
+}
+
+// insert puts a removed version back under its id, and returns the key's current object. It leaves
+// out a version that is there, a second null version, and one that would change the current object
+// unless the caller replaces that anyway.
+func (t *txn) insert(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow, replaces bool) (_ *metapb.ObjectRow, inserted bool, err error) {
+	s, err := stackOf(t, b.Id, key)
+	if err != nil {
+		return nil, false, err
+	}
+	top := cmp.Or(cur, s.Marker)
+	onTop := top == nil || bytes.Compare(row.Version, top.Version) > 0
+	there, err := hasVersion(t, b.Id, key, row.Version, cur, s)
+	if err != nil || there || row.NullVersion && hasNullVersion(cur, s) || onTop && !replaces && (cur != nil || !row.DeleteMarker) {
+		return cur, false, err
+	}
+	row.Staged = false // its bytes stay in the metadata, where the history shares them
+	if err := t.addBody(row); err != nil {
+		return nil, false, err
+	}
+	if onTop {
+		if row.ReplacedMs = 0; row.DeleteMarker {
+			return nil, true, t.cover(b, key, s, row, cur)
+		}
+		t.arrives(b, row)
+		return row, true, t.cover(b, key, s, row, cur)
+	}
+	if row.ReplacedMs = t.now(); row.NullVersion {
+		s.Null = row.Version
+	}
+	if !row.DeleteMarker {
+		if err := cmpErr(t.countObject(b, key, row, 1), t.settles(b, key, row, 1)); err != nil {
+			return nil, false, err
+		}
+	}
+	return cur, true, cmpErr(t.store(versionKey(b.Id, key, row.Version), row), t.storeStack(b.Id, key, s))
+}

@@ -1,0 +1,79 @@
+package coordinator
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"minikv/coordinator/upkeep"
+	"minikv/internal/errs"
+	"minikv/proto/metapb"
+)
+
+const (
+	restoreEvery    = 250 * time.Millisecond // the leader looks for restore jobs
+	restoreSteps    = 16                     // of one job before the next has its turn
+	restoreRetry    = 3 * time.Second        // of a job that a quota or a full disk holds up
+	restoreErrorMax = 1024                   // bytes
+)
+
+// restoreDuty carries out the point-in-time restore jobs. All that they need is in the metadata, so
+// the next leader continues them.
+func (c *Coordinator) restoreDuty() upkeep.Duty {
+	pause, retryAt := restoreEvery, time.Duration(0)
+	step := func(ctx context.Context, _ time.Time) error {
+		if pause = restoreEvery; c.Counts().GetRestoring() == 0 {
+			return nil
+		}
+		a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Restores{Restores: &metapb.RestoresQuery{}}})
+		if err != nil {
+			return err
+		}
+		retry := c.cfg.Clock.Elapsed() >= retryAt
+		if retry {
+			retryAt = c.cfg.Clock.Elapsed() + restoreRetry
+		}
+		for _, job := range a.GetRestores().GetJobs() {
+			more := job.EndedMs == 0 && (job.Error == "" || retry)
+			for n := 0; more && n < restoreSteps; n++ {
+				if more, err = c.restoreStep(ctx, job); err != nil {
+					return err
+				}
+			}
+			if more {
+				pause = time.Millisecond
+			}
+		}
+		return nil
+	}
+	return upkeep.Duty{Name: "run restore jobs", Next: func(time.Time) time.Duration { return pause }, Step: step}
+}
+
+// restoreStep plans and proposes one step of a job, and reports whether the next can follow.
+func (c *Coordinator) restoreStep(ctx context.Context, job *metapb.RestoreRow) (more bool, err error) {
+	const op = "coordinator.Restore"
+	interrupt := func(why string, end bool) error {
+		if why = strings.ToValidUTF8(why[:min(len(why), restoreErrorMax)], ""); why == job.Error && !end {
+			return nil
+		}
+		_, err := upkeep.Propose(ctx, c, op, &metapb.Command{Op: &metapb.Command_InterruptRestore{
+			InterruptRestore: &metapb.InterruptRestore{Job: job.Id, Error: why, End: end},
+		}})
+		return err
+	}
+	a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_RestorePlan{RestorePlan: &metapb.RestorePlanQuery{Job: job.Id}}})
+	plan := a.GetRestorePlan()
+	if plan.GetImpossible() != "" {
+		return false, interrupt(plan.Impossible, true)
+	}
+	if err == nil {
+		_, err = upkeep.Propose(ctx, c, op, &metapb.Command{Op: &metapb.Command_PutBack{PutBack: plan.Step}})
+	}
+	switch errs.KindOf(err) {
+	case errs.Conflict: // it was canceled, or the step is planned again
+		return false, nil
+	case errs.QuotaExceeded, errs.StorageFull, errs.LimitExceeded, errs.AccessDenied, errs.Invalid:
+		return false, interrupt(errs.Message(err), false)
+	}
+	return err == nil && !plan.Step.Done, err
+}

@@ -1,0 +1,122 @@
+package object
+
+import (
+	"context"
+	"encoding/hex"
+	"strings"
+	"time"
+
+	"minikv/internal/errs"
+)
+
+// MomentLayout is how an alias writes a time, in UTC.
+const MomentLayout = "20060102t150405z"
+
+const (
+	aliasSuffix     = "-s3alias" // ParseBucket refuses it, so no bucket has the name of an alias
+	aliasSeparator  = "--"
+	stampBytes      = 12
+	snapshotNameMax = 40
+)
+
+// KeepMax is the longest soft delete period.
+const KeepMax = 365 * 24 * time.Hour
+
+// Moment names a past state of a bucket. One of its fields is set.
+type Moment struct {
+	Time     time.Time // the state at the beginning of this second
+	Stamp    []byte    // the state before this position in the log
+	Snapshot string
+}
+
+// ParseMoment reads a time in MomentLayout, a stamp of 24 hexadecimal digits, or the name of a
+// snapshot. errs.Invalid.
+func ParseMoment(s string) (Moment, error) {
+	if t, err := time.Parse(MomentLayout, s); err == nil && len(s) == len(MomentLayout) && t.Unix() > 0 {
+		return Moment{Time: t}, nil
+	}
+	if b, err := hex.DecodeString(s); err == nil && len(b) == stampBytes {
+		return Moment{Stamp: b}, nil
+	}
+	if CheckSnapshotName(s) != nil {
+		return Moment{}, errs.E("object.ParseMoment", errs.Invalid,
+			"%q is neither a time such as 20261225t183000z, nor the id of a restore job, nor the name of a snapshot", s)
+	}
+	return Moment{Snapshot: s}, nil
+}
+
+// CheckSnapshotName refuses a name that can't be part of an alias, or could be taken for a time or
+// a stamp. errs.Invalid.
+func CheckSnapshotName(s string) error {
+	_, notHex := hex.DecodeString(s)
+	if s == "" || len(s) > snapshotNameMax || s[0] < 'a' || s[0] > 'z' || s == "now" || notHex == nil && len(s) == 2*stampBytes ||
+		strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" || strings.Contains(s+"-", aliasSeparator) {
+		return errs.E("object.CheckSnapshotName", errs.Invalid, "%q is not a valid snapshot name: use up to %d lower-case letters, "+
+			"digits and single hyphens, and begin with a letter; now and ids of restore jobs are reserved", s, snapshotNameMax)
+	}
+	return nil
+}
+
+// Alias returns the name of the read-only bucket that shows a bucket as of a moment.
+func Alias(bucket, moment string) string { return bucket + aliasSeparator + moment + aliasSuffix }
+
+// CutAlias splits a valid alias into the name of its bucket and its moment.
+func CutAlias(name string) (bucket, moment string, ok bool) {
+	rest, ok := strings.CutSuffix(name, aliasSuffix)
+	if !ok {
+		return "", "", false
+	}
+	i := strings.LastIndex(rest, aliasSeparator)
+	if i < 0 {
+		return "", "", false
+	}
+	bucket, moment = rest[:i], rest[i+len(aliasSeparator):]
+	_, badBucket := ParseBucket(bucket)
+	_, badMoment := ParseMoment(moment)
+	return bucket, moment, badBucket == nil && badMoment == nil
+}
+
+// Actor is how the history records who made a change. user is the name of a user or role, or empty.
+func Actor(accessKey, user, accountID string) string {
+	if user == "" {
+		return accessKey
+	}
+	return accessKey + " " + user + ":" + accountID
+}
+
+// IsActor reports whether an Actor has the access key and the user; an empty one matches all. The
+// user is NAME, in any account, or NAME:ACCOUNT.
+func IsActor(actor, accessKey, user string) bool {
+	key, qualified, _ := strings.Cut(actor, " ")
+	name, _, _ := strings.Cut(qualified, ":")
+	return (accessKey == "" || key == accessKey) && (user == "" || strings.EqualFold(user, name) || strings.EqualFold(user, qualified))
+}
+
+// Acting is who makes a request.
+type Acting interface {
+	Actor() string // see Actor
+}
+
+type actingKey struct{}
+
+// WithActing returns the context of a request that a makes.
+func WithActing(ctx context.Context, a Acting) context.Context {
+	return context.WithValue(ctx, actingKey{}, a)
+}
+
+// ActorOf returns the Actor of a request. It is empty for anonymous requests and background work.
+func ActorOf(ctx context.Context) string {
+	if a, ok := ctx.Value(actingKey{}).(Acting); ok {
+		return a.Actor()
+	}
+	return ""
+}
+
+// The kinds of a metapb.Change.
+const (
+	ChangeAdded    = 1 // the key has an object only in the second state
+	ChangeModified = 2
+	ChangeDeleted  = 3
+	ChangeVersions = 4 // of a restore: only noncurrent versions return
+	ChangeConflict = 5 // of a restore: the key is left alone because of a later change
+)
