@@ -222,7 +222,7 @@ func TestFirstStartWithoutRoom(t *testing.T) {
 func TestOrphansAreCollected(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Env: map[string]string{
-		"MINIKV_EPOCH_INTERVAL": "200ms", "MINIKV_QUEUE_DELAY": "100ms", "MINIKV_COLLECT_INTERVAL": "200ms"}})
+		"MINIKV_EPOCH_INTERVAL": "200ms", "MINIKV_QUEUE_DELAY": "100ms", "MINIKV_SOFT_DELETE_PERIOD": "off", "MINIKV_COLLECT_INTERVAL": "200ms"}})
 	c, bucket := n.AWS(), n.Bucket(t)
 	kept := harness.Noise(1, 9<<20)
 	_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("kept"), Body: bytes.NewReader(kept)})

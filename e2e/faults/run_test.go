@@ -86,7 +86,7 @@ func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 }
 
 // faultArgs let collectors, epochs and the deletion queue work while a script runs.
-var faultArgs = []string{"--queue.delay", "3s", "--collect.interval", "1s", "--epoch.interval", "5s"}
+var faultArgs = []string{"--queue.delay", "3s", "--soft-delete.period", "2s", "--collect.interval", "1s", "--epoch.interval", "5s"}
 
 // next is the gateway whose turn it is, as behind a load balancer: one that just did
 // not answer comes last.

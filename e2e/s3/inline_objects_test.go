@@ -36,7 +36,7 @@ func awaitInline(t *testing.T, n *harness.Node, bucket string) {
 func TestInlineObjects(t *testing.T) {
 	t.Parallel()
 	const most = 4 << 10
-	n := harness.Start(t, harness.Options{Env: map[string]string{"MINIKV_INLINE_MAX": "4KiB", "MINIKV_QUEUE_DELAY": "0s", "MINIKV_COLLECT_INTERVAL": "100ms"}})
+	n := harness.Start(t, harness.Options{Env: map[string]string{"MINIKV_INLINE_MAX": "4KiB", "MINIKV_QUEUE_DELAY": "0s", "MINIKV_SOFT_DELETE_PERIOD": "off", "MINIKV_COLLECT_INTERVAL": "100ms"}})
 	bucket := n.Bucket(t)
 	awaitInline(t, n, bucket)
 	c := n.AWS(harness.Retries)

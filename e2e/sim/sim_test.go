@@ -30,6 +30,7 @@ type sim struct {
 	staging       objects.Staging // of the gateways: on where inlineMax is 0, in two of three such clusters
 	snapshotBytes uint64          // of log between two snapshots
 	day           time.Duration   // for lifecycle rules; 0: 24 h
+	softDelete    time.Duration   // the default period; 0: off
 	versions      bool            // in the bucket of histories
 	encrypt       bool            // all objects, in half of the clusters
 	trailing      uint64          // entries that stay behind one: few, so that snapshots travel

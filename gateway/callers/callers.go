@@ -11,6 +11,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
+	"path"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -109,6 +110,19 @@ func (f *Found) Context(ctx context.Context) context.Context {
 		return ctx
 	}
 	return object.WithCaller(ctx, f.caller)
+}
+
+// Actor names the caller in the history of a bucket.
+func (f *Found) Actor() string {
+	user := ""
+	switch x := f.Account.Rights(); {
+	case x == nil || x.Root:
+	case x.Role != "":
+		user = path.Base(x.Role)
+	case x.ARN != "":
+		user = path.Base(x.ARN)
+	}
+	return object.Actor(f.AccessKey, user, f.Account.AccountID)
 }
 
 // Find looks for an access key. nil: nobody holds it.

@@ -49,6 +49,9 @@ const (
 	DeleteBucketPolicy         Action = "s3:DeleteBucketPolicy"
 )
 
+// ReadPast is needed besides the action of a request to read a bucket as of a past moment.
+const ReadPast Action = "undo:Read"
+
 // OnVersion is what the action is for who names a version of the object: s3:GetObjectVersion for
 // s3:GetObject. Those without such a form stay as they are.
 func (a Action) OnVersion() Action {

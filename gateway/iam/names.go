@@ -39,7 +39,7 @@ func ARN(accountID, kind, path, name string) string {
 // Managed are the policies that all accounts have, by ARN.
 // Source: https://docs.aws.amazon.com/aws-managed-policy/latest/reference/policy-list.html
 var Managed = map[string]string{
-	managedPrefix + "AdministratorAccess": allowAll("*"),
+	managedPrefix + "AdministratorAccess": allowAll("*", "undo:*"),
 	managedPrefix + "AmazonS3FullAccess":  allowAll("s3:*"),
 	managedPrefix + "AmazonS3ReadOnlyAccess": `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
 		`"Action":["s3:Get*","s3:List*","s3:Describe*"],"Resource":"*"}]}`,

@@ -113,7 +113,9 @@ func (o *Objects) bucket(ctx context.Context, name object.Bucket) (*metapb.Bucke
 	if a.GetBucket() == nil {
 		return nil, errs.E(op, errs.NoSuchBucket, "%s", name)
 	}
-	o.recent.note(name, a.GetBucket(), asked)
+	if a.GetBucket().Alias == "" {
+		o.recent.note(name, a.GetBucket(), asked)
+	}
 	return a.GetBucket(), nil
 }
 

@@ -40,7 +40,7 @@ func (o *Objects) documentsOf(ctx context.Context, row *metapb.BucketRow) (docum
 	if set, ok := o.documents.get(row); ok {
 		return set, nil
 	}
-	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: row.Name}}})
+	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: nameOf(row)}}})
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}

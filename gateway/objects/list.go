@@ -152,5 +152,8 @@ func (o *Objects) rows(ctx context.Context, op string, q *metapb.ListObjectsQuer
 	if l.GetBucket() == nil {
 		return nil, errs.E(op, errs.NoSuchBucket, "%s", q.GetBucket())
 	}
-	return l, may(l.Bucket)
+	if err := may(l.Bucket); err != nil {
+		return nil, err
+	}
+	return l, errs.Wrap(op, o.fillPage(ctx, q, l))
 }

@@ -110,7 +110,7 @@ func tagValues(tags []*metapb.Pair, asked string) (values []string) {
 func (b ruled) look(l *looked, key object.Key, version string) error {
 	row, known := b.sources[key]
 	if !known || version != "" {
-		obj, err := b.objects.stat(b.ctx, GetRequest{Bucket: object.Bucket(b.Name), Key: key, Version: version})
+		obj, err := b.objects.stat(b.ctx, GetRequest{Bucket: object.Bucket(nameOf(b.BucketRow)), Key: key, Version: version})
 		if err != nil {
 			return err
 		}

@@ -84,6 +84,11 @@ func (a *Ask) on(b ruled) error {
 		facts = &asked{Ask: *a, bucket: b}
 		r.Facts = facts.value
 	}
+	if row.GetAlias() != "" {
+		if err := a.mayReadPast(row, r); err != nil {
+			return err
+		}
+	}
 	d := iam.Decide(&r)
 	if facts != nil && facts.failed != nil {
 		return facts.failed
@@ -165,7 +170,7 @@ func Grant(row *metapb.BucketRow, ask Ask) (Permit, error) {
 }
 
 func grant(b ruled, ask Ask) (Permit, error) {
-	if b.GetName() != string(ask.Bucket) {
+	if nameOf(b.BucketRow) != string(ask.Bucket) {
 		return Permit{}, errs.E("objects.Grant", errs.AccessDenied, "a row of the bucket %q", b.GetName())
 	}
 	rules := ask.Who.Rules()
@@ -294,7 +299,7 @@ func needsObject(c *metapb.Conditions) bool { return c.GetIfMatchAny() || len(c.
 
 // ref names the bucket as it was when the permit was given.
 func (p *Permit) ref() *metapb.BucketRef {
-	return &metapb.BucketRef{Name: p.bucket.Name, Id: p.bucket.Id, Revision: p.bucket.Revision}
+	return &metapb.BucketRef{Name: p.bucket.Name, Id: p.bucket.Id, Revision: p.bucket.Revision, Alias: p.bucket.Alias}
 }
 
 // again asks anew.

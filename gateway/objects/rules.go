@@ -65,7 +65,7 @@ func (o *Objects) bucketRuled(ctx context.Context, name object.Bucket) (ruled, e
 
 // judge answers an ask for its bucket as a read has found it.
 func (o *Objects) judge(ctx context.Context, ask *Ask, row *metapb.BucketRow) error {
-	if row.GetName() != string(ask.Bucket) {
+	if nameOf(row) != string(ask.Bucket) {
 		return errs.E("objects.judge", errs.AccessDenied, "a row of the bucket %q", row.GetName())
 	}
 	b, err := o.ruled(ctx, row)

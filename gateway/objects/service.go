@@ -140,6 +140,9 @@ func (o *Objects) decide(ctx context.Context, op string, build func() *metapb.Co
 		}
 		if len(permits) > 0 {
 			cmd.Caller = permits[0].rules.Ref()
+			if o.HasLevel(object.LevelSoftDelete) {
+				cmd.By = object.ActorOf(ctx)
+			}
 		}
 		res, err = o.meta.Do(ctx, cmd)
 		if err == nil && res.GetFailed() {

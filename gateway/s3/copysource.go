@@ -35,6 +35,9 @@ func ParseCopySource(header string) (CopySource, error) {
 		return CopySource{}, InvalidArgument(headerCopySource, header, "Copy Source must mention the source bucket and key: sourcebucket/sourcekey")
 	}
 	b, err := CheckBucket(bucket)
+	if _, _, alias := object.CutAlias(bucket); alias {
+		b, err = object.Bucket(bucket), nil
+	}
 	if err != nil {
 		return CopySource{}, err
 	}

@@ -122,6 +122,8 @@ type Config struct {
 	StagingMode     string // auto, on or off
 	StagingMax      int
 	StagingBacklog  int64
+	SoftDelete      time.Duration // of a new store; 0: off
+	SoftDeleteLimit int64         // 0: auto
 	Shards          int
 	EpochInterval   time.Duration
 	HorizonLag      int // epochs

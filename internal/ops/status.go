@@ -51,6 +51,8 @@ type StatusAnswer struct {
 
 	Rebalance *RebalanceAnswer `json:"rebalance,omitempty"` // shard moves; absent for a single process, or if there is no leader
 
+	SoftDelete *StatusSoftDelete `json:"soft_delete,omitempty"` // what soft delete keeps; absent if there is no leader
+
 	Staging        bool           `json:"staging"`                   // whether the answering node's settings stage small objects in this store
 	FailingWorkers []StatusWorker `json:"failing_workers,omitempty"` // background workers whose last attempt failed
 }

@@ -163,6 +163,16 @@ var (
 		"Number of inline objects that wait to be moved to volumes.")
 	StagedBytes = metaMetrics.add(Gauge, "minikv_staged_bytes",
 		"Total size in bytes of the objects that wait to be moved to volumes.")
+	KeptObjects = metaMetrics.add(Gauge, "minikv_soft_delete_objects",
+		"Number of deleted and overwritten objects that soft delete keeps.")
+	KeptBytes = metaMetrics.add(Gauge, "minikv_soft_delete_bytes",
+		"Size in bytes of what soft delete keeps on volumes.")
+	KeptMetadataBytes = metaMetrics.add(Gauge, "minikv_soft_delete_metadata_bytes",
+		"Size in bytes of what soft delete keeps in the metadata.")
+	SnapshotBytes = metaMetrics.add(Gauge, "minikv_bucket_snapshot_bytes",
+		"Total size in bytes of the objects that only bucket snapshots hold.")
+	RestoreJobs = metaMetrics.add(Gauge, "minikv_restore_jobs",
+		"Number of point-in-time restore jobs that have not ended.")
 	WorkersFailing = metaMetrics.add(Gauge, "minikv_workers_failing",
 		"Number of background workers, such as the mover of staged objects, whose last attempt failed.")
 	MetaUploads = metaMetrics.add(Gauge, "minikv_meta_uploads",

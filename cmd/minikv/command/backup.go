@@ -134,7 +134,8 @@ func newRestore(e *env) *cobra.Command {
 		Example: "  minikv restore backup --data /var/lib/minikv\n" +
 			"  minikv restore --from-coordinator /var/lib/minikv --data /var/lib/minikv",
 		Long: "Restore a metadata backup into a data directory that has no coordinator: an empty " +
-			"directory, or one that contains only volumes. Use - as FILE for standard input.\n\n" +
+			"directory, or one that contains only volumes. Use - as FILE for standard input. To " +
+			"bring back deleted objects, see minikv undelete and minikv undo restore instead.\n\n" +
 			"Stop every process of the old cluster first. After the restore, start this node. It " +
 			"becomes the only coordinator of a cluster with a new ID. Other coordinators join it with " +
 			"empty coordinator directories, and volumes join with their existing data.\n\n" +

@@ -112,6 +112,7 @@ func newRoot(e *env) *cobra.Command {
 		newVerify(e), newRepair(e), newCompact(e),
 		newBackup(e),
 		newRestore(e), newResume(e), newClock(e),
+		newUndo(e), newUndelete(e), newSnapshot(e), newDiff(e),
 		newFormat(e),
 		newDoctor(e), newBench(e),
 		newImport(e), newExport(e),
@@ -244,7 +245,7 @@ func exitCode(err error) int {
 		return ExitUsage
 	case errors.As(err, &health) && health.health == ops.Degraded, errors.As(err, &bad), errors.As(err, &differ):
 		return ExitDegraded
-	case errors.As(err, new(originLossError)), errors.As(err, new(incompleteError)):
+	case errors.As(err, new(originLossError)), errors.As(err, new(incompleteError)), errors.As(err, new(leftOutError)):
 		return ExitDegraded
 	case errors.As(err, &health):
 		return ExitUnavailable

@@ -70,6 +70,9 @@ func printStatus(e *env, st *ops.StatusAnswer) error {
 	if n := st.Counts; n != nil && (st.Staging || n.StagedObjects > 0) {
 		fmt.Fprintf(w, "staged   %d objects (%s) wait to be moved to volumes\n", n.StagedObjects, bytesText(n.StagedBytes))
 	}
+	if s := st.SoftDelete; s != nil && *s != (ops.StatusSoftDelete{}) {
+		fmt.Fprintf(w, "undo     %s\n", softDeleteText(s))
+	}
 	if l := st.Lifecycle; l != nil {
 		fmt.Fprintf(w, "expired  %s\n", lifecycleText(l))
 	}

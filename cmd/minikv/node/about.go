@@ -79,6 +79,9 @@ func (a *about) shared(cfg *config.Config, secret secure.Secret, founded bool) (
 	add("lifecycle.day", cfg.LifecycleDay.String())
 	add("epoch.lag", fmt.Sprint(cfg.HorizonLag))
 	add("queue.delay", cfg.QueueDelay.String())
+	if cfg.SoftDeleteLimit > 0 { // older programs have no such setting
+		add("soft-delete.limit", fmt.Sprint(cfg.SoftDeleteLimit))
+	}
 	add("down-after", cfg.DownAfter.String())
 	add("out-after", cfg.OutAfter.String())
 	add("repair.rate", fmt.Sprint(cfg.RepairRate))

@@ -260,6 +260,7 @@ func (n *Node) announce() {
 	}
 	fmt.Fprintf(n.opt.Out, "S3    %s://%s\nREST  %s://%s\n", scheme, served(n.s3L.Addr()), scheme, served(n.restL.Addr()))
 	n.announceConsole(scheme)
+	n.announceSoftDelete()
 	n.log.Info("ready", zap.String("s3", n.s3L.Addr().String()), zap.String("rest", n.restL.Addr().String()),
 		zap.String("data", n.dir.Path), zap.String("fsync", n.cfg.Fsync))
 }

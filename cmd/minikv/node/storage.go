@@ -149,7 +149,7 @@ func baseCoordinatorConfig(cfg *config.Config, dir *datadir.Dir, log *zap.Logger
 		FS: vfs.OS(), Dir: dir.Coordinator(), Log: log.Named("coordinator"), Fatal: fatal, Fsync: cfg.Fsync,
 		Pool:          coordinator.Pool{Shards: uint32(cfg.Shards), BlobSize: uint32(cfg.BlobSize)},
 		EpochInterval: cfg.EpochInterval, Day: cfg.LifecycleDay, HorizonLag: uint64(cfg.HorizonLag), QueueDelay: orNone(cfg.QueueDelay),
-		BallastBytes: orNone(cfg.Ballast),
+		BallastBytes: orNone(cfg.Ballast), SoftDelete: cfg.SoftDelete, SoftDeleteLimit: uint64(cfg.SoftDeleteLimit),
 	}
 	caches := process.CachesForLimit()
 	c.KV.MemTableBytes, c.KV.CacheBytes, c.Raft.LogCacheBytes = uint64(caches.MemTable), caches.Blocks, int(caches.Log)

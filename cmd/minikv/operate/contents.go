@@ -24,7 +24,7 @@ type Gateway struct {
 // NewGateway makes one that hands on to rest; Serves names the gateway.
 func NewGateway(rest ops.Caller) *Gateway {
 	g := &Gateway{rest: rest}
-	g.table = ops.NewTable(append(g.originOps(), ops.VerifyContents.Handle(g.contents))...)
+	g.table = ops.NewTable(append(append(g.originOps(), g.undoOps()...), ops.VerifyContents.Handle(g.contents))...)
 	return g
 }
 
@@ -42,6 +42,9 @@ func (g *Gateway) Operate(ctx context.Context, op ops.Spec, request []byte, sink
 	answer, err := g.rest.Operate(ctx, op, request, sink)
 	if err == nil && op.Name == ops.Status.Name {
 		if answer, err = g.addNotes(answer); err != nil {
+			return nil, err
+		}
+		if answer, err = g.notedShortened(ctx, answer); err != nil {
 			return nil, err
 		}
 		return g.notedOrigins(ctx, answer)

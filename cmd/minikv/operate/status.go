@@ -61,7 +61,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 	wg.Go(func() {
 		if s, err := v.Stats(ctx); err == nil {
 			a.Counts, a.Lifecycle, a.ExpiryPaused = statusCounts(s), statusLifecycle(s.Walk), meta.ExpiryPaused(s)
-			a.FailingWorkers = statusWorkers(s.Failing)
+			a.FailingWorkers, a.SoftDelete = statusWorkers(s.Failing), statusSoftDelete(layout.GetCluster(), s)
 		}
 	})
 	var replies []*coordpb.StatusReply

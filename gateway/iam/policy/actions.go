@@ -106,11 +106,17 @@ func parseOthers(values []string, not bool) (o otherActions, err error) {
 // them: neither "*", which may come with the names of buckets alone, nor a NotAction is meant so.
 const minioPrefix = "admin:"
 
+// UndoPrefix is that of the actions of soft delete. As with minioPrefix, only statements that begin
+// with it allow them, so that a key that can destroy data cannot also erase its history.
+const UndoPrefix = "undo:"
+
+var undoActions = prefixed(UndoPrefix, []string{"Read", "Restore", "Configure"})
+
 // minioActions are those of patterns that name something in MinIO, but no object or bucket.
 func minioActions(patterns []string) []string {
 	return slices.DeleteFunc(slices.Clone(patterns), func(s string) bool {
 		s = strings.ToLower(s)
-		return !strings.HasPrefix(s, minioPrefix) && !strings.HasPrefix(s, "kms:")
+		return !strings.HasPrefix(s, minioPrefix) && !strings.HasPrefix(s, "kms:") && !strings.HasPrefix(s, UndoPrefix)
 	})
 }
 

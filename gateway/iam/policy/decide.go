@@ -109,7 +109,7 @@ func (s *statement) about(r *Request, action int, known bool) bool {
 		return s.actions.has(action)
 	case strings.HasPrefix(r.Action, "s3:"):
 		return s.deny // what no policy can name may be meant by a Deny
-	case strings.HasPrefix(r.Action, minioPrefix):
+	case strings.HasPrefix(r.Action, minioPrefix), strings.HasPrefix(r.Action, UndoPrefix) && !s.deny:
 		return s.minio.match(r)
 	}
 	return s.others.match(r)

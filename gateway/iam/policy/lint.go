@@ -23,7 +23,7 @@ func Lint(text []byte, others []string) []Problem {
 	if err != nil {
 		return nil
 	}
-	l := linter{actions: slices.Concat(prefixed("s3:", names), foreignActions, others)}
+	l := linter{actions: slices.Concat(prefixed("s3:", names), foreignActions, undoActions, others)}
 	statements := root.field("Statement")
 	if statements.kind == '{' {
 		statements.list = []node{statements}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"minikv/gateway/callers"
 	"minikv/gateway/iam"
+	"minikv/gateway/iam/policy"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
@@ -27,6 +29,13 @@ func (r *Request) AuthorizeAdmin(accounts *iam.Directory, action string) (contex
 	r.Publish()
 	if r.Account.Operator() {
 		return ctx, nil
+	}
+	if strings.HasPrefix(action, policy.UndoPrefix) && r.Account.Owns() { // the operation asks for each bucket
+		return ops.WithBucketRight(ops.WithViewer(ctx, r.Account.CanonicalID), func(bucket string) bool {
+			d := iam.DecideIdentity(&iam.Request{Who: r.Account, Action: iam.Action(action), Name: bucket, Facts: r.ConditionKey})
+			r.Trail.Identity(iam.Action(action), bucket, d)
+			return d.Allowed
+		}), nil
 	}
 	if root := accounts.Configured(r.Account.CanonicalID); action == "" || root == nil || !root.Root {
 		return nil, s3.NewError(s3.CodeAccessDenied, "This request requires root credentials.")

@@ -1,9 +1,12 @@
 package request
 
 import (
+	"net/http"
+
 	"minikv/gateway/callers"
 	"minikv/gateway/rates"
 	"minikv/gateway/s3"
+	"minikv/internal/object"
 	"minikv/internal/tracing"
 	"minikv/sigv4"
 )
@@ -68,8 +71,12 @@ func (r *Request) AuthenticateSecret(accessKey, secret string) (ok bool, err err
 // setCaller makes everything that the request does from now on happen on behalf of the caller.
 func (r *Request) setCaller(found *callers.Found) {
 	r.Found, r.Account = found, found.Account
-	if found.Stored() { // other callers add nothing to the context, and the copy would allocate
-		r.HTTP = r.HTTP.WithContext(found.Context(r.HTTP.Context()))
+	ctx, reads := found.Context(r.HTTP.Context()), r.HTTP.Method == http.MethodGet || r.HTTP.Method == http.MethodHead
+	if !reads {
+		ctx = object.WithActing(ctx, found)
+	}
+	if found.Stored() || !reads { // else nothing was added to the context, and the copy would allocate
+		r.HTTP = r.HTTP.WithContext(ctx)
 	}
 }
 

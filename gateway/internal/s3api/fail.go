@@ -21,6 +21,9 @@ func (c *call) failure(err error) *s3.Error {
 	if errs.Is(err, errs.DeleteMarker) {
 		return s3.IsDeleteMarker(c.HTTP.Method, c.version)
 	}
+	if e.Code == s3.CodeNoSuchBucket && isAlias(string(c.bucket)) {
+		return c.missingAlias(err)
+	}
 	switch e.Code {
 	case s3.CodeNoSuchBucket, s3.CodeBucketAlreadyExists, s3.CodeBucketAlreadyOwnedByYou, s3.CodeBucketNotEmpty:
 		e.With("BucketName", string(c.bucket))

@@ -158,7 +158,12 @@ func (c *call) anonymous(routeErr error) error {
 
 // names checks bucket, key and version id.
 func (c *call) names() (err error) {
-	if c.bucket, c.key, err = c.target.Names(); err != nil {
+	if isAlias(c.target.Bucket) {
+		c.bucket, c.key, err = c.aliasNames()
+	} else {
+		c.bucket, c.key, err = c.target.Names()
+	}
+	if err != nil {
 		return err
 	}
 	if c.form != nil && c.op.Name == "PostObject" {

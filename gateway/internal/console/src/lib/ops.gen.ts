@@ -33,6 +33,16 @@ export interface Operations {
   "origin/copy": { request: OriginCopyRequest; response: OriginCopied };
   "origin/end": { request: OriginEndRequest; response: OriginEnded };
   "origin/record": { request: OriginRecordRequest; response: None };
+  "undo/status": { request: UndoBucket; response: UndoStatusAnswer };
+  "undo/diff": { request: DiffRequest; response: DiffAnswer };
+  "undo/plan": { request: RestoreRequest; response: RestorePlan };
+  "undo/restore": { request: RestoreRequest; response: RestoreJobs };
+  "undo/jobs": { request: RestoreJobsRequest; response: RestoreJobs };
+  "undo/cancel": { request: RestoreJobsRequest; response: RestoreJobs };
+  "undo/set": { request: UndoSetRequest; response: UndoStatusAnswer };
+  "undo/purge": { request: UndoPurgeRequest; response: UndoPurgeAnswer };
+  "snapshot/add": { request: SnapshotRequest; response: Snapshot };
+  "snapshot/remove": { request: SnapshotRequest; response: Snapshot };
   "job/start": { request: JobStartRequest; response: JobInfo };
   "job/list": { request: JobListRequest; response: JobListAnswer };
   "job/cancel": { request: JobCancelRequest; response: JobInfo };
@@ -44,6 +54,40 @@ export interface Operations {
   "log/level": { request: LogLevelRequest; response: LogLevelAnswer };
   "log/levels": { request: None; response: LogLevelAnswer };
 }
+
+export type BucketPlan = {
+  bucket: string;
+  recreate?: boolean;
+  partial?: boolean;
+  retention?: boolean;
+  lifecycle?: boolean;
+  counts: RestoreCounts;
+  changes: Array<Change>;
+};
+
+export type BucketState = {
+  bucket: string;
+  seconds: number;
+  own: boolean;
+  oldest_ms?: number;
+  objects: number;
+  bytes: number;
+  metadata_bytes: number;
+  snapshot_bytes: number;
+  shortened?: boolean;
+  deleted_ms?: number;
+  snapshot_count: number;
+  snapshots?: Array<Snapshot>;
+};
+
+export type Change = {
+  key: string;
+  kind: string;
+  size: number;
+  time_ms?: number;
+  access_key?: string;
+  user?: string;
+};
 
 export type ClockAcceptRequest = {
   yes?: boolean;
@@ -93,6 +137,19 @@ export type ContentsEvent = {
 export type ContentsRequest = {
   bucket: string;
   bytes_per_second: number;
+};
+
+export type DiffAnswer = {
+  changes: Array<Change>;
+  next?: DiffRequest;
+};
+
+export type DiffRequest = {
+  bucket: string;
+  prefix?: string;
+  from: string;
+  to?: string;
+  after?: string;
 };
 
 export type FormatAnswer = {
@@ -488,6 +545,55 @@ export type RepairRequest = {
   dry_run: boolean;
 };
 
+export type RestoreCounts = {
+  examined: number;
+  undeleted: number;
+  reverted: number;
+  deleted: number;
+  versions: number;
+  conflicts: number;
+  public: number;
+  unencrypted: number;
+};
+
+export type RestoreJob = {
+  id: string;
+  bucket: string;
+  prefix?: string;
+  state: string;
+  error?: string;
+  incomplete?: boolean;
+  counts: RestoreCounts;
+  conflicts?: Array<string>;
+  started_ms: number;
+  ended_ms?: number;
+};
+
+export type RestoreJobs = {
+  jobs: Array<RestoreJob>;
+  skipped?: Array<SkippedBucket>;
+};
+
+export type RestoreJobsRequest = {
+  ids?: Array<string>;
+};
+
+export type RestorePlan = {
+  buckets: Array<BucketPlan>;
+  skipped?: Array<SkippedBucket>;
+};
+
+export type RestoreRequest = {
+  bucket?: string;
+  prefix?: string;
+  to?: string;
+  until?: string;
+  access_key?: string;
+  user?: string;
+  undelete?: boolean;
+  partial?: boolean;
+};
+
 export type ResumeAnswer = {
   collection_paused: boolean;
 };
@@ -519,6 +625,23 @@ export type SettingsAnswer = {
   missing: Array<MissingNode>;
 };
 
+export type SkippedBucket = {
+  bucket: string;
+  reason: string;
+};
+
+export type Snapshot = {
+  name: string;
+  alias: string;
+  time_ms?: number;
+};
+
+export type SnapshotRequest = {
+  bucket: string;
+  name: string;
+  at?: string;
+};
+
 export type StatusAnswer = {
   health: string;
   reasons: Array<string>;
@@ -547,6 +670,7 @@ export type StatusAnswer = {
   volumes: Array<StatusVolume>;
   nodes: Array<StatusNode>;
   rebalance?: RebalanceAnswer;
+  soft_delete?: StatusSoftDelete;
   staging: boolean;
   failing_workers?: Array<StatusWorker>;
 };
@@ -651,6 +775,16 @@ export type StatusNode = {
   clock_ahead_seconds?: number;
   certificates?: Array<StatusCertificate>;
   keyring?: string;
+};
+
+export type StatusSoftDelete = {
+  default_seconds: number;
+  objects: number;
+  bytes: number;
+  metadata_bytes: number;
+  snapshot_bytes: number;
+  restore_jobs: number;
+  shortened?: number;
 };
 
 export type StatusVolume = {
@@ -779,6 +913,31 @@ export type TracedRequest = {
   trace_id?: string;
   denied?: TraceDenial;
   recent?: boolean;
+};
+
+export type UndoBucket = {
+  bucket?: string;
+};
+
+export type UndoPurgeAnswer = {
+  objects: number;
+  bytes: number;
+  snapshots: number;
+};
+
+export type UndoPurgeRequest = {
+  bucket?: string;
+  all?: boolean;
+};
+
+export type UndoSetRequest = {
+  bucket?: string;
+  period: string;
+};
+
+export type UndoStatusAnswer = {
+  default_seconds: number;
+  buckets: Array<BucketState>;
 };
 
 export type VerifyAnswer = {

@@ -1,0 +1,156 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/client"
+	"minikv/internal/ops"
+)
+
+const (
+	undoHeading = "Soft delete and point-in-time restore: "
+	momentHelp  = "A moment is a time such as 2026-12-25T18:30:00Z, a duration such as 90m for that long ago, the " +
+		"name of a snapshot, or the id of a restore job for the state before that job. A time means the " +
+		"beginning of its second."
+)
+
+// argsOf accepts from least to most arguments, none of them empty.
+func argsOf(least, most int) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) < least || len(args) > most || slices.Contains(args, "") {
+			return usagef("wrong or empty arguments; usage: %s", cmd.UseLine())
+		}
+		return nil
+	}
+}
+
+// argAt returns an optional argument, or the empty string.
+func argAt(args []string, i int) string {
+	if i < len(args) {
+		return args[i]
+	}
+	return ""
+}
+
+func utcText(ms int64) string {
+	if ms == 0 {
+		return "-"
+	}
+	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
+}
+
+func newUndo(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "undo", Aliases: []string{"soft-delete", "pitr"}, Short: "Soft delete and point-in-time restore",
+		Long: undoHeading + "a bucket keeps deleted and overwritten objects for a period, 24 hours in new " +
+			"stores. Any S3 client reads a past moment as the read-only bucket " +
+			"BUCKET--20261225t183000z-s3alias, and minikv undo restore returns to it.\n\n" +
+			"See also minikv undelete, minikv snapshot and minikv diff. These commands need root " +
+			"credentials, or a policy that names undo:Read, undo:Restore or undo:Configure.",
+		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	status := &cobra.Command{Use: "status [BUCKET]", Short: "Show what is kept, and how far back it reaches", Args: argsOf(0, 1)}
+	runCall(e, status, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoStatusAnswer, error) {
+		return ops.Call(ctx, cl, ops.UndoStatus, &ops.UndoBucket{Bucket: argAt(args, 0)}, nil)
+	}, func(a *ops.UndoStatusAnswer) error { return printUndoStatus(e, a) })
+	c.AddCommand(status, newUndoRestore(e), newUndoJobs(e), newUndoCancel(e), newUndoSet(e), newUndoPurge(e))
+	return c
+}
+
+func printUndoStatus(e *env, a *ops.UndoStatusAnswer) error {
+	fmt.Fprintf(e.out, "default period: %s\n", ops.PeriodText(a.DefaultSeconds))
+	var rows [][]string
+	for _, b := range a.Buckets {
+		var notes []string
+		if b.Own {
+			notes = append(notes, "own period")
+		}
+		if b.DeletedMs != 0 {
+			notes = append(notes, "deleted at "+utcText(b.DeletedMs))
+		}
+		if b.Shortened {
+			notes = append(notes, "cut short for lack of space")
+		}
+		rows = append(rows, []string{
+			b.Bucket, ops.PeriodText(b.Seconds), utcText(b.OldestMs), number(b.Objects), bytesText(b.Bytes + b.MetadataBytes),
+			number(b.SnapshotCount), bytesText(b.SnapshotBytes), orDash(strings.Join(notes, ", ")),
+		})
+	}
+	return table(e.out, "BUCKET PERIOD OLDEST KEPT SIZE SNAPSHOTS SNAPSHOT-SIZE NOTE", rows)
+}
+
+func newUndoSet(e *env) *cobra.Command {
+	var byDefault bool
+	c := &cobra.Command{
+		Use: "set {BUCKET | --default} PERIOD", Short: "Set how long deleted and overwritten objects are kept",
+		Long: "Set the soft delete period of a bucket, or the store's default. PERIOD is a duration from 1s " +
+			"to 365d, off, or default for a bucket that follows the default again.\n\n" +
+			"A shorter period erases the older objects within seconds, and off erases all. Turning soft " +
+			"delete on in an upgraded store raises its format level, so older versions of minikv can no " +
+			"longer open it.",
+		Example: "  minikv undo set --default 24h\n  minikv undo set photos 7d\n  minikv undo set scratch off",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if byDefault {
+				return argsOf(1, 1)(cmd, args)
+			}
+			return argsOf(2, 2)(cmd, args)
+		},
+	}
+	c.Flags().BoolVar(&byDefault, "default", false, "set the period of all buckets that have none of their own")
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoStatusAnswer, error) {
+		q := &ops.UndoSetRequest{Period: args[len(args)-1]}
+		if !byDefault {
+			q.Bucket = args[0]
+		}
+		return ops.Call(ctx, cl, ops.UndoSet, q, nil)
+	}, func(a *ops.UndoStatusAnswer) error { return printUndoStatus(e, a) })
+	return c
+}
+
+func newUndoPurge(e *env) *cobra.Command {
+	var all, yes bool
+	c := &cobra.Command{
+		Use: "purge {BUCKET | --all} --yes", Short: "Erase the deleted and overwritten objects for good",
+		Long: "Erase what soft delete keeps of a bucket, which may be deleted, or of all buckets. This cannot " +
+			"be undone. Snapshots keep their objects until they are removed. The data leaves the disks " +
+			"after queue.delay.",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if all {
+				return argsOf(0, 0)(cmd, args)
+			}
+			return argsOf(1, 1)(cmd, args)
+		},
+	}
+	c.Flags().BoolVar(&all, "all", false, "purge all buckets of the store")
+	c.Flags().BoolVar(&yes, "yes", false, "confirm that the objects are erased for good")
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoPurgeAnswer, error) {
+		if !yes {
+			return nil, usagef("a purge cannot be undone: see what is kept with minikv undo status, and confirm with --yes")
+		}
+		return ops.Call(ctx, cl, ops.UndoPurge, &ops.UndoPurgeRequest{Bucket: argAt(args, 0), All: all}, nil)
+	}, func(a *ops.UndoPurgeAnswer) error {
+		_, err := fmt.Fprintf(e.out, "purged %d objects (%s on volumes)\n", a.Objects, bytesText(a.Bytes))
+		if a.Snapshots > 0 {
+			_, err = fmt.Fprintf(e.out, "%d snapshots still hold their objects: remove them with minikv snapshot rm\n", a.Snapshots)
+		}
+		return err
+	})
+	return c
+}
+
+func softDeleteText(s *ops.StatusSoftDelete) string {
+	text := fmt.Sprintf("default period %s; %d objects (%s) are kept", ops.PeriodText(s.DefaultSeconds), s.Objects, bytesText(s.Bytes+s.MetadataBytes))
+	if s.SnapshotBytes > 0 {
+		text += fmt.Sprintf(", and %s by snapshots", bytesText(s.SnapshotBytes))
+	}
+	if s.RestoreJobs > 0 {
+		text += fmt.Sprintf("; %d restore jobs", s.RestoreJobs)
+	}
+	return text
+}

@@ -1,0 +1,270 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/client"
+	"minikv/cmd/minikv/progress"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+)
+
+const (
+	planLinesMax = 20 // changes of a bucket that a plan prints
+	restoreEvery = 200 * time.Millisecond
+)
+
+const restoreHelp = "Without --yes, the command prints a plan and changes nothing. With it, the store runs a job " +
+	"that survives crashes, and the command waits for it. The exit code is 8 if keys or buckets were left out."
+
+// leftOutError says that a restore has not done all that was asked.
+type leftOutError struct{ what string }
+
+func (e leftOutError) Error() string { return e.what }
+
+// cutBucket splits BUCKET/PREFIX, which may begin with s3://.
+func cutBucket(arg string) (bucket, prefix string, err error) {
+	if bucket, prefix, _ = strings.Cut(strings.TrimPrefix(arg, "s3://"), "/"); bucket == "" && arg != "" {
+		err = usagef("%q names no bucket; write BUCKET or BUCKET/PREFIX", arg)
+	}
+	return bucket, prefix, err
+}
+
+func newUndelete(e *env) *cobra.Command {
+	q := &ops.RestoreRequest{Undelete: true}
+	c := &cobra.Command{
+		Use: "undelete BUCKET[/PREFIX]", Short: "Bring back deleted objects, or a deleted bucket", Args: argsOf(1, 1),
+		Long: undoHeading + "give each key that has no object the last one that it had. Nothing is " +
+			"replaced. A deleted bucket is created again with its configuration.\n\n" + restoreHelp + "\n\n" + momentHelp,
+		Example: "  minikv undelete photos/2026/\n  minikv undelete photos --since 2h --yes",
+	}
+	c.Flags().StringVar(&q.To, "since", "", "only objects deleted since this `moment`")
+	runRestore(e, c, q)
+	return c
+}
+
+func newUndoRestore(e *env) *cobra.Command {
+	q := new(ops.RestoreRequest)
+	c := &cobra.Command{
+		Use: "restore [BUCKET[/PREFIX]] --to MOMENT", Short: "Return a prefix, a bucket or all buckets to a past moment", Args: argsOf(0, 1),
+		Long: "Revert the changes since a moment: deleted and overwritten objects return, and newer ones are " +
+			"deleted. With --key or --user, only the changes of that caller are reverted. A key that " +
+			"somebody else has changed later stays as it is, and is reported.\n\n" + restoreHelp + "\n\n" + momentHelp,
+		Example: "  minikv undo restore photos --to 2026-12-25T18:30:00Z\n  minikv undo restore --to 3h --key AKIAEXAMPLE --yes",
+	}
+	c.Flags().StringVar(&q.To, "to", "", "the `moment` to return to")
+	c.Flags().StringVar(&q.Until, "until", "", "keep the changes from this `moment` on")
+	c.Flags().BoolVar(&q.Partial, "partial", false, "if the moment is no longer kept, restore the oldest one and delete nothing")
+	runRestore(e, c, q)
+	return c
+}
+
+// runRestore makes c print the plan of a restore, or carry it out.
+func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
+	var conn connection
+	var yes, detach bool
+	conn.add(c, e)
+	c.Flags().StringVar(&q.AccessKey, "key", "", "only changes made with this `access-key`")
+	c.Flags().StringVar(&q.User, "user", "", "only changes made by the user or role of this `name`")
+	c.Flags().BoolVar(&yes, "yes", false, "carry out the plan")
+	c.Flags().BoolVar(&detach, "no-wait", false, "with --yes, start the job without waiting for it")
+	c.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		for _, name := range []string{"to", "since", "until", "key", "user"} { // an unset variable must not widen a restore
+			if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
+				return usagef("--%s is empty", name)
+			}
+		}
+		if q.Bucket, q.Prefix, err = cutBucket(argAt(args, 0)); err != nil {
+			return err
+		}
+		if q.To == "" && !q.Undelete || detach && !yes {
+			return usagef("a restore needs --to MOMENT, and --no-wait needs --yes")
+		}
+		cl, err := conn.open()
+		if err != nil {
+			return err
+		}
+		if !yes {
+			plan, err := ops.Call(cmd.Context(), cl, ops.UndoPlan, q, nil)
+			if err != nil {
+				return err
+			}
+			return printRestorePlan(e, plan)
+		}
+		a, err := ops.Call(cmd.Context(), cl, ops.UndoRestore, q, nil)
+		if err == nil && !detach {
+			err = awaitRestore(cmd.Context(), e, cl, a)
+		}
+		if err != nil {
+			return err
+		}
+		return reportRestore(e, a)
+	}
+}
+
+func countsText(n ops.RestoreCounts) string {
+	text := fmt.Sprintf("%d undeleted, %d reverted, %d deleted", n.Undeleted, n.Reverted, n.Deleted)
+	if n.Versions > 0 {
+		text += fmt.Sprintf(", %d versions restored", n.Versions)
+	}
+	if n.Conflicts > 0 {
+		text += fmt.Sprintf(", %d left alone because of later changes", n.Conflicts)
+	}
+	return text
+}
+
+var planVerbs = map[string]string{"added": "undelete", "modified": "revert", "deleted": "delete", "versions": "versions", "conflict": "leave"}
+
+func printRestorePlan(e *env, plan *ops.RestorePlan) error {
+	if e.json {
+		return printJSON(e.out, plan)
+	}
+	for _, p := range plan.Buckets {
+		n := p.Counts
+		fmt.Fprintf(e.out, "plan for %s: %s\n", p.Bucket, countsText(n))
+		for _, c := range p.Changes[:min(len(p.Changes), planLinesMax)] {
+			fmt.Fprintf(e.out, "  %-8s  %s  (changed %s by %s)\n", planVerbs[c.Kind], printable(c.Key), utcText(c.TimeMs), actorText(c))
+		}
+		note := func(applies bool, format string, args ...any) {
+			if applies {
+				fmt.Fprintf(e.out, "  "+format+"\n", args...)
+			}
+		}
+		returns := n.Undeleted + n.Reverted
+		note(len(p.Changes) > planLinesMax, "... and more; --json lists up to 1,000 keys")
+		note(p.Recreate, "note: the deleted bucket is created again, with its policy and other configuration")
+		note(p.Partial, "note: the moment is no longer kept; the oldest one is restored, and nothing is deleted")
+		note(n.Public > 0, "note: %d objects return with a public ACL", n.Public)
+		note(n.Unencrypted > 0, "note: %d unencrypted objects replace encrypted ones", n.Unencrypted)
+		note(p.Retention && returns > 0, "note: up to %d objects get the bucket's default retention", returns)
+		note(p.Lifecycle && returns > 0, "note: the bucket's lifecycle rules may expire up to %d objects again", returns)
+	}
+	printSkipped(e, plan.Skipped)
+	_, err := fmt.Fprintln(e.out, "Nothing was changed. Add --yes to carry out this plan.")
+	return err
+}
+
+func actorText(c ops.Change) string {
+	if c.User != "" {
+		return printable(c.AccessKey + " of " + c.User)
+	}
+	return printable(orDash(c.AccessKey))
+}
+
+func printSkipped(e *env, skipped []ops.SkippedBucket) {
+	for _, s := range skipped {
+		fmt.Fprintf(e.out, "skipped %s: %s\n", s.Bucket, s.Reason)
+	}
+}
+
+// awaitRestore updates the jobs until none of them is running.
+func awaitRestore(ctx context.Context, e *env, cl *client.Client, a *ops.RestoreJobs) error {
+	e.interrupted = "the restore continues in the background; see minikv undo jobs"
+	line, q := e.progress(), new(ops.RestoreJobsRequest)
+	defer line.End()
+	for _, job := range a.Jobs {
+		q.IDs = append(q.IDs, job.ID)
+	}
+	for heard := time.Now(); slices.ContainsFunc(a.Jobs, func(j ops.RestoreJob) bool { return j.State == "running" }); {
+		if err := pace.Sleep(ctx, restoreEvery); err != nil {
+			return err
+		}
+		now, err := ops.Call(ctx, cl, ops.UndoJobs, q, nil)
+		if err != nil && (ctx.Err() != nil || exitCode(err) != ExitUnavailable || time.Since(heard) > waitBlind) {
+			return fmt.Errorf("%s: %w", e.interrupted, err)
+		}
+		if err != nil {
+			continue
+		}
+		var examined, changed uint64
+		for _, job := range now.Jobs {
+			examined, changed = examined+job.Counts.Examined, changed+job.Counts.Undeleted+job.Counts.Reverted+job.Counts.Deleted
+		}
+		a.Jobs, heard = now.Jobs, time.Now()
+		line.Show(progress.State{What: "restoring", Done: int64(examined), Unit: "keys", More: fmt.Sprintf("%d changed", changed)})
+	}
+	return nil
+}
+
+func reportRestore(e *env, a *ops.RestoreJobs) error {
+	whole := len(a.Skipped) == 0 && !slices.ContainsFunc(a.Jobs, func(j ops.RestoreJob) bool {
+		return j.State != "done" && j.State != "running" || j.Incomplete || j.Counts.Conflicts > 0
+	})
+	if e.json {
+		if err := printJSON(e.out, a); err != nil {
+			return err
+		}
+	} else {
+		for _, job := range a.Jobs {
+			printRestoreJob(e, job)
+		}
+		printSkipped(e, a.Skipped)
+		if len(a.Jobs) == 0 {
+			fmt.Fprintln(e.out, "there is nothing to restore")
+		}
+	}
+	if !whole {
+		return leftOutError{"the restore has left out some keys or buckets"}
+	}
+	return nil
+}
+
+func printRestoreJob(e *env, job ops.RestoreJob) {
+	fmt.Fprintf(e.out, "%s: job %s is %s: %s\n", job.Bucket, job.ID, job.State, countsText(job.Counts))
+	if job.Error != "" {
+		fmt.Fprintf(e.out, "  %s\n", printable(job.Error))
+	}
+	if job.Incomplete {
+		fmt.Fprintln(e.out, "  the history did not reach back to the moment: the oldest one was restored")
+	}
+	for _, key := range job.Conflicts {
+		fmt.Fprintf(e.out, "  changed later, left alone: %s\n", printable(key))
+	}
+	if n := job.Counts.Conflicts - uint64(len(job.Conflicts)); n > 0 {
+		fmt.Fprintf(e.out, "  ... and %d more\n", n)
+	}
+	if n := job.Counts; n.Undeleted+n.Reverted+n.Deleted > 0 {
+		fmt.Fprintf(e.out, "  to undo it: minikv undo restore %s --to %s --key restore-%[2]s\n", job.Bucket, job.ID)
+	}
+}
+
+func newUndoJobs(e *env) *cobra.Command {
+	c := &cobra.Command{Use: "jobs [ID]", Short: "List restore jobs, or show one", Args: argsOf(0, 1)}
+	one := false
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.RestoreJobs, error) {
+		one = len(args) == 1
+		return ops.Call(ctx, cl, ops.UndoJobs, &ops.RestoreJobsRequest{IDs: args}, nil)
+	}, func(a *ops.RestoreJobs) error {
+		if one {
+			printRestoreJob(e, a.Jobs[0])
+			return nil
+		}
+		var rows [][]string
+		for _, j := range a.Jobs {
+			n := j.Counts
+			rows = append(rows, []string{
+				j.ID, printable(strings.TrimSuffix(j.Bucket+"/"+j.Prefix, "/")), j.State, utcText(j.StartedMs), number(n.Examined),
+				number(n.Undeleted), number(n.Reverted), number(n.Deleted), number(n.Conflicts),
+			})
+		}
+		return table(e.out, "ID BUCKET STATE STARTED EXAMINED UNDELETED REVERTED DELETED CONFLICTS", rows)
+	})
+	return c
+}
+
+func newUndoCancel(e *env) *cobra.Command {
+	c := &cobra.Command{Use: "cancel ID", Short: "Stop a restore job; what it has done stays", Args: argsOf(1, 1)}
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.RestoreJobs, error) {
+		return ops.Call(ctx, cl, ops.UndoCancel, &ops.RestoreJobsRequest{IDs: args}, nil)
+	}, func(a *ops.RestoreJobs) error {
+		printRestoreJob(e, a.Jobs[0])
+		return nil
+	})
+	return c
+}

@@ -1,0 +1,353 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/gateway/metadata"
+	"minikv/internal/config"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/units"
+	"minikv/proto/metapb"
+)
+
+// undo does the operations of soft delete for one request.
+type undo struct {
+	ctx  context.Context
+	meta metadata.Store
+	now  time.Time
+	spec ops.Spec
+}
+
+func undoOp[Q, A any](g *Gateway, op ops.Op[Q, A], f func(undo, *Q) (*A, error)) ops.Handler {
+	return op.Handle(func(ctx context.Context, q *Q, _ ops.Progress) (*A, error) {
+		from := g.from.Load()
+		if from == nil {
+			return nil, errs.E(op.Name, errs.Unsupported, "this node has no gateway, or its gateway is still starting: send the request to a node that has one")
+		}
+		return f(undo{ctx, from.Store, time.Now(), op.Spec}, q)
+	})
+}
+
+func (g *Gateway) undoOps() []ops.Handler {
+	return []ops.Handler{
+		undoOp(g, ops.UndoStatus, undo.status), undoOp(g, ops.UndoSet, undo.set), undoOp(g, ops.UndoPurge, undo.purge),
+		undoOp(g, ops.UndoDiff, undo.diff), undoOp(g, ops.SnapshotAdd, undo.addSnapshot), undoOp(g, ops.SnapshotRemove, undo.removeSnapshot),
+		undoOp(g, ops.UndoPlan, undo.plan), undoOp(g, ops.UndoRestore, undo.restore), undoOp(g, ops.UndoJobs, undo.jobs),
+		undoOp(g, ops.UndoCancel, undo.cancel),
+	}
+}
+
+func (u undo) fail(kind errs.Kind, format string, args ...any) error {
+	return errs.E(u.spec.Name, kind, format, args...)
+}
+
+func (u undo) denied(bucket string) error {
+	if bucket == "" {
+		return u.fail(errs.AccessDenied, "this request needs root credentials, or a policy that allows %s", u.spec.Right)
+	}
+	return u.fail(errs.AccessDenied, "this request needs a policy that allows %s on the bucket %s of your own account", u.spec.Right, bucket)
+}
+
+func (u undo) may(b *metapb.BucketRow) bool { return ops.MayUse(u.ctx, b.Name, b.Owner) }
+
+// rootOnly guards what changes the whole store.
+func (u undo) rootOnly() error {
+	if ops.Viewer(u.ctx) != "" {
+		return u.fail(errs.AccessDenied, "only root may do this for the whole store: name a bucket")
+	}
+	return nil
+}
+
+// inUse reports whether the store has the format level of soft delete. A command of that level
+// would raise it, even if the command is refused.
+func (u undo) inUse() (bool, error) {
+	err := u.meta.RefreshLayout(u.ctx)
+	return u.meta.Layout().GetCluster().GetLevel() >= object.LevelSoftDelete, err
+}
+
+// moment translates what a person may write into what object.ParseMoment reads: a time in RFC 3339,
+// or how long ago it was, as in "90m". Empty and "now" give the empty string.
+func (u undo) moment(text string) (string, error) {
+	t, err := time.Parse(time.RFC3339, strings.ToUpper(text))
+	if m, notMoment := object.ParseMoment(strings.ToLower(text)); notMoment == nil {
+		if t = m.Time; t.IsZero() {
+			return strings.ToLower(text), nil
+		}
+	} else if text == "" || text == "now" {
+		return "", nil
+	} else if ago, notAgo := units.ParseDuration(strings.TrimSuffix(text, " ago")); notAgo == nil && ago >= 0 {
+		t = u.now.Add(-ago)
+	} else if err != nil {
+		return "", u.fail(errs.Invalid, "%q is not a moment: give a time such as 2026-12-25T18:30:00Z, a duration such as 90m "+
+			"for that long ago, the name of a snapshot, or the id of a restore job", text)
+	}
+	if t.After(u.now) || t.Unix() <= 0 {
+		return "", u.fail(errs.Invalid, "%s is in the future, or before 1970; the server's time is %s", text, u.now.UTC().Format(time.RFC3339))
+	}
+	return t.UTC().Format(object.MomentLayout), nil
+}
+
+// history reads what the buckets keep that the caller may use: those that have had a name, or all.
+func (u undo) history(bucket string) (*metapb.HistoryAnswer, error) {
+	if bucket != "" && !ops.MayUse(u.ctx, bucket, ops.Viewer(u.ctx)) {
+		return nil, u.denied(bucket)
+	}
+	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{Bucket: bucket, NowMs: u.now.UnixMilli()}}})
+	if err != nil {
+		return nil, err
+	}
+	h := a.GetHistory()
+	h.Buckets = slices.DeleteFunc(h.Buckets, func(b *metapb.BucketHistory) bool { return !u.may(b.Bucket) })
+	if len(h.Buckets) == 0 && (bucket != "" || !ops.MayUse(u.ctx, "*", ops.Viewer(u.ctx))) {
+		return nil, u.denied(bucket)
+	}
+	slices.SortStableFunc(h.Buckets, func(a, b *metapb.BucketHistory) int { return strings.Compare(a.Bucket.Name, b.Bucket.Name) })
+	return h, nil
+}
+
+// existing returns a bucket that is not deleted, if the caller may use it.
+func (u undo) existing(bucket string) (*metapb.BucketHistory, error) {
+	if bucket == "" {
+		return nil, u.fail(errs.Invalid, "the request names no bucket")
+	}
+	h, err := u.history(bucket)
+	if err != nil {
+		return nil, err
+	}
+	b := h.Buckets[len(h.Buckets)-1]
+	if b.DeletedMs != 0 {
+		return nil, u.fail(errs.NoSuchBucket, "bucket %q was deleted; minikv undelete brings it back", bucket)
+	}
+	return b, nil
+}
+
+// find resolves a moment of a bucket that the caller may use.
+func (u undo) find(bucket, moment string) (*metapb.MomentAnswer, error) {
+	if !ops.MayUse(u.ctx, bucket, ops.Viewer(u.ctx)) {
+		return nil, u.denied(bucket)
+	}
+	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Moment{Moment: &metapb.MomentQuery{Bucket: bucket, Moment: moment}}})
+	if err == nil && !u.may(a.GetMoment().GetBucket()) {
+		err = u.denied(bucket)
+	}
+	return a.GetMoment(), err
+}
+
+// shortened reports whether a bucket has lost to lack of space what its period still covers.
+func shortened(b *metapb.BucketHistory, now time.Time) bool {
+	begin := now.UnixMilli() - int64(b.KeepS)*1000
+	return b.KeepS > 0 && b.CutMs > begin && b.Floor.GetTimeMs() > begin
+}
+
+func (u undo) status(q *ops.UndoBucket) (*ops.UndoStatusAnswer, error) {
+	h, err := u.history(q.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	a := &ops.UndoStatusAnswer{DefaultSeconds: h.KeepS, Buckets: []ops.BucketState{}}
+	for _, b := range h.Buckets {
+		s := ops.BucketState{
+			Bucket: b.Bucket.Name, Seconds: b.KeepS, Own: b.Bucket.KeepS != nil, Objects: b.Kept.GetKeptRows(), Bytes: b.Kept.GetKeptBytes(),
+			MetadataBytes: b.Kept.GetKeptMetadataBytes(), SnapshotBytes: b.Kept.GetSnapshotBytes(), Shortened: shortened(b, u.now),
+			DeletedMs: b.DeletedMs, SnapshotCount: b.Bucket.Snapshots,
+		}
+		if b.KeepS > 0 {
+			s.OldestMs = b.Floor.GetTimeMs()
+		}
+		for _, row := range b.Snapshots {
+			s.Snapshots = append(s.Snapshots, *snapshotOf(s.Bucket, row))
+		}
+		a.Buckets = append(a.Buckets, s)
+	}
+	return a, nil
+}
+
+func snapshotOf(bucket string, row *metapb.SnapshotRow) *ops.Snapshot {
+	return &ops.Snapshot{Name: row.Name, Alias: object.Alias(bucket, row.Name), TimeMs: row.At.GetTimeMs()}
+}
+
+func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
+	op := &metapb.SetSoftDelete{Bucket: q.Bucket}
+	if q.Period != "default" || q.Bucket == "" {
+		d, err := config.ParseSoftDelete(q.Period)
+		if err != nil {
+			return nil, u.fail(errs.Invalid, "%q is not a soft delete period: give off, or a duration from 1s to 365d", q.Period)
+		}
+		op.KeepS = new(uint32(d / time.Second))
+	}
+	err := u.rootOnly()
+	if q.Bucket != "" {
+		_, err = u.existing(q.Bucket)
+	}
+	if err != nil {
+		return nil, err
+	}
+	inUse, err := u.inUse()
+	if err == nil && (inUse || op.GetKeepS() > 0 || q.Bucket != "" && op.KeepS != nil) {
+		if _, err = u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_SetSoftDelete{SetSoftDelete: op}}); err == nil {
+			err = u.meta.RefreshLayout(u.ctx)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return u.status(&ops.UndoBucket{Bucket: q.Bucket})
+}
+
+// purge ends the history at once, and then drops its rows.
+func (u undo) purge(q *ops.UndoPurgeRequest) (*ops.UndoPurgeAnswer, error) {
+	if err := u.rootOnly(); q.All && err != nil {
+		return nil, err
+	}
+	h, err := u.history(q.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	a := new(ops.UndoPurgeAnswer)
+	if inUse, err := u.inUse(); err != nil || !inUse {
+		return a, err
+	}
+	purge := func(op *metapb.PurgeHistory) error {
+		_, err := u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_PurgeHistory{PurgeHistory: op}})
+		return err
+	}
+	if q.All {
+		err = purge(new(metapb.PurgeHistory))
+	}
+	for _, b := range h.Buckets {
+		if !q.All && err == nil {
+			err = purge(&metapb.PurgeHistory{BucketId: b.Bucket.Id, Bucket: b.Bucket.Name})
+		}
+		for more := true; more && err == nil; {
+			var r *metapb.Result
+			r, err = u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_TrimHistory{TrimHistory: &metapb.TrimHistory{BucketId: b.Bucket.Id}}})
+			more = r.GetTrimmed().GetMore()
+			a.Objects, a.Bytes = a.Objects+r.GetTrimmed().GetRows(), a.Bytes+r.GetTrimmed().GetBytes()
+		}
+		a.Snapshots += b.Bucket.Snapshots
+	}
+	return a, err
+}
+
+func (u undo) addSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
+	at, err := u.moment(q.At)
+	if err == nil {
+		_, err = u.existing(q.Bucket)
+	}
+	if err = cmp.Or(err, object.CheckSnapshotName(q.Name)); err != nil {
+		return nil, err
+	}
+	return u.setSnapshot(&metapb.SetSnapshot{Bucket: q.Bucket, Name: q.Name, Moment: at})
+}
+
+func (u undo) removeSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
+	b, err := u.existing(q.Bucket)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.At != "":
+		return nil, u.fail(errs.Invalid, "a snapshot is removed by its name alone")
+	case !slices.ContainsFunc(b.Snapshots, func(s *metapb.SnapshotRow) bool { return s.Name == q.Name }):
+		return nil, u.fail(errs.NoSuchKey, "bucket %q has no snapshot %q", q.Bucket, q.Name)
+	}
+	return u.setSnapshot(&metapb.SetSnapshot{Bucket: q.Bucket, Name: q.Name, Remove: true})
+}
+
+func (u undo) setSnapshot(op *metapb.SetSnapshot) (*ops.Snapshot, error) {
+	r, err := u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_SetSnapshot{SetSnapshot: op}})
+	if err != nil {
+		return nil, conflictOfState(err)
+	}
+	return snapshotOf(op.Bucket, r.GetSnapshot()), nil
+}
+
+// conflictOfState gives a refusal because of a bucket's state the kind that the admin API knows.
+func conflictOfState(err error) error {
+	if errs.Is(err, errs.InvalidBucketState) {
+		return errs.E("undo", errs.Conflict, "%s", errs.Message(err))
+	}
+	return err
+}
+
+func (u undo) diff(q *ops.DiffRequest) (*ops.DiffAnswer, error) {
+	from, err := u.moment(q.From)
+	to, badTo := u.moment(q.To)
+	if err = cmp.Or(err, badTo); err == nil && from == "" {
+		err = u.fail(errs.Invalid, "a diff needs a first moment that is in the past")
+	}
+	if err == nil {
+		_, err = u.find(q.Bucket, from)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Diff{Diff: &metapb.DiffQuery{
+		Bucket: q.Bucket, Prefix: q.Prefix, From: from, To: to, After: q.After,
+	}}})
+	if err != nil {
+		return nil, err
+	}
+	page := r.GetDiff()
+	a := &ops.DiffAnswer{Changes: appendChanges([]ops.Change{}, page.Changes)}
+	if page.Next != "" {
+		a.Next = &ops.DiffRequest{Bucket: q.Bucket, Prefix: q.Prefix, From: from, To: cmp.Or(to, page.Pinned), After: page.Next}
+	}
+	return a, nil
+}
+
+var changeKinds = map[uint32]string{
+	object.ChangeAdded: "added", object.ChangeModified: "modified", object.ChangeDeleted: "deleted",
+	object.ChangeVersions: "versions", object.ChangeConflict: "conflict",
+}
+
+func appendChanges(dst []ops.Change, changes []*metapb.Change) []ops.Change {
+	for _, c := range changes {
+		key, user, _ := strings.Cut(c.By, " ")
+		dst = append(dst, ops.Change{Key: c.Key, Kind: changeKinds[c.Kind], Size: c.Size, TimeMs: c.TimeMs, AccessKey: key, User: user})
+	}
+	return dst
+}
+
+func statusSoftDelete(c *metapb.ClusterRow, s *metapb.StatsAnswer) *ops.StatusSoftDelete {
+	return &ops.StatusSoftDelete{
+		DefaultSeconds: c.GetKeepS(), Objects: s.KeptRows, Bytes: s.KeptBytes, MetadataBytes: s.KeptMetadataBytes,
+		SnapshotBytes: s.SnapshotBytes, RestoreJobs: s.Restoring,
+	}
+}
+
+// shortenedWait bounds what notedShortened adds to the time of a status.
+const shortenedWait = 2 * time.Second
+
+// notedShortened adds to a status that lack of space has cut soft delete periods short.
+func (g *Gateway) notedShortened(ctx context.Context, answer []byte) ([]byte, error) {
+	st, from := new(ops.StatusAnswer), g.from.Load()
+	if from == nil || json.Unmarshal(answer, st) != nil || st.SoftDelete == nil || st.Level < object.LevelSoftDelete {
+		return answer, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, shortenedWait)
+	defer cancel()
+	now, newest := time.Now(), int64(0)
+	a, err := from.Store.Read(ctx, &metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{KeptOnly: true, NowMs: now.UnixMilli()}}})
+	if err != nil {
+		return answer, nil // the status says why the metadata can't be read
+	}
+	st.SoftDelete.DefaultSeconds = a.GetHistory().GetKeepS()
+	for _, b := range a.GetHistory().GetBuckets() {
+		if shortened(b, now) {
+			st.SoftDelete.Shortened, newest = st.SoftDelete.Shortened+1, max(newest, b.Floor.TimeMs)
+		}
+	}
+	if n := st.SoftDelete.Shortened; n > 0 {
+		st.Notes = append(st.Notes, fmt.Sprintf("writes at the space limit, or a full disk, have cut the soft delete period of %d buckets short, "+
+			"at worst to %s: see minikv undo status, and raise soft-delete.limit or use snapshots", n, time.UnixMilli(newest).UTC().Format(time.RFC3339)))
+	}
+	return json.Marshal(st)
+}

@@ -1,0 +1,255 @@
+package operations
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// nextSecond waits for a second to begin, and returns it as an alias names it.
+func nextSecond(t *testing.T) string {
+	next := time.Now().Truncate(time.Second).Add(time.Second)
+	harness.Pause(t.Context(), time.Until(next))
+	return next.UTC().Format(object.MomentLayout)
+}
+
+// undoCLI runs a command that must end with a code, and returns its output.
+func undoCLI(t *testing.T, n *harness.Node, code int, args ...string) string {
+	t.Helper()
+	r := n.Ask(t, args...)
+	require.Equal(t, code, r.Code, "%v: %s%s", args, r.Out, r.Err)
+	return r.Out + r.Err
+}
+
+func undoJSON[A any](t *testing.T, n *harness.Node, args ...string) (a A) {
+	t.Helper()
+	require.NoError(t, json.Unmarshal([]byte(undoCLI(t, n, 0, append(args, "--json")...)), &a))
+	return a
+}
+
+// addUser creates a user with a managed policy, and returns its key and secret.
+func addUser(t *testing.T, n *harness.Node, name, policy string) (key, secret string) {
+	words := strings.Fields(undoCLI(t, n, 0, "user", "add", name, "--policy", policy))
+	at := slices.Index(words, "secret")
+	return words[at-1], words[at+2]
+}
+
+func bodiesOf(t *testing.T, c *s3.Client, bucket string) map[string]string {
+	all := map[string]string{}
+	for _, key := range harness.ListKeys(t, c, bucket) {
+		all[key] = string(harness.Get(t, c, bucket, key))
+	}
+	return all
+}
+
+func putAll(t *testing.T, c *s3.Client, bucket string, bodies map[string]string) {
+	for key, body := range bodies {
+		require.NoError(t, harness.PutKey(t.Context(), c, bucket, key, []byte(body)))
+	}
+}
+
+func deleteAll(t *testing.T, c *s3.Client, bucket string, keys ...string) {
+	for _, key := range keys {
+		_, err := c.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
+		require.NoError(t, err)
+	}
+}
+
+// A key with s3:* wrecks a bucket. It can neither read nor purge the past, and one command reverts
+// what it did.
+func TestSoftDelete(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--queue.delay=0s", "--encrypt=true"}})
+	key, secret := addUser(t, n, "mallory", "readwrite")
+	ctx, root, mallory, admin := t.Context(), n.AWS(), n.AWSAs(key, secret), n.AWSAs(addUser(t, n, "ann", "AdministratorAccess"))
+	require.Contains(t, undoCLI(t, n, 0, "status"), "default period 24h")
+	for _, versioning := range []types.BucketVersioningStatus{"", types.BucketVersioningStatusEnabled} {
+		bucket := "photos" + strings.ToLower(string(versioning))
+		_, err := root.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
+		require.NoError(t, err)
+		if versioning != "" {
+			_, err := root.PutBucketVersioning(ctx, &s3.PutBucketVersioningInput{Bucket: &bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: versioning}})
+			require.NoError(t, err)
+		}
+		good := map[string]string{"dir/tiny": "tiny", "dir/staged": strings.Repeat("s", 2000), "large": strings.Repeat("l", 9000), "shared": "first"}
+		putAll(t, root, bucket, good)
+		then := nextSecond(t)
+		alias := object.Alias(bucket, then)
+		deleteAll(t, mallory, bucket, "dir/tiny", "dir/staged")
+		putAll(t, mallory, bucket, map[string]string{"large": "encrypted", "ransom": "pay", "shared": "encrypted"})
+		putAll(t, root, bucket, map[string]string{"shared": "later"})
+
+		require.Equal(t, good, bodiesOf(t, admin, alias))
+		_, err = mallory.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &alias})
+		harness.RequireStatus(t, err, http.StatusForbidden, "AccessDenied")
+		_, err = mallory.CopyObject(ctx, &s3.CopyObjectInput{Bucket: &bucket, Key: new("stolen"), CopySource: new(alias + "/large")})
+		harness.RequireStatus(t, err, http.StatusForbidden, "AccessDenied")
+		harness.RequireStatus(t, harness.PutKey(ctx, root, alias, "new", nil), http.StatusMethodNotAllowed, "MethodNotAllowed")
+		_, err = root.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: new(object.Alias(bucket, "20200101t000000z"))})
+		require.ErrorContains(t, err, "the oldest time that is kept")
+		_, err = root.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: new(object.Alias(bucket, "20990101t000000z"))})
+		harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucket")
+		env := map[string]string{"MINIKV_ENDPOINT": n.REST, "MINIKV_ACCESS_KEY": key, "MINIKV_SECRET_KEY": secret}
+		for _, args := range [][]string{{"undo", "purge", bucket, "--yes"}, {"undo", "purge", "--all", "--yes"}, {"undo", "set", bucket, "off"}, {"diff", bucket, then}} {
+			require.Equal(t, 6, harness.Command(t, env, args...).Code, args)
+		}
+		require.Regexp(t, "^deleted\tdir/staged\t2000\t.*"+key+" of mallory:.*\ndeleted\tdir/tiny.*\nmodified\tlarge.*\nadded\transom.*\nmodified\tshared.*\n$",
+			undoCLI(t, n, 0, "diff", bucket, then))
+
+		wrecked := bodiesOf(t, root, bucket)
+		require.Contains(t, undoCLI(t, n, 0, "undo", "restore", bucket, "--to", then, "--user", "mallory"), "2 undeleted, 1 reverted, 1 deleted, 1 left alone")
+		require.Equal(t, wrecked, bodiesOf(t, root, bucket), "a plan changes nothing")
+		out := undoCLI(t, n, 8, "undo", "restore", "--to", then, "--key", key, "--yes")
+		require.Contains(t, out, "left alone: shared")
+		good["shared"] = "later"
+		require.Equal(t, good, bodiesOf(t, root, bucket))
+
+		_, hint, _ := strings.Cut(out, "to undo it: minikv ")
+		hint, _, _ = strings.Cut(hint, "\n")
+		undoCLI(t, n, 0, append(strings.Fields(hint), "--yes")...)
+		require.Equal(t, wrecked, bodiesOf(t, root, bucket))
+		_, err = root.CopyObject(ctx, &s3.CopyObjectInput{Bucket: &bucket, Key: new("copy"), CopySource: new(alias + "/large")})
+		require.NoError(t, err)
+		require.Equal(t, good["large"], string(harness.Get(t, root, bucket, "copy")))
+	}
+	requireSound(t, n)
+}
+
+// A deleted bucket returns after a restart. A purge ends the past, except for snapshots.
+func TestUndeleteSnapshotAndPurge(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--queue.delay=0s"}})
+	bucket, c := n.Bucket(t), n.AWS(harness.Retries)
+	good := map[string]string{"a": string(harness.ForVolumes("a")), "b": "b"}
+	putAll(t, c, bucket, good)
+	then := nextSecond(t)
+	deleteAll(t, c, bucket, "a", "b")
+	_, err := c.DeleteBucket(t.Context(), &s3.DeleteBucketInput{Bucket: &bucket})
+	require.NoError(t, err)
+	n.Restart()
+	require.Equal(t, good, bodiesOf(t, c, object.Alias(bucket, then)))
+	undoCLI(t, n, 0, "undelete", bucket, "--yes")
+	require.Equal(t, good, bodiesOf(t, c, bucket))
+
+	undoCLI(t, n, 0, "snapshot", "add", bucket, "good")
+	putAll(t, c, bucket, map[string]string{"a": "bad", "c": "bad"})
+	require.Contains(t, undoCLI(t, n, 0, "undo", "purge", bucket, "--yes"), "1 snapshots still hold")
+	_, err = c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: new(object.Alias(bucket, then))})
+	harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucket")
+	require.Equal(t, good, bodiesOf(t, c, object.Alias(bucket, "good")))
+	undoCLI(t, n, 0, "undo", "restore", bucket, "--to", "good", "--yes")
+	require.Equal(t, good, bodiesOf(t, c, bucket))
+
+	undoCLI(t, n, 0, "snapshot", "rm", bucket, "good")
+	undoCLI(t, n, 0, "undo", "set", bucket, "1s")
+	harness.StatusShows(t, n, "that nothing is kept", func(st ops.StatusAnswer) bool {
+		return st.SoftDelete != nil && st.SoftDelete.Objects+st.SoftDelete.SnapshotBytes == 0
+	})
+	requireSound(t, n)
+}
+
+// Above the space limit, deletes push nothing out, and writes as much as they add.
+func TestSoftDeleteLimit(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--soft-delete.limit=20KiB"}})
+	bucket, c, body := n.Bucket(t), n.AWS(), strings.Repeat("x", 10<<10)
+	for i := range 8 {
+		putAll(t, c, bucket, map[string]string{fmt.Sprint(i): body})
+	}
+	deleteAll(t, c, bucket, strings.Fields("0 1 2 3 4 5 6 7")...)
+	nextSecond(t)
+	nextSecond(t) // the leader has looked
+	require.EqualValues(t, 8, undoJSON[ops.UndoStatusAnswer](t, n, "undo", "status", bucket).Buckets[0].Objects)
+	putAll(t, c, bucket, map[string]string{"new": body + body + body})
+	st := harness.StatusShows(t, n, "a shorter period", func(st ops.StatusAnswer) bool { return st.SoftDelete != nil && st.SoftDelete.Shortened == 1 })
+	require.Contains(t, strings.Join(st.Notes, "\n"), "cut the soft delete period")
+	undoCLI(t, n, 0, "undelete", bucket, "--yes")
+	require.Equal(t, strings.Fields("3 4 5 6 7 new"), harness.ListKeys(t, c, bucket))
+}
+
+// massDelete has one key delete every tenth of many objects, one request each, while root writes.
+// It returns the key, the moment before, and how long the deletes took.
+func massDelete(t *testing.T, n *harness.Node, objects int) (key, then string, took time.Duration) {
+	const batch, clients = 1000, 8
+	for first := 0; first < objects; first += batch {
+		puts := make([]string, batch)
+		for i := range puts {
+			puts[i] = fmt.Sprintf(`{"op":"put","key":"%07d","value":"v%d"}`, first+i, first+i)
+		}
+		harness.RESTAsRoot(t, n, http.MethodPost, "/batch", "["+strings.Join(puts, ",")+"]")
+	}
+	key, secret := addUser(t, n, "script", "readwrite")
+	script, root, then := n.AWSAs(key, secret, harness.Retries), n.AWS(harness.Retries), nextSecond(t)
+	began, failed := time.Now(), make(chan error, clients)
+	for client := range clients {
+		go func() {
+			var err error
+			for i := 10 * client; i < objects && err == nil; i += 10 * clients {
+				if _, err = script.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: new("mass"), Key: new(fmt.Sprintf("%07d", i))}); i%1000 == 0 {
+					err = errors.Join(err, harness.PutKey(t.Context(), root, "mass", fmt.Sprintf("%07d", i+1), []byte("later")))
+				}
+			}
+			failed <- err
+		}()
+	}
+	for range clients {
+		require.NoError(t, <-failed)
+	}
+	return key, then, time.Since(began)
+}
+
+func requireMassRestored(t *testing.T, n *harness.Node, objects int, job ops.RestoreJob) {
+	require.Equal(t, ops.RestoreCounts{Examined: uint64(objects), Undeleted: uint64(objects / 10)}, job.Counts)
+	c := n.AWS(harness.Retries)
+	require.Len(t, harness.ListKeys(t, c, "mass"), objects)
+	require.Equal(t, "v1000", string(harness.Get(t, c, "mass", "0001000")))
+	require.Equal(t, "later", string(harness.Get(t, c, "mass", "0001001")))
+}
+
+func TestMassRestoreIsFasterThanTheDeletes(t *testing.T) {
+	testenv.Part(t, "undo")
+	const objects = 300_000
+	n := harness.Start(t, harness.Options{Args: []string{"--rest-bucket=mass"}})
+	key, then, deletes := massDelete(t, n, objects)
+	began := time.Now()
+	a := undoJSON[ops.RestoreJobs](t, n, "undo", "restore", "mass", "--to", then, "--key", key, "--yes")
+	took := time.Since(began)
+	t.Logf("the deletes took %v, and the restore %v", deletes, took)
+	require.Less(t, took, deletes)
+	requireMassRestored(t, n, objects, a.Jobs[0])
+}
+
+// The leader, which runs the job, is killed while a quota holds the job at its middle.
+func TestMassRestoreSurvivesTheLeader(t *testing.T) {
+	testenv.Part(t, "undo")
+	const objects = 30_000
+	leader, followers := harness.StartCluster(t, 3, nil, "--rest-bucket=mass").Roles()
+	n := followers[0]
+	key, then, _ := massDelete(t, n, objects)
+	undoCLI(t, n, 0, "quota", "set", "mass", "--objects", fmt.Sprint(objects-objects/20))
+	require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "mass", "--to", then, "--key", key, "--yes"), "is waiting: 1000 undeleted")
+	leader.Kill()
+	undoCLI(t, n, 0, "quota", "set", "mass", "--objects", fmt.Sprint(objects))
+	var job ops.RestoreJob
+	harness.Eventually(t, time.Minute, "the end of the job", func() error {
+		if job = undoJSON[ops.RestoreJobs](t, n, "undo", "jobs").Jobs[0]; job.State != "done" {
+			return fmt.Errorf("%+v", job)
+		}
+		return nil
+	})
+	requireMassRestored(t, n, objects, job)
+}

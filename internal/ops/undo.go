@@ -1,0 +1,244 @@
+package ops
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"minikv/internal/errs"
+)
+
+// The policy actions of soft delete. Callers of every account may use them on its own buckets.
+const (
+	RightUndoRead      = "undo:Read"
+	RightUndoRestore   = "undo:Restore"
+	RightUndoConfigure = "undo:Configure"
+)
+
+// Operations of soft delete and point-in-time restore.
+var (
+	UndoStatus     = newOp[UndoBucket, UndoStatusAnswer](Spec{Name: "undo/status", Kind: Ask, Place: Here, Right: RightUndoRead})
+	UndoDiff       = newOp[DiffRequest, DiffAnswer](Spec{Name: "undo/diff", Kind: Ask, Place: Here, Right: RightUndoRead})
+	UndoPlan       = newOp[RestoreRequest, RestorePlan](Spec{Name: "undo/plan", Kind: Ask, Place: Here, Right: RightUndoRead, Timeout: time.Hour})
+	UndoJobs       = newOp[RestoreJobsRequest, RestoreJobs](Spec{Name: "undo/jobs", Kind: Ask, Place: Here, Right: RightUndoRead})
+	UndoRestore    = newOp[RestoreRequest, RestoreJobs](Spec{Name: "undo/restore", Kind: Do, Place: Here, Right: RightUndoRestore, Timeout: time.Hour})
+	UndoCancel     = newOp[RestoreJobsRequest, RestoreJobs](Spec{Name: "undo/cancel", Kind: Do, Place: Here, Right: RightUndoRestore})
+	UndoSet        = newOp[UndoSetRequest, UndoStatusAnswer](Spec{Name: "undo/set", Kind: Do, Place: Here, Right: RightUndoConfigure})
+	UndoPurge      = newOp[UndoPurgeRequest, UndoPurgeAnswer](Spec{Name: "undo/purge", Kind: Do, Place: Here, Right: RightUndoConfigure, Timeout: time.Hour})
+	SnapshotAdd    = newOp[SnapshotRequest, Snapshot](Spec{Name: "snapshot/add", Kind: Do, Place: Here, Right: RightUndoConfigure})
+	SnapshotRemove = newOp[SnapshotRequest, Snapshot](Spec{Name: "snapshot/remove", Kind: Do, Place: Here, Right: RightUndoConfigure})
+)
+
+type bucketRightKey struct{}
+
+// WithBucketRight returns the context of an operation whose caller has its Right on the buckets
+// for which may returns true. The name "*" stands for all buckets of the caller's account.
+func WithBucketRight(ctx context.Context, may func(bucket string) bool) context.Context {
+	return context.WithValue(ctx, bucketRightKey{}, may)
+}
+
+// MayUse reports whether the caller of an operation has its Right on a bucket with that owner.
+func MayUse(ctx context.Context, bucket, owner string) bool {
+	may, _ := ctx.Value(bucketRightKey{}).(func(string) bool)
+	return Viewer(ctx) == "" || Viewer(ctx) == owner && may != nil && may(bucket)
+}
+
+// UndoBucket names a bucket.
+type UndoBucket struct {
+	Bucket string `json:"bucket,omitempty"` // name of the bucket; absent for all buckets
+}
+
+// UndoStatusAnswer is what soft delete keeps.
+type UndoStatusAnswer struct {
+	DefaultSeconds uint32        `json:"default_seconds"` // the store's soft delete period; 0 is off
+	Buckets        []BucketState `json:"buckets"`         // the buckets, deleted ones included; never null
+}
+
+// BucketState is what soft delete keeps of a bucket.
+type BucketState struct {
+	Bucket        string     `json:"bucket"`               // name of the bucket
+	Seconds       uint32     `json:"seconds"`              // its soft delete period; 0 is off
+	Own           bool       `json:"own"`                  // whether it has a period of its own, instead of the default
+	OldestMs      int64      `json:"oldest_ms,omitempty"`  // oldest time that can be read; absent if soft delete is off
+	Objects       uint64     `json:"objects"`              // number of kept objects
+	Bytes         uint64     `json:"bytes"`                // their size on volumes
+	MetadataBytes uint64     `json:"metadata_bytes"`       // their size in the metadata
+	SnapshotBytes uint64     `json:"snapshot_bytes"`       // size of the objects that only snapshots hold
+	Shortened     bool       `json:"shortened,omitempty"`  // whether lack of space has cut the period short
+	DeletedMs     int64      `json:"deleted_ms,omitempty"` // when the bucket was deleted; absent if it exists
+	SnapshotCount uint32     `json:"snapshot_count"`       // number of snapshots
+	Snapshots     []Snapshot `json:"snapshots,omitempty"`  // the snapshots, if the request names the bucket
+}
+
+// Snapshot is a named moment of a bucket.
+type Snapshot struct {
+	Name   string `json:"name"`              // name of the snapshot
+	Alias  string `json:"alias"`             // name of the read-only bucket that shows it
+	TimeMs int64  `json:"time_ms,omitempty"` // its time; absent if it was taken at the id of a restore job
+}
+
+// SnapshotRequest names a snapshot.
+type SnapshotRequest struct {
+	Bucket string `json:"bucket"`       // name of the bucket
+	Name   string `json:"name"`         // name of the snapshot
+	At     string `json:"at,omitempty"` // moment of a new snapshot; absent for now
+}
+
+// UndoSetRequest sets a soft delete period.
+type UndoSetRequest struct {
+	Bucket string `json:"bucket,omitempty"` // name of the bucket; absent for the store's default, which only root may set
+	Period string `json:"period"`           // a duration such as 24h, off, or default for a bucket
+}
+
+// UndoPurgeRequest erases what soft delete keeps.
+type UndoPurgeRequest struct {
+	Bucket string `json:"bucket,omitempty"` // name of the bucket, which may be deleted
+	All    bool   `json:"all,omitempty"`    // instead: all buckets of the store, which only root may purge
+}
+
+// Check refuses a request that names no bucket by mistake.
+func (q *UndoPurgeRequest) Check() error {
+	if q.All == (q.Bucket != "") {
+		return errs.E(UndoPurge.Name, errs.Invalid, "name either a bucket or all")
+	}
+	return nil
+}
+
+// UndoPurgeAnswer is what a purge has erased.
+type UndoPurgeAnswer struct {
+	Objects   uint64 `json:"objects"`   // number of objects that were kept
+	Bytes     uint64 `json:"bytes"`     // their size on volumes
+	Snapshots uint32 `json:"snapshots"` // number of snapshots, which still hold their objects
+}
+
+// RestoreRequest selects the changes that a restore reverts.
+type RestoreRequest struct {
+	Bucket    string `json:"bucket,omitempty"`     // name of the bucket, which may be deleted; absent for all buckets
+	Prefix    string `json:"prefix,omitempty"`     // only keys with this prefix
+	To        string `json:"to,omitempty"`         // moment to return to; for an undelete, that of the oldest deletion
+	Until     string `json:"until,omitempty"`      // moment from which on changes stay; absent for now
+	AccessKey string `json:"access_key,omitempty"` // only changes made with this access key
+	User      string `json:"user,omitempty"`       // only changes made by this user or role
+	Undelete  bool   `json:"undelete,omitempty"`   // only give keys without an object the last one that they had
+	Partial   bool   `json:"partial,omitempty"`    // if the moment is no longer kept, restore the oldest one and delete nothing
+}
+
+// Check refuses an incomplete request.
+func (q *RestoreRequest) Check() error {
+	switch {
+	case q.To == "" && !q.Undelete:
+		return errs.E(UndoRestore.Name, errs.Invalid, "a restore needs the moment to return to")
+	case q.Bucket == "" && q.Prefix != "":
+		return errs.E(UndoRestore.Name, errs.Invalid, "a prefix needs a bucket")
+	}
+	return nil
+}
+
+// RestoreCounts counts what a restore does.
+type RestoreCounts struct {
+	Examined    uint64 `json:"examined"`    // keys that were looked at
+	Undeleted   uint64 `json:"undeleted"`   // deleted objects that return
+	Reverted    uint64 `json:"reverted"`    // objects that are replaced by an earlier one
+	Deleted     uint64 `json:"deleted"`     // objects that are deleted because they did not exist at the moment
+	Versions    uint64 `json:"versions"`    // removed versions and delete markers that return
+	Conflicts   uint64 `json:"conflicts"`   // keys that stay as they are because of a later change
+	Public      uint64 `json:"public"`      // objects that return with a public ACL
+	Unencrypted uint64 `json:"unencrypted"` // unencrypted objects that replace encrypted ones
+}
+
+// Change is how a key differs between two states of a bucket.
+type Change struct {
+	Key       string `json:"key"`                  // the key
+	Kind      string `json:"kind"`                 // added, modified or deleted; in a plan also versions or conflict
+	Size      uint64 `json:"size"`                 // size of the object in the second state, or else in the first
+	TimeMs    int64  `json:"time_ms,omitempty"`    // when the key was changed
+	AccessKey string `json:"access_key,omitempty"` // access key that changed it; absent for lifecycle rules and anonymous requests
+	User      string `json:"user,omitempty"`       // user or role that changed it, as NAME:ACCOUNT
+}
+
+// RestorePlan is what a restore would do.
+type RestorePlan struct {
+	Buckets []BucketPlan    `json:"buckets"`           // one plan for each bucket; never null
+	Skipped []SkippedBucket `json:"skipped,omitempty"` // buckets that can't be restored
+}
+
+// BucketPlan is what a restore would do with a bucket.
+type BucketPlan struct {
+	Bucket    string        `json:"bucket"`              // name of the bucket
+	Recreate  bool          `json:"recreate,omitempty"`  // whether the deleted bucket is created again
+	Partial   bool          `json:"partial,omitempty"`   // whether the moment is no longer kept
+	Retention bool          `json:"retention,omitempty"` // whether restored objects get the bucket's default retention
+	Lifecycle bool          `json:"lifecycle,omitempty"` // whether lifecycle rules may expire restored objects again
+	Counts    RestoreCounts `json:"counts"`              // what the restore would do
+	Changes   []Change      `json:"changes"`             // the first 1,000 keys that it would change or leave alone; never null
+}
+
+// SkippedBucket is a bucket that a restore of all buckets leaves out.
+type SkippedBucket struct {
+	Bucket string `json:"bucket"` // name of the bucket
+	Reason string `json:"reason"` // why it is left out
+}
+
+// RestoreJobsRequest names restore jobs.
+type RestoreJobsRequest struct {
+	IDs []string `json:"ids,omitempty"` // ids of the jobs; absent to list all
+}
+
+// RestoreJobs are restore jobs.
+type RestoreJobs struct {
+	Jobs    []RestoreJob    `json:"jobs"`              // the jobs, oldest first; never null
+	Skipped []SkippedBucket `json:"skipped,omitempty"` // buckets for which no job could be started
+}
+
+// RestoreJob is the restore of one bucket.
+type RestoreJob struct {
+	ID         string        `json:"id"`                   // id of the job; as a moment, the state before it
+	Bucket     string        `json:"bucket"`               // name of the bucket
+	Prefix     string        `json:"prefix,omitempty"`     // prefix of the keys
+	State      string        `json:"state"`                // running, waiting, done, failed or canceled
+	Error      string        `json:"error,omitempty"`      // why it waits or has failed
+	Incomplete bool          `json:"incomplete,omitempty"` // whether some of the history that it needed was gone
+	Counts     RestoreCounts `json:"counts"`               // what it has done
+	Conflicts  []string      `json:"conflicts,omitempty"`  // the first keys that stay as they are because of a later change
+	StartedMs  int64         `json:"started_ms"`           // when it started
+	EndedMs    int64         `json:"ended_ms,omitempty"`   // when it ended
+}
+
+// DiffRequest asks for a page of the keys that differ between two moments.
+type DiffRequest struct {
+	Bucket string `json:"bucket"`           // name of the bucket
+	Prefix string `json:"prefix,omitempty"` // only keys with this prefix
+	From   string `json:"from"`             // the first moment
+	To     string `json:"to,omitempty"`     // the second moment; absent for now
+	After  string `json:"after,omitempty"`  // only keys after this one
+}
+
+// DiffAnswer is a page of changes.
+type DiffAnswer struct {
+	Changes []Change     `json:"changes"`        // by key; never null, but may be empty before the last page
+	Next    *DiffRequest `json:"next,omitempty"` // request for the next page; absent after the last
+}
+
+// StatusSoftDelete is what soft delete keeps in the whole store.
+type StatusSoftDelete struct {
+	DefaultSeconds uint32 `json:"default_seconds"`     // the store's soft delete period; 0 is off
+	Objects        uint64 `json:"objects"`             // number of kept objects
+	Bytes          uint64 `json:"bytes"`               // their size on volumes
+	MetadataBytes  uint64 `json:"metadata_bytes"`      // their size in the metadata
+	SnapshotBytes  uint64 `json:"snapshot_bytes"`      // size of the objects that only snapshots hold
+	RestoreJobs    uint64 `json:"restore_jobs"`        // restore jobs that have not ended
+	Shortened      int    `json:"shortened,omitempty"` // number of buckets whose period is cut short for lack of space
+}
+
+// PeriodText shows a soft delete period, as in "24h", "7d" or "off".
+func PeriodText(seconds uint32) string {
+	for _, u := range []struct {
+		seconds, least uint32
+		unit           string
+	}{{86400, 2, "d"}, {3600, 1, "h"}, {60, 1, "m"}, {1, 1, "s"}} {
+		if seconds%u.seconds == 0 && seconds/u.seconds >= u.least {
+			return strconv.Itoa(int(seconds/u.seconds)) + u.unit
+		}
+	}
+	return "off"
+}
