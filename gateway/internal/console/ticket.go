@@ -15,6 +15,7 @@ import (
 
 	"minikv/gateway/admin"
 	"minikv/gateway/s3"
+	"minikv/internal/object"
 )
 
 const (
@@ -59,19 +60,22 @@ type ticketResponse struct {
 }
 
 func (t *ticket) validate() error {
-	object := t.Key != "" || t.Mode != "" || t.VersionID != ""
+	one := t.Key != "" || t.Mode != "" || t.VersionID != ""
 	switch {
-	case t.Backup != nil && t.Zip == nil && !object && t.Bucket == "":
+	case t.Backup != nil && t.Zip == nil && !one && t.Bucket == "":
 		return nil
-	case t.Backup != nil || object == (t.Zip != nil):
+	case t.Backup != nil || one == (t.Zip != nil):
 		return badRequest("A ticket needs exactly one of key, zip and backup.")
 	case t.Zip != nil && len(t.Zip.Keys)+len(t.Zip.Prefixes) == 0:
 		return badRequest("zip needs keys or prefixes.")
-	case object && t.Mode != "show" && t.Mode != "save":
+	case one && t.Mode != "show" && t.Mode != "save":
 		return badRequest("mode is %q; allowed: show or save.", t.Mode)
 	}
 	_, err := s3.CheckBucket(t.Bucket)
-	if err == nil && object {
+	if _, _, alias := object.CutAlias(t.Bucket); alias {
+		err = nil
+	}
+	if err == nil && one {
 		_, err = s3.CheckKey(t.Key)
 	}
 	return err

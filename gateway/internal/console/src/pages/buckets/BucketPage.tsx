@@ -26,6 +26,7 @@ export function BucketBadges({ bucket }: { bucket?: Bucket }) {
 
 const tabs = {
   "": "Objects",
+  history: "History",
   settings: "Settings",
   access: "Access",
   lifecycle: "Lifecycle",

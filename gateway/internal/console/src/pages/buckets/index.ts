@@ -6,6 +6,7 @@ import { href } from "../../lib/router";
 export const buckets: Area = {
   routes: {
     buckets: async () => (await import("./Buckets")).Buckets,
+    "buckets/*/history": async () => (await import("./History")).History,
     "buckets/*/settings": async () => (await import("./Settings")).Settings,
     "buckets/*/access": async () => (await import("./Access")).Access,
     "buckets/*/lifecycle": async () => (await import("./Lifecycle")).Lifecycle,
