@@ -19,7 +19,9 @@ import (
 //	10 limits on the work of commands; see docs/format.md
 //	11 workers, staged objects, automatic rebalancing
 //	12 soft delete, snapshots of buckets, restore jobs
-const Level = object.LevelSoftDelete
+//	13 the change feed, bucket notifications, bucket replication
+//	14 erasure-coded pools, compression
+const Level = object.LevelPools
 
 // LevelOf is the level that a command needs: the highest that proto/meta.proto says of a field that
 // is set in it. Who proposes one above the cluster's level makes sure before that every coordinator

@@ -10,3 +10,9 @@ const LevelWorkers = 11
 
 // LevelSoftDelete is the format level of soft delete, snapshots and restore jobs.
 const LevelSoftDelete = 12
+
+// LevelChanges is the format level of the change feed, bucket notifications and bucket replication.
+const LevelChanges = 13
+
+// LevelPools is the format level of erasure-coded pools and compression.
+const LevelPools = 14
