@@ -14,6 +14,11 @@ type Want struct {
 	Length int64    // bytes
 	Epochs Epochs   // to prepare it under
 	From   []uint32 // volumes that may have it, in the order in which they are asked
+	// Siblings has, for a piece, the volume of each slot of its stripe, or 0. A piece of which no
+	// copy is found is rebuilt from them.
+	Siblings []uint32
+	// DryRun only rebuilds the piece and checks it against the sums. FetchHad means that it matched.
+	DryRun bool
 }
 
 // FetchOutcome says what became of a Want.
@@ -33,6 +38,8 @@ type Fetched struct {
 	Own     bool     // it failed at the volume itself; else at its sources
 	Lacking []uint32 // sources that answered that they do not have it, or have it damaged
 	Away    []uint32 // sources that did not answer
+	// LackingSlots are the siblings whose volumes answered that they lack them, or have them damaged.
+	LackingSlots []uint32
 }
 
 // Verdict is what a volume has of a blob. Its number travels.

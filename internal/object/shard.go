@@ -10,6 +10,18 @@ import (
 // ShardsMax bounds the number of shards of a pool.
 const ShardsMax = 1 << 16
 
+// CodedPoolsMax bounds the erasure-coded pools of a store. Each adds up to 4,096 rows to the layout.
+const CodedPoolsMax = 8
+
+// VolumeFormatPieces is the version of a volume's format from which on it can hold pieces.
+const VolumeFormatPieces = 2
+
+// SlotPlace says where the pieces of a slot of an erasure-coded pool belong.
+type SlotPlace struct {
+	Epoch  uint64
+	Member uint32
+}
+
 // ShardDigest says what a replica holds of one shard, exactly: two replicas with the same digest
 // hold the same blobs (ids and lengths; what a volume believes of their state is a hint and left
 // out). It does not depend on any order, so that replicas need not agree on one. It guards against
@@ -69,7 +81,7 @@ func (d *ShardDigest) AppendTo(b []byte) []byte {
 
 // ParseShardDigests reads what AppendTo wrote, any number of times. Errors: errs.Invalid.
 func ParseShardDigests(b []byte) ([]ShardDigest, error) {
-	if len(b)%ShardDigestLen != 0 || len(b) > ShardsMax*ShardDigestLen {
+	if len(b)%ShardDigestLen != 0 || len(b) > 2*ShardsMax*ShardDigestLen {
 		return nil, errs.E("object.ParseShardDigests", errs.Invalid, "%d bytes are no digests of %d bytes", len(b), ShardDigestLen)
 	}
 	all := make([]ShardDigest, len(b)/ShardDigestLen)

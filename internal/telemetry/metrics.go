@@ -261,6 +261,23 @@ var (
 		"Bytes copied by shard moves since this coordinator became the leader."+leaderOnly)
 )
 
+// Erasure-coded pools.
+var (
+	poolMetrics = newGroup("Erasure-coded pools",
+		"Exported by the leader. `code` is the pool's code, such as `4+2`.")
+
+	PoolStripes = poolMetrics.add(Gauge, "minikv_pool_stripes",
+		"Erasure-coded blobs in a pool, including those that wait for garbage collection.", "code")
+	PoolBytes = poolMetrics.add(Gauge, "minikv_pool_bytes",
+		"Bytes of data in a pool, without parity.", "code")
+	PoolUsableBytes = poolMetrics.add(Gauge, "minikv_pool_usable_bytes",
+		"Estimated bytes of data that still fit into a pool.", "code")
+	PoolDegradedGroups = poolMetrics.add(Gauge, "minikv_pool_degraded_groups",
+		"Groups of a pool, of 256, with a volume that is unavailable or lacks pieces.", "code")
+	PoolToleratedFailures = poolMetrics.add(Gauge, "minikv_pool_tolerated_failures",
+		"Further volumes that can fail before data of a pool becomes unreadable; negative if some already is.", "code")
+)
+
 // Repair.
 var (
 	repairMetrics = newGroup("Repair",

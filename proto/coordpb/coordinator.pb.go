@@ -1053,6 +1053,7 @@ type NodeVolume struct {
 	Weight        *uint64                `protobuf:"varint,11,opt,name=weight,proto3,oneof" json:"weight,omitempty"`                // share of the shards that it asks for when it becomes known; unset: its capacity
 	DiskUsed      uint64                 `protobuf:"varint,140,opt,name=disk_used,json=diskUsed,proto3" json:"disk_used,omitempty"` // bytes of all files on its file system; 0: not reported
 	Reserve       *uint64                `protobuf:"varint,141,opt,name=reserve,proto3,oneof" json:"reserve,omitempty"`             // free bytes below which it refuses writes
+	Format        uint32                 `protobuf:"varint,280,opt,name=format,proto3" json:"format,omitempty"`                     // version of its VOLUME file; 0: not reported
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1174,6 +1175,13 @@ func (x *NodeVolume) GetDiskUsed() uint64 {
 func (x *NodeVolume) GetReserve() uint64 {
 	if x != nil && x.Reserve != nil {
 		return *x.Reserve
+	}
+	return 0
+}
+
+func (x *NodeVolume) GetFormat() uint32 {
+	if x != nil {
+		return x.Format
 	}
 	return 0
 }
@@ -1957,6 +1965,8 @@ type JoinReply struct {
 	AheadMs       int64                  `protobuf:"varint,72,opt,name=ahead_ms,json=aheadMs,proto3" json:"ahead_ms,omitempty"`            // of the node's wall clock, beside most others
 	Astray        bool                   `protobuf:"varint,73,opt,name=astray,proto3" json:"astray,omitempty"`                             // most others' clocks differ from it by more than signatures may
 	Slow          []uint32               `protobuf:"varint,140,rep,packed,name=slow,proto3" json:"slow,omitempty"`                         // volumes that gateways read from last and do not wait for
+	Away          []uint32               `protobuf:"varint,280,rep,packed,name=away,proto3" json:"away,omitempty"`                         // volumes whose heartbeats are missing; stripes avoid them
+	Full          []uint32               `protobuf:"varint,281,rep,packed,name=full,proto3" json:"full,omitempty"`                         // volumes that refuse writes for lack of space
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2092,6 +2102,20 @@ func (x *JoinReply) GetAstray() bool {
 func (x *JoinReply) GetSlow() []uint32 {
 	if x != nil {
 		return x.Slow
+	}
+	return nil
+}
+
+func (x *JoinReply) GetAway() []uint32 {
+	if x != nil {
+		return x.Away
+	}
+	return nil
+}
+
+func (x *JoinReply) GetFull() []uint32 {
+	if x != nil {
+		return x.Full
 	}
 	return nil
 }
@@ -2693,7 +2717,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x0eConfirmRequest\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"\x0e\n" +
-	"\fConfirmReply\"\xfa\x02\n" +
+	"\fConfirmReply\"\x93\x03\n" +
 	"\n" +
 	"NodeVolume\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\fR\vincarnation\x12\x16\n" +
@@ -2710,7 +2734,8 @@ const file_coordinator_proto_rawDesc = "" +
 	" \x01(\x04R\x05epoch\x12\x1b\n" +
 	"\x06weight\x18\v \x01(\x04H\x00R\x06weight\x88\x01\x01\x12\x1c\n" +
 	"\tdisk_used\x18\x8c\x01 \x01(\x04R\bdiskUsed\x12\x1e\n" +
-	"\areserve\x18\x8d\x01 \x01(\x04H\x01R\areserve\x88\x01\x01B\t\n" +
+	"\areserve\x18\x8d\x01 \x01(\x04H\x01R\areserve\x88\x01\x01\x12\x17\n" +
+	"\x06format\x18\x98\x02 \x01(\rR\x06formatB\t\n" +
 	"\a_weightB\n" +
 	"\n" +
 	"\b_reserve\"\xc8\x02\n" +
@@ -2779,7 +2804,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\bahead_ms\x18F \x01(\x03R\aaheadMs\"6\n" +
 	"\x06Copies\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\tR\x05first\x12\x16\n" +
-	"\x06second\x18\x02 \x01(\tR\x06second\"\x94\x04\n" +
+	"\x06second\x18\x02 \x01(\tR\x06second\"\xbe\x04\n" +
 	"\tJoinReply\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12;\n" +
 	"\avolumes\x18\x02 \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12!\n" +
@@ -2795,7 +2820,9 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x03end\x18G \x01(\bR\x03end\x12\x19\n" +
 	"\bahead_ms\x18H \x01(\x03R\aaheadMs\x12\x16\n" +
 	"\x06astray\x18I \x01(\bR\x06astray\x12\x13\n" +
-	"\x04slow\x18\x8c\x01 \x03(\rR\x04slow\"a\n" +
+	"\x04slow\x18\x8c\x01 \x03(\rR\x04slow\x12\x13\n" +
+	"\x04away\x18\x98\x02 \x03(\rR\x04away\x12\x13\n" +
+	"\x04full\x18\x99\x02 \x03(\rR\x04full\"a\n" +
 	"\x06Reader\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +

@@ -82,6 +82,7 @@ type CounterRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	First         uint32                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
 	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	Pool          uint32                 `protobuf:"varint,3,opt,name=pool,proto3" json:"pool,omitempty"` // not 0: each blob is a stripe of this erasure-coded pool
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -126,6 +127,13 @@ func (x *CounterRange) GetFirst() uint32 {
 func (x *CounterRange) GetCount() uint32 {
 	if x != nil {
 		return x.Count
+	}
+	return 0
+}
+
+func (x *CounterRange) GetPool() uint32 {
+	if x != nil {
+		return x.Pool
 	}
 	return 0
 }
@@ -3437,7 +3445,7 @@ func (x *QueueRow) GetMoved() []byte {
 
 type ShardRow struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
-	Shard   uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Shard   uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"` // of a slot of an erasure-coded pool: pool<<16 | group<<8 | slot
 	Epoch   uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Members []uint32               `protobuf:"varint,3,rep,packed,name=members,proto3" json:"members,omitempty"` // volume numbers
 	Joining []uint32               `protobuf:"varint,4,rep,packed,name=joining,proto3" json:"joining,omitempty"`
@@ -3681,6 +3689,7 @@ type VolumeRow struct {
 	// Tenths by which its share of the data is reduced because it was overloaded; 0 to 5.
 	LoadSteps     uint32 `protobuf:"varint,10,opt,name=load_steps,json=loadSteps,proto3" json:"load_steps,omitempty"`
 	LoadChangedMs int64  `protobuf:"varint,11,opt,name=load_changed_ms,json=loadChangedMs,proto3" json:"load_changed_ms,omitempty"` // when load_steps last changed
+	Format        uint32 `protobuf:"varint,280,opt,name=format,proto3" json:"format,omitempty"`                                     // version of its VOLUME file, if that is 2 or higher
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3788,6 +3797,13 @@ func (x *VolumeRow) GetLoadSteps() uint32 {
 func (x *VolumeRow) GetLoadChangedMs() int64 {
 	if x != nil {
 		return x.LoadChangedMs
+	}
+	return 0
+}
+
+func (x *VolumeRow) GetFormat() uint32 {
+	if x != nil {
+		return x.Format
 	}
 	return 0
 }
@@ -3930,6 +3946,7 @@ type ClusterRow struct {
 	KeepS         uint32  `protobuf:"varint,30,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"`                      // the default soft delete period; 0: off
 	KeepSince     *Moment `protobuf:"bytes,31,opt,name=keep_since,json=keepSince,proto3" json:"keep_since,omitempty"`           // when the default was last turned on
 	HistoryFloor  *Moment `protobuf:"bytes,32,opt,name=history_floor,json=historyFloor,proto3" json:"history_floor,omitempty"`  // no bucket has a history before it
+	DefaultPool   uint32  `protobuf:"varint,280,opt,name=default_pool,json=defaultPool,proto3" json:"default_pool,omitempty"`   // for large blobs of buckets that name no pool; 0: replicas
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4095,6 +4112,13 @@ func (x *ClusterRow) GetHistoryFloor() *Moment {
 		return x.HistoryFloor
 	}
 	return nil
+}
+
+func (x *ClusterRow) GetDefaultPool() uint32 {
+	if x != nil {
+		return x.DefaultPool
+	}
+	return 0
 }
 
 type SessionRow struct {
@@ -4268,6 +4292,8 @@ type Command struct {
 	//	*Command_SetReplication
 	//	*Command_SetVolumeWeight
 	//	*Command_SetLoadSteps
+	//	*Command_CreatePool
+	//	*Command_DropPool
 	//	*Command_RaiseLevel
 	//	*Command_ReportMissing
 	//	*Command_AcceptClock
@@ -4791,6 +4817,24 @@ func (x *Command) GetSetLoadSteps() *SetLoadSteps {
 	return nil
 }
 
+func (x *Command) GetCreatePool() *CreatePool {
+	if x != nil {
+		if x, ok := x.Op.(*Command_CreatePool); ok {
+			return x.CreatePool
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDropPool() *DropPool {
+	if x != nil {
+		if x, ok := x.Op.(*Command_DropPool); ok {
+			return x.DropPool
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRaiseLevel() *RaiseLevel {
 	if x != nil {
 		if x, ok := x.Op.(*Command_RaiseLevel); ok {
@@ -5092,6 +5136,14 @@ type Command_SetLoadSteps struct {
 	SetLoadSteps *SetLoadSteps `protobuf:"bytes,140,opt,name=set_load_steps,json=setLoadSteps,proto3,oneof"`
 }
 
+type Command_CreatePool struct {
+	CreatePool *CreatePool `protobuf:"bytes,280,opt,name=create_pool,json=createPool,proto3,oneof"`
+}
+
+type Command_DropPool struct {
+	DropPool *DropPool `protobuf:"bytes,281,opt,name=drop_pool,json=dropPool,proto3,oneof"`
+}
+
 type Command_RaiseLevel struct {
 	RaiseLevel *RaiseLevel `protobuf:"bytes,69,opt,name=raise_level,json=raiseLevel,proto3,oneof"` // the level that it names
 }
@@ -5233,6 +5285,10 @@ func (*Command_SetReplication) isCommand_Op() {}
 func (*Command_SetVolumeWeight) isCommand_Op() {}
 
 func (*Command_SetLoadSteps) isCommand_Op() {}
+
+func (*Command_CreatePool) isCommand_Op() {}
+
+func (*Command_DropPool) isCommand_Op() {}
 
 func (*Command_RaiseLevel) isCommand_Op() {}
 
@@ -6727,6 +6783,7 @@ type CreateCluster struct {
 	Volumes       []*VolumeRow           `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Shards        []*ShardRow            `protobuf:"bytes,5,rep,name=shards,proto3" json:"shards,omitempty"`
 	KeepS         uint32                 `protobuf:"varint,6,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"` // see ClusterRow
+	CodedPool     *CreatePool            `protobuf:"bytes,280,opt,name=coded_pool,json=codedPool,proto3" json:"coded_pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6801,6 +6858,13 @@ func (x *CreateCluster) GetKeepS() uint32 {
 		return x.KeepS
 	}
 	return 0
+}
+
+func (x *CreateCluster) GetCodedPool() *CreatePool {
+	if x != nil {
+		return x.CodedPool
+	}
+	return nil
 }
 
 type TickEpoch struct {
@@ -9211,6 +9275,7 @@ type RegisterVolume struct {
 	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
 	Capacity      uint64                 `protobuf:"varint,5,opt,name=capacity,proto3" json:"capacity,omitempty"`
 	Weight        *uint64                `protobuf:"varint,6,opt,name=weight,proto3,oneof" json:"weight,omitempty"` // of a volume that is not known yet
+	Format        uint32                 `protobuf:"varint,280,opt,name=format,proto3" json:"format,omitempty"`     // see VolumeRow; it never falls
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9283,6 +9348,13 @@ func (x *RegisterVolume) GetCapacity() uint64 {
 func (x *RegisterVolume) GetWeight() uint64 {
 	if x != nil && x.Weight != nil {
 		return *x.Weight
+	}
+	return 0
+}
+
+func (x *RegisterVolume) GetFormat() uint32 {
+	if x != nil {
+		return x.Format
 	}
 	return 0
 }
@@ -15333,6 +15405,7 @@ type Layout struct {
 	Shards        []*ShardRow            `protobuf:"bytes,3,rep,name=shards,proto3" json:"shards,omitempty"` // of pool 0, by number
 	Volumes       []*VolumeRow           `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Rebalance     *RebalanceRow          `protobuf:"bytes,5,opt,name=rebalance,proto3" json:"rebalance,omitempty"`
+	Slots         []*ShardRow            `protobuf:"bytes,280,rep,name=slots,proto3" json:"slots,omitempty"` // the shards of the erasure-coded pools, sorted by number
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15398,6 +15471,13 @@ func (x *Layout) GetVolumes() []*VolumeRow {
 func (x *Layout) GetRebalance() *RebalanceRow {
 	if x != nil {
 		return x.Rebalance
+	}
+	return nil
+}
+
+func (x *Layout) GetSlots() []*ShardRow {
+	if x != nil {
+		return x.Slots
 	}
 	return nil
 }
@@ -15609,9 +15689,10 @@ type StatsAnswer struct {
 	KeptMetadataBytes uint64 `protobuf:"varint,22,opt,name=kept_metadata_bytes,json=keptMetadataBytes,proto3" json:"kept_metadata_bytes,omitempty"` // rows and inline bytes
 	SnapshotBytes     uint64 `protobuf:"varint,23,opt,name=snapshot_bytes,json=snapshotBytes,proto3" json:"snapshot_bytes,omitempty"`               // sizes of the objects that only snapshots hold
 	// What was written while something was kept. Above the space limit, it pushes out as much.
-	WrittenBytes         uint64 `protobuf:"varint,24,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
-	WrittenMetadataBytes uint64 `protobuf:"varint,25,opt,name=written_metadata_bytes,json=writtenMetadataBytes,proto3" json:"written_metadata_bytes,omitempty"`
-	Restoring            uint64 `protobuf:"varint,26,opt,name=restoring,proto3" json:"restoring,omitempty"` // restore jobs that have not ended
+	WrittenBytes         uint64       `protobuf:"varint,24,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
+	WrittenMetadataBytes uint64       `protobuf:"varint,25,opt,name=written_metadata_bytes,json=writtenMetadataBytes,proto3" json:"written_metadata_bytes,omitempty"`
+	Restoring            uint64       `protobuf:"varint,26,opt,name=restoring,proto3" json:"restoring,omitempty"` // restore jobs that have not ended
+	Pools                []*PoolStats `protobuf:"bytes,280,rep,name=pools,proto3" json:"pools,omitempty"`         // the erasure-coded pools that hold data, sorted by number
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -15791,6 +15872,13 @@ func (x *StatsAnswer) GetRestoring() uint64 {
 		return x.Restoring
 	}
 	return 0
+}
+
+func (x *StatsAnswer) GetPools() []*PoolStats {
+	if x != nil {
+		return x.Pools
+	}
+	return nil
 }
 
 // MissingQuery pages through the replicas that lack a blob, in the order of blob ids.
@@ -16187,9 +16275,10 @@ func (x *MissingCountsAnswer) GetCounts() []*MissingCount {
 // AuditQuery goes through rows that point to bytes and looks whether what they point to is alive.
 type AuditQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	After         []byte                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`  // exclusive; empty: from the start
-	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"` // rows that are looked at
-	Sums          bool                   `protobuf:"varint,3,opt,name=sums,proto3" json:"sums,omitempty"`   // also give what is known of the bytes of whole runs
+	After         []byte                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`                         // exclusive; empty: from the start
+	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`                        // rows that are looked at
+	Sums          bool                   `protobuf:"varint,3,opt,name=sums,proto3" json:"sums,omitempty"`                          // also give what is known of the bytes of whole runs
+	LostRuns      [][]byte               `protobuf:"bytes,280,rep,name=lost_runs,json=lostRuns,proto3" json:"lost_runs,omitempty"` // bases; the answer names the objects that use one of them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16245,13 +16334,21 @@ func (x *AuditQuery) GetSums() bool {
 	return false
 }
 
+func (x *AuditQuery) GetLostRuns() [][]byte {
+	if x != nil {
+		return x.LostRuns
+	}
+	return nil
+}
+
 type AuditAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Objects       uint64                 `protobuf:"varint,1,opt,name=objects,proto3" json:"objects,omitempty"` // rows of versions of objects that were looked at
 	Parts         uint64                 `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"`     // rows of parts
 	Dangling      []*Dangling            `protobuf:"bytes,3,rep,name=dangling,proto3" json:"dangling,omitempty"`
 	Sums          []*WholeSum            `protobuf:"bytes,4,rep,name=sums,proto3" json:"sums,omitempty"`
-	Next          []byte                 `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"` // the last that was looked at; empty: there are no more
+	Next          []byte                 `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"`   // the last that was looked at; empty: there are no more
+	Lost          []string               `protobuf:"bytes,280,rep,name=lost,proto3" json:"lost,omitempty"` // for people: see AuditQuery.lost_runs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16317,6 +16414,13 @@ func (x *AuditAnswer) GetSums() []*WholeSum {
 func (x *AuditAnswer) GetNext() []byte {
 	if x != nil {
 		return x.Next
+	}
+	return nil
+}
+
+func (x *AuditAnswer) GetLost() []string {
+	if x != nil {
+		return x.Lost
 	}
 	return nil
 }
@@ -18535,6 +18639,174 @@ func (x *DiffAnswer) GetPinned() string {
 	return ""
 }
 
+// CreatePool adds an erasure-coded pool of 256 groups, each with k+m slots.
+type CreatePool struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pool          uint32                 `protobuf:"varint,1,opt,name=pool,proto3" json:"pool,omitempty"`              // k<<4 | m
+	Members       []uint32               `protobuf:"varint,2,rep,packed,name=members,proto3" json:"members,omitempty"` // the volume of each slot, group by group
+	MakeDefault   bool                   `protobuf:"varint,3,opt,name=make_default,json=makeDefault,proto3" json:"make_default,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreatePool) Reset() {
+	*x = CreatePool{}
+	mi := &file_meta_proto_msgTypes[226]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreatePool) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreatePool) ProtoMessage() {}
+
+func (x *CreatePool) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[226]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
+func (*CreatePool) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{226}
+}
+
+func (x *CreatePool) GetPool() uint32 {
+	if x != nil {
+		return x.Pool
+	}
+	return 0
+}
+
+func (x *CreatePool) GetMembers() []uint32 {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *CreatePool) GetMakeDefault() bool {
+	if x != nil {
+		return x.MakeDefault
+	}
+	return false
+}
+
+// DropPool removes an erasure-coded pool that holds no data. The rows of its slots stay, without
+// members, so that their epochs never fall.
+type DropPool struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pool          uint32                 `protobuf:"varint,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DropPool) Reset() {
+	*x = DropPool{}
+	mi := &file_meta_proto_msgTypes[227]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DropPool) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DropPool) ProtoMessage() {}
+
+func (x *DropPool) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[227]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
+func (*DropPool) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{227}
+}
+
+func (x *DropPool) GetPool() uint32 {
+	if x != nil {
+		return x.Pool
+	}
+	return 0
+}
+
+// PoolStats counts the stripes of a pool, including those that wait for deletion.
+type PoolStats struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pool          uint32                 `protobuf:"varint,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	Stripes       uint64                 `protobuf:"varint,2,opt,name=stripes,proto3" json:"stripes,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"` // of the blobs, without parity
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolStats) Reset() {
+	*x = PoolStats{}
+	mi := &file_meta_proto_msgTypes[228]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolStats) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolStats) ProtoMessage() {}
+
+func (x *PoolStats) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[228]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
+func (*PoolStats) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{228}
+}
+
+func (x *PoolStats) GetPool() uint32 {
+	if x != nil {
+		return x.Pool
+	}
+	return 0
+}
+
+func (x *PoolStats) GetStripes() uint64 {
+	if x != nil {
+		return x.Stripes
+	}
+	return 0
+}
+
+func (x *PoolStats) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 var file_meta_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
@@ -18572,10 +18844,11 @@ var File_meta_proto protoreflect.FileDescriptor
 const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"meta.proto\x12\x0eminikv.meta.v1\x1a google/protobuf/descriptor.proto\":\n" +
+	"meta.proto\x12\x0eminikv.meta.v1\x1a google/protobuf/descriptor.proto\"T\n" +
 	"\fCounterRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\rR\x05count\"\xba\x01\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
+	"\x04pool\x18\x03 \x01(\rB\x04\x88\xb5\x18\x0eR\x04pool\"\xba\x01\n" +
 	"\x03Run\x12\x12\n" +
 	"\x04base\x18\x01 \x01(\fR\x04base\x12\x1b\n" +
 	"\tblob_size\x18\x02 \x01(\rR\bblobSize\x12\x16\n" +
@@ -18916,7 +19189,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x04pool\x18\x01 \x01(\rR\x04pool\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\rR\x06shards\x12 \n" +
 	"\vreplication\x18\x03 \x01(\rR\vreplication\x12\x1b\n" +
-	"\tblob_size\x18\x04 \x01(\rR\bblobSize\"\xc0\x02\n" +
+	"\tblob_size\x18\x04 \x01(\rR\bblobSize\"\xdf\x02\n" +
 	"\tVolumeRow\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -18930,7 +19203,8 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"load_steps\x18\n" +
 	" \x01(\rB\x04\x88\xb5\x18\vR\tloadSteps\x12,\n" +
-	"\x0fload_changed_ms\x18\v \x01(\x03B\x04\x88\xb5\x18\vR\rloadChangedMsB\t\n" +
+	"\x0fload_changed_ms\x18\v \x01(\x03B\x04\x88\xb5\x18\vR\rloadChangedMs\x12\x1d\n" +
+	"\x06format\x18\x98\x02 \x01(\rB\x04\x88\xb5\x18\x0eR\x06formatB\t\n" +
 	"\a_weight\"\x89\x01\n" +
 	"\fRebalanceRow\x12\x18\n" +
 	"\arunning\x18\x01 \x01(\bR\arunning\x12\x16\n" +
@@ -18939,7 +19213,7 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"started_ms\x18\x04 \x01(\x03R\tstartedMs\"'\n" +
 	"\x0fMissingCountRow\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\x04R\x05count\"\xef\x04\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\"\x93\x05\n" +
 	"\n" +
 	"ClusterRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1d\n" +
@@ -18965,7 +19239,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x06keep_s\x18\x1e \x01(\rR\x05keepS\x125\n" +
 	"\n" +
 	"keep_since\x18\x1f \x01(\v2\x16.minikv.meta.v1.MomentR\tkeepSince\x12;\n" +
-	"\rhistory_floor\x18  \x01(\v2\x16.minikv.meta.v1.MomentR\fhistoryFloor\"l\n" +
+	"\rhistory_floor\x18  \x01(\v2\x16.minikv.meta.v1.MomentR\fhistoryFloor\x12\"\n" +
+	"\fdefault_pool\x18\x98\x02 \x01(\rR\vdefaultPool\"l\n" +
 	"\n" +
 	"SessionRow\x12#\n" +
 	"\rrenewed_epoch\x18\x01 \x01(\x04R\frenewedEpoch\x12\x16\n" +
@@ -18973,7 +19248,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xc5!\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xcb\"\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -19037,7 +19312,10 @@ const file_meta_proto_rawDesc = "" +
 	"\rset_rebalance\x18B \x01(\v2\x1c.minikv.meta.v1.SetRebalanceH\x00R\fsetRebalance\x12O\n" +
 	"\x0fset_replication\x18C \x01(\v2\x1e.minikv.meta.v1.SetReplicationB\x04\x88\xb5\x18\x02H\x00R\x0esetReplication\x12S\n" +
 	"\x11set_volume_weight\x18D \x01(\v2\x1f.minikv.meta.v1.SetVolumeWeightB\x04\x88\xb5\x18\x02H\x00R\x0fsetVolumeWeight\x12K\n" +
-	"\x0eset_load_steps\x18\x8c\x01 \x01(\v2\x1c.minikv.meta.v1.SetLoadStepsB\x04\x88\xb5\x18\vH\x00R\fsetLoadSteps\x12=\n" +
+	"\x0eset_load_steps\x18\x8c\x01 \x01(\v2\x1c.minikv.meta.v1.SetLoadStepsB\x04\x88\xb5\x18\vH\x00R\fsetLoadSteps\x12D\n" +
+	"\vcreate_pool\x18\x98\x02 \x01(\v2\x1a.minikv.meta.v1.CreatePoolB\x04\x88\xb5\x18\x0eH\x00R\n" +
+	"createPool\x12>\n" +
+	"\tdrop_pool\x18\x99\x02 \x01(\v2\x18.minikv.meta.v1.DropPoolB\x04\x88\xb5\x18\x0eH\x00R\bdropPool\x12=\n" +
 	"\vraise_level\x18E \x01(\v2\x1a.minikv.meta.v1.RaiseLevelH\x00R\n" +
 	"raiseLevel\x12F\n" +
 	"\x0ereport_missing\x18P \x01(\v2\x1d.minikv.meta.v1.ReportMissingH\x00R\rreportMissing\x12F\n" +
@@ -19166,14 +19444,16 @@ const file_meta_proto_rawDesc = "" +
 	"\x16_if_unmodified_since_s\"\x1d\n" +
 	"\vOpenSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\"\x0e\n" +
-	"\fRenewSession\"\xe6\x01\n" +
+	"\fRenewSession\"\xa8\x02\n" +
 	"\rCreateCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05fsync\x18\x02 \x01(\tR\x05fsync\x12+\n" +
 	"\x04pool\x18\x03 \x01(\v2\x17.minikv.meta.v1.PoolRowR\x04pool\x123\n" +
 	"\avolumes\x18\x04 \x03(\v2\x19.minikv.meta.v1.VolumeRowR\avolumes\x120\n" +
 	"\x06shards\x18\x05 \x03(\v2\x18.minikv.meta.v1.ShardRowR\x06shards\x12\x1b\n" +
-	"\x06keep_s\x18\x06 \x01(\rB\x04\x88\xb5\x18\fR\x05keepS\"\x8e\x01\n" +
+	"\x06keep_s\x18\x06 \x01(\rB\x04\x88\xb5\x18\fR\x05keepS\x12@\n" +
+	"\n" +
+	"coded_pool\x18\x98\x02 \x01(\v2\x1a.minikv.meta.v1.CreatePoolB\x04\x88\xb5\x18\x0eR\tcodedPool\"\x8e\x01\n" +
 	"\tTickEpoch\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x1f\n" +
 	"\vhorizon_lag\x18\x02 \x01(\x04R\n" +
@@ -19393,14 +19673,15 @@ const file_meta_proto_rawDesc = "" +
 	"\x04rows\x18\x01 \x03(\v2\x1a.minikv.meta.v1.MissingRowR\x04rows\"C\n" +
 	"\x0ePruneCompleted\x12\x1b\n" +
 	"\tbefore_ms\x18\x01 \x01(\x03R\bbeforeMs\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"\xac\x01\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"\xcb\x01\n" +
 	"\x0eRegisterVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
 	"\x04zone\x18\x03 \x01(\tR\x04zone\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x1a\n" +
 	"\bcapacity\x18\x05 \x01(\x04R\bcapacity\x12!\n" +
-	"\x06weight\x18\x06 \x01(\x04B\x04\x88\xb5\x18\x02H\x00R\x06weight\x88\x01\x01B\t\n" +
+	"\x06weight\x18\x06 \x01(\x04B\x04\x88\xb5\x18\x02H\x00R\x06weight\x88\x01\x01\x12\x1d\n" +
+	"\x06format\x18\x98\x02 \x01(\rB\x04\x88\xb5\x18\x0eR\x06formatB\t\n" +
 	"\a_weight\"z\n" +
 	"\x0eSetVolumeState\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
@@ -19860,13 +20141,14 @@ const file_meta_proto_rawDesc = "" +
 	"\x06states\x18\x01 \x03(\v2\x18.minikv.meta.v1.RunStateR\x06states\x12\x18\n" +
 	"\ahorizon\x18\x02 \x01(\x04R\ahorizon\x12#\n" +
 	"\rhorizon_index\x18\x03 \x01(\x04R\fhorizonIndex\"\r\n" +
-	"\vLayoutQuery\"\x90\x02\n" +
+	"\vLayoutQuery\"\xc1\x02\n" +
 	"\x06Layout\x124\n" +
 	"\acluster\x18\x01 \x01(\v2\x1a.minikv.meta.v1.ClusterRowR\acluster\x12-\n" +
 	"\x05pools\x18\x02 \x03(\v2\x17.minikv.meta.v1.PoolRowR\x05pools\x120\n" +
 	"\x06shards\x18\x03 \x03(\v2\x18.minikv.meta.v1.ShardRowR\x06shards\x123\n" +
 	"\avolumes\x18\x04 \x03(\v2\x19.minikv.meta.v1.VolumeRowR\avolumes\x12:\n" +
-	"\trebalance\x18\x05 \x01(\v2\x1c.minikv.meta.v1.RebalanceRowR\trebalance\"8\n" +
+	"\trebalance\x18\x05 \x01(\v2\x1c.minikv.meta.v1.RebalanceRowR\trebalance\x12/\n" +
+	"\x05slots\x18\x98\x02 \x03(\v2\x18.minikv.meta.v1.ShardRowR\x05slots\"8\n" +
 	"\n" +
 	"QueueQuery\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\fR\x05after\x12\x14\n" +
@@ -19878,7 +20160,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vQueueAnswer\x124\n" +
 	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"\f\n" +
 	"\n" +
-	"StatsQuery\"\xe1\x05\n" +
+	"StatsQuery\"\x93\x06\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +
@@ -19902,7 +20184,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x0esnapshot_bytes\x18\x17 \x01(\x04R\rsnapshotBytes\x12#\n" +
 	"\rwritten_bytes\x18\x18 \x01(\x04R\fwrittenBytes\x124\n" +
 	"\x16written_metadata_bytes\x18\x19 \x01(\x04R\x14writtenMetadataBytes\x12\x1c\n" +
-	"\trestoring\x18\x1a \x01(\x04R\trestoring\"j\n" +
+	"\trestoring\x18\x1a \x01(\x04R\trestoring\x120\n" +
+	"\x05pools\x18\x98\x02 \x03(\v2\x19.minikv.meta.v1.PoolStatsR\x05pools\"j\n" +
 	"\fMissingQuery\x120\n" +
 	"\x05after\x18\x01 \x01(\v2\x1a.minikv.meta.v1.MissingRowR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
@@ -19927,18 +20210,20 @@ const file_meta_proto_rawDesc = "" +
 	"\x06volume\x18\x03 \x01(\rR\x06volume\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\"K\n" +
 	"\x13MissingCountsAnswer\x124\n" +
-	"\x06counts\x18\x01 \x03(\v2\x1c.minikv.meta.v1.MissingCountR\x06counts\"L\n" +
+	"\x06counts\x18\x01 \x03(\v2\x1c.minikv.meta.v1.MissingCountR\x06counts\"j\n" +
 	"\n" +
 	"AuditQuery\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\fR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
-	"\x04sums\x18\x03 \x01(\bR\x04sums\"\xb5\x01\n" +
+	"\x04sums\x18\x03 \x01(\bR\x04sums\x12\x1c\n" +
+	"\tlost_runs\x18\x98\x02 \x03(\fR\blostRuns\"\xca\x01\n" +
 	"\vAuditAnswer\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\x04R\x05parts\x124\n" +
 	"\bdangling\x18\x03 \x03(\v2\x18.minikv.meta.v1.DanglingR\bdangling\x12,\n" +
 	"\x04sums\x18\x04 \x03(\v2\x18.minikv.meta.v1.WholeSumR\x04sums\x12\x12\n" +
-	"\x04next\x18\x05 \x01(\fR\x04next\"0\n" +
+	"\x04next\x18\x05 \x01(\fR\x04next\x12\x13\n" +
+	"\x04lost\x18\x98\x02 \x03(\tR\x04lost\"0\n" +
 	"\bDangling\x12\x10\n" +
 	"\x03row\x18\x01 \x01(\tR\x03row\x12\x12\n" +
 	"\x04what\x18\x02 \x01(\tR\x04what\"y\n" +
@@ -20124,7 +20409,18 @@ const file_meta_proto_rawDesc = "" +
 	"DiffAnswer\x120\n" +
 	"\achanges\x18\x01 \x03(\v2\x16.minikv.meta.v1.ChangeR\achanges\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x16\n" +
-	"\x06pinned\x18\x03 \x01(\tR\x06pinned*9\n" +
+	"\x06pinned\x18\x03 \x01(\tR\x06pinned\"o\n" +
+	"\n" +
+	"CreatePool\x12\x18\n" +
+	"\x04pool\x18\x01 \x01(\rB\x04\x88\xb5\x18\x0eR\x04pool\x12\x1e\n" +
+	"\amembers\x18\x02 \x03(\rB\x04\x88\xb5\x18\x0eR\amembers\x12'\n" +
+	"\fmake_default\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0eR\vmakeDefault\"$\n" +
+	"\bDropPool\x12\x18\n" +
+	"\x04pool\x18\x01 \x01(\rB\x04\x88\xb5\x18\x0eR\x04pool\"O\n" +
+	"\tPoolStats\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\rR\x04pool\x12\x18\n" +
+	"\astripes\x18\x02 \x01(\x04R\astripes\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x04R\x05bytes*9\n" +
 	"\n" +
 	"Versioning\x12\x0f\n" +
 	"\vUNVERSIONED\x10\x00\x12\v\n" +
@@ -20147,7 +20443,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 226)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 229)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(*CounterRange)(nil),              // 1: minikv.meta.v1.CounterRange
@@ -20376,7 +20672,10 @@ var file_meta_proto_goTypes = []any{
 	(*RestoresAnswer)(nil),            // 224: minikv.meta.v1.RestoresAnswer
 	(*DiffQuery)(nil),                 // 225: minikv.meta.v1.DiffQuery
 	(*DiffAnswer)(nil),                // 226: minikv.meta.v1.DiffAnswer
-	(*descriptorpb.FieldOptions)(nil), // 227: google.protobuf.FieldOptions
+	(*CreatePool)(nil),                // 227: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 228: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 229: minikv.meta.v1.PoolStats
+	(*descriptorpb.FieldOptions)(nil), // 230: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	1,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
@@ -20468,312 +20767,317 @@ var file_meta_proto_depIdxs = []int32{
 	114, // 86: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
 	115, // 87: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
 	112, // 88: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	116, // 89: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	104, // 90: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	75,  // 91: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	117, // 92: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	118, // 93: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	119, // 94: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	206, // 95: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	207, // 96: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	209, // 97: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	210, // 98: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	211, // 99: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	212, // 100: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	214, // 101: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	30,  // 102: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	32,  // 103: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	55,  // 104: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	53,  // 105: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	36,  // 106: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	66,  // 107: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	66,  // 108: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 109: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	66,  // 110: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	61,  // 111: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	18,  // 112: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	66,  // 113: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 114: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	66,  // 115: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 116: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	2,   // 117: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	68,  // 118: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	21,  // 119: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	69,  // 120: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	42,  // 121: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	43,  // 122: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	40,  // 123: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	77,  // 124: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	6,   // 125: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	66,  // 126: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	6,   // 127: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	66,  // 128: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 129: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	8,   // 130: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 131: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 132: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 133: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 134: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	66,  // 135: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 136: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	80,  // 137: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	67,  // 138: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	82,  // 139: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	66,  // 140: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	84,  // 141: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	70,  // 142: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	66,  // 143: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 144: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	85,  // 145: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	66,  // 146: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 147: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	8,   // 148: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 149: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	7,   // 150: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 151: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 152: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 153: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	67,  // 154: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	70,  // 155: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	66,  // 156: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 157: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	87,  // 158: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	66,  // 159: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	6,   // 160: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	66,  // 161: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 162: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	9,   // 163: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	66,  // 164: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	8,   // 165: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 166: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 167: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 168: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 169: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	27,  // 170: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	66,  // 171: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	92,  // 172: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	7,   // 173: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	67,  // 174: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	92,  // 175: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	85,  // 176: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	7,   // 177: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	67,  // 178: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	7,   // 179: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	92,  // 180: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	95,  // 181: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	70,  // 182: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	7,   // 183: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	82,  // 184: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	92,  // 185: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	66,  // 186: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	99,  // 187: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	70,  // 188: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	100, // 189: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	87,  // 190: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	80,  // 191: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	67,  // 192: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	41,  // 193: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	41,  // 194: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	118, // 195: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	120, // 196: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	67,  // 197: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	13,  // 198: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	123, // 199: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	125, // 200: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	26,  // 201: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	127, // 202: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	128, // 203: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	33,  // 204: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	35,  // 205: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	34,  // 206: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	46,  // 207: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	43,  // 208: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	40,  // 209: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	44,  // 210: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	42,  // 211: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	24,  // 212: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	122, // 213: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	208, // 214: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	202, // 215: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	205, // 216: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	7,   // 217: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 218: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	5,   // 219: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	124, // 220: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 221: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 222: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	123, // 223: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	126, // 224: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	132, // 225: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	146, // 226: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	148, // 227: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	161, // 228: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	168, // 229: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	170, // 230: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	172, // 231: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	175, // 232: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	177, // 233: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	180, // 234: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	182, // 235: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	185, // 236: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	187, // 237: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	191, // 238: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	189, // 239: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	194, // 240: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	150, // 241: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	133, // 242: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	135, // 243: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	137, // 244: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	142, // 245: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	139, // 246: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	165, // 247: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	144, // 248: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	156, // 249: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	158, // 250: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	151, // 251: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	98,  // 252: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	215, // 253: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	218, // 254: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	220, // 255: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	223, // 256: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	225, // 257: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	130, // 258: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	50,  // 259: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	13,  // 260: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	147, // 261: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	149, // 262: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	162, // 263: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	169, // 264: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	171, // 265: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	173, // 266: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	176, // 267: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	179, // 268: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	181, // 269: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	184, // 270: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	186, // 271: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	188, // 272: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	193, // 273: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	190, // 274: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	195, // 275: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	21,  // 276: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	134, // 277: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	136, // 278: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	138, // 279: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	143, // 280: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	140, // 281: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	166, // 282: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	145, // 283: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	157, // 284: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	159, // 285: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	152, // 286: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	154, // 287: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	216, // 288: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	219, // 289: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	221, // 290: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	224, // 291: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	226, // 292: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	13,  // 293: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	77,  // 294: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	32,  // 295: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	30,  // 296: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 297: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 298: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 299: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 300: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	32,  // 301: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	141, // 302: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	34,  // 303: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	13,  // 304: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	34,  // 305: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	35,  // 306: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	32,  // 307: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	37,  // 308: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	13,  // 309: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	13,  // 310: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	15,  // 311: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	28,  // 312: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	21,  // 313: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	153, // 314: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	21,  // 315: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	2,   // 316: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	13,  // 317: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	155, // 318: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	121, // 319: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	15,  // 320: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	21,  // 321: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	24,  // 322: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	160, // 323: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	21,  // 324: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	13,  // 325: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	164, // 326: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	163, // 327: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	21,  // 328: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	13,  // 329: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	167, // 330: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	163, // 331: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	15,  // 332: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	13,  // 333: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	26,  // 334: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	29,  // 335: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	13,  // 336: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	26,  // 337: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 338: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	13,  // 339: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	174, // 340: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	26,  // 341: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	25,  // 342: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	28,  // 343: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	1,   // 344: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	178, // 345: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	46,  // 346: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	42,  // 347: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	40,  // 348: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	43,  // 349: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	44,  // 350: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	39,  // 351: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	183, // 352: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	17,  // 353: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	24,  // 354: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	41,  // 355: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	41,  // 356: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	41,  // 357: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	2,   // 358: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	192, // 359: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	196, // 360: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	197, // 361: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	2,   // 362: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	7,   // 363: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	15,  // 364: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	198, // 365: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	13,  // 366: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	198, // 367: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	34,  // 368: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	198, // 369: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	203, // 370: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	204, // 371: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	203, // 372: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	213, // 373: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	217, // 374: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	13,  // 375: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	198, // 376: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	34,  // 377: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	202, // 378: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	13,  // 379: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	198, // 380: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	77,  // 381: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	203, // 382: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	212, // 383: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	204, // 384: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	222, // 385: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	205, // 386: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	222, // 387: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	227, // 388: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	227, // 389: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	390, // [390:390] is the sub-list for method output_type
-	390, // [390:390] is the sub-list for method input_type
-	390, // [390:390] is the sub-list for extension type_name
-	388, // [388:390] is the sub-list for extension extendee
-	0,   // [0:388] is the sub-list for field type_name
+	227, // 89: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	228, // 90: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	116, // 91: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	104, // 92: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	75,  // 93: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	117, // 94: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	118, // 95: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	119, // 96: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	206, // 97: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	207, // 98: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	209, // 99: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	210, // 100: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	211, // 101: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	212, // 102: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	214, // 103: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	30,  // 104: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	32,  // 105: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	55,  // 106: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	53,  // 107: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	36,  // 108: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	66,  // 109: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	66,  // 110: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 111: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	66,  // 112: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	61,  // 113: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	18,  // 114: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	66,  // 115: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 116: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	66,  // 117: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 118: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	2,   // 119: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	68,  // 120: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	21,  // 121: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	69,  // 122: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	42,  // 123: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	43,  // 124: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	40,  // 125: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	227, // 126: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	77,  // 127: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	6,   // 128: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	66,  // 129: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	6,   // 130: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	66,  // 131: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,   // 132: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	8,   // 133: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 134: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	9,   // 135: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 136: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 137: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	66,  // 138: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 139: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	80,  // 140: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	67,  // 141: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	82,  // 142: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	66,  // 143: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	84,  // 144: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	70,  // 145: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	66,  // 146: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 147: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	85,  // 148: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	66,  // 149: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 150: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	8,   // 151: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 152: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	7,   // 153: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 154: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 155: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 156: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	67,  // 157: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	70,  // 158: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	66,  // 159: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	70,  // 160: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	87,  // 161: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	66,  // 162: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	6,   // 163: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	66,  // 164: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 165: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	9,   // 166: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	66,  // 167: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	8,   // 168: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	6,   // 169: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	9,   // 170: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	11,  // 171: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 172: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	27,  // 173: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	66,  // 174: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	92,  // 175: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	7,   // 176: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	67,  // 177: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	92,  // 178: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	85,  // 179: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	7,   // 180: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	67,  // 181: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	7,   // 182: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	92,  // 183: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	95,  // 184: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	70,  // 185: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	7,   // 186: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	82,  // 187: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	92,  // 188: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	66,  // 189: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	99,  // 190: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	70,  // 191: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	100, // 192: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	87,  // 193: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	80,  // 194: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	67,  // 195: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	41,  // 196: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	41,  // 197: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	118, // 198: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	120, // 199: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	67,  // 200: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	13,  // 201: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	123, // 202: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	125, // 203: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	26,  // 204: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	127, // 205: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	128, // 206: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	33,  // 207: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	35,  // 208: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	34,  // 209: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	46,  // 210: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	43,  // 211: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	40,  // 212: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	44,  // 213: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	42,  // 214: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	24,  // 215: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	122, // 216: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	208, // 217: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	202, // 218: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	205, // 219: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	7,   // 220: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 221: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	5,   // 222: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	124, // 223: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 224: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 225: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	123, // 226: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	126, // 227: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	132, // 228: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	146, // 229: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	148, // 230: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	161, // 231: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	168, // 232: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	170, // 233: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	172, // 234: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	175, // 235: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	177, // 236: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	180, // 237: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	182, // 238: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	185, // 239: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	187, // 240: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	191, // 241: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	189, // 242: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	194, // 243: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	150, // 244: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	133, // 245: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	135, // 246: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	137, // 247: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	142, // 248: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	139, // 249: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	165, // 250: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	144, // 251: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	156, // 252: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	158, // 253: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	151, // 254: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	98,  // 255: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	215, // 256: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	218, // 257: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	220, // 258: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	223, // 259: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	225, // 260: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	130, // 261: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	50,  // 262: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	13,  // 263: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	147, // 264: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	149, // 265: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	162, // 266: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	169, // 267: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	171, // 268: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	173, // 269: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	176, // 270: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	179, // 271: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	181, // 272: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	184, // 273: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	186, // 274: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	188, // 275: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	193, // 276: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	190, // 277: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	195, // 278: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	21,  // 279: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	134, // 280: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	136, // 281: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	138, // 282: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	143, // 283: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	140, // 284: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	166, // 285: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	145, // 286: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	157, // 287: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	159, // 288: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	152, // 289: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	154, // 290: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	216, // 291: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	219, // 292: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	221, // 293: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	224, // 294: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	226, // 295: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	13,  // 296: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	77,  // 297: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	32,  // 298: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	30,  // 299: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 300: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 301: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 302: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	30,  // 303: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	32,  // 304: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	141, // 305: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	34,  // 306: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	13,  // 307: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	34,  // 308: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	35,  // 309: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	32,  // 310: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	37,  // 311: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	13,  // 312: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	13,  // 313: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	15,  // 314: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	28,  // 315: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	21,  // 316: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	153, // 317: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	21,  // 318: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	2,   // 319: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	13,  // 320: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	155, // 321: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	121, // 322: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	15,  // 323: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	21,  // 324: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	24,  // 325: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	160, // 326: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	21,  // 327: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	13,  // 328: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	164, // 329: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	163, // 330: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	21,  // 331: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	13,  // 332: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	167, // 333: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	163, // 334: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	15,  // 335: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	13,  // 336: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	26,  // 337: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	29,  // 338: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	13,  // 339: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	26,  // 340: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 341: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	13,  // 342: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	174, // 343: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	26,  // 344: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	25,  // 345: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	28,  // 346: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	1,   // 347: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	178, // 348: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	46,  // 349: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	42,  // 350: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	40,  // 351: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	43,  // 352: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	44,  // 353: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	40,  // 354: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	39,  // 355: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	183, // 356: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	17,  // 357: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	24,  // 358: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	229, // 359: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	41,  // 360: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	41,  // 361: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	41,  // 362: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	2,   // 363: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	192, // 364: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	196, // 365: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	197, // 366: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	2,   // 367: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	7,   // 368: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	15,  // 369: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	198, // 370: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	13,  // 371: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	198, // 372: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	34,  // 373: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	198, // 374: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	203, // 375: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	204, // 376: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	203, // 377: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	213, // 378: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	217, // 379: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	13,  // 380: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	198, // 381: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	34,  // 382: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	202, // 383: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	13,  // 384: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	198, // 385: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	77,  // 386: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	203, // 387: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	212, // 388: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	204, // 389: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	222, // 390: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	205, // 391: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	222, // 392: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	230, // 393: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	230, // 394: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	395, // [395:395] is the sub-list for method output_type
+	395, // [395:395] is the sub-list for method input_type
+	395, // [395:395] is the sub-list for extension type_name
+	393, // [393:395] is the sub-list for extension extendee
+	0,   // [0:393] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -20830,6 +21134,8 @@ func file_meta_proto_init() {
 		(*Command_SetReplication)(nil),
 		(*Command_SetVolumeWeight)(nil),
 		(*Command_SetLoadSteps)(nil),
+		(*Command_CreatePool)(nil),
+		(*Command_DropPool)(nil),
 		(*Command_RaiseLevel)(nil),
 		(*Command_ReportMissing)(nil),
 		(*Command_AcceptClock)(nil),
@@ -20954,7 +21260,7 @@ func file_meta_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   226,
+			NumMessages:   229,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

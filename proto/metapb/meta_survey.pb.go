@@ -137,6 +137,12 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_SetLoadSteps:
 		s.needs(11)
 		s.inSetLoadSteps(o.SetLoadSteps)
+	case *Command_CreatePool:
+		s.needs(14)
+		s.inCreatePool(o.CreatePool)
+	case *Command_DropPool:
+		s.needs(14)
+		s.inDropPool(o.DropPool)
 	case *Command_RaiseLevel:
 		s.inRaiseLevel(o.RaiseLevel)
 	case *Command_ReportMissing:
@@ -225,6 +231,10 @@ func (s *Survey) inCreateCluster(x *CreateCluster) {
 	}
 	if x.KeepS != 0 {
 		s.needs(12)
+	}
+	if x.CodedPool != nil {
+		s.needs(14)
+		s.inCreatePool(x.CodedPool)
 	}
 }
 
@@ -803,6 +813,9 @@ func (s *Survey) inRegisterVolume(x *RegisterVolume) {
 	if x.Weight != nil {
 		s.needs(2)
 	}
+	if x.Format != 0 {
+		s.needs(14)
+	}
 }
 
 func (s *Survey) inSetVolumeState(x *SetVolumeState) {
@@ -874,6 +887,32 @@ func (s *Survey) inSetLoadSteps(x *SetLoadSteps) {
 	}
 	if x.Steps != 0 {
 		s.needs(11)
+	}
+}
+
+func (s *Survey) inCreatePool(x *CreatePool) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Pool != 0 {
+		s.needs(14)
+	}
+	if len(x.Members) > 0 {
+		s.needs(14)
+	}
+	if x.MakeDefault {
+		s.needs(14)
+	}
+}
+
+func (s *Survey) inDropPool(x *DropPool) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Pool != 0 {
+		s.needs(14)
 	}
 }
 
@@ -1130,6 +1169,9 @@ func (s *Survey) inVolumeRow(x *VolumeRow) {
 	}
 	if x.LoadChangedMs != 0 {
 		s.needs(11)
+	}
+	if x.Format != 0 {
+		s.needs(14)
 	}
 }
 
@@ -1818,6 +1860,9 @@ func (s *Survey) inCounterRange(x *CounterRange) {
 		return
 	}
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Pool != 0 {
+		s.needs(14)
+	}
 }
 
 func (s *Survey) inCipher(x *Cipher) {

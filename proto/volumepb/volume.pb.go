@@ -1046,12 +1046,15 @@ func (x *FetchRequest) GetSources() []*FetchSource {
 }
 
 type FetchBlob struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Length        uint32                 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
-	ClusterEpoch  uint64                 `protobuf:"varint,3,opt,name=cluster_epoch,json=clusterEpoch,proto3" json:"cluster_epoch,omitempty"`
-	ShardEpoch    uint64                 `protobuf:"varint,4,opt,name=shard_epoch,json=shardEpoch,proto3" json:"shard_epoch,omitempty"`
-	From          []uint32               `protobuf:"varint,5,rep,packed,name=from,proto3" json:"from,omitempty"` // numbers of sources, in the order in which they are asked
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Id           []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Length       uint32                 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
+	ClusterEpoch uint64                 `protobuf:"varint,3,opt,name=cluster_epoch,json=clusterEpoch,proto3" json:"cluster_epoch,omitempty"`
+	ShardEpoch   uint64                 `protobuf:"varint,4,opt,name=shard_epoch,json=shardEpoch,proto3" json:"shard_epoch,omitempty"`
+	From         []uint32               `protobuf:"varint,5,rep,packed,name=from,proto3" json:"from,omitempty"` // numbers of sources, in the order in which they are asked
+	// Of a piece: the source of each slot of its stripe, or 0. If no copy is found, it is rebuilt.
+	Siblings      []uint32 `protobuf:"varint,280,rep,packed,name=siblings,proto3" json:"siblings,omitempty"`
+	DryRun        bool     `protobuf:"varint,281,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only rebuild the piece and check the result; store nothing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1119,6 +1122,20 @@ func (x *FetchBlob) GetFrom() []uint32 {
 		return x.From
 	}
 	return nil
+}
+
+func (x *FetchBlob) GetSiblings() []uint32 {
+	if x != nil {
+		return x.Siblings
+	}
+	return nil
+}
+
+func (x *FetchBlob) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
 }
 
 // FetchSource is a volume that blobs are got from.
@@ -1239,9 +1256,10 @@ type FetchResult struct {
 	Outcome       uint32                 `protobuf:"varint,1,opt,name=outcome,proto3" json:"outcome,omitempty"` // 0 failed, 1 copied, 2 was good already
 	Kind          uint32                 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`       // of internal/errs, when it failed
 	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	Own           bool                   `protobuf:"varint,4,opt,name=own,proto3" json:"own,omitempty"`                // it failed at this volume; else at its sources
-	Lacking       []uint32               `protobuf:"varint,5,rep,packed,name=lacking,proto3" json:"lacking,omitempty"` // sources that answered that they do not have it, or have it damaged
-	Away          []uint32               `protobuf:"varint,6,rep,packed,name=away,proto3" json:"away,omitempty"`       // sources that did not answer
+	Own           bool                   `protobuf:"varint,4,opt,name=own,proto3" json:"own,omitempty"`                                                // it failed at this volume; else at its sources
+	Lacking       []uint32               `protobuf:"varint,5,rep,packed,name=lacking,proto3" json:"lacking,omitempty"`                                 // sources that answered that they do not have it, or have it damaged
+	Away          []uint32               `protobuf:"varint,6,rep,packed,name=away,proto3" json:"away,omitempty"`                                       // sources that did not answer
+	LackingSlots  []uint32               `protobuf:"varint,280,rep,packed,name=lacking_slots,json=lackingSlots,proto3" json:"lacking_slots,omitempty"` // siblings whose sources lack them, or have them damaged
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1314,6 +1332,13 @@ func (x *FetchResult) GetLacking() []uint32 {
 func (x *FetchResult) GetAway() []uint32 {
 	if x != nil {
 		return x.Away
+	}
+	return nil
+}
+
+func (x *FetchResult) GetLackingSlots() []uint32 {
+	if x != nil {
+		return x.LackingSlots
 	}
 	return nil
 }
@@ -1486,7 +1511,7 @@ func (x *DigestsRequest) GetShards() uint32 {
 }
 
 // DigestsReply holds a digest of 52 bytes for each shard, in their order, as
-// internal/object has them.
+// internal/object has them. Those of the slots of which the volume holds pieces follow.
 type DigestsReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Packed        []byte                 `protobuf:"bytes,1,opt,name=packed,proto3" json:"packed,omitempty"`
@@ -1725,14 +1750,16 @@ const file_volume_proto_rawDesc = "" +
 	"writeBytes\"z\n" +
 	"\fFetchRequest\x121\n" +
 	"\x05blobs\x18\x01 \x03(\v2\x1b.minikv.volume.v1.FetchBlobR\x05blobs\x127\n" +
-	"\asources\x18\x02 \x03(\v2\x1d.minikv.volume.v1.FetchSourceR\asources\"\x8d\x01\n" +
+	"\asources\x18\x02 \x03(\v2\x1d.minikv.volume.v1.FetchSourceR\asources\"\xc4\x01\n" +
 	"\tFetchBlob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\x12#\n" +
 	"\rcluster_epoch\x18\x03 \x01(\x04R\fclusterEpoch\x12\x1f\n" +
 	"\vshard_epoch\x18\x04 \x01(\x04R\n" +
 	"shardEpoch\x12\x12\n" +
-	"\x04from\x18\x05 \x03(\rR\x04from\"c\n" +
+	"\x04from\x18\x05 \x03(\rR\x04from\x12\x1b\n" +
+	"\bsiblings\x18\x98\x02 \x03(\rR\bsiblings\x12\x18\n" +
+	"\adry_run\x18\x99\x02 \x01(\bR\x06dryRun\"c\n" +
 	"\vFetchSource\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -1740,14 +1767,15 @@ const file_volume_proto_rawDesc = "" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\"E\n" +
 	"\n" +
 	"FetchReply\x127\n" +
-	"\aresults\x18\x01 \x03(\v2\x1d.minikv.volume.v1.FetchResultR\aresults\"\x95\x01\n" +
+	"\aresults\x18\x01 \x03(\v2\x1d.minikv.volume.v1.FetchResultR\aresults\"\xbb\x01\n" +
 	"\vFetchResult\x12\x18\n" +
 	"\aoutcome\x18\x01 \x01(\rR\aoutcome\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x10\n" +
 	"\x03own\x18\x04 \x01(\bR\x03own\x12\x18\n" +
 	"\alacking\x18\x05 \x03(\rR\alacking\x12\x12\n" +
-	"\x04away\x18\x06 \x03(\rR\x04away\"r\n" +
+	"\x04away\x18\x06 \x03(\rR\x04away\x12$\n" +
+	"\rlacking_slots\x18\x98\x02 \x03(\rR\flackingSlots\"r\n" +
 	"\fCheckRequest\x12\x16\n" +
 	"\x06packed\x18\x01 \x01(\fR\x06packed\x12\x18\n" +
 	"\alengths\x18\x02 \x03(\rR\alengths\x12\x12\n" +

@@ -14,6 +14,8 @@ func (d *Decoder) decodeCounterRange(b []byte) *metapb.CounterRange {
 			x.First = uint32(r.varint())
 		case 16:
 			x.Count = uint32(r.varint())
+		case 24:
+			x.Pool = uint32(r.varint())
 		default:
 			d.failed = true
 		}
@@ -33,6 +35,10 @@ func (e *encoder) encodeCounterRange(x *metapb.CounterRange) {
 	if x.Count != 0 {
 		e.varint(16)
 		e.varint(uint64(x.Count))
+	}
+	if x.Pool != 0 {
+		e.varint(24)
+		e.varint(uint64(x.Pool))
 	}
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }
@@ -696,6 +702,12 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 1122:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_SetLoadSteps{SetLoadSteps: decodeOther(d, r.bytes(), new(metapb.SetLoadSteps))}
+		case 2242:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_CreatePool{CreatePool: decodeOther(d, r.bytes(), new(metapb.CreatePool))}
+		case 2250:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_DropPool{DropPool: decodeOther(d, r.bytes(), new(metapb.DropPool))}
 		case 554:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_RaiseLevel{RaiseLevel: decodeOther(d, r.bytes(), new(metapb.RaiseLevel))}
