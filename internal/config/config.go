@@ -10,9 +10,12 @@ package config
 import (
 	"net"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
+
+	"minikv/internal/notifyconfig"
 )
 
 // The known credentials of --dev. They are refused off loopback.
@@ -98,6 +101,8 @@ type Config struct {
 
 	Rates []Rate
 
+	NotifyTargets []notifyconfig.Target // of notify.targets and of MinIO's variables
+
 	Encrypt               bool // what nobody says anything of
 	CustomerKeysPlaintext bool
 	VaultAddress          string // empty: none
@@ -142,7 +147,7 @@ type Config struct {
 func (c *Config) Changed(old *Config) []string {
 	var keys []string
 	for _, s := range settings {
-		if c.texts[s.key] != old.texts[s.key] {
+		if c.texts[s.key] != old.texts[s.key] || s.key == notifyKey && !reflect.DeepEqual(c.NotifyTargets, old.NotifyTargets) {
 			keys = append(keys, s.key)
 		}
 	}

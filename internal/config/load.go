@@ -60,6 +60,9 @@ func Load(fs *pflag.FlagSet, environ []string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := notifyAsText(file); err != nil {
+		return nil, err
+	}
 	if file.empty {
 		c.warn("config: %s is empty and has no effect", c.File)
 	}
@@ -71,7 +74,7 @@ func Load(fs *pflag.FlagSet, environ []string) (*Config, error) {
 	}
 	err = errors.Join(checkKeys(file.Koanf, c.File), userErr, envErr, c.apply(
 		source{"the file " + c.File, file.Koanf, file.typed}, source{"the environment", vars, nil}, source{"a flag", flags, nil}))
-	c.Users = users
+	c.Users, err = users, errors.Join(err, c.notifyTargets(environ))
 	if err != nil {
 		for _, w := range c.Warnings { // they may be the cause
 			err = errors.Join(err, errors.New(w))
@@ -202,7 +205,7 @@ func (c *Config) envSource(environ []string) (*koanf.Koanf, error) {
 	var all []error
 	known := func(name, value string) (string, any) {
 		s, ok := byEnv[name]
-		if ok {
+		if ok && (s.key != notifyKey || value == "") { // YAML may end in white space and have comments
 			c.remark(name, value, s.secret)
 		}
 		switch {
@@ -228,7 +231,7 @@ func (c *Config) envSource(environ []string) (*koanf.Koanf, error) {
 // secretLooking says that a misspelt name may well hold a secret.
 func secretLooking(name string) bool {
 	n := strings.ToLower(name)
-	return strings.Contains(n, "pass") || strings.Contains(n, "secret") || strings.Contains(n, "key") || strings.Contains(n, "token") || strings.Contains(n, "audit") || strings.Contains(n, "root")
+	return strings.Contains(n, "pass") || strings.Contains(n, "secret") || strings.Contains(n, "key") || strings.Contains(n, "token") || strings.Contains(n, "audit") || strings.Contains(n, "notif") || strings.Contains(n, "root")
 }
 
 func allowedKeys() []string {

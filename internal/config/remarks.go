@@ -68,7 +68,7 @@ func quoted(s string) bool {
 // fromFile decides what a value of the file means that YAML may take for a number: written is the
 // text in the file, typed what YAML makes of it, as earlier versions did.
 func (c *Config) fromFile(s *setting, written string, ok bool, typed any) (string, bool) {
-	if s.secret {
+	if s.secret && s.key != notifyKey {
 		c.remark(s.key, written, true)
 	}
 	former, wasText := text(typed)

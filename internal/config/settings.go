@@ -99,7 +99,7 @@ var settings = []*setting{
 		usage: "reverse proxies whose X-Forwarded-For, X-Forwarded-Host and X-Forwarded-Proto headers are trusted",
 		set:   to(func(c *Config) *[]netip.Prefix { return &c.TrustedProxies }, parsePrefixes)},
 	{key: "reach.allow", typ: "list", def: "", group: groupAccess, allowed: "addresses and networks (10.0.0.0/8), separated by commas",
-		usage: "private addresses that the server may connect to for OIDC issuers, webhooks and bucket origins (SSRF allowlist)",
+		usage: "private addresses that the server may connect to for OIDC issuers, webhooks, notification targets and bucket origins (SSRF allowlist)",
 		set:   to(func(c *Config) *[]netip.Prefix { return &c.ReachAllow }, parsePrefixes)},
 
 	{key: "console.address", typ: "address", def: "", group: groupConsole, allowed: "host:port, or off",
@@ -151,6 +151,9 @@ var settings = []*setting{
 	{key: "rest-bucket-on-demand", typ: "bool", def: "false", group: groupBuckets, allowed: allowedBool,
 		usage: "create rest-bucket on its first request instead of at startup",
 		set:   to(func(c *Config) *bool { return &c.RESTBucketOnDemand }, parseBool)},
+	{key: notifyKey, typ: "list", def: "", group: groupBuckets, secret: true, allowed: "a list of targets in YAML or JSON, or the path of a file with one",
+		usage: "webhooks, SQS queues and NATS, Kafka and AMQP brokers that can receive bucket notifications",
+		set:   setter{func(*Config, string) error { return nil }, true}}, // see Config.notifyTargets
 
 	{key: "fsync", typ: "string", def: "always", group: groupStore, allowed: "always, interval or never",
 		usage: "when writes are synced to disk; always syncs before acknowledging, while interval and never can lose acknowledged writes on power loss",

@@ -43,6 +43,15 @@ func Public(a netip.Addr) bool {
 	return a.IsValid() && a.Zone() == "" && (a.Is4() || public.Contains(a)) && !within(a, special)
 }
 
+// metadata are the addresses of cloud metadata services that are not link-local.
+var metadata = prefixes("168.63.129.16/32", "100.100.100.200/32", "192.0.0.192/32", "fd00:ec2::/64", "fd20:ce::254/128")
+
+// unicast says whether an ordinary server may have the address, on any network.
+func unicast(a netip.Addr) bool {
+	a = plain(a)
+	return a.IsValid() && a.Zone() == "" && !a.IsLinkLocalUnicast() && !a.IsMulticast() && !within(a, metadata)
+}
+
 func within(a netip.Addr, networks []netip.Prefix) bool {
 	for _, p := range networks {
 		if p.Contains(a) {

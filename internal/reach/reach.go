@@ -34,6 +34,8 @@ type Options struct {
 	Allowed []netip.Prefix // addresses that may be called though they are not public
 	Timeout time.Duration  // for a whole request, or until the answer to a Stream begins; 10 s if zero
 	Idle    int            // connections that wait for the next request to a server; 4 if zero
+	// Private allows private and loopback addresses too, but not those of metadata services.
+	Private bool
 
 	// Lookup finds the addresses of a name, and Dial connects to one. nil: those of the system.
 	Lookup func(ctx context.Context, host string) ([]netip.Addr, error)
@@ -64,7 +66,7 @@ func New(o Options) *Client {
 	c.stream = http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
-			DialContext: c.dial, ForceAttemptHTTP2: true, DisableCompression: true,
+			DialContext: c.Dial, ForceAttemptHTTP2: true, DisableCompression: true,
 			TLSHandshakeTimeout: o.Timeout, ResponseHeaderTimeout: o.Timeout, IdleConnTimeout: time.Minute,
 			MaxIdleConnsPerHost: cmp.Or(o.Idle, idleDefault), MaxResponseHeaderBytes: headerBytesMax,
 		},
@@ -156,10 +158,12 @@ func begin(by *http.Client, r *http.Request) (*http.Response, error) {
 // Close ends the connections that wait for another request.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-func (c *Client) may(a netip.Addr) bool { return Public(a) || within(plain(a), c.o.Allowed) }
+func (c *Client) may(a netip.Addr) bool {
+	return Public(a) || within(plain(a), c.o.Allowed) || c.o.Private && unicast(a)
+}
 
-// dial connects to the first address of a name that may be called and answers.
-func (c *Client) dial(ctx context.Context, network, address string) (net.Conn, error) {
+// Dial connects to the first address of a name that may be called and answers.
+func (c *Client) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,345 @@
+// Package notifyconfig describes the targets of bucket notifications, and reads them from the
+// setting notify.targets and from MinIO's variables. No error or warning shows a secret.
+package notifyconfig
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The types of targets.
+const (
+	Webhook = "webhook"
+	SQS     = "sqs"
+	NATS    = "nats"
+	Kafka   = "kafka"
+	AMQP    = "amqp"
+)
+
+// Types lists them.
+var Types = []string{Webhook, SQS, NATS, Kafka, AMQP}
+
+// The formats of messages.
+const (
+	FormatAWS   = "aws"
+	FormatMinIO = "minio"
+)
+
+// AnyAccount in Target.Accounts lets all accounts use a target.
+const AnyAccount = "*"
+
+// Target is a server that receives events. Name and Type together identify it.
+type Target struct {
+	Name, Type string
+	Format     string
+	Accounts   []string // IDs of the accounts that may use it besides root's
+	// FromMinIO says that MinIO's variables define it. It may then have a private address.
+	FromMinIO bool
+
+	URL     string   // of a webhook, an SQS queue or an AMQP broker
+	Servers []string // of NATS and Kafka
+
+	Token              string
+	Username, Password string
+
+	AccessKey, SecretKey, SessionToken, Region string // SQS
+
+	Subject                       string // NATS
+	JetStream                     bool
+	CredentialsFile, NKeySeedFile string
+	PingInterval                  time.Duration
+
+	Topic, SASL, Compression, Version string // Kafka
+	CompressionLevel                  int
+
+	Exchange, RoutingKey string // AMQP
+	// ExchangeType, if set, declares the exchange with the three properties below.
+	ExchangeType                  string
+	Durable, AutoDelete, Internal bool
+	Transient                     bool // messages are not persistent
+	DropUnroutable                bool // a message that reaches no queue counts as delivered
+
+	TLS, TLSHandshakeFirst, SkipVerify bool
+	CAFile, CertFile, KeyFile          string
+}
+
+// ID is the target's name and type, as they end an ARN of MinIO.
+func (t *Target) ID() string { return t.Name + ":" + t.Type }
+
+// Address is where the target is, without what may be secret: user information, the query, and the
+// path of a webhook.
+func (t *Target) Address() string {
+	if t.URL != "" {
+		return publicURL(t.URL, t.Type != Webhook)
+	}
+	all := slices.Clone(t.Servers)
+	for i, s := range all {
+		if strings.Contains(s, "://") {
+			all[i] = publicURL(s, false)
+		} else {
+			all[i] = s[strings.LastIndexByte(s, '@')+1:]
+		}
+	}
+	return strings.Join(all, ",")
+}
+
+func publicURL(s string, withPath bool) string {
+	u, err := url.Parse(s)
+	if err != nil {
+		return ""
+	}
+	if withPath {
+		return u.Scheme + "://" + u.Host + u.EscapedPath()
+	}
+	return u.Scheme + "://" + u.Host
+}
+
+// Secrets are the texts that must not appear in a message about the target, longest first.
+func (t *Target) Secrets() []string {
+	_, credential, _ := strings.Cut(t.Token, " ")
+	all := []string{t.Token, credential, t.Password, t.SecretKey, t.SessionToken}
+	for _, s := range append([]string{t.URL}, t.Servers...) {
+		u, err := url.Parse(withScheme(s, t.Type))
+		if err != nil {
+			continue
+		}
+		if password, ok := u.User.Password(); ok {
+			all = append(all, u.User.String(), password)
+		} else {
+			all = append(all, u.User.Username()) // a token
+		}
+		if t.Type == Webhook {
+			all = append(all, u.RawQuery)
+		}
+	}
+	all = slices.DeleteFunc(all, func(s string) bool { return s == "" })
+	slices.SortFunc(all, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
+	return all
+}
+
+func withScheme(address, scheme string) string {
+	if strings.Contains(address, "://") {
+		return address
+	}
+	return scheme + "://" + address
+}
+
+// ValidName reports whether a target may have the name.
+func ValidName(name string) bool { return namePattern.MatchString(name) }
+
+var (
+	namePattern    = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,80}$`)
+	topicPattern   = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,249}$`)
+	subjectPattern = regexp.MustCompile(`^[^\s.*>]+(\.[^\s.*>]+)*$`)
+	versionPattern = regexp.MustCompile(`^[0-9]{1,2}(\.[0-9]{1,2}){1,3}$`)
+	regionPattern  = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
+	accountPattern = regexp.MustCompile(`^([0-9]{12}|\*)$`)
+)
+
+// field is a key of a target in notify.targets.
+type field struct {
+	name    string
+	types   string // that have it, separated by spaces; "": all
+	allowed string
+	secret  bool
+	set     func(t *Target, value string) bool
+}
+
+const (
+	allowedBool  = "true or false"
+	allowedToken = "printable ASCII characters"
+	allowedName  = "1 to 80 letters, digits, periods, hyphens and underscores"
+	allowedShort = "at most 255 bytes"
+)
+
+var fields = []field{
+	{"name", "", allowedName, false, text(func(t *Target) *string { return &t.Name }, ValidName)},
+	{"format", "", "aws or minio", false, word(func(t *Target) *string { return &t.Format }, FormatAWS, FormatMinIO)},
+	{"accounts", "", `account IDs of 12 digits, or "*"`, false, list(func(t *Target) *[]string { return &t.Accounts }, accountPattern.MatchString)},
+
+	{"url", "webhook", "an http or https URL", true, text(func(t *Target) *string { return &t.URL }, isURL("http", "https"))},
+	{"url", "sqs", "the http or https URL of the queue, without user information or a query", true, text(func(t *Target) *string { return &t.URL }, isQueueURL)},
+	{"url", "amqp", "amqp://USER:PASSWORD@HOST:PORT/VHOST, or the same with amqps", true, text(func(t *Target) *string { return &t.URL }, isURL("amqp", "amqps"))},
+	{"servers", "nats", "HOST:PORT, or URLs that start with nats://, tls://, ws:// or wss://", true, list(func(t *Target) *[]string { return &t.Servers }, isNATSServer)},
+	{"servers", "kafka", "HOST:PORT", true, list(func(t *Target) *[]string { return &t.Servers }, isHostPort)},
+
+	{"token", "webhook nats", allowedToken, true, text(func(t *Target) *string { return &t.Token }, isToken)},
+	{"username", "nats kafka", "", false, text(func(t *Target) *string { return &t.Username }, nil)},
+	{"password", "nats kafka", "", true, text(func(t *Target) *string { return &t.Password }, nil)},
+
+	{"access_key", "sqs", allowedToken, true, text(func(t *Target) *string { return &t.AccessKey }, isToken)},
+	{"secret_key", "sqs", "", true, text(func(t *Target) *string { return &t.SecretKey }, nil)},
+	{"session_token", "sqs", allowedToken, true, text(func(t *Target) *string { return &t.SessionToken }, isToken)},
+	{"region", "sqs", "lower-case letters, digits and hyphens", false, text(func(t *Target) *string { return &t.Region }, regionPattern.MatchString)},
+
+	{"subject", "nats", "a NATS subject without spaces and wildcards", false, text(func(t *Target) *string { return &t.Subject }, subjectPattern.MatchString)},
+	{"jetstream", "nats", allowedBool, false, flag(func(t *Target) *bool { return &t.JetStream })},
+	{"credentials_file", "nats", "", false, text(func(t *Target) *string { return &t.CredentialsFile }, nil)},
+	{"nkey_seed_file", "nats", "", true, text(func(t *Target) *string { return &t.NKeySeedFile }, nil)},
+	{"ping_interval", "nats", "a duration such as 30s, or a number of seconds", false, setPingInterval},
+	{"tls_handshake_first", "nats", allowedBool, false, flag(func(t *Target) *bool { return &t.TLSHandshakeFirst })},
+
+	{"topic", "kafka", "1 to 249 letters, digits, periods, hyphens and underscores", false, text(func(t *Target) *string { return &t.Topic }, topicPattern.MatchString)},
+	{"sasl", "kafka", "plain, scram-sha-256 or scram-sha-512", false, word(func(t *Target) *string { return &t.SASL }, "plain", "scram-sha-256", "scram-sha-512")},
+	{"compression", "kafka", "none, gzip, snappy, lz4 or zstd", false, word(func(t *Target) *string { return &t.Compression }, "none", "gzip", "snappy", "lz4", "zstd")},
+	{"compression_level", "kafka", "a number", false, setCompressionLevel},
+	{"version", "kafka", "a Kafka version such as 2.8.0", false, text(func(t *Target) *string { return &t.Version }, versionPattern.MatchString)},
+
+	{"exchange", "amqp", allowedShort, false, text(func(t *Target) *string { return &t.Exchange }, isShort)},
+	{"routing_key", "amqp", allowedShort, false, text(func(t *Target) *string { return &t.RoutingKey }, isShort)},
+	{"exchange_type", "amqp", allowedShort, false, text(func(t *Target) *string { return &t.ExchangeType }, isShort)},
+	{"durable", "amqp", allowedBool, false, flag(func(t *Target) *bool { return &t.Durable })},
+	{"auto_delete", "amqp", allowedBool, false, flag(func(t *Target) *bool { return &t.AutoDelete })},
+	{"internal", "amqp", allowedBool, false, flag(func(t *Target) *bool { return &t.Internal })},
+	{"transient", "amqp", allowedBool, false, flag(func(t *Target) *bool { return &t.Transient })},
+	{"drop_unroutable", "amqp", allowedBool, false, flag(func(t *Target) *bool { return &t.DropUnroutable })},
+
+	{"tls", "nats kafka", allowedBool, false, flag(func(t *Target) *bool { return &t.TLS })},
+	{"tls_skip_verify", "", allowedBool, false, flag(func(t *Target) *bool { return &t.SkipVerify })},
+	{"ca_file", "", "", false, text(func(t *Target) *string { return &t.CAFile }, nil)},
+	{"cert_file", "", "", false, text(func(t *Target) *string { return &t.CertFile }, nil)},
+	{"key_file", "", "", false, text(func(t *Target) *string { return &t.KeyFile }, nil)},
+}
+
+func (f *field) belongsTo(targetType string) bool {
+	return f.types == "" || slices.Contains(strings.Fields(f.types), targetType)
+}
+
+// set assigns a field. Its error does not name the field, which has another name in MinIO.
+func (t *Target) set(name, value string) error {
+	var known []string
+	for _, f := range fields {
+		switch {
+		case !f.belongsTo(t.Type):
+		case f.name != name:
+			known = append(known, f.name)
+		case f.set(t, value):
+			return nil
+		case f.secret:
+			return fmt.Errorf("the value (not shown) is not allowed; allowed: %s", f.allowed)
+		default:
+			return fmt.Errorf("%q is not allowed; allowed: %s", value, f.allowed)
+		}
+	}
+	return fmt.Errorf("unknown key for the type %s; allowed: type, %s", t.Type, strings.Join(known, ", "))
+}
+
+// check finds fields that are missing or do not fit together. called is a field's name for users.
+func (t *Target) check(called func(field string) string) error {
+	var all []error
+	need := func(name string, has bool, why string) {
+		if !has {
+			all = append(all, fmt.Errorf("%s is missing%s", called(name), why))
+		}
+	}
+	with := func(name string) string { return "; it is required with " + called(name) }
+	switch t.Type {
+	case NATS:
+		need("servers", len(t.Servers) > 0, "")
+		need("subject", t.Subject != "", "")
+		need("username", t.Username != "" || t.Password == "", with("password"))
+	case Kafka:
+		need("servers", len(t.Servers) > 0, "")
+		need("topic", t.Topic != "", "")
+		need("sasl", t.SASL != "" || t.Username+t.Password == "", with("username"))
+		need("username", t.Username != "" || t.SASL == "", with("sasl"))
+		need("password", t.Password != "" || t.SASL == "", with("sasl"))
+	case AMQP:
+		need("url", t.URL != "", "")
+		need("routing_key", t.RoutingKey+t.Exchange != "", "; it is required without "+called("exchange"))
+		need("exchange", t.Exchange != "" || t.ExchangeType == "", with("exchange_type"))
+	default:
+		need("url", t.URL != "", "")
+		need("secret_key", t.SecretKey != "" || t.AccessKey == "", with("access_key"))
+		need("access_key", t.AccessKey != "" || t.SecretKey+t.SessionToken == "", with("secret_key"))
+	}
+	need("key_file", t.KeyFile != "" || t.CertFile == "", with("cert_file"))
+	need("cert_file", t.CertFile != "" || t.KeyFile == "", with("key_file"))
+	return errors.Join(all...)
+}
+
+func text(at func(*Target) *string, valid func(string) bool) func(*Target, string) bool {
+	return func(t *Target, s string) bool {
+		*at(t) = s
+		return valid == nil || valid(s)
+	}
+}
+
+func word(at func(*Target) *string, allowed ...string) func(*Target, string) bool {
+	return func(t *Target, s string) bool {
+		*at(t) = strings.ToLower(s)
+		return slices.Contains(allowed, *at(t))
+	}
+}
+
+func list(at func(*Target) *[]string, valid func(string) bool) func(*Target, string) bool {
+	return func(t *Target, s string) bool {
+		*at(t) = strings.Fields(strings.ReplaceAll(s, ",", " "))
+		return !slices.ContainsFunc(*at(t), func(s string) bool { return !valid(s) })
+	}
+}
+
+func flag(at func(*Target) *bool) func(*Target, string) bool {
+	return func(t *Target, s string) (ok bool) {
+		*at(t), ok = parseBool(s)
+		return ok
+	}
+}
+
+func parseBool(s string) (value, ok bool) {
+	switch strings.ToLower(s) {
+	case "true", "t", "on", "yes", "1", "enable", "enabled":
+		return true, true
+	case "false", "f", "off", "no", "0", "disable", "disabled":
+		return false, true
+	}
+	return false, false
+}
+
+func setPingInterval(t *Target, s string) bool {
+	if _, err := strconv.Atoi(s); err == nil {
+		s += "s"
+	}
+	d, err := time.ParseDuration(s)
+	t.PingInterval = d
+	return err == nil && d >= 0
+}
+
+func setCompressionLevel(t *Target, s string) bool {
+	n, err := strconv.Atoi(s)
+	t.CompressionLevel = n
+	return err == nil
+}
+
+func isURL(schemes ...string) func(string) bool {
+	return func(s string) bool {
+		u, err := url.Parse(s)
+		// A password with an unescaped / or ? would become part of the host, which is not secret.
+		return err == nil && slices.Contains(schemes, u.Scheme) && u.Hostname() != "" && u.Fragment == "" &&
+			(u.User != nil || !strings.Contains(s, "@") || strings.HasPrefix(u.Scheme, "http"))
+	}
+}
+
+func isQueueURL(s string) bool { return isURL("http", "https")(s) && !strings.ContainsAny(s, "@?") }
+
+func isNATSServer(s string) bool { return isURL("nats", "tls", "ws", "wss")(withScheme(s, "nats")) }
+
+func isHostPort(s string) bool {
+	host, port, err := net.SplitHostPort(s)
+	_, badPort := strconv.ParseUint(port, 10, 16)
+	return err == nil && badPort == nil && host != "" && !strings.ContainsAny(host, "/@")
+}
+
+func isToken(s string) bool {
+	return len(s) <= 8<<10 && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
+}
+
+func isShort(s string) bool { return len(s) <= 255 }
