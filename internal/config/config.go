@@ -129,6 +129,9 @@ type Config struct {
 	StagingBacklog  int64
 	SoftDelete      time.Duration // of a new store; 0: off
 	SoftDeleteLimit int64         // 0: auto
+	ChangesKeep     time.Duration
+	ChangesUnsent   time.Duration
+	ChangesLimit    int64 // 0: auto
 	Shards          int
 	EpochInterval   time.Duration
 	HorizonLag      int // epochs

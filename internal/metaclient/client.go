@@ -361,6 +361,6 @@ func refusal(op string, r *metapb.Result) error {
 func withSession(cmd *metapb.Command, s *session, sequence uint64) *metapb.Command {
 	return &metapb.Command{
 		Level: cmd.Level, Session: s.id, Sequence: sequence, LowestOutstanding: s.lowestOutstanding(),
-		Seed: cmd.Seed, IamRevision: cmd.IamRevision, Caller: cmd.Caller, By: cmd.By, Op: cmd.Op,
+		Seed: cmd.Seed, IamRevision: cmd.IamRevision, Caller: cmd.Caller, By: cmd.By, Client: cmd.Client, Op: cmd.Op,
 	}
 }

@@ -104,9 +104,15 @@ func WithActing(ctx context.Context, a Acting) context.Context {
 	return context.WithValue(ctx, actingKey{}, a)
 }
 
+// ActingOf returns who makes a request; nil for background work.
+func ActingOf(ctx context.Context) Acting {
+	a, _ := ctx.Value(actingKey{}).(Acting)
+	return a
+}
+
 // ActorOf returns the Actor of a request. It is empty for anonymous requests and background work.
 func ActorOf(ctx context.Context) string {
-	if a, ok := ctx.Value(actingKey{}).(Acting); ok {
+	if a := ActingOf(ctx); a != nil {
 		return a.Actor()
 	}
 	return ""

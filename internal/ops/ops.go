@@ -72,6 +72,7 @@ var all = []Spec{
 	OriginList.Spec, OriginSet.Spec, OriginCopy.Spec, OriginEnd.Spec, OriginRecord.Spec,
 	UndoStatus.Spec, UndoDiff.Spec, UndoPlan.Spec, UndoRestore.Spec, UndoJobs.Spec, UndoCancel.Spec, UndoSet.Spec, UndoPurge.Spec,
 	SnapshotAdd.Spec, SnapshotRemove.Spec,
+	WorkerList.Spec, WorkerSkip.Spec, WorkerAcknowledge.Spec,
 	JobStart.Spec, JobList.Spec, JobCancel.Spec,
 	MetricsHistory.Spec, Settings.Spec,
 	Trace.Spec, Top.Spec, Log.Spec, LogLevel.Spec, LogLevels.Spec,

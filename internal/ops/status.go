@@ -55,6 +55,8 @@ type StatusAnswer struct {
 
 	Staging        bool           `json:"staging"`                   // whether the answering node's settings stage small objects in this store
 	FailingWorkers []StatusWorker `json:"failing_workers,omitempty"` // background workers whose last attempt failed
+
+	BucketWorkers []BucketWorker `json:"bucket_workers,omitempty"` // the 500 notification and replication workers that most need attention
 }
 
 // StatusWorker is a background worker that makes no progress.

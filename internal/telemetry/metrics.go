@@ -143,6 +143,30 @@ var (
 			"reads.")
 )
 
+// Change feed.
+var (
+	feedMetrics = newGroup("Change feed",
+		"A bucket has one `worker` for each notification target and each replication target. Coordinators "+
+			"export the state of the 500 workers that most need attention; `minikv worker ls` shows all of them.")
+
+	FeedChanges = feedMetrics.add(Gauge, "minikv_feed_changes",
+		"Number of changes that the feeds of all buckets keep.")
+	FeedBytes = feedMetrics.add(Gauge, "minikv_feed_bytes",
+		"Size in bytes of those changes in the metadata.")
+	WorkerLagChanges = feedMetrics.add(Gauge, "minikv_worker_lag_changes",
+		"Number of changes from the oldest one that the worker has not delivered to the newest.", "bucket", "worker")
+	WorkerLagSeconds = feedMetrics.add(Gauge, "minikv_worker_lag_seconds",
+		"Age in seconds of the oldest change that the worker has not delivered.", "bucket", "worker")
+	WorkerFailing = feedMetrics.add(Gauge, "minikv_worker_failing",
+		"1 while the worker's deliveries fail.", "bucket", "worker")
+	WorkerLost = feedMetrics.add(Gauge, "minikv_worker_lost_changes",
+		"Changes that were dropped before the worker delivered them, until `minikv worker ack`.", "bucket", "worker")
+	WorkerDeliveries = feedMetrics.add(Counter, "minikv_worker_deliveries_total",
+		"Attempts of this gateway to deliver a change, by kind of worker and result (ok or error).", "kind", "result")
+	WatchStreams = feedMetrics.add(Gauge, "minikv_watch_streams",
+		"Open watch streams of this gateway.")
+)
+
 // Stored data.
 var (
 	metaMetrics = newGroup("Stored data",

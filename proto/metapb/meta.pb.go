@@ -77,6 +77,100 @@ func (Versioning) EnumDescriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{0}
 }
 
+type ChangeKind int32
+
+const (
+	ChangeKind_CHANGE_UNKNOWN        ChangeKind = 0
+	ChangeKind_CHANGE_PUT            ChangeKind = 1
+	ChangeKind_CHANGE_POST           ChangeKind = 2 // a form upload
+	ChangeKind_CHANGE_COPY           ChangeKind = 3
+	ChangeKind_CHANGE_COMPLETE       ChangeKind = 4  // of a multipart upload
+	ChangeKind_CHANGE_RENAME         ChangeKind = 5  // the key got the object of other_key
+	ChangeKind_CHANGE_RESTORE        ChangeKind = 6  // a restore job put an object or a version back
+	ChangeKind_CHANGE_REVEAL         ChangeKind = 7  // an older version became current, because the newest was removed
+	ChangeKind_CHANGE_DELETE         ChangeKind = 8  // in a bucket without versions
+	ChangeKind_CHANGE_DELETE_MARKER  ChangeKind = 9  // a delete marker was added
+	ChangeKind_CHANGE_DELETE_VERSION ChangeKind = 10 // a version or delete marker was removed
+	ChangeKind_CHANGE_RENAME_SOURCE  ChangeKind = 11 // the key's object went to other_key
+	ChangeKind_CHANGE_PUT_TAGS       ChangeKind = 12
+	ChangeKind_CHANGE_DELETE_TAGS    ChangeKind = 13
+	ChangeKind_CHANGE_ACL            ChangeKind = 14
+	ChangeKind_CHANGE_RETENTION      ChangeKind = 15
+	ChangeKind_CHANGE_LEGAL_HOLD     ChangeKind = 16
+	ChangeKind_CHANGE_TRANSITION     ChangeKind = 17 // to another storage class
+)
+
+// Enum value maps for ChangeKind.
+var (
+	ChangeKind_name = map[int32]string{
+		0:  "CHANGE_UNKNOWN",
+		1:  "CHANGE_PUT",
+		2:  "CHANGE_POST",
+		3:  "CHANGE_COPY",
+		4:  "CHANGE_COMPLETE",
+		5:  "CHANGE_RENAME",
+		6:  "CHANGE_RESTORE",
+		7:  "CHANGE_REVEAL",
+		8:  "CHANGE_DELETE",
+		9:  "CHANGE_DELETE_MARKER",
+		10: "CHANGE_DELETE_VERSION",
+		11: "CHANGE_RENAME_SOURCE",
+		12: "CHANGE_PUT_TAGS",
+		13: "CHANGE_DELETE_TAGS",
+		14: "CHANGE_ACL",
+		15: "CHANGE_RETENTION",
+		16: "CHANGE_LEGAL_HOLD",
+		17: "CHANGE_TRANSITION",
+	}
+	ChangeKind_value = map[string]int32{
+		"CHANGE_UNKNOWN":        0,
+		"CHANGE_PUT":            1,
+		"CHANGE_POST":           2,
+		"CHANGE_COPY":           3,
+		"CHANGE_COMPLETE":       4,
+		"CHANGE_RENAME":         5,
+		"CHANGE_RESTORE":        6,
+		"CHANGE_REVEAL":         7,
+		"CHANGE_DELETE":         8,
+		"CHANGE_DELETE_MARKER":  9,
+		"CHANGE_DELETE_VERSION": 10,
+		"CHANGE_RENAME_SOURCE":  11,
+		"CHANGE_PUT_TAGS":       12,
+		"CHANGE_DELETE_TAGS":    13,
+		"CHANGE_ACL":            14,
+		"CHANGE_RETENTION":      15,
+		"CHANGE_LEGAL_HOLD":     16,
+		"CHANGE_TRANSITION":     17,
+	}
+)
+
+func (x ChangeKind) Enum() *ChangeKind {
+	p := new(ChangeKind)
+	*p = x
+	return p
+}
+
+func (x ChangeKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangeKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_meta_proto_enumTypes[1].Descriptor()
+}
+
+func (ChangeKind) Type() protoreflect.EnumType {
+	return &file_meta_proto_enumTypes[1]
+}
+
+func (x ChangeKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangeKind.Descriptor instead.
+func (ChangeKind) EnumDescriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{1}
+}
+
 // CounterRange is counters first .. first+count-1 of a run's blobs.
 type CounterRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -898,6 +992,7 @@ type BucketRow struct {
 	Location  string  `protobuf:"bytes,32,opt,name=location,proto3" json:"location,omitempty"`               // the LocationConstraint of its creation, if that is an alias of region
 	KeepS     *uint32 `protobuf:"varint,40,opt,name=keep_s,json=keepS,proto3,oneof" json:"keep_s,omitempty"` // its own soft delete period, 0: off; unset: the store's default
 	Snapshots uint32  `protobuf:"varint,41,opt,name=snapshots,proto3" json:"snapshots,omitempty"`            // how many it has
+	Feed      bool    `protobuf:"varint,200,opt,name=feed,proto3" json:"feed,omitempty"`                     // its changes are recorded: it has a FeedRow
 	// Only in answers about an alias: its name, and the moment that it shows.
 	Alias         string  `protobuf:"bytes,42,opt,name=alias,proto3" json:"alias,omitempty"`
 	At            *Moment `protobuf:"bytes,43,opt,name=at,proto3" json:"at,omitempty"`
@@ -1059,6 +1154,13 @@ func (x *BucketRow) GetSnapshots() uint32 {
 		return x.Snapshots
 	}
 	return 0
+}
+
+func (x *BucketRow) GetFeed() bool {
+	if x != nil {
+		return x.Feed
+	}
+	return false
 }
 
 func (x *BucketRow) GetAlias() string {
@@ -1936,15 +2038,24 @@ func (x *MovedRow) GetRuns() []*Run {
 
 // WorkerRow is a background task that one gateway at a time carries out.
 type WorkerRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // empty: the task belongs to the whole store
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`                             // of the gateway that holds it; empty: none does
-	Turn          uint64                 `protobuf:"varint,4,opt,name=turn,proto3" json:"turn,omitempty"`                            // index of the entry with the last ClaimWorker
-	Beat          uint64                 `protobuf:"varint,5,opt,name=beat,proto3" json:"beat,omitempty"`                            // index of the entry that last changed this row
-	Position      []byte                 `protobuf:"bytes,6,opt,name=position,proto3" json:"position,omitempty"`                     // everything up to it is done; it never falls in byte order
-	Error         string                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`                           // why the holder makes no progress; empty: it does
-	ErrorKind     uint32                 `protobuf:"varint,8,opt,name=error_kind,json=errorKind,proto3" json:"error_kind,omitempty"` // of internal/errs
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	BucketId  []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // empty: the task belongs to the whole store
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Node      string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`                             // of the gateway that holds it; empty: none does
+	Turn      uint64                 `protobuf:"varint,4,opt,name=turn,proto3" json:"turn,omitempty"`                            // index of the entry with the last ClaimWorker
+	Beat      uint64                 `protobuf:"varint,5,opt,name=beat,proto3" json:"beat,omitempty"`                            // index of the entry that last changed this row
+	Position  []byte                 `protobuf:"bytes,6,opt,name=position,proto3" json:"position,omitempty"`                     // everything up to it is done; it never falls in byte order
+	Error     string                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`                           // why the holder makes no progress; empty: it does
+	ErrorKind uint32                 `protobuf:"varint,8,opt,name=error_kind,json=errorKind,proto3" json:"error_kind,omitempty"` // of internal/errs
+	// Of the workers of buckets, whose position is an object.FeedPosition:
+	Lost      uint64 `protobuf:"varint,200,opt,name=lost,proto3" json:"lost,omitempty"`                            // changes that were trimmed before they were sent, until that is acknowledged
+	LostTotal uint64 `protobuf:"varint,201,opt,name=lost_total,json=lostTotal,proto3" json:"lost_total,omitempty"` // the same, including the acknowledged ones
+	Skipped   uint64 `protobuf:"varint,202,opt,name=skipped,proto3" json:"skipped,omitempty"`                      // changes that an operator has skipped
+	Restored  bool   `protobuf:"varint,203,opt,name=restored,proto3" json:"restored,omitempty"`                    // the row comes from a backup, and nobody has resumed the worker since
+	// Only in answers:
+	Bucket        string `protobuf:"bytes,204,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Head          uint64 `protobuf:"varint,205,opt,name=head,proto3" json:"head,omitempty"`                         // number of the bucket's newest change
+	OldestMs      int64  `protobuf:"varint,206,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"` // time of the first change after the position; 0: there is none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2031,6 +2142,55 @@ func (x *WorkerRow) GetError() string {
 func (x *WorkerRow) GetErrorKind() uint32 {
 	if x != nil {
 		return x.ErrorKind
+	}
+	return 0
+}
+
+func (x *WorkerRow) GetLost() uint64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
+}
+
+func (x *WorkerRow) GetLostTotal() uint64 {
+	if x != nil {
+		return x.LostTotal
+	}
+	return 0
+}
+
+func (x *WorkerRow) GetSkipped() uint64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+func (x *WorkerRow) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
+}
+
+func (x *WorkerRow) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *WorkerRow) GetHead() uint64 {
+	if x != nil {
+		return x.Head
+	}
+	return 0
+}
+
+func (x *WorkerRow) GetOldestMs() int64 {
+	if x != nil {
+		return x.OldestMs
 	}
 	return 0
 }
@@ -4243,8 +4403,9 @@ type Command struct {
 	TimeMs            int64                  `protobuf:"varint,5,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // stamped by the leader
 	Seed              []byte                 `protobuf:"bytes,6,opt,name=seed,proto3" json:"seed,omitempty"`                    // 16 random bytes, stamped by the proposer
 	IamRevision       uint64                 `protobuf:"varint,7,opt,name=iam_revision,json=iamRevision,proto3" json:"iam_revision,omitempty"`
-	Caller            *CallerRef             `protobuf:"bytes,8,opt,name=caller,proto3" json:"caller,omitempty"` // unset: a key of the settings, or nobody
-	By                string                 `protobuf:"bytes,9,opt,name=by,proto3" json:"by,omitempty"`         // the access key and the user or role: see object.Actor
+	Caller            *CallerRef             `protobuf:"bytes,8,opt,name=caller,proto3" json:"caller,omitempty"`   // unset: a key of the settings, or nobody
+	By                string                 `protobuf:"bytes,9,opt,name=by,proto3" json:"by,omitempty"`           // the access key and the user or role: see object.Actor
+	Client            *Client                `protobuf:"bytes,200,opt,name=client,proto3" json:"client,omitempty"` // only for buckets with a change feed
 	// Types that are valid to be assigned to Op:
 	//
 	//	*Command_OpenSession
@@ -4300,6 +4461,9 @@ type Command struct {
 	//	*Command_ClaimWorker
 	//	*Command_AdvanceWorker
 	//	*Command_MoveStaged
+	//	*Command_OpenFeed
+	//	*Command_TrimFeed
+	//	*Command_UpdateWorker
 	//	*Command_SetSoftDelete
 	//	*Command_TrimHistory
 	//	*Command_PurgeHistory
@@ -4403,6 +4567,13 @@ func (x *Command) GetBy() string {
 		return x.By
 	}
 	return ""
+}
+
+func (x *Command) GetClient() *Client {
+	if x != nil {
+		return x.Client
+	}
+	return nil
 }
 
 func (x *Command) GetOp() isCommand_Op {
@@ -4889,6 +5060,33 @@ func (x *Command) GetMoveStaged() *MoveStaged {
 	return nil
 }
 
+func (x *Command) GetOpenFeed() *OpenFeed {
+	if x != nil {
+		if x, ok := x.Op.(*Command_OpenFeed); ok {
+			return x.OpenFeed
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTrimFeed() *TrimFeed {
+	if x != nil {
+		if x, ok := x.Op.(*Command_TrimFeed); ok {
+			return x.TrimFeed
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetUpdateWorker() *UpdateWorker {
+	if x != nil {
+		if x, ok := x.Op.(*Command_UpdateWorker); ok {
+			return x.UpdateWorker
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSetSoftDelete() *SetSoftDelete {
 	if x != nil {
 		if x, ok := x.Op.(*Command_SetSoftDelete); ok {
@@ -5168,6 +5366,18 @@ type Command_MoveStaged struct {
 	MoveStaged *MoveStaged `protobuf:"bytes,122,opt,name=move_staged,json=moveStaged,proto3,oneof"`
 }
 
+type Command_OpenFeed struct {
+	OpenFeed *OpenFeed `protobuf:"bytes,201,opt,name=open_feed,json=openFeed,proto3,oneof"`
+}
+
+type Command_TrimFeed struct {
+	TrimFeed *TrimFeed `protobuf:"bytes,202,opt,name=trim_feed,json=trimFeed,proto3,oneof"`
+}
+
+type Command_UpdateWorker struct {
+	UpdateWorker *UpdateWorker `protobuf:"bytes,203,opt,name=update_worker,json=updateWorker,proto3,oneof"`
+}
+
 type Command_SetSoftDelete struct {
 	SetSoftDelete *SetSoftDelete `protobuf:"bytes,150,opt,name=set_soft_delete,json=setSoftDelete,proto3,oneof"`
 }
@@ -5301,6 +5511,12 @@ func (*Command_ClaimWorker) isCommand_Op() {}
 func (*Command_AdvanceWorker) isCommand_Op() {}
 
 func (*Command_MoveStaged) isCommand_Op() {}
+
+func (*Command_OpenFeed) isCommand_Op() {}
+
+func (*Command_TrimFeed) isCommand_Op() {}
+
+func (*Command_UpdateWorker) isCommand_Op() {}
 
 func (*Command_SetSoftDelete) isCommand_Op() {}
 
@@ -7148,10 +7364,11 @@ type SetBucketConfig struct {
 	Bucket *BucketRef             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Empty: removed. A bucket of revision 0 has none, so it needs no command.
-	Document      []byte  `protobuf:"bytes,3,opt,name=document,proto3" json:"document,omitempty"`
-	Expires       bool    `protobuf:"varint,4,opt,name=expires,proto3" json:"expires,omitempty"` // it says when objects expire
-	Bound         []*Pair `protobuf:"bytes,5,rep,name=bound,proto3" json:"bound,omitempty"`      // see IdentityRow
-	Origin        bool    `protobuf:"varint,10,opt,name=origin,proto3" json:"origin,omitempty"`  // it names the bucket's origin
+	Document      []byte     `protobuf:"bytes,3,opt,name=document,proto3" json:"document,omitempty"`
+	Expires       bool       `protobuf:"varint,4,opt,name=expires,proto3" json:"expires,omitempty"`  // it says when objects expire
+	Bound         []*Pair    `protobuf:"bytes,5,rep,name=bound,proto3" json:"bound,omitempty"`       // see IdentityRow
+	Origin        bool       `protobuf:"varint,10,opt,name=origin,proto3" json:"origin,omitempty"`   // it names the bucket's origin
+	Workers       *WorkerSet `protobuf:"bytes,200,opt,name=workers,proto3" json:"workers,omitempty"` // that the document needs; unset: they stay
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7226,6 +7443,13 @@ func (x *SetBucketConfig) GetOrigin() bool {
 		return x.Origin
 	}
 	return false
+}
+
+func (x *SetBucketConfig) GetWorkers() *WorkerSet {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
 }
 
 type DeleteBucket struct {
@@ -11117,6 +11341,8 @@ type Query struct {
 	//	*Query_ListVersions
 	//	*Query_DataKeys
 	//	*Query_Workers
+	//	*Query_Changes
+	//	*Query_Feeds
 	//	*Query_Staged
 	//	*Query_Inlines
 	//	*Query_GetObjects
@@ -11393,6 +11619,24 @@ func (x *Query) GetWorkers() *WorkersQuery {
 	return nil
 }
 
+func (x *Query) GetChanges() *ChangesQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Changes); ok {
+			return x.Changes
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetFeeds() *FeedsQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Feeds); ok {
+			return x.Feeds
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetStaged() *StagedQuery {
 	if x != nil {
 		if x, ok := x.Q.(*Query_Staged); ok {
@@ -11576,6 +11820,14 @@ type Query_Workers struct {
 	Workers *WorkersQuery `protobuf:"bytes,120,opt,name=workers,proto3,oneof"`
 }
 
+type Query_Changes struct {
+	Changes *ChangesQuery `protobuf:"bytes,200,opt,name=changes,proto3,oneof"`
+}
+
+type Query_Feeds struct {
+	Feeds *FeedsQuery `protobuf:"bytes,201,opt,name=feeds,proto3,oneof"`
+}
+
 type Query_Staged struct {
 	Staged *StagedQuery `protobuf:"bytes,121,opt,name=staged,proto3,oneof"`
 }
@@ -11657,6 +11909,10 @@ func (*Query_ListVersions) isQuery_Q() {}
 func (*Query_DataKeys) isQuery_Q() {}
 
 func (*Query_Workers) isQuery_Q() {}
+
+func (*Query_Changes) isQuery_Q() {}
+
+func (*Query_Feeds) isQuery_Q() {}
 
 func (*Query_Staged) isQuery_Q() {}
 
@@ -11759,6 +12015,8 @@ type Answer struct {
 	//	*Answer_ListVersions
 	//	*Answer_DataKeys
 	//	*Answer_Workers
+	//	*Answer_Changes
+	//	*Answer_Feeds
 	//	*Answer_Staged
 	//	*Answer_Inlines
 	//	*Answer_GetObjects
@@ -12042,6 +12300,24 @@ func (x *Answer) GetWorkers() *WorkersAnswer {
 	return nil
 }
 
+func (x *Answer) GetChanges() *ChangesAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Changes); ok {
+			return x.Changes
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetFeeds() *FeedsAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Feeds); ok {
+			return x.Feeds
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetStaged() *StagedAnswer {
 	if x != nil {
 		if x, ok := x.A.(*Answer_Staged); ok {
@@ -12225,6 +12501,14 @@ type Answer_Workers struct {
 	Workers *WorkersAnswer `protobuf:"bytes,120,opt,name=workers,proto3,oneof"`
 }
 
+type Answer_Changes struct {
+	Changes *ChangesAnswer `protobuf:"bytes,200,opt,name=changes,proto3,oneof"`
+}
+
+type Answer_Feeds struct {
+	Feeds *FeedsAnswer `protobuf:"bytes,201,opt,name=feeds,proto3,oneof"`
+}
+
 type Answer_Staged struct {
 	Staged *StagedAnswer `protobuf:"bytes,121,opt,name=staged,proto3,oneof"`
 }
@@ -12306,6 +12590,10 @@ func (*Answer_ListVersions) isAnswer_A() {}
 func (*Answer_DataKeys) isAnswer_A() {}
 
 func (*Answer_Workers) isAnswer_A() {}
+
+func (*Answer_Changes) isAnswer_A() {}
+
+func (*Answer_Feeds) isAnswer_A() {}
 
 func (*Answer_Staged) isAnswer_A() {}
 
@@ -13821,6 +14109,7 @@ func (x *FoundObject) GetInline() *InlineRow {
 
 type WorkersQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,200,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // only the workers of this bucket; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13853,6 +14142,13 @@ func (x *WorkersQuery) ProtoReflect() protoreflect.Message {
 // Deprecated: Use WorkersQuery.ProtoReflect.Descriptor instead.
 func (*WorkersQuery) Descriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{155}
+}
+
+func (x *WorkersQuery) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
 }
 
 type WorkersAnswer struct {
@@ -15682,7 +15978,10 @@ type StatsAnswer struct {
 	NextDueMs     int64                  `protobuf:"varint,11,opt,name=next_due_ms,json=nextDueMs,proto3" json:"next_due_ms,omitempty"`           // only in answers: when the next object goes at a time of its own; 0: none does
 	StagedObjects uint64                 `protobuf:"varint,12,opt,name=staged_objects,json=stagedObjects,proto3" json:"staged_objects,omitempty"` // of the inline objects: they wait to be moved to volumes
 	StagedBytes   uint64                 `protobuf:"varint,13,opt,name=staged_bytes,json=stagedBytes,proto3" json:"staged_bytes,omitempty"`
-	Failing       []*WorkerRow           `protobuf:"bytes,14,rep,name=failing,proto3" json:"failing,omitempty"` // only in answers: the workers that have an error
+	Failing       []*WorkerRow           `protobuf:"bytes,14,rep,name=failing,proto3" json:"failing,omitempty"`                                   // only in answers: the workers that have an error
+	BucketWorkers []*WorkerRow           `protobuf:"bytes,200,rep,name=bucket_workers,json=bucketWorkers,proto3" json:"bucket_workers,omitempty"` // only in answers
+	FeedChanges   uint64                 `protobuf:"varint,201,opt,name=feed_changes,json=feedChanges,proto3" json:"feed_changes,omitempty"`      // only in answers: the changes that all feeds keep
+	FeedBytes     uint64                 `protobuf:"varint,202,opt,name=feed_bytes,json=feedBytes,proto3" json:"feed_bytes,omitempty"`
 	// What soft delete keeps, without what only snapshots hold.
 	KeptRows          uint64 `protobuf:"varint,20,opt,name=kept_rows,json=keptRows,proto3" json:"kept_rows,omitempty"`
 	KeptBytes         uint64 `protobuf:"varint,21,opt,name=kept_bytes,json=keptBytes,proto3" json:"kept_bytes,omitempty"`                           // on volumes
@@ -15823,6 +16122,27 @@ func (x *StatsAnswer) GetFailing() []*WorkerRow {
 		return x.Failing
 	}
 	return nil
+}
+
+func (x *StatsAnswer) GetBucketWorkers() []*WorkerRow {
+	if x != nil {
+		return x.BucketWorkers
+	}
+	return nil
+}
+
+func (x *StatsAnswer) GetFeedChanges() uint64 {
+	if x != nil {
+		return x.FeedChanges
+	}
+	return 0
+}
+
+func (x *StatsAnswer) GetFeedBytes() uint64 {
+	if x != nil {
+		return x.FeedBytes
+	}
+	return 0
 }
 
 func (x *StatsAnswer) GetKeptRows() uint64 {
@@ -18639,6 +18959,1025 @@ func (x *DiffAnswer) GetPinned() string {
 	return ""
 }
 
+// FeedRow belongs to a bucket whose changes are recorded. It has the ChangeRows floor+1 to head.
+type FeedRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Started       uint64                 `protobuf:"varint,2,opt,name=started,proto3" json:"started,omitempty"` // commit index (6 bytes) and command (2) that turned it on
+	Head          uint64                 `protobuf:"varint,3,opt,name=head,proto3" json:"head,omitempty"`
+	Floor         uint64                 `protobuf:"varint,4,opt,name=floor,proto3" json:"floor,omitempty"`
+	HeadOffset    uint64                 `protobuf:"varint,5,opt,name=head_offset,json=headOffset,proto3" json:"head_offset,omitempty"`    // bytes of all changes up to head
+	FloorOffset   uint64                 `protobuf:"varint,6,opt,name=floor_offset,json=floorOffset,proto3" json:"floor_offset,omitempty"` // bytes of all changes up to floor
+	Changed       uint64                 `protobuf:"varint,7,opt,name=changed,proto3" json:"changed,omitempty"`                            // index of the last entry that its readers must notice
+	WatchedMs     int64                  `protobuf:"varint,8,opt,name=watched_ms,json=watchedMs,proto3" json:"watched_ms,omitempty"`       // when a watcher last asked for it; 0: none has
+	Deleted       *BucketRow             `protobuf:"bytes,9,opt,name=deleted,proto3" json:"deleted,omitempty"`                             // set while the bucket is deleted
+	DeletedMs     int64                  `protobuf:"varint,10,opt,name=deleted_ms,json=deletedMs,proto3" json:"deleted_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FeedRow) Reset() {
+	*x = FeedRow{}
+	mi := &file_meta_proto_msgTypes[226]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FeedRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FeedRow) ProtoMessage() {}
+
+func (x *FeedRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[226]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FeedRow.ProtoReflect.Descriptor instead.
+func (*FeedRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{226}
+}
+
+func (x *FeedRow) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *FeedRow) GetStarted() uint64 {
+	if x != nil {
+		return x.Started
+	}
+	return 0
+}
+
+func (x *FeedRow) GetHead() uint64 {
+	if x != nil {
+		return x.Head
+	}
+	return 0
+}
+
+func (x *FeedRow) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
+func (x *FeedRow) GetHeadOffset() uint64 {
+	if x != nil {
+		return x.HeadOffset
+	}
+	return 0
+}
+
+func (x *FeedRow) GetFloorOffset() uint64 {
+	if x != nil {
+		return x.FloorOffset
+	}
+	return 0
+}
+
+func (x *FeedRow) GetChanged() uint64 {
+	if x != nil {
+		return x.Changed
+	}
+	return 0
+}
+
+func (x *FeedRow) GetWatchedMs() int64 {
+	if x != nil {
+		return x.WatchedMs
+	}
+	return 0
+}
+
+func (x *FeedRow) GetDeleted() *BucketRow {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+func (x *FeedRow) GetDeletedMs() int64 {
+	if x != nil {
+		return x.DeletedMs
+	}
+	return 0
+}
+
+// ChangeRow is one change of one version of a key.
+type ChangeRow struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Number    uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"` // counts the changes of the feed from 1
+	Stamp     []byte                 `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`    // of the operation, which may make several changes
+	TimeMs    int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Kind      ChangeKind             `protobuf:"varint,4,opt,name=kind,proto3,enum=minikv.meta.v1.ChangeKind" json:"kind,omitempty"`
+	Key       string                 `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`
+	OtherKey  string                 `protobuf:"bytes,6,opt,name=other_key,json=otherKey,proto3" json:"other_key,omitempty"`
+	Latest    bool                   `protobuf:"varint,7,opt,name=latest,proto3" json:"latest,omitempty"`       // the version is the newest of its key, or was until it was removed
+	Versioned bool                   `protobuf:"varint,8,opt,name=versioned,proto3" json:"versioned,omitempty"` // the bucket has or had versioning
+	// Of the version, as in its ObjectRow:
+	Version      []byte      `protobuf:"bytes,9,opt,name=version,proto3" json:"version,omitempty"`
+	NullVersion  bool        `protobuf:"varint,10,opt,name=null_version,json=nullVersion,proto3" json:"null_version,omitempty"`
+	DeleteMarker bool        `protobuf:"varint,11,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"`
+	Size         uint64      `protobuf:"varint,12,opt,name=size,proto3" json:"size,omitempty"`
+	Etag         []byte      `protobuf:"bytes,13,opt,name=etag,proto3" json:"etag,omitempty"`
+	EtagParts    uint32      `protobuf:"varint,14,opt,name=etag_parts,json=etagParts,proto3" json:"etag_parts,omitempty"`
+	Attributes   *Attributes `protobuf:"bytes,15,opt,name=attributes,proto3" json:"attributes,omitempty"` // not of removed versions
+	SealKind     uint32      `protobuf:"varint,16,opt,name=seal_kind,json=sealKind,proto3" json:"seal_kind,omitempty"`
+	Owner        string      `protobuf:"bytes,17,opt,name=owner,proto3" json:"owner,omitempty"` // if that is not the bucket's owner
+	// Of the command:
+	By            string  `protobuf:"bytes,18,opt,name=by,proto3" json:"by,omitempty"`
+	Client        *Client `protobuf:"bytes,19,opt,name=client,proto3" json:"client,omitempty"`
+	Lifecycle     bool    `protobuf:"varint,20,opt,name=lifecycle,proto3" json:"lifecycle,omitempty"` // a lifecycle rule or the object's time to live made the change
+	Origin        bool    `protobuf:"varint,21,opt,name=origin,proto3" json:"origin,omitempty"`       // the object was fetched from the bucket's origin
+	Replica       bool    `protobuf:"varint,22,opt,name=replica,proto3" json:"replica,omitempty"`     // the primary of a standby bucket sent the change
+	Offset        uint64  `protobuf:"varint,23,opt,name=offset,proto3" json:"offset,omitempty"`       // bytes of all earlier changes of the feed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeRow) Reset() {
+	*x = ChangeRow{}
+	mi := &file_meta_proto_msgTypes[227]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeRow) ProtoMessage() {}
+
+func (x *ChangeRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[227]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeRow.ProtoReflect.Descriptor instead.
+func (*ChangeRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{227}
+}
+
+func (x *ChangeRow) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *ChangeRow) GetStamp() []byte {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+func (x *ChangeRow) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *ChangeRow) GetKind() ChangeKind {
+	if x != nil {
+		return x.Kind
+	}
+	return ChangeKind_CHANGE_UNKNOWN
+}
+
+func (x *ChangeRow) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ChangeRow) GetOtherKey() string {
+	if x != nil {
+		return x.OtherKey
+	}
+	return ""
+}
+
+func (x *ChangeRow) GetLatest() bool {
+	if x != nil {
+		return x.Latest
+	}
+	return false
+}
+
+func (x *ChangeRow) GetVersioned() bool {
+	if x != nil {
+		return x.Versioned
+	}
+	return false
+}
+
+func (x *ChangeRow) GetVersion() []byte {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *ChangeRow) GetNullVersion() bool {
+	if x != nil {
+		return x.NullVersion
+	}
+	return false
+}
+
+func (x *ChangeRow) GetDeleteMarker() bool {
+	if x != nil {
+		return x.DeleteMarker
+	}
+	return false
+}
+
+func (x *ChangeRow) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *ChangeRow) GetEtag() []byte {
+	if x != nil {
+		return x.Etag
+	}
+	return nil
+}
+
+func (x *ChangeRow) GetEtagParts() uint32 {
+	if x != nil {
+		return x.EtagParts
+	}
+	return 0
+}
+
+func (x *ChangeRow) GetAttributes() *Attributes {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
+func (x *ChangeRow) GetSealKind() uint32 {
+	if x != nil {
+		return x.SealKind
+	}
+	return 0
+}
+
+func (x *ChangeRow) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *ChangeRow) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *ChangeRow) GetClient() *Client {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+func (x *ChangeRow) GetLifecycle() bool {
+	if x != nil {
+		return x.Lifecycle
+	}
+	return false
+}
+
+func (x *ChangeRow) GetOrigin() bool {
+	if x != nil {
+		return x.Origin
+	}
+	return false
+}
+
+func (x *ChangeRow) GetReplica() bool {
+	if x != nil {
+		return x.Replica
+	}
+	return false
+}
+
+func (x *ChangeRow) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+// Client is the request that a command comes from.
+type Client struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	RequestId     string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	UserAgent     string                 `protobuf:"bytes,3,opt,name=user_agent,json=userAgent,proto3" json:"user_agent,omitempty"`
+	Form          bool                   `protobuf:"varint,4,opt,name=form,proto3" json:"form,omitempty"` // it is a form upload
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Client) Reset() {
+	*x = Client{}
+	mi := &file_meta_proto_msgTypes[228]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Client) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Client) ProtoMessage() {}
+
+func (x *Client) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[228]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Client.ProtoReflect.Descriptor instead.
+func (*Client) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{228}
+}
+
+func (x *Client) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Client) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *Client) GetUserAgent() string {
+	if x != nil {
+		return x.UserAgent
+	}
+	return ""
+}
+
+func (x *Client) GetForm() bool {
+	if x != nil {
+		return x.Form
+	}
+	return false
+}
+
+// WorkerSet is all workers of one kind that a bucket is to have. Each is named kind/name.
+type WorkerSet struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerSet) Reset() {
+	*x = WorkerSet{}
+	mi := &file_meta_proto_msgTypes[229]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerSet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerSet) ProtoMessage() {}
+
+func (x *WorkerSet) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[229]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerSet.ProtoReflect.Descriptor instead.
+func (*WorkerSet) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{229}
+}
+
+func (x *WorkerSet) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *WorkerSet) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+// OpenFeed turns on the feed of a bucket for a watcher, or keeps it on. It gives the bucket's row.
+type OpenFeed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        *BucketRef             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenFeed) Reset() {
+	*x = OpenFeed{}
+	mi := &file_meta_proto_msgTypes[230]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenFeed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenFeed) ProtoMessage() {}
+
+func (x *OpenFeed) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[230]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenFeed.ProtoReflect.Descriptor instead.
+func (*OpenFeed) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{230}
+}
+
+func (x *OpenFeed) GetBucket() *BucketRef {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+// TrimFeed drops the oldest changes of a feed, and ends a feed that nobody uses.
+type TrimFeed struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	BucketId        []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	BeforeMs        int64                  `protobuf:"varint,2,opt,name=before_ms,json=beforeMs,proto3" json:"before_ms,omitempty"`                        // older changes go if all workers have sent them
+	UnsentBeforeMs  int64                  `protobuf:"varint,3,opt,name=unsent_before_ms,json=unsentBeforeMs,proto3" json:"unsent_before_ms,omitempty"`    // older changes go in any case
+	WatchedBeforeMs int64                  `protobuf:"varint,4,opt,name=watched_before_ms,json=watchedBeforeMs,proto3" json:"watched_before_ms,omitempty"` // a watcher that last asked before has left
+	Bytes           uint64                 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`                                              // space is short: so much goes, whatever its age
+	Unsent          bool                   `protobuf:"varint,6,opt,name=unsent,proto3" json:"unsent,omitempty"`                                            // bytes may include changes that are not sent
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *TrimFeed) Reset() {
+	*x = TrimFeed{}
+	mi := &file_meta_proto_msgTypes[231]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrimFeed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrimFeed) ProtoMessage() {}
+
+func (x *TrimFeed) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[231]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrimFeed.ProtoReflect.Descriptor instead.
+func (*TrimFeed) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{231}
+}
+
+func (x *TrimFeed) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *TrimFeed) GetBeforeMs() int64 {
+	if x != nil {
+		return x.BeforeMs
+	}
+	return 0
+}
+
+func (x *TrimFeed) GetUnsentBeforeMs() int64 {
+	if x != nil {
+		return x.UnsentBeforeMs
+	}
+	return 0
+}
+
+func (x *TrimFeed) GetWatchedBeforeMs() int64 {
+	if x != nil {
+		return x.WatchedBeforeMs
+	}
+	return 0
+}
+
+func (x *TrimFeed) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *TrimFeed) GetUnsent() bool {
+	if x != nil {
+		return x.Unsent
+	}
+	return false
+}
+
+// UpdateWorker is what an operator does to the worker of a bucket. It gives the worker's row.
+type UpdateWorker struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Skip          uint64                 `protobuf:"varint,3,opt,name=skip,proto3" json:"skip,omitempty"`                      // the changes up to this number are not sent
+	SkipAll       bool                   `protobuf:"varint,4,opt,name=skip_all,json=skipAll,proto3" json:"skip_all,omitempty"` // none of the changes so far is sent
+	Acknowledge   bool                   `protobuf:"varint,5,opt,name=acknowledge,proto3" json:"acknowledge,omitempty"`        // clears WorkerRow.lost
+	Resume        bool                   `protobuf:"varint,6,opt,name=resume,proto3" json:"resume,omitempty"`                  // clears WorkerRow.restored
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateWorker) Reset() {
+	*x = UpdateWorker{}
+	mi := &file_meta_proto_msgTypes[232]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateWorker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateWorker) ProtoMessage() {}
+
+func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[232]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateWorker.ProtoReflect.Descriptor instead.
+func (*UpdateWorker) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{232}
+}
+
+func (x *UpdateWorker) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *UpdateWorker) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UpdateWorker) GetSkip() uint64 {
+	if x != nil {
+		return x.Skip
+	}
+	return 0
+}
+
+func (x *UpdateWorker) GetSkipAll() bool {
+	if x != nil {
+		return x.SkipAll
+	}
+	return false
+}
+
+func (x *UpdateWorker) GetAcknowledge() bool {
+	if x != nil {
+		return x.Acknowledge
+	}
+	return false
+}
+
+func (x *UpdateWorker) GetResume() bool {
+	if x != nil {
+		return x.Resume
+	}
+	return false
+}
+
+// ChangesQuery reads a page of the feed of a bucket, which may be deleted.
+type ChangesQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	After         uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`             // number of a change; the page begins after the floor at the earliest
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`             // 0: no changes
+	Worker        string                 `protobuf:"bytes,4,opt,name=worker,proto3" json:"worker,omitempty"`            // also read this worker's row; the page begins after its position at the earliest
+	Revision      *uint64                `protobuf:"varint,5,opt,name=revision,proto3,oneof" json:"revision,omitempty"` // also read the documents, unless the bucket has this revision
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangesQuery) Reset() {
+	*x = ChangesQuery{}
+	mi := &file_meta_proto_msgTypes[233]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangesQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangesQuery) ProtoMessage() {}
+
+func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[233]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangesQuery.ProtoReflect.Descriptor instead.
+func (*ChangesQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{233}
+}
+
+func (x *ChangesQuery) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *ChangesQuery) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ChangesQuery) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ChangesQuery) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *ChangesQuery) GetRevision() uint64 {
+	if x != nil && x.Revision != nil {
+		return *x.Revision
+	}
+	return 0
+}
+
+type ChangesAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Feed          *FeedRow               `protobuf:"bytes,1,opt,name=feed,proto3" json:"feed,omitempty"` // unset: the bucket has none, and nothing else is set
+	Id            []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`     // of the feed; it differs between stores, and after a restore
+	Bucket        *BucketRow             `protobuf:"bytes,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Changes       []*ChangeRow           `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"`
+	Worker        *WorkerRow             `protobuf:"bytes,5,opt,name=worker,proto3" json:"worker,omitempty"`
+	Documents     []*Document            `protobuf:"bytes,6,rep,name=documents,proto3" json:"documents,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangesAnswer) Reset() {
+	*x = ChangesAnswer{}
+	mi := &file_meta_proto_msgTypes[234]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangesAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangesAnswer) ProtoMessage() {}
+
+func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[234]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangesAnswer.ProtoReflect.Descriptor instead.
+func (*ChangesAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{234}
+}
+
+func (x *ChangesAnswer) GetFeed() *FeedRow {
+	if x != nil {
+		return x.Feed
+	}
+	return nil
+}
+
+func (x *ChangesAnswer) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *ChangesAnswer) GetBucket() *BucketRow {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *ChangesAnswer) GetChanges() []*ChangeRow {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *ChangesAnswer) GetWorker() *WorkerRow {
+	if x != nil {
+		return x.Worker
+	}
+	return nil
+}
+
+func (x *ChangesAnswer) GetDocuments() []*Document {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
+// FeedsQuery reads the feeds of all buckets.
+type FeedsQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ChangedAfter  uint64                 `protobuf:"varint,1,opt,name=changed_after,json=changedAfter,proto3" json:"changed_after,omitempty"` // only those whose FeedRow.changed is higher
+	ForTrimming   bool                   `protobuf:"varint,2,opt,name=for_trimming,json=forTrimming,proto3" json:"for_trimming,omitempty"`    // fill in all fields of FeedState
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FeedsQuery) Reset() {
+	*x = FeedsQuery{}
+	mi := &file_meta_proto_msgTypes[235]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FeedsQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FeedsQuery) ProtoMessage() {}
+
+func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[235]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FeedsQuery.ProtoReflect.Descriptor instead.
+func (*FeedsQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{235}
+}
+
+func (x *FeedsQuery) GetChangedAfter() uint64 {
+	if x != nil {
+		return x.ChangedAfter
+	}
+	return 0
+}
+
+func (x *FeedsQuery) GetForTrimming() bool {
+	if x != nil {
+		return x.ForTrimming
+	}
+	return false
+}
+
+type FeedsAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Feeds         []*FeedState           `protobuf:"bytes,1,rep,name=feeds,proto3" json:"feeds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FeedsAnswer) Reset() {
+	*x = FeedsAnswer{}
+	mi := &file_meta_proto_msgTypes[236]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FeedsAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FeedsAnswer) ProtoMessage() {}
+
+func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[236]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FeedsAnswer.ProtoReflect.Descriptor instead.
+func (*FeedsAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{236}
+}
+
+func (x *FeedsAnswer) GetFeeds() []*FeedState {
+	if x != nil {
+		return x.Feeds
+	}
+	return nil
+}
+
+type FeedState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Feed          *FeedRow               `protobuf:"bytes,2,opt,name=feed,proto3" json:"feed,omitempty"`
+	OldestMs      int64                  `protobuf:"varint,3,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"` // time of the oldest change; 0: there is none
+	Sent          uint64                 `protobuf:"varint,4,opt,name=sent,proto3" json:"sent,omitempty"`                         // number of the last change that no worker needs
+	Workers       uint32                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`
+	Revivable     bool                   `protobuf:"varint,6,opt,name=revivable,proto3" json:"revivable,omitempty"` // the bucket is deleted, and soft delete keeps it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FeedState) Reset() {
+	*x = FeedState{}
+	mi := &file_meta_proto_msgTypes[237]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FeedState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FeedState) ProtoMessage() {}
+
+func (x *FeedState) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[237]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FeedState.ProtoReflect.Descriptor instead.
+func (*FeedState) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{237}
+}
+
+func (x *FeedState) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *FeedState) GetFeed() *FeedRow {
+	if x != nil {
+		return x.Feed
+	}
+	return nil
+}
+
+func (x *FeedState) GetOldestMs() int64 {
+	if x != nil {
+		return x.OldestMs
+	}
+	return 0
+}
+
+func (x *FeedState) GetSent() uint64 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
+func (x *FeedState) GetWorkers() uint32 {
+	if x != nil {
+		return x.Workers
+	}
+	return 0
+}
+
+func (x *FeedState) GetRevivable() bool {
+	if x != nil {
+		return x.Revivable
+	}
+	return false
+}
+
 // CreatePool adds an erasure-coded pool of 256 groups, each with k+m slots.
 type CreatePool struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -18651,7 +19990,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18663,7 +20002,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18676,7 +20015,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{226}
+	return file_meta_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -18711,7 +20050,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18723,7 +20062,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18736,7 +20075,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{227}
+	return file_meta_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -18758,7 +20097,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18770,7 +20109,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18783,7 +20122,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{228}
+	return file_meta_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -18904,7 +20243,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vLockDefault\x12\x18\n" +
 	"\x04mode\x18\x01 \x01(\rB\x04\x88\xb5\x18\bR\x04mode\x12\x18\n" +
 	"\x04days\x18\x02 \x01(\rB\x04\x88\xb5\x18\bR\x04days\x12\x1a\n" +
-	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xea\x04\n" +
+	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xff\x04\n" +
 	"\tBucketRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -18928,7 +20267,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x06shared\x18\x1f \x01(\bR\x06shared\x12\x1a\n" +
 	"\blocation\x18  \x01(\tR\blocation\x12\x1a\n" +
 	"\x06keep_s\x18( \x01(\rH\x00R\x05keepS\x88\x01\x01\x12\x1c\n" +
-	"\tsnapshots\x18) \x01(\rR\tsnapshots\x12\x14\n" +
+	"\tsnapshots\x18) \x01(\rR\tsnapshots\x12\x13\n" +
+	"\x04feed\x18\xc8\x01 \x01(\bR\x04feed\x12\x14\n" +
 	"\x05alias\x18* \x01(\tR\x05alias\x12&\n" +
 	"\x02at\x18+ \x01(\v2\x16.minikv.meta.v1.MomentR\x02atB\t\n" +
 	"\a_keep_s\"o\n" +
@@ -19009,7 +20349,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\fR\aversion\"O\n" +
 	"\bMovedRow\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\fR\bversions\x12'\n" +
-	"\x04runs\x18\x02 \x03(\v2\x13.minikv.meta.v1.RunR\x04runs\"\xc9\x01\n" +
+	"\x04runs\x18\x02 \x03(\v2\x13.minikv.meta.v1.RunR\x04runs\"\x82\x03\n" +
 	"\tWorkerRow\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -19019,7 +20359,15 @@ const file_meta_proto_rawDesc = "" +
 	"\bposition\x18\x06 \x01(\fR\bposition\x12\x14\n" +
 	"\x05error\x18\a \x01(\tR\x05error\x12\x1d\n" +
 	"\n" +
-	"error_kind\x18\b \x01(\rR\terrorKind\"S\n" +
+	"error_kind\x18\b \x01(\rR\terrorKind\x12\x13\n" +
+	"\x04lost\x18\xc8\x01 \x01(\x04R\x04lost\x12\x1e\n" +
+	"\n" +
+	"lost_total\x18\xc9\x01 \x01(\x04R\tlostTotal\x12\x19\n" +
+	"\askipped\x18\xca\x01 \x01(\x04R\askipped\x12\x1b\n" +
+	"\brestored\x18\xcb\x01 \x01(\bR\brestored\x12\x17\n" +
+	"\x06bucket\x18\xcc\x01 \x01(\tR\x06bucket\x12\x13\n" +
+	"\x04head\x18\xcd\x01 \x01(\x04R\x04head\x12\x1c\n" +
+	"\toldest_ms\x18\xce\x01 \x01(\x03R\boldestMs\"S\n" +
 	"\aBodyRow\x12\x1e\n" +
 	"\n" +
 	"references\x18\x01 \x01(\x04R\n" +
@@ -19248,7 +20596,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xcb\"\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xce$\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -19258,7 +20606,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x04seed\x18\x06 \x01(\fR\x04seed\x12!\n" +
 	"\fiam_revision\x18\a \x01(\x04R\viamRevision\x127\n" +
 	"\x06caller\x18\b \x01(\v2\x19.minikv.meta.v1.CallerRefB\x04\x88\xb5\x18\bR\x06caller\x12\x14\n" +
-	"\x02by\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x02by\x12@\n" +
+	"\x02by\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x02by\x125\n" +
+	"\x06client\x18\xc8\x01 \x01(\v2\x16.minikv.meta.v1.ClientB\x04\x88\xb5\x18\rR\x06client\x12@\n" +
 	"\fopen_session\x18\x14 \x01(\v2\x1b.minikv.meta.v1.OpenSessionH\x00R\vopenSession\x12C\n" +
 	"\rrenew_session\x18\x15 \x01(\v2\x1c.minikv.meta.v1.RenewSessionH\x00R\frenewSession\x12F\n" +
 	"\x0ecreate_cluster\x18\x16 \x01(\v2\x1d.minikv.meta.v1.CreateClusterH\x00R\rcreateCluster\x12:\n" +
@@ -19324,7 +20673,10 @@ const file_meta_proto_rawDesc = "" +
 	"\fclaim_worker\x18x \x01(\v2\x1b.minikv.meta.v1.ClaimWorkerB\x04\x88\xb5\x18\vH\x00R\vclaimWorker\x12L\n" +
 	"\x0eadvance_worker\x18y \x01(\v2\x1d.minikv.meta.v1.AdvanceWorkerB\x04\x88\xb5\x18\vH\x00R\radvanceWorker\x12C\n" +
 	"\vmove_staged\x18z \x01(\v2\x1a.minikv.meta.v1.MoveStagedB\x04\x88\xb5\x18\vH\x00R\n" +
-	"moveStaged\x12N\n" +
+	"moveStaged\x12>\n" +
+	"\topen_feed\x18\xc9\x01 \x01(\v2\x18.minikv.meta.v1.OpenFeedB\x04\x88\xb5\x18\rH\x00R\bopenFeed\x12>\n" +
+	"\ttrim_feed\x18\xca\x01 \x01(\v2\x18.minikv.meta.v1.TrimFeedB\x04\x88\xb5\x18\rH\x00R\btrimFeed\x12J\n" +
+	"\rupdate_worker\x18\xcb\x01 \x01(\v2\x1c.minikv.meta.v1.UpdateWorkerB\x04\x88\xb5\x18\rH\x00R\fupdateWorker\x12N\n" +
 	"\x0fset_soft_delete\x18\x96\x01 \x01(\v2\x1d.minikv.meta.v1.SetSoftDeleteB\x04\x88\xb5\x18\fH\x00R\rsetSoftDelete\x12G\n" +
 	"\ftrim_history\x18\x97\x01 \x01(\v2\x1b.minikv.meta.v1.TrimHistoryB\x04\x88\xb5\x18\fH\x00R\vtrimHistory\x12J\n" +
 	"\rpurge_history\x18\x98\x01 \x01(\v2\x1c.minikv.meta.v1.PurgeHistoryB\x04\x88\xb5\x18\fH\x00R\fpurgeHistory\x12G\n" +
@@ -19478,7 +20830,7 @@ const file_meta_proto_rawDesc = "" +
 	"\bDocument\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\x04R\x04name\x12 \n" +
 	"\bdocument\x18\x02 \x01(\fB\x04\x88\xb5\x18\x04R\bdocument\x120\n" +
-	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairB\x04\x88\xb5\x18\bR\x05bound\"\xf6\x01\n" +
+	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairB\x04\x88\xb5\x18\bR\x05bound\"\xb2\x02\n" +
 	"\x0fSetBucketConfig\x127\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\x04R\x06bucket\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\x04R\x04name\x12 \n" +
@@ -19486,7 +20838,8 @@ const file_meta_proto_rawDesc = "" +
 	"\aexpires\x18\x04 \x01(\bB\x04\x88\xb5\x18\bR\aexpires\x120\n" +
 	"\x05bound\x18\x05 \x03(\v2\x14.minikv.meta.v1.PairB\x04\x88\xb5\x18\bR\x05bound\x12\x1c\n" +
 	"\x06origin\x18\n" +
-	" \x01(\bB\x04\x88\xb5\x18\tR\x06origin\"A\n" +
+	" \x01(\bB\x04\x88\xb5\x18\tR\x06origin\x12:\n" +
+	"\aworkers\x18\xc8\x01 \x01(\v2\x19.minikv.meta.v1.WorkerSetB\x04\x88\xb5\x18\rR\aworkers\"A\n" +
 	"\fDeleteBucket\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefR\x06bucket\"\x8f\x03\n" +
 	"\tNewObject\x12\x12\n" +
@@ -19818,7 +21171,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2\x1d.minikv.meta.v1.BatchOpResultR\aresults\"?\n" +
 	"\rReleaseResult\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\rR\breleased\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\"\x8e\x10\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\"\xfe\x10\n" +
 	"\x05Query\x12?\n" +
 	"\n" +
 	"get_bucket\x18\x01 \x01(\v2\x1e.minikv.meta.v1.GetBucketQueryH\x00R\tgetBucket\x12E\n" +
@@ -19854,7 +21207,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x05usage\x18/ \x01(\v2\x1a.minikv.meta.v1.UsageQueryH\x00R\x05usage\x12H\n" +
 	"\rlist_versions\x180 \x01(\v2!.minikv.meta.v1.ListVersionsQueryH\x00R\flistVersions\x12<\n" +
 	"\tdata_keys\x181 \x01(\v2\x1d.minikv.meta.v1.DataKeysQueryH\x00R\bdataKeys\x128\n" +
-	"\aworkers\x18x \x01(\v2\x1c.minikv.meta.v1.WorkersQueryH\x00R\aworkers\x125\n" +
+	"\aworkers\x18x \x01(\v2\x1c.minikv.meta.v1.WorkersQueryH\x00R\aworkers\x129\n" +
+	"\achanges\x18\xc8\x01 \x01(\v2\x1c.minikv.meta.v1.ChangesQueryH\x00R\achanges\x123\n" +
+	"\x05feeds\x18\xc9\x01 \x01(\v2\x1a.minikv.meta.v1.FeedsQueryH\x00R\x05feeds\x125\n" +
 	"\x06staged\x18y \x01(\v2\x1b.minikv.meta.v1.StagedQueryH\x00R\x06staged\x128\n" +
 	"\ainlines\x18z \x01(\v2\x1c.minikv.meta.v1.InlinesQueryH\x00R\ainlines\x128\n" +
 	"\vget_objects\x18{ \x01(\v2\x15.minikv.meta.v1.BatchH\x00R\n" +
@@ -19868,7 +21223,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x01q\"P\n" +
 	"\x05Asker\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x121\n" +
-	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\xa3\x10\n" +
+	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\x95\x11\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x123\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRowH\x00R\x06bucket\x12F\n" +
@@ -19904,7 +21259,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x05usage\x18/ \x01(\v2\x1b.minikv.meta.v1.UsageAnswerH\x00R\x05usage\x12I\n" +
 	"\rlist_versions\x180 \x01(\v2\".minikv.meta.v1.ListVersionsAnswerH\x00R\flistVersions\x12=\n" +
 	"\tdata_keys\x181 \x01(\v2\x1e.minikv.meta.v1.DataKeysAnswerH\x00R\bdataKeys\x129\n" +
-	"\aworkers\x18x \x01(\v2\x1d.minikv.meta.v1.WorkersAnswerH\x00R\aworkers\x126\n" +
+	"\aworkers\x18x \x01(\v2\x1d.minikv.meta.v1.WorkersAnswerH\x00R\aworkers\x12:\n" +
+	"\achanges\x18\xc8\x01 \x01(\v2\x1d.minikv.meta.v1.ChangesAnswerH\x00R\achanges\x124\n" +
+	"\x05feeds\x18\xc9\x01 \x01(\v2\x1b.minikv.meta.v1.FeedsAnswerH\x00R\x05feeds\x126\n" +
 	"\x06staged\x18y \x01(\v2\x1c.minikv.meta.v1.StagedAnswerH\x00R\x06staged\x129\n" +
 	"\ainlines\x18z \x01(\v2\x1d.minikv.meta.v1.InlinesAnswerH\x00R\ainlines\x12C\n" +
 	"\vget_objects\x18{ \x01(\v2 .minikv.meta.v1.GetObjectsAnswerH\x00R\n" +
@@ -20028,8 +21385,9 @@ const file_meta_proto_rawDesc = "" +
 	"\arefused\x18\x03 \x01(\v2\x16.minikv.meta.v1.ResultR\arefused\"m\n" +
 	"\vFoundObject\x12+\n" +
 	"\x03row\x18\x01 \x01(\v2\x19.minikv.meta.v1.ObjectRowR\x03row\x121\n" +
-	"\x06inline\x18\x02 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x06inline\"\x0e\n" +
-	"\fWorkersQuery\"\x8e\x01\n" +
+	"\x06inline\x18\x02 \x01(\v2\x19.minikv.meta.v1.InlineRowR\x06inline\",\n" +
+	"\fWorkersQuery\x12\x1c\n" +
+	"\tbucket_id\x18\xc8\x01 \x01(\fR\bbucketId\"\x8e\x01\n" +
 	"\rWorkersAnswer\x123\n" +
 	"\aworkers\x18\x01 \x03(\v2\x19.minikv.meta.v1.WorkerRowR\aworkers\x12%\n" +
 	"\x0estaged_objects\x18\x02 \x01(\x04R\rstagedObjects\x12!\n" +
@@ -20160,7 +21518,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vQueueAnswer\x124\n" +
 	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"\f\n" +
 	"\n" +
-	"StatsQuery\"\x93\x06\n" +
+	"StatsQuery\"\x9a\a\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +
@@ -20176,7 +21534,11 @@ const file_meta_proto_rawDesc = "" +
 	"\vnext_due_ms\x18\v \x01(\x03R\tnextDueMs\x12%\n" +
 	"\x0estaged_objects\x18\f \x01(\x04R\rstagedObjects\x12!\n" +
 	"\fstaged_bytes\x18\r \x01(\x04R\vstagedBytes\x123\n" +
-	"\afailing\x18\x0e \x03(\v2\x19.minikv.meta.v1.WorkerRowR\afailing\x12\x1b\n" +
+	"\afailing\x18\x0e \x03(\v2\x19.minikv.meta.v1.WorkerRowR\afailing\x12A\n" +
+	"\x0ebucket_workers\x18\xc8\x01 \x03(\v2\x19.minikv.meta.v1.WorkerRowR\rbucketWorkers\x12\"\n" +
+	"\ffeed_changes\x18\xc9\x01 \x01(\x04R\vfeedChanges\x12\x1e\n" +
+	"\n" +
+	"feed_bytes\x18\xca\x01 \x01(\x04R\tfeedBytes\x12\x1b\n" +
 	"\tkept_rows\x18\x14 \x01(\x04R\bkeptRows\x12\x1d\n" +
 	"\n" +
 	"kept_bytes\x18\x15 \x01(\x04R\tkeptBytes\x12.\n" +
@@ -20409,7 +21771,103 @@ const file_meta_proto_rawDesc = "" +
 	"DiffAnswer\x120\n" +
 	"\achanges\x18\x01 \x03(\v2\x16.minikv.meta.v1.ChangeR\achanges\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x16\n" +
-	"\x06pinned\x18\x03 \x01(\tR\x06pinned\"o\n" +
+	"\x06pinned\x18\x03 \x01(\tR\x06pinned\"\xb6\x02\n" +
+	"\aFeedRow\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x18\n" +
+	"\astarted\x18\x02 \x01(\x04R\astarted\x12\x12\n" +
+	"\x04head\x18\x03 \x01(\x04R\x04head\x12\x14\n" +
+	"\x05floor\x18\x04 \x01(\x04R\x05floor\x12\x1f\n" +
+	"\vhead_offset\x18\x05 \x01(\x04R\n" +
+	"headOffset\x12!\n" +
+	"\ffloor_offset\x18\x06 \x01(\x04R\vfloorOffset\x12\x18\n" +
+	"\achanged\x18\a \x01(\x04R\achanged\x12\x1d\n" +
+	"\n" +
+	"watched_ms\x18\b \x01(\x03R\twatchedMs\x123\n" +
+	"\adeleted\x18\t \x01(\v2\x19.minikv.meta.v1.BucketRowR\adeleted\x12\x1d\n" +
+	"\n" +
+	"deleted_ms\x18\n" +
+	" \x01(\x03R\tdeletedMs\"\xa7\x05\n" +
+	"\tChangeRow\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
+	"\x05stamp\x18\x02 \x01(\fR\x05stamp\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12.\n" +
+	"\x04kind\x18\x04 \x01(\x0e2\x1a.minikv.meta.v1.ChangeKindR\x04kind\x12\x10\n" +
+	"\x03key\x18\x05 \x01(\tR\x03key\x12\x1b\n" +
+	"\tother_key\x18\x06 \x01(\tR\botherKey\x12\x16\n" +
+	"\x06latest\x18\a \x01(\bR\x06latest\x12\x1c\n" +
+	"\tversioned\x18\b \x01(\bR\tversioned\x12\x18\n" +
+	"\aversion\x18\t \x01(\fR\aversion\x12!\n" +
+	"\fnull_version\x18\n" +
+	" \x01(\bR\vnullVersion\x12#\n" +
+	"\rdelete_marker\x18\v \x01(\bR\fdeleteMarker\x12\x12\n" +
+	"\x04size\x18\f \x01(\x04R\x04size\x12\x12\n" +
+	"\x04etag\x18\r \x01(\fR\x04etag\x12\x1d\n" +
+	"\n" +
+	"etag_parts\x18\x0e \x01(\rR\tetagParts\x12:\n" +
+	"\n" +
+	"attributes\x18\x0f \x01(\v2\x1a.minikv.meta.v1.AttributesR\n" +
+	"attributes\x12\x1b\n" +
+	"\tseal_kind\x18\x10 \x01(\rR\bsealKind\x12\x14\n" +
+	"\x05owner\x18\x11 \x01(\tR\x05owner\x12\x0e\n" +
+	"\x02by\x18\x12 \x01(\tR\x02by\x12.\n" +
+	"\x06client\x18\x13 \x01(\v2\x16.minikv.meta.v1.ClientR\x06client\x12\x1c\n" +
+	"\tlifecycle\x18\x14 \x01(\bR\tlifecycle\x12\x16\n" +
+	"\x06origin\x18\x15 \x01(\bR\x06origin\x12\x18\n" +
+	"\areplica\x18\x16 \x01(\bR\areplica\x12\x16\n" +
+	"\x06offset\x18\x17 \x01(\x04R\x06offset\"\x8c\x01\n" +
+	"\x06Client\x12\x1e\n" +
+	"\aaddress\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\aaddress\x12#\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\trequestId\x12#\n" +
+	"\n" +
+	"user_agent\x18\x03 \x01(\tB\x04\x88\xb5\x18\rR\tuserAgent\x12\x18\n" +
+	"\x04form\x18\x04 \x01(\bB\x04\x88\xb5\x18\rR\x04form\"A\n" +
+	"\tWorkerSet\x12\x18\n" +
+	"\x04kind\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04kind\x12\x1a\n" +
+	"\x05names\x18\x02 \x03(\tB\x04\x88\xb5\x18\rR\x05names\"C\n" +
+	"\bOpenFeed\x127\n" +
+	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x06bucket\"\xec\x01\n" +
+	"\bTrimFeed\x12!\n" +
+	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\bbucketId\x12!\n" +
+	"\tbefore_ms\x18\x02 \x01(\x03B\x04\x88\xb5\x18\rR\bbeforeMs\x12.\n" +
+	"\x10unsent_before_ms\x18\x03 \x01(\x03B\x04\x88\xb5\x18\rR\x0eunsentBeforeMs\x120\n" +
+	"\x11watched_before_ms\x18\x04 \x01(\x03B\x04\x88\xb5\x18\rR\x0fwatchedBeforeMs\x12\x1a\n" +
+	"\x05bytes\x18\x05 \x01(\x04B\x04\x88\xb5\x18\rR\x05bytes\x12\x1c\n" +
+	"\x06unsent\x18\x06 \x01(\bB\x04\x88\xb5\x18\rR\x06unsent\"\xcc\x01\n" +
+	"\fUpdateWorker\x12!\n" +
+	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\bbucketId\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x04name\x12\x18\n" +
+	"\x04skip\x18\x03 \x01(\x04B\x04\x88\xb5\x18\rR\x04skip\x12\x1f\n" +
+	"\bskip_all\x18\x04 \x01(\bB\x04\x88\xb5\x18\rR\askipAll\x12&\n" +
+	"\vacknowledge\x18\x05 \x01(\bB\x04\x88\xb5\x18\rR\vacknowledge\x12\x1c\n" +
+	"\x06resume\x18\x06 \x01(\bB\x04\x88\xb5\x18\rR\x06resume\"\x9d\x01\n" +
+	"\fChangesQuery\x12\x1b\n" +
+	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x16\n" +
+	"\x06worker\x18\x04 \x01(\tR\x06worker\x12\x1f\n" +
+	"\brevision\x18\x05 \x01(\x04H\x00R\brevision\x88\x01\x01B\v\n" +
+	"\t_revision\"\x9f\x02\n" +
+	"\rChangesAnswer\x12+\n" +
+	"\x04feed\x18\x01 \x01(\v2\x17.minikv.meta.v1.FeedRowR\x04feed\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\fR\x02id\x121\n" +
+	"\x06bucket\x18\x03 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x123\n" +
+	"\achanges\x18\x04 \x03(\v2\x19.minikv.meta.v1.ChangeRowR\achanges\x121\n" +
+	"\x06worker\x18\x05 \x01(\v2\x19.minikv.meta.v1.WorkerRowR\x06worker\x126\n" +
+	"\tdocuments\x18\x06 \x03(\v2\x18.minikv.meta.v1.DocumentR\tdocuments\"T\n" +
+	"\n" +
+	"FeedsQuery\x12#\n" +
+	"\rchanged_after\x18\x01 \x01(\x04R\fchangedAfter\x12!\n" +
+	"\ffor_trimming\x18\x02 \x01(\bR\vforTrimming\">\n" +
+	"\vFeedsAnswer\x12/\n" +
+	"\x05feeds\x18\x01 \x03(\v2\x19.minikv.meta.v1.FeedStateR\x05feeds\"\xbe\x01\n" +
+	"\tFeedState\x12\x1b\n" +
+	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12+\n" +
+	"\x04feed\x18\x02 \x01(\v2\x17.minikv.meta.v1.FeedRowR\x04feed\x12\x1b\n" +
+	"\toldest_ms\x18\x03 \x01(\x03R\boldestMs\x12\x12\n" +
+	"\x04sent\x18\x04 \x01(\x04R\x04sent\x12\x18\n" +
+	"\aworkers\x18\x05 \x01(\rR\aworkers\x12\x1c\n" +
+	"\trevivable\x18\x06 \x01(\bR\trevivable\"o\n" +
 	"\n" +
 	"CreatePool\x12\x18\n" +
 	"\x04pool\x18\x01 \x01(\rB\x04\x88\xb5\x18\x0eR\x04pool\x12\x1e\n" +
@@ -20425,7 +21883,30 @@ const file_meta_proto_rawDesc = "" +
 	"Versioning\x12\x0f\n" +
 	"\vUNVERSIONED\x10\x00\x12\v\n" +
 	"\aENABLED\x10\x01\x12\r\n" +
-	"\tSUSPENDED\x10\x02:@\n" +
+	"\tSUSPENDED\x10\x02*\x84\x03\n" +
+	"\n" +
+	"ChangeKind\x12\x12\n" +
+	"\x0eCHANGE_UNKNOWN\x10\x00\x12\x0e\n" +
+	"\n" +
+	"CHANGE_PUT\x10\x01\x12\x0f\n" +
+	"\vCHANGE_POST\x10\x02\x12\x0f\n" +
+	"\vCHANGE_COPY\x10\x03\x12\x13\n" +
+	"\x0fCHANGE_COMPLETE\x10\x04\x12\x11\n" +
+	"\rCHANGE_RENAME\x10\x05\x12\x12\n" +
+	"\x0eCHANGE_RESTORE\x10\x06\x12\x11\n" +
+	"\rCHANGE_REVEAL\x10\a\x12\x11\n" +
+	"\rCHANGE_DELETE\x10\b\x12\x18\n" +
+	"\x14CHANGE_DELETE_MARKER\x10\t\x12\x19\n" +
+	"\x15CHANGE_DELETE_VERSION\x10\n" +
+	"\x12\x18\n" +
+	"\x14CHANGE_RENAME_SOURCE\x10\v\x12\x13\n" +
+	"\x0fCHANGE_PUT_TAGS\x10\f\x12\x16\n" +
+	"\x12CHANGE_DELETE_TAGS\x10\r\x12\x0e\n" +
+	"\n" +
+	"CHANGE_ACL\x10\x0e\x12\x14\n" +
+	"\x10CHANGE_RETENTION\x10\x0f\x12\x15\n" +
+	"\x11CHANGE_LEGAL_HOLD\x10\x10\x12\x15\n" +
+	"\x11CHANGE_TRANSITION\x10\x11:@\n" +
 	"\vneeds_level\x12\x1d.google.protobuf.FieldOptions\x18ц\x03 \x01(\rR\n" +
 	"needsLevel::\n" +
 	"\bknown_to\x12\x1d.google.protobuf.FieldOptions\x18҆\x03 \x01(\rR\aknownToB\x15Z\x13minikv/proto/metapbb\x06proto3"
@@ -20442,642 +21923,677 @@ func file_meta_proto_rawDescGZIP() []byte {
 	return file_meta_proto_rawDescData
 }
 
-var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 229)
+var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 241)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
-	(*CounterRange)(nil),              // 1: minikv.meta.v1.CounterRange
-	(*Run)(nil),                       // 2: minikv.meta.v1.Run
-	(*Cipher)(nil),                    // 3: minikv.meta.v1.Cipher
-	(*Slice)(nil),                     // 4: minikv.meta.v1.Slice
-	(*Seal)(nil),                      // 5: minikv.meta.v1.Seal
-	(*Pair)(nil),                      // 6: minikv.meta.v1.Pair
-	(*Checksum)(nil),                  // 7: minikv.meta.v1.Checksum
-	(*Attributes)(nil),                // 8: minikv.meta.v1.Attributes
-	(*Acl)(nil),                       // 9: minikv.meta.v1.Acl
-	(*Grant)(nil),                     // 10: minikv.meta.v1.Grant
-	(*Lock)(nil),                      // 11: minikv.meta.v1.Lock
-	(*LockDefault)(nil),               // 12: minikv.meta.v1.LockDefault
-	(*BucketRow)(nil),                 // 13: minikv.meta.v1.BucketRow
-	(*ConfigRow)(nil),                 // 14: minikv.meta.v1.ConfigRow
-	(*ObjectRow)(nil),                 // 15: minikv.meta.v1.ObjectRow
-	(*DueRow)(nil),                    // 16: minikv.meta.v1.DueRow
-	(*WalkRow)(nil),                   // 17: minikv.meta.v1.WalkRow
-	(*Walk)(nil),                      // 18: minikv.meta.v1.Walk
-	(*Expired)(nil),                   // 19: minikv.meta.v1.Expired
-	(*StackRow)(nil),                  // 20: minikv.meta.v1.StackRow
-	(*InlineRow)(nil),                 // 21: minikv.meta.v1.InlineRow
-	(*StagedRow)(nil),                 // 22: minikv.meta.v1.StagedRow
-	(*MovedRow)(nil),                  // 23: minikv.meta.v1.MovedRow
-	(*WorkerRow)(nil),                 // 24: minikv.meta.v1.WorkerRow
-	(*BodyRow)(nil),                   // 25: minikv.meta.v1.BodyRow
-	(*UploadRow)(nil),                 // 26: minikv.meta.v1.UploadRow
-	(*Principal)(nil),                 // 27: minikv.meta.v1.Principal
-	(*PartRow)(nil),                   // 28: minikv.meta.v1.PartRow
-	(*CompletedRow)(nil),              // 29: minikv.meta.v1.CompletedRow
-	(*IdentityRow)(nil),               // 30: minikv.meta.v1.IdentityRow
-	(*PolicyVersion)(nil),             // 31: minikv.meta.v1.PolicyVersion
-	(*AccessKeyRow)(nil),              // 32: minikv.meta.v1.AccessKeyRow
-	(*ChangedRow)(nil),                // 33: minikv.meta.v1.ChangedRow
-	(*UsageRow)(nil),                  // 34: minikv.meta.v1.UsageRow
-	(*RingRow)(nil),                   // 35: minikv.meta.v1.RingRow
-	(*RingSlot)(nil),                  // 36: minikv.meta.v1.RingSlot
-	(*DataKeyRow)(nil),                // 37: minikv.meta.v1.DataKeyRow
-	(*RunRow)(nil),                    // 38: minikv.meta.v1.RunRow
-	(*QueueRow)(nil),                  // 39: minikv.meta.v1.QueueRow
-	(*ShardRow)(nil),                  // 40: minikv.meta.v1.ShardRow
-	(*MissingRow)(nil),                // 41: minikv.meta.v1.MissingRow
-	(*PoolRow)(nil),                   // 42: minikv.meta.v1.PoolRow
-	(*VolumeRow)(nil),                 // 43: minikv.meta.v1.VolumeRow
-	(*RebalanceRow)(nil),              // 44: minikv.meta.v1.RebalanceRow
-	(*MissingCountRow)(nil),           // 45: minikv.meta.v1.MissingCountRow
-	(*ClusterRow)(nil),                // 46: minikv.meta.v1.ClusterRow
-	(*SessionRow)(nil),                // 47: minikv.meta.v1.SessionRow
-	(*Entry)(nil),                     // 48: minikv.meta.v1.Entry
-	(*Command)(nil),                   // 49: minikv.meta.v1.Command
-	(*CallerRef)(nil),                 // 50: minikv.meta.v1.CallerRef
-	(*ChangeIdentity)(nil),            // 51: minikv.meta.v1.ChangeIdentity
-	(*Reseal)(nil),                    // 52: minikv.meta.v1.Reseal
-	(*ResealedDataKey)(nil),           // 53: minikv.meta.v1.ResealedDataKey
-	(*PutDataKey)(nil),                // 54: minikv.meta.v1.PutDataKey
-	(*Resealed)(nil),                  // 55: minikv.meta.v1.Resealed
-	(*SetRing)(nil),                   // 56: minikv.meta.v1.SetRing
-	(*CountUsage)(nil),                // 57: minikv.meta.v1.CountUsage
-	(*SetQuota)(nil),                  // 58: minikv.meta.v1.SetQuota
-	(*SetVersioning)(nil),             // 59: minikv.meta.v1.SetVersioning
-	(*Expire)(nil),                    // 60: minikv.meta.v1.Expire
-	(*ExpireItem)(nil),                // 61: minikv.meta.v1.ExpireItem
-	(*ExpireDue)(nil),                 // 62: minikv.meta.v1.ExpireDue
-	(*SetBucketLock)(nil),             // 63: minikv.meta.v1.SetBucketLock
-	(*SetLock)(nil),                   // 64: minikv.meta.v1.SetLock
-	(*DropUnnamed)(nil),               // 65: minikv.meta.v1.DropUnnamed
-	(*BucketRef)(nil),                 // 66: minikv.meta.v1.BucketRef
-	(*Written)(nil),                   // 67: minikv.meta.v1.Written
-	(*ShardWrite)(nil),                // 68: minikv.meta.v1.ShardWrite
-	(*Confirmation)(nil),              // 69: minikv.meta.v1.Confirmation
-	(*Conditions)(nil),                // 70: minikv.meta.v1.Conditions
-	(*OpenSession)(nil),               // 71: minikv.meta.v1.OpenSession
-	(*RenewSession)(nil),              // 72: minikv.meta.v1.RenewSession
-	(*CreateCluster)(nil),             // 73: minikv.meta.v1.CreateCluster
-	(*TickEpoch)(nil),                 // 74: minikv.meta.v1.TickEpoch
-	(*AcceptClock)(nil),               // 75: minikv.meta.v1.AcceptClock
-	(*CreateBucket)(nil),              // 76: minikv.meta.v1.CreateBucket
-	(*Document)(nil),                  // 77: minikv.meta.v1.Document
-	(*SetBucketConfig)(nil),           // 78: minikv.meta.v1.SetBucketConfig
-	(*DeleteBucket)(nil),              // 79: minikv.meta.v1.DeleteBucket
-	(*NewObject)(nil),                 // 80: minikv.meta.v1.NewObject
-	(*PutObject)(nil),                 // 81: minikv.meta.v1.PutObject
-	(*Brought)(nil),                   // 82: minikv.meta.v1.Brought
-	(*DeleteObjects)(nil),             // 83: minikv.meta.v1.DeleteObjects
-	(*DeleteKey)(nil),                 // 84: minikv.meta.v1.DeleteKey
-	(*Source)(nil),                    // 85: minikv.meta.v1.Source
-	(*CopyObject)(nil),                // 86: minikv.meta.v1.CopyObject
-	(*Move)(nil),                      // 87: minikv.meta.v1.Move
-	(*RenameObject)(nil),              // 88: minikv.meta.v1.RenameObject
-	(*PutTags)(nil),                   // 89: minikv.meta.v1.PutTags
-	(*PutAcl)(nil),                    // 90: minikv.meta.v1.PutAcl
-	(*CreateUpload)(nil),              // 91: minikv.meta.v1.CreateUpload
-	(*UploadRef)(nil),                 // 92: minikv.meta.v1.UploadRef
-	(*PutPart)(nil),                   // 93: minikv.meta.v1.PutPart
-	(*CopyPart)(nil),                  // 94: minikv.meta.v1.CopyPart
-	(*CompletePart)(nil),              // 95: minikv.meta.v1.CompletePart
-	(*CompleteUpload)(nil),            // 96: minikv.meta.v1.CompleteUpload
-	(*AbortUpload)(nil),               // 97: minikv.meta.v1.AbortUpload
-	(*Batch)(nil),                     // 98: minikv.meta.v1.Batch
-	(*BatchOp)(nil),                   // 99: minikv.meta.v1.BatchOp
-	(*BatchPut)(nil),                  // 100: minikv.meta.v1.BatchPut
-	(*ReleaseParts)(nil),              // 101: minikv.meta.v1.ReleaseParts
-	(*CollectRuns)(nil),               // 102: minikv.meta.v1.CollectRuns
-	(*ClearMissing)(nil),              // 103: minikv.meta.v1.ClearMissing
-	(*ReportMissing)(nil),             // 104: minikv.meta.v1.ReportMissing
-	(*PruneCompleted)(nil),            // 105: minikv.meta.v1.PruneCompleted
-	(*RegisterVolume)(nil),            // 106: minikv.meta.v1.RegisterVolume
-	(*SetVolumeState)(nil),            // 107: minikv.meta.v1.SetVolumeState
-	(*JoinShard)(nil),                 // 108: minikv.meta.v1.JoinShard
-	(*FlipShard)(nil),                 // 109: minikv.meta.v1.FlipShard
-	(*CancelJoin)(nil),                // 110: minikv.meta.v1.CancelJoin
-	(*ReleaseShard)(nil),              // 111: minikv.meta.v1.ReleaseShard
-	(*SetLoadSteps)(nil),              // 112: minikv.meta.v1.SetLoadSteps
-	(*SetRebalance)(nil),              // 113: minikv.meta.v1.SetRebalance
-	(*SetReplication)(nil),            // 114: minikv.meta.v1.SetReplication
-	(*SetVolumeWeight)(nil),           // 115: minikv.meta.v1.SetVolumeWeight
-	(*RaiseLevel)(nil),                // 116: minikv.meta.v1.RaiseLevel
-	(*ClaimWorker)(nil),               // 117: minikv.meta.v1.ClaimWorker
-	(*AdvanceWorker)(nil),             // 118: minikv.meta.v1.AdvanceWorker
-	(*MoveStaged)(nil),                // 119: minikv.meta.v1.MoveStaged
-	(*MoveItem)(nil),                  // 120: minikv.meta.v1.MoveItem
-	(*Result)(nil),                    // 121: minikv.meta.v1.Result
-	(*MoveResult)(nil),                // 122: minikv.meta.v1.MoveResult
-	(*PutResult)(nil),                 // 123: minikv.meta.v1.PutResult
-	(*DeleteResult)(nil),              // 124: minikv.meta.v1.DeleteResult
-	(*DeleteResults)(nil),             // 125: minikv.meta.v1.DeleteResults
-	(*BatchOpResult)(nil),             // 126: minikv.meta.v1.BatchOpResult
-	(*BatchResult)(nil),               // 127: minikv.meta.v1.BatchResult
-	(*ReleaseResult)(nil),             // 128: minikv.meta.v1.ReleaseResult
-	(*Query)(nil),                     // 129: minikv.meta.v1.Query
-	(*Asker)(nil),                     // 130: minikv.meta.v1.Asker
-	(*Answer)(nil),                    // 131: minikv.meta.v1.Answer
-	(*GetBucketQuery)(nil),            // 132: minikv.meta.v1.GetBucketQuery
-	(*GetConfigQuery)(nil),            // 133: minikv.meta.v1.GetConfigQuery
-	(*GetConfigAnswer)(nil),           // 134: minikv.meta.v1.GetConfigAnswer
-	(*CallerQuery)(nil),               // 135: minikv.meta.v1.CallerQuery
-	(*CallerAnswer)(nil),              // 136: minikv.meta.v1.CallerAnswer
-	(*IdentitiesQuery)(nil),           // 137: minikv.meta.v1.IdentitiesQuery
-	(*IdentitiesAnswer)(nil),          // 138: minikv.meta.v1.IdentitiesAnswer
-	(*UsageQuery)(nil),                // 139: minikv.meta.v1.UsageQuery
-	(*UsageAnswer)(nil),               // 140: minikv.meta.v1.UsageAnswer
-	(*BucketUsage)(nil),               // 141: minikv.meta.v1.BucketUsage
-	(*RingQuery)(nil),                 // 142: minikv.meta.v1.RingQuery
-	(*RingAnswer)(nil),                // 143: minikv.meta.v1.RingAnswer
-	(*DataKeysQuery)(nil),             // 144: minikv.meta.v1.DataKeysQuery
-	(*DataKeysAnswer)(nil),            // 145: minikv.meta.v1.DataKeysAnswer
-	(*ListBucketsQuery)(nil),          // 146: minikv.meta.v1.ListBucketsQuery
-	(*ListBucketsAnswer)(nil),         // 147: minikv.meta.v1.ListBucketsAnswer
-	(*GetObjectQuery)(nil),            // 148: minikv.meta.v1.GetObjectQuery
-	(*GetObjectAnswer)(nil),           // 149: minikv.meta.v1.GetObjectAnswer
-	(*InlineQuery)(nil),               // 150: minikv.meta.v1.InlineQuery
-	(*InlinesQuery)(nil),              // 151: minikv.meta.v1.InlinesQuery
-	(*InlinesAnswer)(nil),             // 152: minikv.meta.v1.InlinesAnswer
-	(*InlineBytes)(nil),               // 153: minikv.meta.v1.InlineBytes
-	(*GetObjectsAnswer)(nil),          // 154: minikv.meta.v1.GetObjectsAnswer
-	(*FoundObject)(nil),               // 155: minikv.meta.v1.FoundObject
-	(*WorkersQuery)(nil),              // 156: minikv.meta.v1.WorkersQuery
-	(*WorkersAnswer)(nil),             // 157: minikv.meta.v1.WorkersAnswer
-	(*StagedQuery)(nil),               // 158: minikv.meta.v1.StagedQuery
-	(*StagedAnswer)(nil),              // 159: minikv.meta.v1.StagedAnswer
-	(*StagedObject)(nil),              // 160: minikv.meta.v1.StagedObject
-	(*ListObjectsQuery)(nil),          // 161: minikv.meta.v1.ListObjectsQuery
-	(*ListObjectsAnswer)(nil),         // 162: minikv.meta.v1.ListObjectsAnswer
-	(*Gone)(nil),                      // 163: minikv.meta.v1.Gone
-	(*ListEntry)(nil),                 // 164: minikv.meta.v1.ListEntry
-	(*ListVersionsQuery)(nil),         // 165: minikv.meta.v1.ListVersionsQuery
-	(*ListVersionsAnswer)(nil),        // 166: minikv.meta.v1.ListVersionsAnswer
-	(*VersionEntry)(nil),              // 167: minikv.meta.v1.VersionEntry
-	(*GetUploadQuery)(nil),            // 168: minikv.meta.v1.GetUploadQuery
-	(*GetUploadAnswer)(nil),           // 169: minikv.meta.v1.GetUploadAnswer
-	(*ListPartsQuery)(nil),            // 170: minikv.meta.v1.ListPartsQuery
-	(*ListPartsAnswer)(nil),           // 171: minikv.meta.v1.ListPartsAnswer
-	(*ListUploadsQuery)(nil),          // 172: minikv.meta.v1.ListUploadsQuery
-	(*ListUploadsAnswer)(nil),         // 173: minikv.meta.v1.ListUploadsAnswer
-	(*UploadEntry)(nil),               // 174: minikv.meta.v1.UploadEntry
-	(*BodyPartsQuery)(nil),            // 175: minikv.meta.v1.BodyPartsQuery
-	(*BodyPartsAnswer)(nil),           // 176: minikv.meta.v1.BodyPartsAnswer
-	(*RunStatesQuery)(nil),            // 177: minikv.meta.v1.RunStatesQuery
-	(*RunState)(nil),                  // 178: minikv.meta.v1.RunState
-	(*RunStatesAnswer)(nil),           // 179: minikv.meta.v1.RunStatesAnswer
-	(*LayoutQuery)(nil),               // 180: minikv.meta.v1.LayoutQuery
-	(*Layout)(nil),                    // 181: minikv.meta.v1.Layout
-	(*QueueQuery)(nil),                // 182: minikv.meta.v1.QueueQuery
-	(*QueueEntry)(nil),                // 183: minikv.meta.v1.QueueEntry
-	(*QueueAnswer)(nil),               // 184: minikv.meta.v1.QueueAnswer
-	(*StatsQuery)(nil),                // 185: minikv.meta.v1.StatsQuery
-	(*StatsAnswer)(nil),               // 186: minikv.meta.v1.StatsAnswer
-	(*MissingQuery)(nil),              // 187: minikv.meta.v1.MissingQuery
-	(*MissingAnswer)(nil),             // 188: minikv.meta.v1.MissingAnswer
-	(*RunsQuery)(nil),                 // 189: minikv.meta.v1.RunsQuery
-	(*RunsAnswer)(nil),                // 190: minikv.meta.v1.RunsAnswer
-	(*MissingCountsQuery)(nil),        // 191: minikv.meta.v1.MissingCountsQuery
-	(*MissingCount)(nil),              // 192: minikv.meta.v1.MissingCount
-	(*MissingCountsAnswer)(nil),       // 193: minikv.meta.v1.MissingCountsAnswer
-	(*AuditQuery)(nil),                // 194: minikv.meta.v1.AuditQuery
-	(*AuditAnswer)(nil),               // 195: minikv.meta.v1.AuditAnswer
-	(*Dangling)(nil),                  // 196: minikv.meta.v1.Dangling
-	(*WholeSum)(nil),                  // 197: minikv.meta.v1.WholeSum
-	(*Moment)(nil),                    // 198: minikv.meta.v1.Moment
-	(*PastRow)(nil),                   // 199: minikv.meta.v1.PastRow
-	(*SharedRow)(nil),                 // 200: minikv.meta.v1.SharedRow
-	(*HistoryRow)(nil),                // 201: minikv.meta.v1.HistoryRow
-	(*SnapshotRow)(nil),               // 202: minikv.meta.v1.SnapshotRow
-	(*RestoreSpec)(nil),               // 203: minikv.meta.v1.RestoreSpec
-	(*RestoreCounts)(nil),             // 204: minikv.meta.v1.RestoreCounts
-	(*RestoreRow)(nil),                // 205: minikv.meta.v1.RestoreRow
-	(*SetSoftDelete)(nil),             // 206: minikv.meta.v1.SetSoftDelete
-	(*TrimHistory)(nil),               // 207: minikv.meta.v1.TrimHistory
-	(*TrimResult)(nil),                // 208: minikv.meta.v1.TrimResult
-	(*PurgeHistory)(nil),              // 209: minikv.meta.v1.PurgeHistory
-	(*SetSnapshot)(nil),               // 210: minikv.meta.v1.SetSnapshot
-	(*StartRestore)(nil),              // 211: minikv.meta.v1.StartRestore
-	(*PutBack)(nil),                   // 212: minikv.meta.v1.PutBack
-	(*PutBackItem)(nil),               // 213: minikv.meta.v1.PutBackItem
-	(*InterruptRestore)(nil),          // 214: minikv.meta.v1.InterruptRestore
-	(*HistoryQuery)(nil),              // 215: minikv.meta.v1.HistoryQuery
-	(*HistoryAnswer)(nil),             // 216: minikv.meta.v1.HistoryAnswer
-	(*BucketHistory)(nil),             // 217: minikv.meta.v1.BucketHistory
-	(*MomentQuery)(nil),               // 218: minikv.meta.v1.MomentQuery
-	(*MomentAnswer)(nil),              // 219: minikv.meta.v1.MomentAnswer
-	(*RestorePlanQuery)(nil),          // 220: minikv.meta.v1.RestorePlanQuery
-	(*RestorePlanAnswer)(nil),         // 221: minikv.meta.v1.RestorePlanAnswer
-	(*Change)(nil),                    // 222: minikv.meta.v1.Change
-	(*RestoresQuery)(nil),             // 223: minikv.meta.v1.RestoresQuery
-	(*RestoresAnswer)(nil),            // 224: minikv.meta.v1.RestoresAnswer
-	(*DiffQuery)(nil),                 // 225: minikv.meta.v1.DiffQuery
-	(*DiffAnswer)(nil),                // 226: minikv.meta.v1.DiffAnswer
-	(*CreatePool)(nil),                // 227: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 228: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 229: minikv.meta.v1.PoolStats
-	(*descriptorpb.FieldOptions)(nil), // 230: google.protobuf.FieldOptions
+	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
+	(*CounterRange)(nil),              // 2: minikv.meta.v1.CounterRange
+	(*Run)(nil),                       // 3: minikv.meta.v1.Run
+	(*Cipher)(nil),                    // 4: minikv.meta.v1.Cipher
+	(*Slice)(nil),                     // 5: minikv.meta.v1.Slice
+	(*Seal)(nil),                      // 6: minikv.meta.v1.Seal
+	(*Pair)(nil),                      // 7: minikv.meta.v1.Pair
+	(*Checksum)(nil),                  // 8: minikv.meta.v1.Checksum
+	(*Attributes)(nil),                // 9: minikv.meta.v1.Attributes
+	(*Acl)(nil),                       // 10: minikv.meta.v1.Acl
+	(*Grant)(nil),                     // 11: minikv.meta.v1.Grant
+	(*Lock)(nil),                      // 12: minikv.meta.v1.Lock
+	(*LockDefault)(nil),               // 13: minikv.meta.v1.LockDefault
+	(*BucketRow)(nil),                 // 14: minikv.meta.v1.BucketRow
+	(*ConfigRow)(nil),                 // 15: minikv.meta.v1.ConfigRow
+	(*ObjectRow)(nil),                 // 16: minikv.meta.v1.ObjectRow
+	(*DueRow)(nil),                    // 17: minikv.meta.v1.DueRow
+	(*WalkRow)(nil),                   // 18: minikv.meta.v1.WalkRow
+	(*Walk)(nil),                      // 19: minikv.meta.v1.Walk
+	(*Expired)(nil),                   // 20: minikv.meta.v1.Expired
+	(*StackRow)(nil),                  // 21: minikv.meta.v1.StackRow
+	(*InlineRow)(nil),                 // 22: minikv.meta.v1.InlineRow
+	(*StagedRow)(nil),                 // 23: minikv.meta.v1.StagedRow
+	(*MovedRow)(nil),                  // 24: minikv.meta.v1.MovedRow
+	(*WorkerRow)(nil),                 // 25: minikv.meta.v1.WorkerRow
+	(*BodyRow)(nil),                   // 26: minikv.meta.v1.BodyRow
+	(*UploadRow)(nil),                 // 27: minikv.meta.v1.UploadRow
+	(*Principal)(nil),                 // 28: minikv.meta.v1.Principal
+	(*PartRow)(nil),                   // 29: minikv.meta.v1.PartRow
+	(*CompletedRow)(nil),              // 30: minikv.meta.v1.CompletedRow
+	(*IdentityRow)(nil),               // 31: minikv.meta.v1.IdentityRow
+	(*PolicyVersion)(nil),             // 32: minikv.meta.v1.PolicyVersion
+	(*AccessKeyRow)(nil),              // 33: minikv.meta.v1.AccessKeyRow
+	(*ChangedRow)(nil),                // 34: minikv.meta.v1.ChangedRow
+	(*UsageRow)(nil),                  // 35: minikv.meta.v1.UsageRow
+	(*RingRow)(nil),                   // 36: minikv.meta.v1.RingRow
+	(*RingSlot)(nil),                  // 37: minikv.meta.v1.RingSlot
+	(*DataKeyRow)(nil),                // 38: minikv.meta.v1.DataKeyRow
+	(*RunRow)(nil),                    // 39: minikv.meta.v1.RunRow
+	(*QueueRow)(nil),                  // 40: minikv.meta.v1.QueueRow
+	(*ShardRow)(nil),                  // 41: minikv.meta.v1.ShardRow
+	(*MissingRow)(nil),                // 42: minikv.meta.v1.MissingRow
+	(*PoolRow)(nil),                   // 43: minikv.meta.v1.PoolRow
+	(*VolumeRow)(nil),                 // 44: minikv.meta.v1.VolumeRow
+	(*RebalanceRow)(nil),              // 45: minikv.meta.v1.RebalanceRow
+	(*MissingCountRow)(nil),           // 46: minikv.meta.v1.MissingCountRow
+	(*ClusterRow)(nil),                // 47: minikv.meta.v1.ClusterRow
+	(*SessionRow)(nil),                // 48: minikv.meta.v1.SessionRow
+	(*Entry)(nil),                     // 49: minikv.meta.v1.Entry
+	(*Command)(nil),                   // 50: minikv.meta.v1.Command
+	(*CallerRef)(nil),                 // 51: minikv.meta.v1.CallerRef
+	(*ChangeIdentity)(nil),            // 52: minikv.meta.v1.ChangeIdentity
+	(*Reseal)(nil),                    // 53: minikv.meta.v1.Reseal
+	(*ResealedDataKey)(nil),           // 54: minikv.meta.v1.ResealedDataKey
+	(*PutDataKey)(nil),                // 55: minikv.meta.v1.PutDataKey
+	(*Resealed)(nil),                  // 56: minikv.meta.v1.Resealed
+	(*SetRing)(nil),                   // 57: minikv.meta.v1.SetRing
+	(*CountUsage)(nil),                // 58: minikv.meta.v1.CountUsage
+	(*SetQuota)(nil),                  // 59: minikv.meta.v1.SetQuota
+	(*SetVersioning)(nil),             // 60: minikv.meta.v1.SetVersioning
+	(*Expire)(nil),                    // 61: minikv.meta.v1.Expire
+	(*ExpireItem)(nil),                // 62: minikv.meta.v1.ExpireItem
+	(*ExpireDue)(nil),                 // 63: minikv.meta.v1.ExpireDue
+	(*SetBucketLock)(nil),             // 64: minikv.meta.v1.SetBucketLock
+	(*SetLock)(nil),                   // 65: minikv.meta.v1.SetLock
+	(*DropUnnamed)(nil),               // 66: minikv.meta.v1.DropUnnamed
+	(*BucketRef)(nil),                 // 67: minikv.meta.v1.BucketRef
+	(*Written)(nil),                   // 68: minikv.meta.v1.Written
+	(*ShardWrite)(nil),                // 69: minikv.meta.v1.ShardWrite
+	(*Confirmation)(nil),              // 70: minikv.meta.v1.Confirmation
+	(*Conditions)(nil),                // 71: minikv.meta.v1.Conditions
+	(*OpenSession)(nil),               // 72: minikv.meta.v1.OpenSession
+	(*RenewSession)(nil),              // 73: minikv.meta.v1.RenewSession
+	(*CreateCluster)(nil),             // 74: minikv.meta.v1.CreateCluster
+	(*TickEpoch)(nil),                 // 75: minikv.meta.v1.TickEpoch
+	(*AcceptClock)(nil),               // 76: minikv.meta.v1.AcceptClock
+	(*CreateBucket)(nil),              // 77: minikv.meta.v1.CreateBucket
+	(*Document)(nil),                  // 78: minikv.meta.v1.Document
+	(*SetBucketConfig)(nil),           // 79: minikv.meta.v1.SetBucketConfig
+	(*DeleteBucket)(nil),              // 80: minikv.meta.v1.DeleteBucket
+	(*NewObject)(nil),                 // 81: minikv.meta.v1.NewObject
+	(*PutObject)(nil),                 // 82: minikv.meta.v1.PutObject
+	(*Brought)(nil),                   // 83: minikv.meta.v1.Brought
+	(*DeleteObjects)(nil),             // 84: minikv.meta.v1.DeleteObjects
+	(*DeleteKey)(nil),                 // 85: minikv.meta.v1.DeleteKey
+	(*Source)(nil),                    // 86: minikv.meta.v1.Source
+	(*CopyObject)(nil),                // 87: minikv.meta.v1.CopyObject
+	(*Move)(nil),                      // 88: minikv.meta.v1.Move
+	(*RenameObject)(nil),              // 89: minikv.meta.v1.RenameObject
+	(*PutTags)(nil),                   // 90: minikv.meta.v1.PutTags
+	(*PutAcl)(nil),                    // 91: minikv.meta.v1.PutAcl
+	(*CreateUpload)(nil),              // 92: minikv.meta.v1.CreateUpload
+	(*UploadRef)(nil),                 // 93: minikv.meta.v1.UploadRef
+	(*PutPart)(nil),                   // 94: minikv.meta.v1.PutPart
+	(*CopyPart)(nil),                  // 95: minikv.meta.v1.CopyPart
+	(*CompletePart)(nil),              // 96: minikv.meta.v1.CompletePart
+	(*CompleteUpload)(nil),            // 97: minikv.meta.v1.CompleteUpload
+	(*AbortUpload)(nil),               // 98: minikv.meta.v1.AbortUpload
+	(*Batch)(nil),                     // 99: minikv.meta.v1.Batch
+	(*BatchOp)(nil),                   // 100: minikv.meta.v1.BatchOp
+	(*BatchPut)(nil),                  // 101: minikv.meta.v1.BatchPut
+	(*ReleaseParts)(nil),              // 102: minikv.meta.v1.ReleaseParts
+	(*CollectRuns)(nil),               // 103: minikv.meta.v1.CollectRuns
+	(*ClearMissing)(nil),              // 104: minikv.meta.v1.ClearMissing
+	(*ReportMissing)(nil),             // 105: minikv.meta.v1.ReportMissing
+	(*PruneCompleted)(nil),            // 106: minikv.meta.v1.PruneCompleted
+	(*RegisterVolume)(nil),            // 107: minikv.meta.v1.RegisterVolume
+	(*SetVolumeState)(nil),            // 108: minikv.meta.v1.SetVolumeState
+	(*JoinShard)(nil),                 // 109: minikv.meta.v1.JoinShard
+	(*FlipShard)(nil),                 // 110: minikv.meta.v1.FlipShard
+	(*CancelJoin)(nil),                // 111: minikv.meta.v1.CancelJoin
+	(*ReleaseShard)(nil),              // 112: minikv.meta.v1.ReleaseShard
+	(*SetLoadSteps)(nil),              // 113: minikv.meta.v1.SetLoadSteps
+	(*SetRebalance)(nil),              // 114: minikv.meta.v1.SetRebalance
+	(*SetReplication)(nil),            // 115: minikv.meta.v1.SetReplication
+	(*SetVolumeWeight)(nil),           // 116: minikv.meta.v1.SetVolumeWeight
+	(*RaiseLevel)(nil),                // 117: minikv.meta.v1.RaiseLevel
+	(*ClaimWorker)(nil),               // 118: minikv.meta.v1.ClaimWorker
+	(*AdvanceWorker)(nil),             // 119: minikv.meta.v1.AdvanceWorker
+	(*MoveStaged)(nil),                // 120: minikv.meta.v1.MoveStaged
+	(*MoveItem)(nil),                  // 121: minikv.meta.v1.MoveItem
+	(*Result)(nil),                    // 122: minikv.meta.v1.Result
+	(*MoveResult)(nil),                // 123: minikv.meta.v1.MoveResult
+	(*PutResult)(nil),                 // 124: minikv.meta.v1.PutResult
+	(*DeleteResult)(nil),              // 125: minikv.meta.v1.DeleteResult
+	(*DeleteResults)(nil),             // 126: minikv.meta.v1.DeleteResults
+	(*BatchOpResult)(nil),             // 127: minikv.meta.v1.BatchOpResult
+	(*BatchResult)(nil),               // 128: minikv.meta.v1.BatchResult
+	(*ReleaseResult)(nil),             // 129: minikv.meta.v1.ReleaseResult
+	(*Query)(nil),                     // 130: minikv.meta.v1.Query
+	(*Asker)(nil),                     // 131: minikv.meta.v1.Asker
+	(*Answer)(nil),                    // 132: minikv.meta.v1.Answer
+	(*GetBucketQuery)(nil),            // 133: minikv.meta.v1.GetBucketQuery
+	(*GetConfigQuery)(nil),            // 134: minikv.meta.v1.GetConfigQuery
+	(*GetConfigAnswer)(nil),           // 135: minikv.meta.v1.GetConfigAnswer
+	(*CallerQuery)(nil),               // 136: minikv.meta.v1.CallerQuery
+	(*CallerAnswer)(nil),              // 137: minikv.meta.v1.CallerAnswer
+	(*IdentitiesQuery)(nil),           // 138: minikv.meta.v1.IdentitiesQuery
+	(*IdentitiesAnswer)(nil),          // 139: minikv.meta.v1.IdentitiesAnswer
+	(*UsageQuery)(nil),                // 140: minikv.meta.v1.UsageQuery
+	(*UsageAnswer)(nil),               // 141: minikv.meta.v1.UsageAnswer
+	(*BucketUsage)(nil),               // 142: minikv.meta.v1.BucketUsage
+	(*RingQuery)(nil),                 // 143: minikv.meta.v1.RingQuery
+	(*RingAnswer)(nil),                // 144: minikv.meta.v1.RingAnswer
+	(*DataKeysQuery)(nil),             // 145: minikv.meta.v1.DataKeysQuery
+	(*DataKeysAnswer)(nil),            // 146: minikv.meta.v1.DataKeysAnswer
+	(*ListBucketsQuery)(nil),          // 147: minikv.meta.v1.ListBucketsQuery
+	(*ListBucketsAnswer)(nil),         // 148: minikv.meta.v1.ListBucketsAnswer
+	(*GetObjectQuery)(nil),            // 149: minikv.meta.v1.GetObjectQuery
+	(*GetObjectAnswer)(nil),           // 150: minikv.meta.v1.GetObjectAnswer
+	(*InlineQuery)(nil),               // 151: minikv.meta.v1.InlineQuery
+	(*InlinesQuery)(nil),              // 152: minikv.meta.v1.InlinesQuery
+	(*InlinesAnswer)(nil),             // 153: minikv.meta.v1.InlinesAnswer
+	(*InlineBytes)(nil),               // 154: minikv.meta.v1.InlineBytes
+	(*GetObjectsAnswer)(nil),          // 155: minikv.meta.v1.GetObjectsAnswer
+	(*FoundObject)(nil),               // 156: minikv.meta.v1.FoundObject
+	(*WorkersQuery)(nil),              // 157: minikv.meta.v1.WorkersQuery
+	(*WorkersAnswer)(nil),             // 158: minikv.meta.v1.WorkersAnswer
+	(*StagedQuery)(nil),               // 159: minikv.meta.v1.StagedQuery
+	(*StagedAnswer)(nil),              // 160: minikv.meta.v1.StagedAnswer
+	(*StagedObject)(nil),              // 161: minikv.meta.v1.StagedObject
+	(*ListObjectsQuery)(nil),          // 162: minikv.meta.v1.ListObjectsQuery
+	(*ListObjectsAnswer)(nil),         // 163: minikv.meta.v1.ListObjectsAnswer
+	(*Gone)(nil),                      // 164: minikv.meta.v1.Gone
+	(*ListEntry)(nil),                 // 165: minikv.meta.v1.ListEntry
+	(*ListVersionsQuery)(nil),         // 166: minikv.meta.v1.ListVersionsQuery
+	(*ListVersionsAnswer)(nil),        // 167: minikv.meta.v1.ListVersionsAnswer
+	(*VersionEntry)(nil),              // 168: minikv.meta.v1.VersionEntry
+	(*GetUploadQuery)(nil),            // 169: minikv.meta.v1.GetUploadQuery
+	(*GetUploadAnswer)(nil),           // 170: minikv.meta.v1.GetUploadAnswer
+	(*ListPartsQuery)(nil),            // 171: minikv.meta.v1.ListPartsQuery
+	(*ListPartsAnswer)(nil),           // 172: minikv.meta.v1.ListPartsAnswer
+	(*ListUploadsQuery)(nil),          // 173: minikv.meta.v1.ListUploadsQuery
+	(*ListUploadsAnswer)(nil),         // 174: minikv.meta.v1.ListUploadsAnswer
+	(*UploadEntry)(nil),               // 175: minikv.meta.v1.UploadEntry
+	(*BodyPartsQuery)(nil),            // 176: minikv.meta.v1.BodyPartsQuery
+	(*BodyPartsAnswer)(nil),           // 177: minikv.meta.v1.BodyPartsAnswer
+	(*RunStatesQuery)(nil),            // 178: minikv.meta.v1.RunStatesQuery
+	(*RunState)(nil),                  // 179: minikv.meta.v1.RunState
+	(*RunStatesAnswer)(nil),           // 180: minikv.meta.v1.RunStatesAnswer
+	(*LayoutQuery)(nil),               // 181: minikv.meta.v1.LayoutQuery
+	(*Layout)(nil),                    // 182: minikv.meta.v1.Layout
+	(*QueueQuery)(nil),                // 183: minikv.meta.v1.QueueQuery
+	(*QueueEntry)(nil),                // 184: minikv.meta.v1.QueueEntry
+	(*QueueAnswer)(nil),               // 185: minikv.meta.v1.QueueAnswer
+	(*StatsQuery)(nil),                // 186: minikv.meta.v1.StatsQuery
+	(*StatsAnswer)(nil),               // 187: minikv.meta.v1.StatsAnswer
+	(*MissingQuery)(nil),              // 188: minikv.meta.v1.MissingQuery
+	(*MissingAnswer)(nil),             // 189: minikv.meta.v1.MissingAnswer
+	(*RunsQuery)(nil),                 // 190: minikv.meta.v1.RunsQuery
+	(*RunsAnswer)(nil),                // 191: minikv.meta.v1.RunsAnswer
+	(*MissingCountsQuery)(nil),        // 192: minikv.meta.v1.MissingCountsQuery
+	(*MissingCount)(nil),              // 193: minikv.meta.v1.MissingCount
+	(*MissingCountsAnswer)(nil),       // 194: minikv.meta.v1.MissingCountsAnswer
+	(*AuditQuery)(nil),                // 195: minikv.meta.v1.AuditQuery
+	(*AuditAnswer)(nil),               // 196: minikv.meta.v1.AuditAnswer
+	(*Dangling)(nil),                  // 197: minikv.meta.v1.Dangling
+	(*WholeSum)(nil),                  // 198: minikv.meta.v1.WholeSum
+	(*Moment)(nil),                    // 199: minikv.meta.v1.Moment
+	(*PastRow)(nil),                   // 200: minikv.meta.v1.PastRow
+	(*SharedRow)(nil),                 // 201: minikv.meta.v1.SharedRow
+	(*HistoryRow)(nil),                // 202: minikv.meta.v1.HistoryRow
+	(*SnapshotRow)(nil),               // 203: minikv.meta.v1.SnapshotRow
+	(*RestoreSpec)(nil),               // 204: minikv.meta.v1.RestoreSpec
+	(*RestoreCounts)(nil),             // 205: minikv.meta.v1.RestoreCounts
+	(*RestoreRow)(nil),                // 206: minikv.meta.v1.RestoreRow
+	(*SetSoftDelete)(nil),             // 207: minikv.meta.v1.SetSoftDelete
+	(*TrimHistory)(nil),               // 208: minikv.meta.v1.TrimHistory
+	(*TrimResult)(nil),                // 209: minikv.meta.v1.TrimResult
+	(*PurgeHistory)(nil),              // 210: minikv.meta.v1.PurgeHistory
+	(*SetSnapshot)(nil),               // 211: minikv.meta.v1.SetSnapshot
+	(*StartRestore)(nil),              // 212: minikv.meta.v1.StartRestore
+	(*PutBack)(nil),                   // 213: minikv.meta.v1.PutBack
+	(*PutBackItem)(nil),               // 214: minikv.meta.v1.PutBackItem
+	(*InterruptRestore)(nil),          // 215: minikv.meta.v1.InterruptRestore
+	(*HistoryQuery)(nil),              // 216: minikv.meta.v1.HistoryQuery
+	(*HistoryAnswer)(nil),             // 217: minikv.meta.v1.HistoryAnswer
+	(*BucketHistory)(nil),             // 218: minikv.meta.v1.BucketHistory
+	(*MomentQuery)(nil),               // 219: minikv.meta.v1.MomentQuery
+	(*MomentAnswer)(nil),              // 220: minikv.meta.v1.MomentAnswer
+	(*RestorePlanQuery)(nil),          // 221: minikv.meta.v1.RestorePlanQuery
+	(*RestorePlanAnswer)(nil),         // 222: minikv.meta.v1.RestorePlanAnswer
+	(*Change)(nil),                    // 223: minikv.meta.v1.Change
+	(*RestoresQuery)(nil),             // 224: minikv.meta.v1.RestoresQuery
+	(*RestoresAnswer)(nil),            // 225: minikv.meta.v1.RestoresAnswer
+	(*DiffQuery)(nil),                 // 226: minikv.meta.v1.DiffQuery
+	(*DiffAnswer)(nil),                // 227: minikv.meta.v1.DiffAnswer
+	(*FeedRow)(nil),                   // 228: minikv.meta.v1.FeedRow
+	(*ChangeRow)(nil),                 // 229: minikv.meta.v1.ChangeRow
+	(*Client)(nil),                    // 230: minikv.meta.v1.Client
+	(*WorkerSet)(nil),                 // 231: minikv.meta.v1.WorkerSet
+	(*OpenFeed)(nil),                  // 232: minikv.meta.v1.OpenFeed
+	(*TrimFeed)(nil),                  // 233: minikv.meta.v1.TrimFeed
+	(*UpdateWorker)(nil),              // 234: minikv.meta.v1.UpdateWorker
+	(*ChangesQuery)(nil),              // 235: minikv.meta.v1.ChangesQuery
+	(*ChangesAnswer)(nil),             // 236: minikv.meta.v1.ChangesAnswer
+	(*FeedsQuery)(nil),                // 237: minikv.meta.v1.FeedsQuery
+	(*FeedsAnswer)(nil),               // 238: minikv.meta.v1.FeedsAnswer
+	(*FeedState)(nil),                 // 239: minikv.meta.v1.FeedState
+	(*CreatePool)(nil),                // 240: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 241: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 242: minikv.meta.v1.PoolStats
+	(*descriptorpb.FieldOptions)(nil), // 243: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
-	1,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
-	3,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	2,   // 2: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
-	2,   // 3: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
-	6,   // 4: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
-	10,  // 5: minikv.meta.v1.Acl.grants:type_name -> minikv.meta.v1.Grant
+	2,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
+	4,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
+	3,   // 2: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
+	3,   // 3: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
+	7,   // 4: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
+	11,  // 5: minikv.meta.v1.Acl.grants:type_name -> minikv.meta.v1.Grant
 	0,   // 6: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
-	12,  // 7: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
-	198, // 8: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	6,   // 9: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
-	7,   // 10: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
-	8,   // 11: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 12: minikv.meta.v1.ObjectRow.tags:type_name -> minikv.meta.v1.Pair
-	2,   // 13: minikv.meta.v1.ObjectRow.run:type_name -> minikv.meta.v1.Run
-	9,   // 14: minikv.meta.v1.ObjectRow.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 15: minikv.meta.v1.ObjectRow.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 16: minikv.meta.v1.ObjectRow.seal:type_name -> minikv.meta.v1.Seal
-	2,   // 17: minikv.meta.v1.ObjectRow.sealed:type_name -> minikv.meta.v1.Run
-	18,  // 18: minikv.meta.v1.WalkRow.walk:type_name -> minikv.meta.v1.Walk
-	19,  // 19: minikv.meta.v1.WalkRow.run:type_name -> minikv.meta.v1.Expired
-	19,  // 20: minikv.meta.v1.WalkRow.all:type_name -> minikv.meta.v1.Expired
-	15,  // 21: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
-	3,   // 22: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
-	2,   // 23: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	8,   // 24: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 25: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 26: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 27: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 28: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
-	27,  // 29: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
-	7,   // 30: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
-	4,   // 31: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
-	123, // 32: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
-	6,   // 33: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
-	6,   // 34: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
-	31,  // 35: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
-	6,   // 36: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
-	36,  // 37: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
-	2,   // 38: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	2,   // 39: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	198, // 40: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
-	198, // 41: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
-	49,  // 42: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
-	50,  // 43: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	71,  // 44: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	72,  // 45: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	73,  // 46: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	74,  // 47: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	76,  // 48: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	79,  // 49: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	81,  // 50: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	83,  // 51: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	86,  // 52: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	89,  // 53: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	91,  // 54: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	93,  // 55: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	94,  // 56: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	96,  // 57: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	97,  // 58: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	98,  // 59: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	101, // 60: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	102, // 61: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	103, // 62: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	105, // 63: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	78,  // 64: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	88,  // 65: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	90,  // 66: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
-	51,  // 67: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
-	56,  // 68: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
-	57,  // 69: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
-	58,  // 70: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
-	59,  // 71: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
-	52,  // 72: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
-	60,  // 73: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
-	62,  // 74: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
-	63,  // 75: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
-	64,  // 76: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
-	65,  // 77: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	54,  // 78: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	106, // 79: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	107, // 80: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	108, // 81: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	109, // 82: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	110, // 83: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	111, // 84: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	113, // 85: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	114, // 86: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	115, // 87: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	112, // 88: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	227, // 89: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	228, // 90: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
-	116, // 91: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	104, // 92: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	75,  // 93: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	117, // 94: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	118, // 95: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	119, // 96: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	206, // 97: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	207, // 98: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	209, // 99: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	210, // 100: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	211, // 101: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	212, // 102: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	214, // 103: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	30,  // 104: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	32,  // 105: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	55,  // 106: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	53,  // 107: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	36,  // 108: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	66,  // 109: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	66,  // 110: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 111: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	66,  // 112: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	61,  // 113: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	18,  // 114: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	66,  // 115: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 116: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	66,  // 117: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 118: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	2,   // 119: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	68,  // 120: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	21,  // 121: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	69,  // 122: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	42,  // 123: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	43,  // 124: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	40,  // 125: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	227, // 126: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
-	77,  // 127: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	6,   // 128: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	66,  // 129: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	6,   // 130: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	66,  // 131: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 132: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	8,   // 133: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 134: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 135: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 136: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 137: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	66,  // 138: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 139: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	80,  // 140: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	67,  // 141: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	82,  // 142: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	66,  // 143: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	84,  // 144: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	70,  // 145: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	66,  // 146: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 147: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	85,  // 148: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	66,  // 149: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 150: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	8,   // 151: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 152: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	7,   // 153: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 154: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 155: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 156: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	67,  // 157: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	70,  // 158: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	66,  // 159: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	70,  // 160: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	87,  // 161: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	66,  // 162: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	6,   // 163: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	66,  // 164: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 165: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	9,   // 166: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	66,  // 167: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	8,   // 168: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	6,   // 169: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	9,   // 170: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	11,  // 171: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 172: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	27,  // 173: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	66,  // 174: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	92,  // 175: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	7,   // 176: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	67,  // 177: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	92,  // 178: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	85,  // 179: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	7,   // 180: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	67,  // 181: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	7,   // 182: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	92,  // 183: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	95,  // 184: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	70,  // 185: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	7,   // 186: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	82,  // 187: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	92,  // 188: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	66,  // 189: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	99,  // 190: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	70,  // 191: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	100, // 192: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	87,  // 193: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	80,  // 194: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	67,  // 195: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	41,  // 196: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	41,  // 197: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	118, // 198: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	120, // 199: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	67,  // 200: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	13,  // 201: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	123, // 202: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	125, // 203: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	26,  // 204: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	127, // 205: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	128, // 206: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	33,  // 207: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	35,  // 208: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	34,  // 209: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	46,  // 210: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	43,  // 211: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	40,  // 212: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	44,  // 213: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	42,  // 214: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	24,  // 215: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	122, // 216: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	208, // 217: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	202, // 218: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	205, // 219: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	7,   // 220: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 221: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	5,   // 222: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	124, // 223: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 224: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 225: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	123, // 226: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	126, // 227: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	132, // 228: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	146, // 229: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	148, // 230: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	161, // 231: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	168, // 232: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	170, // 233: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	172, // 234: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	175, // 235: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	177, // 236: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	180, // 237: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	182, // 238: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	185, // 239: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	187, // 240: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	191, // 241: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	189, // 242: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	194, // 243: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	150, // 244: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	133, // 245: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	135, // 246: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	137, // 247: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	142, // 248: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	139, // 249: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	165, // 250: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	144, // 251: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	156, // 252: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	158, // 253: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	151, // 254: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	98,  // 255: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	215, // 256: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	218, // 257: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	220, // 258: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	223, // 259: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	225, // 260: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	130, // 261: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	50,  // 262: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	13,  // 263: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	147, // 264: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	149, // 265: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	162, // 266: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	169, // 267: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	171, // 268: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	173, // 269: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	176, // 270: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	179, // 271: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	181, // 272: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	184, // 273: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	186, // 274: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	188, // 275: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	193, // 276: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	190, // 277: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	195, // 278: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	21,  // 279: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	134, // 280: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	136, // 281: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	138, // 282: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	143, // 283: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	140, // 284: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	166, // 285: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	145, // 286: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	157, // 287: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	159, // 288: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	152, // 289: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	154, // 290: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	216, // 291: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	219, // 292: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	221, // 293: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	224, // 294: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	226, // 295: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	13,  // 296: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	77,  // 297: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	32,  // 298: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	30,  // 299: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 300: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 301: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 302: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	30,  // 303: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	32,  // 304: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	141, // 305: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	34,  // 306: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	13,  // 307: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	34,  // 308: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	35,  // 309: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	32,  // 310: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	37,  // 311: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	13,  // 312: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	13,  // 313: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	15,  // 314: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	28,  // 315: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	21,  // 316: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	153, // 317: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	21,  // 318: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	2,   // 319: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	13,  // 320: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	155, // 321: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	121, // 322: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	15,  // 323: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	21,  // 324: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	24,  // 325: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	160, // 326: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	21,  // 327: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	13,  // 328: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	164, // 329: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	163, // 330: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	21,  // 331: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	13,  // 332: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	167, // 333: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	163, // 334: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	15,  // 335: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	13,  // 336: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	26,  // 337: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	29,  // 338: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	13,  // 339: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	26,  // 340: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 341: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	13,  // 342: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	174, // 343: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	26,  // 344: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	25,  // 345: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	28,  // 346: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	1,   // 347: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	178, // 348: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	46,  // 349: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	42,  // 350: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	40,  // 351: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	43,  // 352: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	44,  // 353: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	40,  // 354: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	39,  // 355: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	183, // 356: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	17,  // 357: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	24,  // 358: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	229, // 359: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	41,  // 360: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	41,  // 361: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	41,  // 362: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	2,   // 363: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	192, // 364: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	196, // 365: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	197, // 366: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	2,   // 367: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	7,   // 368: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	15,  // 369: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	198, // 370: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	13,  // 371: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	198, // 372: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	34,  // 373: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	198, // 374: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	203, // 375: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	204, // 376: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	203, // 377: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	213, // 378: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	217, // 379: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	13,  // 380: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	198, // 381: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	34,  // 382: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	202, // 383: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	13,  // 384: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	198, // 385: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	77,  // 386: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	203, // 387: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	212, // 388: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	204, // 389: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	222, // 390: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	205, // 391: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	222, // 392: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	230, // 393: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	230, // 394: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	395, // [395:395] is the sub-list for method output_type
-	395, // [395:395] is the sub-list for method input_type
-	395, // [395:395] is the sub-list for extension type_name
-	393, // [393:395] is the sub-list for extension extendee
-	0,   // [0:393] is the sub-list for field type_name
+	13,  // 7: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
+	199, // 8: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
+	7,   // 9: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
+	8,   // 10: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 11: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 12: minikv.meta.v1.ObjectRow.tags:type_name -> minikv.meta.v1.Pair
+	3,   // 13: minikv.meta.v1.ObjectRow.run:type_name -> minikv.meta.v1.Run
+	10,  // 14: minikv.meta.v1.ObjectRow.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 15: minikv.meta.v1.ObjectRow.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 16: minikv.meta.v1.ObjectRow.seal:type_name -> minikv.meta.v1.Seal
+	3,   // 17: minikv.meta.v1.ObjectRow.sealed:type_name -> minikv.meta.v1.Run
+	19,  // 18: minikv.meta.v1.WalkRow.walk:type_name -> minikv.meta.v1.Walk
+	20,  // 19: minikv.meta.v1.WalkRow.run:type_name -> minikv.meta.v1.Expired
+	20,  // 20: minikv.meta.v1.WalkRow.all:type_name -> minikv.meta.v1.Expired
+	16,  // 21: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
+	4,   // 22: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
+	3,   // 23: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
+	9,   // 24: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 25: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 26: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 27: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 28: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
+	28,  // 29: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
+	8,   // 30: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
+	5,   // 31: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
+	124, // 32: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
+	7,   // 33: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
+	7,   // 34: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
+	32,  // 35: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
+	7,   // 36: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
+	37,  // 37: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
+	3,   // 38: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
+	3,   // 39: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
+	199, // 40: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
+	199, // 41: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
+	50,  // 42: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
+	51,  // 43: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
+	230, // 44: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	72,  // 45: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	73,  // 46: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	74,  // 47: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	75,  // 48: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	77,  // 49: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	80,  // 50: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	82,  // 51: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	84,  // 52: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	87,  // 53: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	90,  // 54: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	92,  // 55: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	94,  // 56: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	95,  // 57: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	97,  // 58: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	98,  // 59: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	99,  // 60: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	102, // 61: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	103, // 62: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	104, // 63: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	106, // 64: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	79,  // 65: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	89,  // 66: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	91,  // 67: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	52,  // 68: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
+	57,  // 69: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
+	58,  // 70: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
+	59,  // 71: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
+	60,  // 72: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
+	53,  // 73: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
+	61,  // 74: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
+	63,  // 75: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
+	64,  // 76: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
+	65,  // 77: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
+	66,  // 78: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
+	55,  // 79: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	107, // 80: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	108, // 81: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	109, // 82: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	110, // 83: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	111, // 84: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	112, // 85: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	114, // 86: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	115, // 87: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	116, // 88: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	113, // 89: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	240, // 90: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	241, // 91: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	117, // 92: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	105, // 93: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	76,  // 94: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	118, // 95: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	119, // 96: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	120, // 97: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	232, // 98: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	233, // 99: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	234, // 100: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	207, // 101: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	208, // 102: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	210, // 103: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	211, // 104: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	212, // 105: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	213, // 106: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	215, // 107: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	31,  // 108: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 109: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	56,  // 110: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	54,  // 111: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	37,  // 112: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	67,  // 113: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	67,  // 114: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 115: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	67,  // 116: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	62,  // 117: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	19,  // 118: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	67,  // 119: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	13,  // 120: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	67,  // 121: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 122: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	3,   // 123: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	69,  // 124: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	22,  // 125: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	70,  // 126: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	43,  // 127: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	44,  // 128: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	41,  // 129: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	240, // 130: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	78,  // 131: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	7,   // 132: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	67,  // 133: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,   // 134: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	231, // 135: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	67,  // 136: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	8,   // 137: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 138: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 139: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 140: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 141: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 142: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	67,  // 143: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 144: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	81,  // 145: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	68,  // 146: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	83,  // 147: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	67,  // 148: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	85,  // 149: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	71,  // 150: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	67,  // 151: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 152: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	86,  // 153: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	67,  // 154: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 155: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	9,   // 156: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 157: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	8,   // 158: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	10,  // 159: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 160: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 161: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	68,  // 162: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	71,  // 163: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	67,  // 164: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 165: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	88,  // 166: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	67,  // 167: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,   // 168: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	67,  // 169: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	10,  // 170: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	10,  // 171: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	67,  // 172: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 173: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 174: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 175: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 176: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 177: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	28,  // 178: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	67,  // 179: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	93,  // 180: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	8,   // 181: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	68,  // 182: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	93,  // 183: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	86,  // 184: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	8,   // 185: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	68,  // 186: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	8,   // 187: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	93,  // 188: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	96,  // 189: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	71,  // 190: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	8,   // 191: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	83,  // 192: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	93,  // 193: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	67,  // 194: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	100, // 195: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	71,  // 196: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	101, // 197: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	88,  // 198: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	81,  // 199: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	68,  // 200: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	42,  // 201: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	42,  // 202: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	119, // 203: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	121, // 204: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	68,  // 205: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	14,  // 206: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	124, // 207: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	126, // 208: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	27,  // 209: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	128, // 210: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	129, // 211: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	34,  // 212: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	36,  // 213: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	35,  // 214: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	47,  // 215: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	44,  // 216: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	41,  // 217: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	45,  // 218: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	43,  // 219: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	25,  // 220: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	123, // 221: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	209, // 222: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	203, // 223: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	206, // 224: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	8,   // 225: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 226: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	6,   // 227: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	125, // 228: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 229: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	16,  // 230: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	124, // 231: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	127, // 232: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	133, // 233: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	147, // 234: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	149, // 235: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	162, // 236: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	169, // 237: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	171, // 238: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	173, // 239: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	176, // 240: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	178, // 241: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	181, // 242: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	183, // 243: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	186, // 244: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	188, // 245: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	192, // 246: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	190, // 247: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	195, // 248: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	151, // 249: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	134, // 250: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	136, // 251: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	138, // 252: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	143, // 253: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	140, // 254: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	166, // 255: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	145, // 256: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	157, // 257: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	235, // 258: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	237, // 259: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	159, // 260: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	152, // 261: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	99,  // 262: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	216, // 263: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	219, // 264: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	221, // 265: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	224, // 266: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	226, // 267: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	131, // 268: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	51,  // 269: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	14,  // 270: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	148, // 271: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	150, // 272: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	163, // 273: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	170, // 274: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	172, // 275: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	174, // 276: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	177, // 277: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	180, // 278: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	182, // 279: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	185, // 280: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	187, // 281: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	189, // 282: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	194, // 283: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	191, // 284: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	196, // 285: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	22,  // 286: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	135, // 287: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	137, // 288: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	139, // 289: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	144, // 290: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	141, // 291: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	167, // 292: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	146, // 293: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	158, // 294: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	236, // 295: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	238, // 296: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	160, // 297: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	153, // 298: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	155, // 299: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	217, // 300: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	220, // 301: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	222, // 302: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	225, // 303: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	227, // 304: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	14,  // 305: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	78,  // 306: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	33,  // 307: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	31,  // 308: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 309: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 310: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 311: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 312: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 313: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	142, // 314: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	35,  // 315: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	14,  // 316: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	35,  // 317: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	36,  // 318: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	33,  // 319: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	38,  // 320: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	14,  // 321: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	14,  // 322: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	16,  // 323: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	29,  // 324: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	22,  // 325: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	154, // 326: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	22,  // 327: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	3,   // 328: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	14,  // 329: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	156, // 330: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	122, // 331: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	16,  // 332: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	22,  // 333: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	25,  // 334: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	161, // 335: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	22,  // 336: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	14,  // 337: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	165, // 338: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	164, // 339: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	22,  // 340: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	14,  // 341: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	168, // 342: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	164, // 343: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	16,  // 344: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	14,  // 345: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	27,  // 346: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	30,  // 347: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	14,  // 348: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	27,  // 349: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	29,  // 350: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	14,  // 351: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	175, // 352: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	27,  // 353: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	26,  // 354: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	29,  // 355: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	2,   // 356: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	179, // 357: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	47,  // 358: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	43,  // 359: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	41,  // 360: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	44,  // 361: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 362: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	41,  // 363: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	40,  // 364: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	184, // 365: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	18,  // 366: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	25,  // 367: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	25,  // 368: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	242, // 369: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	42,  // 370: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	42,  // 371: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	42,  // 372: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	3,   // 373: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	193, // 374: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	197, // 375: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	198, // 376: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	3,   // 377: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	8,   // 378: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	16,  // 379: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	199, // 380: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	14,  // 381: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	199, // 382: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	35,  // 383: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	199, // 384: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	204, // 385: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	205, // 386: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	204, // 387: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	214, // 388: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	218, // 389: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	14,  // 390: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	199, // 391: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	35,  // 392: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	203, // 393: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	14,  // 394: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	199, // 395: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	78,  // 396: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	204, // 397: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	213, // 398: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	205, // 399: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	223, // 400: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	206, // 401: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	223, // 402: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	14,  // 403: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 404: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	9,   // 405: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	230, // 406: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	67,  // 407: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	228, // 408: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	14,  // 409: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	229, // 410: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	25,  // 411: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	78,  // 412: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	239, // 413: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	228, // 414: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	243, // 415: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	243, // 416: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	417, // [417:417] is the sub-list for method output_type
+	417, // [417:417] is the sub-list for method input_type
+	417, // [417:417] is the sub-list for extension type_name
+	415, // [415:417] is the sub-list for extension extendee
+	0,   // [0:415] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -21142,6 +22658,9 @@ func file_meta_proto_init() {
 		(*Command_ClaimWorker)(nil),
 		(*Command_AdvanceWorker)(nil),
 		(*Command_MoveStaged)(nil),
+		(*Command_OpenFeed)(nil),
+		(*Command_TrimFeed)(nil),
+		(*Command_UpdateWorker)(nil),
 		(*Command_SetSoftDelete)(nil),
 		(*Command_TrimHistory)(nil),
 		(*Command_PurgeHistory)(nil),
@@ -21208,6 +22727,8 @@ func file_meta_proto_init() {
 		(*Query_ListVersions)(nil),
 		(*Query_DataKeys)(nil),
 		(*Query_Workers)(nil),
+		(*Query_Changes)(nil),
+		(*Query_Feeds)(nil),
 		(*Query_Staged)(nil),
 		(*Query_Inlines)(nil),
 		(*Query_GetObjects)(nil),
@@ -21243,6 +22764,8 @@ func file_meta_proto_init() {
 		(*Answer_ListVersions)(nil),
 		(*Answer_DataKeys)(nil),
 		(*Answer_Workers)(nil),
+		(*Answer_Changes)(nil),
+		(*Answer_Feeds)(nil),
 		(*Answer_Staged)(nil),
 		(*Answer_Inlines)(nil),
 		(*Answer_GetObjects)(nil),
@@ -21254,13 +22777,14 @@ func file_meta_proto_init() {
 	}
 	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[205].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[233].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   229,
+			NumEnums:      2,
+			NumMessages:   241,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -28,6 +28,10 @@ func (s *Survey) inCommand(x *Command) {
 	if len(x.By) > 0 {
 		s.needs(12)
 	}
+	if x.Client != nil {
+		s.needs(13)
+		s.inClient(x.Client)
+	}
 	switch o := x.Op.(type) {
 	case *Command_OpenSession:
 		s.inOpenSession(o.OpenSession)
@@ -159,6 +163,15 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_MoveStaged:
 		s.needs(11)
 		s.inMoveStaged(o.MoveStaged)
+	case *Command_OpenFeed:
+		s.needs(13)
+		s.inOpenFeed(o.OpenFeed)
+	case *Command_TrimFeed:
+		s.needs(13)
+		s.inTrimFeed(o.TrimFeed)
+	case *Command_UpdateWorker:
+		s.needs(13)
+		s.inUpdateWorker(o.UpdateWorker)
 	case *Command_SetSoftDelete:
 		s.needs(12)
 		s.inSetSoftDelete(o.SetSoftDelete)
@@ -196,6 +209,25 @@ func (s *Survey) inCallerRef(x *CallerRef) {
 	}
 	if x.Seen != 0 {
 		s.needs(8)
+	}
+}
+
+func (s *Survey) inClient(x *Client) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Address) > 0 {
+		s.needs(13)
+	}
+	if len(x.RequestId) > 0 {
+		s.needs(13)
+	}
+	if len(x.UserAgent) > 0 {
+		s.needs(13)
+	}
+	if x.Form {
+		s.needs(13)
 	}
 }
 
@@ -525,6 +557,10 @@ func (s *Survey) inSetBucketConfig(x *SetBucketConfig) {
 	}
 	if x.Origin {
 		s.needs(9)
+	}
+	if x.Workers != nil {
+		s.needs(13)
+		s.inWorkerSet(x.Workers)
 	}
 }
 
@@ -1009,6 +1045,67 @@ func (s *Survey) inMoveStaged(x *MoveStaged) {
 	}
 }
 
+func (s *Survey) inOpenFeed(x *OpenFeed) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Bucket != nil {
+		s.needs(13)
+		s.inBucketRef(x.Bucket)
+	}
+}
+
+func (s *Survey) inTrimFeed(x *TrimFeed) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.BucketId) > 0 {
+		s.needs(13)
+	}
+	if x.BeforeMs != 0 {
+		s.needs(13)
+	}
+	if x.UnsentBeforeMs != 0 {
+		s.needs(13)
+	}
+	if x.WatchedBeforeMs != 0 {
+		s.needs(13)
+	}
+	if x.Bytes != 0 {
+		s.needs(13)
+	}
+	if x.Unsent {
+		s.needs(13)
+	}
+}
+
+func (s *Survey) inUpdateWorker(x *UpdateWorker) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.BucketId) > 0 {
+		s.needs(13)
+	}
+	if len(x.Name) > 0 {
+		s.needs(13)
+	}
+	if x.Skip != 0 {
+		s.needs(13)
+	}
+	if x.SkipAll {
+		s.needs(13)
+	}
+	if x.Acknowledge {
+		s.needs(13)
+	}
+	if x.Resume {
+		s.needs(13)
+	}
+}
+
 func (s *Survey) inSetSoftDelete(x *SetSoftDelete) {
 	if x == nil {
 		return
@@ -1438,6 +1535,19 @@ func (s *Survey) inMissingRow(x *MissingRow) {
 		return
 	}
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+}
+
+func (s *Survey) inWorkerSet(x *WorkerSet) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Kind) > 0 {
+		s.needs(13)
+	}
+	if len(x.Names) > 0 {
+		s.needs(13)
+	}
 }
 
 func (s *Survey) inMove(x *Move) {

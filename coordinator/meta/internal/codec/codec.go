@@ -145,6 +145,8 @@ func Append(dst []byte, m proto.Message) ([]byte, error) {
 		e.encodeQueueRow(x)
 	case *metapb.StagedRow:
 		e.encodeStagedRow(x)
+	case *metapb.ChangeRow:
+		e.encodeChangeRow(x)
 	case *metapb.Result:
 		e.encodeResult(x)
 	case *metapb.BatchOpResult:

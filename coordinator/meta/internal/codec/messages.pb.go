@@ -565,6 +565,9 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 			x.Caller = decodeOther(d, r.bytes(), new(metapb.CallerRef))
 		case 74:
 			x.By = r.string()
+		case 1602:
+			d.expect(x.Client == nil)
+			x.Client = d.decodeClient(r.bytes())
 		case 162:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_OpenSession{OpenSession: decodeOther(d, r.bytes(), new(metapb.OpenSession))}
@@ -726,6 +729,15 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 978:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_MoveStaged{MoveStaged: decodeOther(d, r.bytes(), new(metapb.MoveStaged))}
+		case 1610:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_OpenFeed{OpenFeed: decodeOther(d, r.bytes(), new(metapb.OpenFeed))}
+		case 1618:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_TrimFeed{TrimFeed: decodeOther(d, r.bytes(), new(metapb.TrimFeed))}
+		case 1626:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_UpdateWorker{UpdateWorker: decodeOther(d, r.bytes(), new(metapb.UpdateWorker))}
 		case 1202:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_SetSoftDelete{SetSoftDelete: decodeOther(d, r.bytes(), new(metapb.SetSoftDelete))}
@@ -1126,6 +1138,153 @@ func (e *encoder) encodeBatchResult(x *metapb.BatchResult) {
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }
 
+func (e *encoder) encodeChangeRow(x *metapb.ChangeRow) {
+	if x == nil {
+		e.failed = true
+		return
+	}
+	if x.Number != 0 {
+		e.varint(8)
+		e.varint(uint64(x.Number))
+	}
+	if len(x.Stamp) > 0 {
+		e.varint(18)
+		e.bytes(x.Stamp)
+	}
+	if x.TimeMs != 0 {
+		e.varint(24)
+		e.varint(uint64(x.TimeMs))
+	}
+	if x.Kind != 0 {
+		e.varint(32)
+		e.varint(uint64(x.Kind))
+	}
+	if len(x.Key) > 0 {
+		e.varint(42)
+		e.string(x.Key)
+	}
+	if len(x.OtherKey) > 0 {
+		e.varint(50)
+		e.string(x.OtherKey)
+	}
+	if x.Latest {
+		e.varint(56)
+		e.bool(x.Latest)
+	}
+	if x.Versioned {
+		e.varint(64)
+		e.bool(x.Versioned)
+	}
+	if len(x.Version) > 0 {
+		e.varint(74)
+		e.bytes(x.Version)
+	}
+	if x.NullVersion {
+		e.varint(80)
+		e.bool(x.NullVersion)
+	}
+	if x.DeleteMarker {
+		e.varint(88)
+		e.bool(x.DeleteMarker)
+	}
+	if x.Size != 0 {
+		e.varint(96)
+		e.varint(uint64(x.Size))
+	}
+	if len(x.Etag) > 0 {
+		e.varint(106)
+		e.bytes(x.Etag)
+	}
+	if x.EtagParts != 0 {
+		e.varint(112)
+		e.varint(uint64(x.EtagParts))
+	}
+	if x.Attributes != nil {
+		e.varint(122)
+		start := e.begin()
+		e.encodeAttributes(x.Attributes)
+		e.end(start)
+	}
+	if x.SealKind != 0 {
+		e.varint(128)
+		e.varint(uint64(x.SealKind))
+	}
+	if len(x.Owner) > 0 {
+		e.varint(138)
+		e.string(x.Owner)
+	}
+	if len(x.By) > 0 {
+		e.varint(146)
+		e.string(x.By)
+	}
+	if x.Client != nil {
+		e.varint(154)
+		start := e.begin()
+		e.encodeClient(x.Client)
+		e.end(start)
+	}
+	if x.Lifecycle {
+		e.varint(160)
+		e.bool(x.Lifecycle)
+	}
+	if x.Origin {
+		e.varint(168)
+		e.bool(x.Origin)
+	}
+	if x.Replica {
+		e.varint(176)
+		e.bool(x.Replica)
+	}
+	if x.Offset != 0 {
+		e.varint(184)
+		e.varint(uint64(x.Offset))
+	}
+	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
+}
+
+func (d *Decoder) decodeClient(b []byte) *metapb.Client {
+	x := d.ofClient.next()
+	for r := (reader{d, b}); len(r.rest) > 0 && !d.failed; {
+		switch r.varint() {
+		case 10:
+			x.Address = r.string()
+		case 18:
+			x.RequestId = r.string()
+		case 26:
+			x.UserAgent = r.string()
+		case 32:
+			x.Form = r.varint() != 0
+		default:
+			d.failed = true
+		}
+	}
+	return x
+}
+
+func (e *encoder) encodeClient(x *metapb.Client) {
+	if x == nil {
+		e.failed = true
+		return
+	}
+	if len(x.Address) > 0 {
+		e.varint(10)
+		e.string(x.Address)
+	}
+	if len(x.RequestId) > 0 {
+		e.varint(18)
+		e.string(x.RequestId)
+	}
+	if len(x.UserAgent) > 0 {
+		e.varint(26)
+		e.string(x.UserAgent)
+	}
+	if x.Form {
+		e.varint(32)
+		e.bool(x.Form)
+	}
+	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
+}
+
 // slabs hold the messages that a Decoder has allocated ahead.
 type slabs struct {
 	ofCounterRange      slab[metapb.CounterRange]
@@ -1147,4 +1306,5 @@ type slabs struct {
 	ofBatchOp           slab[metapb.BatchOp]
 	ofBatchOp_Put       slab[metapb.BatchOp_Put]
 	ofBatchPut          slab[metapb.BatchPut]
+	ofClient            slab[metapb.Client]
 }

@@ -1,0 +1,34 @@
+package ops
+
+// Operations on the workers of buckets, which deliver changes to notification and replication
+// targets.
+var (
+	WorkerList        = newOp[WorkerRequest, WorkersAnswer](Spec{Name: "worker/list", Kind: Ask, Place: Here, Right: RightServerInfo})
+	WorkerSkip        = newOp[WorkerRequest, WorkersAnswer](Spec{Name: "worker/skip", Kind: Do, Place: Here})
+	WorkerAcknowledge = newOp[WorkerRequest, WorkersAnswer](Spec{Name: "worker/acknowledge", Kind: Do, Place: Here})
+)
+
+// WorkerRequest selects workers of buckets.
+type WorkerRequest struct {
+	Bucket string `json:"bucket,omitempty"` // name of the bucket; absent for all buckets; worker/skip requires it
+	Worker string `json:"worker,omitempty"` // name of the worker; absent for all workers; worker/skip requires it
+	All    bool   `json:"all,omitempty"`    // skip all pending changes, not only the oldest; worker/acknowledge without a bucket requires it
+}
+
+// WorkersAnswer lists workers of buckets.
+type WorkersAnswer struct {
+	Workers []BucketWorker `json:"workers"`           // by bucket and name; never null
+	Changes uint64         `json:"changes,omitempty"` // changes that the operation skipped, or whose loss it acknowledged
+}
+
+// BucketWorker delivers the changes of one bucket to one target.
+type BucketWorker struct {
+	Bucket     string  `json:"bucket"`          // name of the bucket
+	Worker     string  `json:"worker"`          // the kind of the worker, a slash, and its target
+	Node       string  `json:"node"`            // gateway that runs it; empty if none does
+	LagChanges uint64  `json:"lag_changes"`     // changes from the oldest undelivered one to the newest
+	LagSeconds float64 `json:"lag_seconds"`     // age of the oldest undelivered change; 0 if there is none
+	Error      string  `json:"error,omitempty"` // why deliveries fail; absent if they do not
+	Lost       uint64  `json:"lost"`            // changes that were dropped before delivery, until that is acknowledged
+	Skipped    uint64  `json:"skipped"`         // changes that an operator has skipped
+}
