@@ -188,7 +188,7 @@ func decide(page []object.BlobInfo, bases []object.RunBase, states []object.RunS
 		if !found {
 			continue
 		}
-		switch life := states[i].Blob(b.ID.Counter()); {
+		switch life := states[i].Of(b.ID); {
 		case life == object.RunAlive && b.State != object.BlobCommitted:
 			commit = append(commit, b.ID)
 		case life == object.RunNone && b.Epochs.Cluster < horizon:

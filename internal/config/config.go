@@ -124,6 +124,7 @@ type Config struct {
 	BlobSize        int64
 	InlineMax       int
 	InlineAuto      bool   // inline.max is auto; InlineMax is then 0
+	Compression     string // off, on or encrypted
 	StagingMode     string // auto, on or off
 	StagingMax      int
 	StagingBacklog  int64

@@ -12,6 +12,8 @@ import (
 //	byte 0       1            13        16
 //	     | pool |     run     | counter |
 //	     | 8 b  | 96 bits     | 24 b BE |
+//
+// In a coded pool, the upper four bits of the counter are the piece's slot; see piece.go.
 type BlobID [16]byte
 
 // BlobIDLen is the length of a BlobID in bytes.
@@ -43,29 +45,33 @@ func (b RunBase) Blob(counter uint32) BlobID {
 
 func (b RunBase) String() string { return hex.EncodeToString(b[:]) }
 
-// Run is the base id of the run that the blob belongs to.
+// Run is the base id of the run that the blob belongs to. Its pool is always 0.
 func (id BlobID) Run() RunBase {
 	b := RunBase(id)
-	b[13], b[14], b[15] = 0, 0, 0
+	b[0], b[13], b[14], b[15] = 0, 0, 0, 0
 	return b
 }
 
 // Pool is the pool whose shard table places the blob.
 func (id BlobID) Pool() uint8 { return id[0] }
 
-// Counter is the blob's number within its run.
+// Counter is the blob's number within its run. All pieces of a stripe have the same one.
 func (id BlobID) Counter() uint32 {
+	id = id.Sibling(0)
 	return uint32(id[13])<<16 | uint32(id[14])<<8 | uint32(id[15])
 }
 
 // Hash spreads ids evenly; the shard of a blob is Hash mod the pool's number of shards. The
-// function is part of the format.
+// function is part of the format. All pieces of a stripe have the same hash.
 func (id BlobID) Hash() uint64 {
 	return HashWords(binary.BigEndian.Uint64(id[0:8]), binary.BigEndian.Uint64(id[8:16]))
 }
 
 // HashWords is Hash of the id whose bytes are first and then second, each big-endian.
 func HashWords(first, second uint64) uint64 {
+	if first>>56 != 0 {
+		second &^= 0xf << 20 // the slot
+	}
 	h := first*0x9E3779B97F4A7C15 ^ second
 	h ^= h >> 32
 	h *= 0xD6E8FEB86659FD93
@@ -75,8 +81,14 @@ func HashWords(first, second uint64) uint64 {
 	return h
 }
 
-// Shard is the shard, below shards, that the blob belongs to.
-func (id BlobID) Shard(shards uint32) uint32 { return uint32(id.Hash() % uint64(shards)) }
+// Shard is the number of the shard that the blob belongs to. shards is the number of shards of pool
+// 0, and the result is below it for a replicated blob. For a piece, see Code.Shard.
+func (id BlobID) Shard(shards uint32) uint32 {
+	if id.Coded() {
+		return id.Code().Shard(id.Group(), id.Slot())
+	}
+	return uint32(id.Hash() % uint64(shards))
+}
 
 func (id BlobID) String() string { return hex.EncodeToString(id[:]) }
 

@@ -3,10 +3,13 @@ package object
 // CounterRange is the counters First up to First+Count-1 of a run's blobs.
 type CounterRange struct {
 	First, Count uint32
+	Pool         uint8 // 0: the blobs are replicated; else they are stripes with this Code
 }
 
-// Contains says whether the counter is in the range.
-func (r CounterRange) Contains(counter uint32) bool { return counter-r.First < r.Count }
+// Contains reports whether a blob or piece of the range's run is in the range.
+func (r CounterRange) Contains(id BlobID) bool {
+	return id.Pool() == r.Pool && id.Counter()-r.First < r.Count
+}
 
 // RunLife is what the leader says of a run.
 type RunLife uint8
@@ -35,11 +38,11 @@ type RunState struct {
 	Ranges []CounterRange // the blobs that belong to it; others were given up by their writer
 }
 
-// Blob is the life of the run's blob with that counter: that of the run, or none if the blob
-// does not belong to it.
-func (s RunState) Blob(counter uint32) RunLife {
+// Of is the life of a blob or piece with the run's base: that of the run, or none if the run does
+// not name it.
+func (s RunState) Of(id BlobID) RunLife {
 	for _, r := range s.Ranges {
-		if r.Contains(counter) {
+		if r.Contains(id) {
 			return s.Life
 		}
 	}

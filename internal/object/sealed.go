@@ -32,13 +32,14 @@ func SealableLen(n uint64) uint64 {
 }
 
 // StoredRun is how long the blobs of a run are, but the last, and all of them together, as volumes
-// have them.
+// have them: after compression and encryption, and before erasure coding.
 func StoredRun(r *metapb.Run) (blob uint32, length uint64) {
-	size := uint64(r.GetBlobSize())
+	blob, length = StreamOf(r)
+	size := uint64(blob)
 	if r.GetCipher() == nil || size == 0 {
-		return r.GetBlobSize(), r.GetLength()
+		return blob, length
 	}
-	return uint32(SealedLen(size)), r.Length/size*SealedLen(size) + SealedLen(r.Length%size)
+	return uint32(SealedLen(size)), length/size*SealedLen(size) + SealedLen(length%size)
 }
 
 // RunOf is the run that is the whole body of an object, sealed or not; nil: it has none.

@@ -56,6 +56,22 @@ var (
 		"Blob reads and writes that failed on a replica.")
 )
 
+// Erasure coding and compression in the gateway.
+var (
+	storageMetrics = newGroup("Erasure-coded and compressed objects",
+		"Exported by gateways. `minikv storage set` selects the code and compression.")
+
+	GatewayStripesWritten = storageMetrics.add(Counter, "minikv_gateway_stripes_written_total",
+		"Blobs written as complete erasure-coded stripes.")
+	GatewayStripeFallbacks = storageMetrics.add(Counter, "minikv_gateway_stripe_fallbacks_total",
+		"Blobs written as replicas instead of stripes because volumes were unavailable or slow.")
+	GatewayDegradedReads = storageMetrics.add(Counter, "minikv_gateway_degraded_reads_total",
+		"Reads of a piece that were served by reconstructing it from the other pieces of its stripe.")
+	GatewayCompressionBytes = storageMetrics.add(Counter, "minikv_gateway_compression_bytes_total",
+		"Bytes of uploads with compression enabled: before (in) and after compression (out), and of "+
+			"uploads that were stored unchanged because they did not compress (skipped).", "stage")
+)
+
 // Audit log and access logs.
 var (
 	logsMetrics = newGroup("Audit log and access logs",

@@ -241,7 +241,10 @@ type Run struct {
 	Length   uint64                 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
 	Ranges   []*CounterRange        `protobuf:"bytes,4,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	// Of sealed bytes. blob_size, length and all offsets count the bytes before they were sealed.
-	Cipher        *Cipher `protobuf:"bytes,5,opt,name=cipher,proto3" json:"cipher,omitempty"`
+	Cipher *Cipher `protobuf:"bytes,5,opt,name=cipher,proto3" json:"cipher,omitempty"`
+	// Of a compressed run. length and all offsets count the bytes before compression, and blob_size is
+	// 0, so that programs without compression refuse to read the run.
+	Frames        *Frames `protobuf:"bytes,6,opt,name=frames,proto3" json:"frames,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -307,6 +310,13 @@ func (x *Run) GetRanges() []*CounterRange {
 func (x *Run) GetCipher() *Cipher {
 	if x != nil {
 		return x.Cipher
+	}
+	return nil
+}
+
+func (x *Run) GetFrames() *Frames {
+	if x != nil {
+		return x.Frames
 	}
 	return nil
 }
@@ -994,8 +1004,9 @@ type BucketRow struct {
 	Snapshots uint32  `protobuf:"varint,41,opt,name=snapshots,proto3" json:"snapshots,omitempty"`            // how many it has
 	Feed      bool    `protobuf:"varint,200,opt,name=feed,proto3" json:"feed,omitempty"`                     // its changes are recorded: it has a FeedRow
 	// Only in answers about an alias: its name, and the moment that it shows.
-	Alias         string  `protobuf:"bytes,42,opt,name=alias,proto3" json:"alias,omitempty"`
-	At            *Moment `protobuf:"bytes,43,opt,name=at,proto3" json:"at,omitempty"`
+	Alias         string         `protobuf:"bytes,42,opt,name=alias,proto3" json:"alias,omitempty"`
+	At            *Moment        `protobuf:"bytes,43,opt,name=at,proto3" json:"at,omitempty"`
+	Storage       []*StorageRule `protobuf:"bytes,310,rep,name=storage,proto3" json:"storage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1173,6 +1184,13 @@ func (x *BucketRow) GetAlias() string {
 func (x *BucketRow) GetAt() *Moment {
 	if x != nil {
 		return x.At
+	}
+	return nil
+}
+
+func (x *BucketRow) GetStorage() []*StorageRule {
+	if x != nil {
+		return x.Storage
 	}
 	return nil
 }
@@ -4100,13 +4118,14 @@ type ClusterRow struct {
 	// (meta/lock.go). 0: none is known.
 	SureMs int64 `protobuf:"varint,13,opt,name=sure_ms,json=sureMs,proto3" json:"sure_ms,omitempty"`
 	// Since a restore, until the operator ends it: no volume drops bytes that no row names.
-	Keep          bool    `protobuf:"varint,14,opt,name=keep,proto3" json:"keep,omitempty"`
-	AcceptedMs    int64   `protobuf:"varint,20,opt,name=accepted_ms,json=acceptedMs,proto3" json:"accepted_ms,omitempty"`       // the time of the last AcceptClock; 0: there was none
-	CreatedLevel  uint32  `protobuf:"varint,21,opt,name=created_level,json=createdLevel,proto3" json:"created_level,omitempty"` // the level at which the store was created, if that was 11 or higher
-	KeepS         uint32  `protobuf:"varint,30,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"`                      // the default soft delete period; 0: off
-	KeepSince     *Moment `protobuf:"bytes,31,opt,name=keep_since,json=keepSince,proto3" json:"keep_since,omitempty"`           // when the default was last turned on
-	HistoryFloor  *Moment `protobuf:"bytes,32,opt,name=history_floor,json=historyFloor,proto3" json:"history_floor,omitempty"`  // no bucket has a history before it
-	DefaultPool   uint32  `protobuf:"varint,280,opt,name=default_pool,json=defaultPool,proto3" json:"default_pool,omitempty"`   // for large blobs of buckets that name no pool; 0: replicas
+	Keep          bool           `protobuf:"varint,14,opt,name=keep,proto3" json:"keep,omitempty"`
+	AcceptedMs    int64          `protobuf:"varint,20,opt,name=accepted_ms,json=acceptedMs,proto3" json:"accepted_ms,omitempty"`       // the time of the last AcceptClock; 0: there was none
+	Storage       []*StorageRule `protobuf:"bytes,310,rep,name=storage,proto3" json:"storage,omitempty"`                               // the store's; its default pool is not among them
+	CreatedLevel  uint32         `protobuf:"varint,21,opt,name=created_level,json=createdLevel,proto3" json:"created_level,omitempty"` // the level at which the store was created, if that was 11 or higher
+	KeepS         uint32         `protobuf:"varint,30,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"`                      // the default soft delete period; 0: off
+	KeepSince     *Moment        `protobuf:"bytes,31,opt,name=keep_since,json=keepSince,proto3" json:"keep_since,omitempty"`           // when the default was last turned on
+	HistoryFloor  *Moment        `protobuf:"bytes,32,opt,name=history_floor,json=historyFloor,proto3" json:"history_floor,omitempty"`  // no bucket has a history before it
+	DefaultPool   uint32         `protobuf:"varint,280,opt,name=default_pool,json=defaultPool,proto3" json:"default_pool,omitempty"`   // for large blobs of buckets that name no pool; 0: replicas
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4244,6 +4263,13 @@ func (x *ClusterRow) GetAcceptedMs() int64 {
 		return x.AcceptedMs
 	}
 	return 0
+}
+
+func (x *ClusterRow) GetStorage() []*StorageRule {
+	if x != nil {
+		return x.Storage
+	}
+	return nil
 }
 
 func (x *ClusterRow) GetCreatedLevel() uint32 {
@@ -4457,6 +4483,7 @@ type Command struct {
 	//	*Command_DropPool
 	//	*Command_RaiseLevel
 	//	*Command_ReportMissing
+	//	*Command_SetStorage
 	//	*Command_AcceptClock
 	//	*Command_ClaimWorker
 	//	*Command_AdvanceWorker
@@ -5024,6 +5051,15 @@ func (x *Command) GetReportMissing() *ReportMissing {
 	return nil
 }
 
+func (x *Command) GetSetStorage() *SetStorage {
+	if x != nil {
+		if x, ok := x.Op.(*Command_SetStorage); ok {
+			return x.SetStorage
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAcceptClock() *AcceptClock {
 	if x != nil {
 		if x, ok := x.Op.(*Command_AcceptClock); ok {
@@ -5350,6 +5386,10 @@ type Command_ReportMissing struct {
 	ReportMissing *ReportMissing `protobuf:"bytes,80,opt,name=report_missing,json=reportMissing,proto3,oneof"`
 }
 
+type Command_SetStorage struct {
+	SetStorage *SetStorage `protobuf:"bytes,310,opt,name=set_storage,json=setStorage,proto3,oneof"`
+}
+
 type Command_AcceptClock struct {
 	AcceptClock *AcceptClock `protobuf:"bytes,90,opt,name=accept_clock,json=acceptClock,proto3,oneof"`
 }
@@ -5503,6 +5543,8 @@ func (*Command_DropPool) isCommand_Op() {}
 func (*Command_RaiseLevel) isCommand_Op() {}
 
 func (*Command_ReportMissing) isCommand_Op() {}
+
+func (*Command_SetStorage) isCommand_Op() {}
 
 func (*Command_AcceptClock) isCommand_Op() {}
 
@@ -20146,6 +20188,191 @@ func (x *PoolStats) GetBytes() uint64 {
 	return 0
 }
 
+// Frames describes the stream of compressed frames that the blobs of a run hold. Both fields count
+// bytes before encryption.
+type Frames struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Length        uint64                 `protobuf:"varint,1,opt,name=length,proto3" json:"length,omitempty"`
+	BlobSize      uint32                 `protobuf:"varint,2,opt,name=blob_size,json=blobSize,proto3" json:"blob_size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Frames) Reset() {
+	*x = Frames{}
+	mi := &file_meta_proto_msgTypes[241]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Frames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Frames) ProtoMessage() {}
+
+func (x *Frames) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[241]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Frames.ProtoReflect.Descriptor instead.
+func (*Frames) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{241}
+}
+
+func (x *Frames) GetLength() uint64 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
+func (x *Frames) GetBlobSize() uint32 {
+	if x != nil {
+		return x.BlobSize
+	}
+	return 0
+}
+
+// StorageRule says how new objects are stored; see object.StorageOf.
+type StorageRule struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StorageClass  string                 `protobuf:"bytes,1,opt,name=storage_class,json=storageClass,proto3" json:"storage_class,omitempty"` // empty: all classes
+	Pool          *uint32                `protobuf:"varint,2,opt,name=pool,proto3,oneof" json:"pool,omitempty"`                              // 0: replicas
+	Compression   uint32                 `protobuf:"varint,3,opt,name=compression,proto3" json:"compression,omitempty"`                      // 0 unset, 1 off, 2 on, 3 also encrypted objects
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StorageRule) Reset() {
+	*x = StorageRule{}
+	mi := &file_meta_proto_msgTypes[242]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StorageRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StorageRule) ProtoMessage() {}
+
+func (x *StorageRule) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[242]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
+func (*StorageRule) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{242}
+}
+
+func (x *StorageRule) GetStorageClass() string {
+	if x != nil {
+		return x.StorageClass
+	}
+	return ""
+}
+
+func (x *StorageRule) GetPool() uint32 {
+	if x != nil && x.Pool != nil {
+		return *x.Pool
+	}
+	return 0
+}
+
+func (x *StorageRule) GetCompression() uint32 {
+	if x != nil {
+		return x.Compression
+	}
+	return 0
+}
+
+// SetStorage changes the rule for one storage class of a bucket or the store.
+type SetStorage struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"` // empty: the store
+	Rule   *StorageRule           `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
+	// Which fields of the rule are changed. One that is unset in the rule is then removed.
+	SetPool        bool `protobuf:"varint,3,opt,name=set_pool,json=setPool,proto3" json:"set_pool,omitempty"`
+	SetCompression bool `protobuf:"varint,4,opt,name=set_compression,json=setCompression,proto3" json:"set_compression,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *SetStorage) Reset() {
+	*x = SetStorage{}
+	mi := &file_meta_proto_msgTypes[243]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetStorage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetStorage) ProtoMessage() {}
+
+func (x *SetStorage) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[243]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
+func (*SetStorage) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{243}
+}
+
+func (x *SetStorage) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *SetStorage) GetRule() *StorageRule {
+	if x != nil {
+		return x.Rule
+	}
+	return nil
+}
+
+func (x *SetStorage) GetSetPool() bool {
+	if x != nil {
+		return x.SetPool
+	}
+	return false
+}
+
+func (x *SetStorage) GetSetCompression() bool {
+	if x != nil {
+		return x.SetCompression
+	}
+	return false
+}
+
 var file_meta_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
@@ -20187,13 +20414,14 @@ const file_meta_proto_rawDesc = "" +
 	"\fCounterRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
-	"\x04pool\x18\x03 \x01(\rB\x04\x88\xb5\x18\x0eR\x04pool\"\xba\x01\n" +
+	"\x04pool\x18\x03 \x01(\rB\x04\x88\xb5\x18\x0eR\x04pool\"\xf0\x01\n" +
 	"\x03Run\x12\x12\n" +
 	"\x04base\x18\x01 \x01(\fR\x04base\x12\x1b\n" +
 	"\tblob_size\x18\x02 \x01(\rR\bblobSize\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x124\n" +
 	"\x06ranges\x18\x04 \x03(\v2\x1c.minikv.meta.v1.CounterRangeR\x06ranges\x124\n" +
-	"\x06cipher\x18\x05 \x01(\v2\x16.minikv.meta.v1.CipherB\x04\x88\xb5\x18\tR\x06cipher\":\n" +
+	"\x06cipher\x18\x05 \x01(\v2\x16.minikv.meta.v1.CipherB\x04\x88\xb5\x18\tR\x06cipher\x124\n" +
+	"\x06frames\x18\x06 \x01(\v2\x16.minikv.meta.v1.FramesB\x04\x88\xb5\x18\x0eR\x06frames\":\n" +
 	"\x06Cipher\x12\x18\n" +
 	"\x04salt\x18\x01 \x01(\fB\x04\x88\xb5\x18\tR\x04salt\x12\x16\n" +
 	"\x03key\x18\x02 \x01(\fB\x04\x88\xb5\x18\tR\x03key\"\x8b\x01\n" +
@@ -20243,7 +20471,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vLockDefault\x12\x18\n" +
 	"\x04mode\x18\x01 \x01(\rB\x04\x88\xb5\x18\bR\x04mode\x12\x18\n" +
 	"\x04days\x18\x02 \x01(\rB\x04\x88\xb5\x18\bR\x04days\x12\x1a\n" +
-	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xff\x04\n" +
+	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xb7\x05\n" +
 	"\tBucketRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -20270,7 +20498,8 @@ const file_meta_proto_rawDesc = "" +
 	"\tsnapshots\x18) \x01(\rR\tsnapshots\x12\x13\n" +
 	"\x04feed\x18\xc8\x01 \x01(\bR\x04feed\x12\x14\n" +
 	"\x05alias\x18* \x01(\tR\x05alias\x12&\n" +
-	"\x02at\x18+ \x01(\v2\x16.minikv.meta.v1.MomentR\x02atB\t\n" +
+	"\x02at\x18+ \x01(\v2\x16.minikv.meta.v1.MomentR\x02at\x126\n" +
+	"\astorage\x18\xb6\x02 \x03(\v2\x1b.minikv.meta.v1.StorageRuleR\astorageB\t\n" +
 	"\a_keep_s\"o\n" +
 	"\tConfigRow\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1a\n" +
@@ -20561,7 +20790,7 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"started_ms\x18\x04 \x01(\x03R\tstartedMs\"'\n" +
 	"\x0fMissingCountRow\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\x04R\x05count\"\x93\x05\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\"\xcb\x05\n" +
 	"\n" +
 	"ClusterRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1d\n" +
@@ -20582,7 +20811,8 @@ const file_meta_proto_rawDesc = "" +
 	"\asure_ms\x18\r \x01(\x03R\x06sureMs\x12\x12\n" +
 	"\x04keep\x18\x0e \x01(\bR\x04keep\x12\x1f\n" +
 	"\vaccepted_ms\x18\x14 \x01(\x03R\n" +
-	"acceptedMs\x12#\n" +
+	"acceptedMs\x126\n" +
+	"\astorage\x18\xb6\x02 \x03(\v2\x1b.minikv.meta.v1.StorageRuleR\astorage\x12#\n" +
 	"\rcreated_level\x18\x15 \x01(\rR\fcreatedLevel\x12\x15\n" +
 	"\x06keep_s\x18\x1e \x01(\rR\x05keepS\x125\n" +
 	"\n" +
@@ -20596,7 +20826,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xce$\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\x94%\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -20667,7 +20897,9 @@ const file_meta_proto_rawDesc = "" +
 	"\tdrop_pool\x18\x99\x02 \x01(\v2\x18.minikv.meta.v1.DropPoolB\x04\x88\xb5\x18\x0eH\x00R\bdropPool\x12=\n" +
 	"\vraise_level\x18E \x01(\v2\x1a.minikv.meta.v1.RaiseLevelH\x00R\n" +
 	"raiseLevel\x12F\n" +
-	"\x0ereport_missing\x18P \x01(\v2\x1d.minikv.meta.v1.ReportMissingH\x00R\rreportMissing\x12F\n" +
+	"\x0ereport_missing\x18P \x01(\v2\x1d.minikv.meta.v1.ReportMissingH\x00R\rreportMissing\x12D\n" +
+	"\vset_storage\x18\xb6\x02 \x01(\v2\x1a.minikv.meta.v1.SetStorageB\x04\x88\xb5\x18\x0eH\x00R\n" +
+	"setStorage\x12F\n" +
 	"\faccept_clock\x18Z \x01(\v2\x1b.minikv.meta.v1.AcceptClockB\x04\x88\xb5\x18\n" +
 	"H\x00R\vacceptClock\x12F\n" +
 	"\fclaim_worker\x18x \x01(\v2\x1b.minikv.meta.v1.ClaimWorkerB\x04\x88\xb5\x18\vH\x00R\vclaimWorker\x12L\n" +
@@ -21878,7 +22110,21 @@ const file_meta_proto_rawDesc = "" +
 	"\tPoolStats\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\rR\x04pool\x12\x18\n" +
 	"\astripes\x18\x02 \x01(\x04R\astripes\x12\x14\n" +
-	"\x05bytes\x18\x03 \x01(\x04R\x05bytes*9\n" +
+	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\"I\n" +
+	"\x06Frames\x12\x1c\n" +
+	"\x06length\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x0eR\x06length\x12!\n" +
+	"\tblob_size\x18\x02 \x01(\rB\x04\x88\xb5\x18\x0eR\bblobSize\"\x88\x01\n" +
+	"\vStorageRule\x12)\n" +
+	"\rstorage_class\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\fstorageClass\x12\x1d\n" +
+	"\x04pool\x18\x02 \x01(\rB\x04\x88\xb5\x18\x0eH\x00R\x04pool\x88\x01\x01\x12&\n" +
+	"\vcompression\x18\x03 \x01(\rB\x04\x88\xb5\x18\x0eR\vcompressionB\a\n" +
+	"\x05_pool\"\xb1\x01\n" +
+	"\n" +
+	"SetStorage\x12\x1c\n" +
+	"\x06bucket\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\x06bucket\x125\n" +
+	"\x04rule\x18\x02 \x01(\v2\x1b.minikv.meta.v1.StorageRuleB\x04\x88\xb5\x18\x0eR\x04rule\x12\x1f\n" +
+	"\bset_pool\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0eR\asetPool\x12-\n" +
+	"\x0fset_compression\x18\x04 \x01(\bB\x04\x88\xb5\x18\x0eR\x0esetCompression*9\n" +
 	"\n" +
 	"Versioning\x12\x0f\n" +
 	"\vUNVERSIONED\x10\x00\x12\v\n" +
@@ -21924,7 +22170,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 241)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 244)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -22169,431 +22415,439 @@ var file_meta_proto_goTypes = []any{
 	(*CreatePool)(nil),                // 240: minikv.meta.v1.CreatePool
 	(*DropPool)(nil),                  // 241: minikv.meta.v1.DropPool
 	(*PoolStats)(nil),                 // 242: minikv.meta.v1.PoolStats
-	(*descriptorpb.FieldOptions)(nil), // 243: google.protobuf.FieldOptions
+	(*Frames)(nil),                    // 243: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 244: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 245: minikv.meta.v1.SetStorage
+	(*descriptorpb.FieldOptions)(nil), // 246: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	2,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	4,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	3,   // 2: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
-	3,   // 3: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
-	7,   // 4: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
-	11,  // 5: minikv.meta.v1.Acl.grants:type_name -> minikv.meta.v1.Grant
-	0,   // 6: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
-	13,  // 7: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
-	199, // 8: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	7,   // 9: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
-	8,   // 10: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 11: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 12: minikv.meta.v1.ObjectRow.tags:type_name -> minikv.meta.v1.Pair
-	3,   // 13: minikv.meta.v1.ObjectRow.run:type_name -> minikv.meta.v1.Run
-	10,  // 14: minikv.meta.v1.ObjectRow.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 15: minikv.meta.v1.ObjectRow.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 16: minikv.meta.v1.ObjectRow.seal:type_name -> minikv.meta.v1.Seal
-	3,   // 17: minikv.meta.v1.ObjectRow.sealed:type_name -> minikv.meta.v1.Run
-	19,  // 18: minikv.meta.v1.WalkRow.walk:type_name -> minikv.meta.v1.Walk
-	20,  // 19: minikv.meta.v1.WalkRow.run:type_name -> minikv.meta.v1.Expired
-	20,  // 20: minikv.meta.v1.WalkRow.all:type_name -> minikv.meta.v1.Expired
-	16,  // 21: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
-	4,   // 22: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
-	3,   // 23: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	9,   // 24: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 25: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 26: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 27: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 28: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
-	28,  // 29: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
-	8,   // 30: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
-	5,   // 31: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
-	124, // 32: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
-	7,   // 33: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
-	7,   // 34: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
-	32,  // 35: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
-	7,   // 36: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
-	37,  // 37: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
-	3,   // 38: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	3,   // 39: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	199, // 40: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
-	199, // 41: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
-	50,  // 42: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
-	51,  // 43: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	230, // 44: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
-	72,  // 45: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	73,  // 46: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	74,  // 47: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	75,  // 48: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	77,  // 49: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	80,  // 50: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	82,  // 51: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	84,  // 52: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	87,  // 53: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	90,  // 54: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	92,  // 55: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	94,  // 56: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	95,  // 57: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	97,  // 58: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	98,  // 59: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	99,  // 60: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	102, // 61: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	103, // 62: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	104, // 63: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	106, // 64: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	79,  // 65: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	89,  // 66: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	91,  // 67: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
-	52,  // 68: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
-	57,  // 69: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
-	58,  // 70: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
-	59,  // 71: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
-	60,  // 72: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
-	53,  // 73: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
-	61,  // 74: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
-	63,  // 75: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
-	64,  // 76: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
-	65,  // 77: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
-	66,  // 78: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	55,  // 79: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	107, // 80: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	108, // 81: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	109, // 82: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	110, // 83: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	111, // 84: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	112, // 85: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	114, // 86: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	115, // 87: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	116, // 88: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	113, // 89: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	240, // 90: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	241, // 91: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
-	117, // 92: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	105, // 93: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	76,  // 94: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	118, // 95: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	119, // 96: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	120, // 97: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	232, // 98: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	233, // 99: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	234, // 100: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	207, // 101: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	208, // 102: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	210, // 103: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	211, // 104: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	212, // 105: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	213, // 106: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	215, // 107: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	31,  // 108: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 109: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	56,  // 110: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	54,  // 111: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	37,  // 112: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	67,  // 113: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	67,  // 114: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 115: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	67,  // 116: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	62,  // 117: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	19,  // 118: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	67,  // 119: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	13,  // 120: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	67,  // 121: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 122: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	3,   // 123: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	69,  // 124: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	22,  // 125: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	70,  // 126: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	43,  // 127: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	44,  // 128: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	41,  // 129: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	240, // 130: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
-	78,  // 131: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	7,   // 132: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	67,  // 133: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 134: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	231, // 135: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	67,  // 136: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	8,   // 137: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 138: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 139: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 140: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 141: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 142: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	67,  // 143: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 144: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	81,  // 145: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	68,  // 146: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	83,  // 147: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	67,  // 148: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	85,  // 149: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	71,  // 150: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	67,  // 151: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 152: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	86,  // 153: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	67,  // 154: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 155: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	9,   // 156: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 157: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	8,   // 158: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	10,  // 159: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 160: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 161: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	68,  // 162: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	71,  // 163: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	67,  // 164: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 165: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	88,  // 166: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	67,  // 167: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 168: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	67,  // 169: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	10,  // 170: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	10,  // 171: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	67,  // 172: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 173: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 174: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 175: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 176: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 177: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	28,  // 178: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	67,  // 179: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	93,  // 180: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	8,   // 181: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	68,  // 182: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	93,  // 183: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	86,  // 184: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	8,   // 185: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	68,  // 186: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	8,   // 187: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	93,  // 188: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	96,  // 189: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	71,  // 190: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	8,   // 191: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	83,  // 192: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	93,  // 193: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	67,  // 194: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	100, // 195: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	71,  // 196: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	101, // 197: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	88,  // 198: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	81,  // 199: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	68,  // 200: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	42,  // 201: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	42,  // 202: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	119, // 203: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	121, // 204: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	68,  // 205: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	14,  // 206: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	124, // 207: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	126, // 208: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	27,  // 209: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	128, // 210: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	129, // 211: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	34,  // 212: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	36,  // 213: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	35,  // 214: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	47,  // 215: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	44,  // 216: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	41,  // 217: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	45,  // 218: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	43,  // 219: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	25,  // 220: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	123, // 221: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	209, // 222: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	203, // 223: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	206, // 224: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	8,   // 225: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 226: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	6,   // 227: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	125, // 228: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 229: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	16,  // 230: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	124, // 231: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	127, // 232: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	133, // 233: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	147, // 234: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	149, // 235: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	162, // 236: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	169, // 237: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	171, // 238: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	173, // 239: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	176, // 240: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	178, // 241: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	181, // 242: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	183, // 243: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	186, // 244: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	188, // 245: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	192, // 246: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	190, // 247: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	195, // 248: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	151, // 249: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	134, // 250: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	136, // 251: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	138, // 252: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	143, // 253: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	140, // 254: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	166, // 255: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	145, // 256: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	157, // 257: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	235, // 258: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	237, // 259: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	159, // 260: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	152, // 261: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	99,  // 262: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	216, // 263: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	219, // 264: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	221, // 265: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	224, // 266: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	226, // 267: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	131, // 268: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	51,  // 269: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	14,  // 270: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	148, // 271: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	150, // 272: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	163, // 273: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	170, // 274: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	172, // 275: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	174, // 276: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	177, // 277: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	180, // 278: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	182, // 279: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	185, // 280: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	187, // 281: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	189, // 282: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	194, // 283: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	191, // 284: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	196, // 285: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	22,  // 286: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	135, // 287: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	137, // 288: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	139, // 289: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	144, // 290: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	141, // 291: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	167, // 292: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	146, // 293: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	158, // 294: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	236, // 295: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	238, // 296: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	160, // 297: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	153, // 298: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	155, // 299: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	217, // 300: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	220, // 301: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	222, // 302: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	225, // 303: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	227, // 304: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	14,  // 305: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	78,  // 306: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	33,  // 307: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	31,  // 308: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 309: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 310: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 311: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 312: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 313: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	142, // 314: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	35,  // 315: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	14,  // 316: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	35,  // 317: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	36,  // 318: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	33,  // 319: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	38,  // 320: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	14,  // 321: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	14,  // 322: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	16,  // 323: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	29,  // 324: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	22,  // 325: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	154, // 326: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	22,  // 327: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	3,   // 328: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	14,  // 329: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	156, // 330: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	122, // 331: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	16,  // 332: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	22,  // 333: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	25,  // 334: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	161, // 335: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	22,  // 336: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	14,  // 337: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	165, // 338: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	164, // 339: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	22,  // 340: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	14,  // 341: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	168, // 342: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	164, // 343: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	16,  // 344: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	14,  // 345: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	27,  // 346: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	30,  // 347: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	14,  // 348: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	27,  // 349: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	29,  // 350: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	14,  // 351: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	175, // 352: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	27,  // 353: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	26,  // 354: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	29,  // 355: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	2,   // 356: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	179, // 357: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	47,  // 358: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	43,  // 359: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	41,  // 360: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	44,  // 361: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	45,  // 362: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	41,  // 363: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	40,  // 364: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	184, // 365: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	18,  // 366: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	25,  // 367: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	25,  // 368: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	242, // 369: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	42,  // 370: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	42,  // 371: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	42,  // 372: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	3,   // 373: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	193, // 374: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	197, // 375: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	198, // 376: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	3,   // 377: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	8,   // 378: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	16,  // 379: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	199, // 380: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	14,  // 381: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	199, // 382: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	35,  // 383: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	199, // 384: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	204, // 385: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	205, // 386: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	204, // 387: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	214, // 388: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	218, // 389: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	14,  // 390: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	199, // 391: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	35,  // 392: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	203, // 393: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	14,  // 394: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	199, // 395: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	78,  // 396: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	204, // 397: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	213, // 398: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	205, // 399: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	223, // 400: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	206, // 401: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	223, // 402: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	14,  // 403: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 404: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	9,   // 405: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	230, // 406: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	67,  // 407: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	228, // 408: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	14,  // 409: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	229, // 410: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	25,  // 411: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	78,  // 412: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	239, // 413: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	228, // 414: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	243, // 415: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	243, // 416: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	417, // [417:417] is the sub-list for method output_type
-	417, // [417:417] is the sub-list for method input_type
-	417, // [417:417] is the sub-list for extension type_name
-	415, // [415:417] is the sub-list for extension extendee
-	0,   // [0:415] is the sub-list for field type_name
+	243, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	3,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
+	3,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
+	7,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
+	11,  // 6: minikv.meta.v1.Acl.grants:type_name -> minikv.meta.v1.Grant
+	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
+	13,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
+	199, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
+	244, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	7,   // 11: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
+	8,   // 12: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 13: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 14: minikv.meta.v1.ObjectRow.tags:type_name -> minikv.meta.v1.Pair
+	3,   // 15: minikv.meta.v1.ObjectRow.run:type_name -> minikv.meta.v1.Run
+	10,  // 16: minikv.meta.v1.ObjectRow.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 17: minikv.meta.v1.ObjectRow.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 18: minikv.meta.v1.ObjectRow.seal:type_name -> minikv.meta.v1.Seal
+	3,   // 19: minikv.meta.v1.ObjectRow.sealed:type_name -> minikv.meta.v1.Run
+	19,  // 20: minikv.meta.v1.WalkRow.walk:type_name -> minikv.meta.v1.Walk
+	20,  // 21: minikv.meta.v1.WalkRow.run:type_name -> minikv.meta.v1.Expired
+	20,  // 22: minikv.meta.v1.WalkRow.all:type_name -> minikv.meta.v1.Expired
+	16,  // 23: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
+	4,   // 24: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
+	3,   // 25: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
+	9,   // 26: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 27: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 28: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 29: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 30: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
+	28,  // 31: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
+	8,   // 32: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
+	5,   // 33: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
+	124, // 34: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
+	7,   // 35: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
+	7,   // 36: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
+	32,  // 37: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
+	7,   // 38: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
+	37,  // 39: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
+	3,   // 40: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
+	3,   // 41: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
+	244, // 42: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	199, // 43: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
+	199, // 44: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
+	50,  // 45: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
+	51,  // 46: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
+	230, // 47: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	72,  // 48: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	73,  // 49: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	74,  // 50: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	75,  // 51: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	77,  // 52: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	80,  // 53: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	82,  // 54: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	84,  // 55: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	87,  // 56: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	90,  // 57: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	92,  // 58: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	94,  // 59: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	95,  // 60: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	97,  // 61: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	98,  // 62: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	99,  // 63: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	102, // 64: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	103, // 65: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	104, // 66: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	106, // 67: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	79,  // 68: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	89,  // 69: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	91,  // 70: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	52,  // 71: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
+	57,  // 72: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
+	58,  // 73: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
+	59,  // 74: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
+	60,  // 75: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
+	53,  // 76: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
+	61,  // 77: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
+	63,  // 78: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
+	64,  // 79: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
+	65,  // 80: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
+	66,  // 81: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
+	55,  // 82: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	107, // 83: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	108, // 84: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	109, // 85: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	110, // 86: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	111, // 87: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	112, // 88: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	114, // 89: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	115, // 90: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	116, // 91: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	113, // 92: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	240, // 93: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	241, // 94: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	117, // 95: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	105, // 96: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	245, // 97: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	76,  // 98: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	118, // 99: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	119, // 100: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	120, // 101: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	232, // 102: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	233, // 103: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	234, // 104: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	207, // 105: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	208, // 106: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	210, // 107: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	211, // 108: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	212, // 109: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	213, // 110: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	215, // 111: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	31,  // 112: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 113: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	56,  // 114: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	54,  // 115: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	37,  // 116: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	67,  // 117: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	67,  // 118: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 119: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	67,  // 120: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	62,  // 121: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	19,  // 122: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	67,  // 123: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	13,  // 124: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	67,  // 125: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 126: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	3,   // 127: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	69,  // 128: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	22,  // 129: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	70,  // 130: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	43,  // 131: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	44,  // 132: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	41,  // 133: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	240, // 134: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	78,  // 135: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	7,   // 136: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	67,  // 137: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,   // 138: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	231, // 139: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	67,  // 140: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	8,   // 141: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 142: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 143: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 144: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 145: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 146: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	67,  // 147: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 148: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	81,  // 149: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	68,  // 150: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	83,  // 151: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	67,  // 152: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	85,  // 153: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	71,  // 154: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	67,  // 155: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 156: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	86,  // 157: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	67,  // 158: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 159: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	9,   // 160: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 161: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	8,   // 162: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	10,  // 163: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 164: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 165: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	68,  // 166: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	71,  // 167: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	67,  // 168: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 169: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	88,  // 170: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	67,  // 171: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,   // 172: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	67,  // 173: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	10,  // 174: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	10,  // 175: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	67,  // 176: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 177: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 178: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 179: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 180: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 181: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	28,  // 182: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	67,  // 183: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	93,  // 184: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	8,   // 185: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	68,  // 186: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	93,  // 187: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	86,  // 188: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	8,   // 189: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	68,  // 190: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	8,   // 191: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	93,  // 192: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	96,  // 193: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	71,  // 194: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	8,   // 195: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	83,  // 196: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	93,  // 197: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	67,  // 198: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	100, // 199: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	71,  // 200: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	101, // 201: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	88,  // 202: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	81,  // 203: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	68,  // 204: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	42,  // 205: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	42,  // 206: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	119, // 207: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	121, // 208: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	68,  // 209: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	14,  // 210: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	124, // 211: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	126, // 212: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	27,  // 213: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	128, // 214: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	129, // 215: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	34,  // 216: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	36,  // 217: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	35,  // 218: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	47,  // 219: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	44,  // 220: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	41,  // 221: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	45,  // 222: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	43,  // 223: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	25,  // 224: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	123, // 225: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	209, // 226: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	203, // 227: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	206, // 228: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	8,   // 229: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 230: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	6,   // 231: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	125, // 232: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 233: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	16,  // 234: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	124, // 235: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	127, // 236: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	133, // 237: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	147, // 238: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	149, // 239: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	162, // 240: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	169, // 241: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	171, // 242: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	173, // 243: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	176, // 244: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	178, // 245: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	181, // 246: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	183, // 247: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	186, // 248: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	188, // 249: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	192, // 250: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	190, // 251: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	195, // 252: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	151, // 253: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	134, // 254: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	136, // 255: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	138, // 256: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	143, // 257: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	140, // 258: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	166, // 259: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	145, // 260: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	157, // 261: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	235, // 262: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	237, // 263: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	159, // 264: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	152, // 265: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	99,  // 266: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	216, // 267: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	219, // 268: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	221, // 269: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	224, // 270: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	226, // 271: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	131, // 272: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	51,  // 273: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	14,  // 274: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	148, // 275: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	150, // 276: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	163, // 277: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	170, // 278: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	172, // 279: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	174, // 280: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	177, // 281: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	180, // 282: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	182, // 283: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	185, // 284: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	187, // 285: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	189, // 286: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	194, // 287: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	191, // 288: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	196, // 289: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	22,  // 290: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	135, // 291: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	137, // 292: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	139, // 293: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	144, // 294: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	141, // 295: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	167, // 296: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	146, // 297: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	158, // 298: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	236, // 299: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	238, // 300: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	160, // 301: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	153, // 302: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	155, // 303: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	217, // 304: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	220, // 305: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	222, // 306: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	225, // 307: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	227, // 308: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	14,  // 309: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	78,  // 310: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	33,  // 311: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	31,  // 312: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 313: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 314: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 315: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 316: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 317: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	142, // 318: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	35,  // 319: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	14,  // 320: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	35,  // 321: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	36,  // 322: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	33,  // 323: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	38,  // 324: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	14,  // 325: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	14,  // 326: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	16,  // 327: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	29,  // 328: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	22,  // 329: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	154, // 330: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	22,  // 331: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	3,   // 332: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	14,  // 333: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	156, // 334: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	122, // 335: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	16,  // 336: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	22,  // 337: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	25,  // 338: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	161, // 339: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	22,  // 340: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	14,  // 341: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	165, // 342: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	164, // 343: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	22,  // 344: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	14,  // 345: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	168, // 346: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	164, // 347: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	16,  // 348: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	14,  // 349: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	27,  // 350: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	30,  // 351: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	14,  // 352: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	27,  // 353: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	29,  // 354: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	14,  // 355: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	175, // 356: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	27,  // 357: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	26,  // 358: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	29,  // 359: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	2,   // 360: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	179, // 361: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	47,  // 362: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	43,  // 363: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	41,  // 364: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	44,  // 365: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 366: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	41,  // 367: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	40,  // 368: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	184, // 369: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	18,  // 370: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	25,  // 371: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	25,  // 372: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	242, // 373: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	42,  // 374: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	42,  // 375: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	42,  // 376: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	3,   // 377: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	193, // 378: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	197, // 379: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	198, // 380: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	3,   // 381: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	8,   // 382: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	16,  // 383: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	199, // 384: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	14,  // 385: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	199, // 386: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	35,  // 387: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	199, // 388: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	204, // 389: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	205, // 390: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	204, // 391: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	214, // 392: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	218, // 393: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	14,  // 394: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	199, // 395: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	35,  // 396: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	203, // 397: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	14,  // 398: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	199, // 399: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	78,  // 400: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	204, // 401: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	213, // 402: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	205, // 403: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	223, // 404: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	206, // 405: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	223, // 406: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	14,  // 407: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 408: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	9,   // 409: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	230, // 410: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	67,  // 411: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	228, // 412: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	14,  // 413: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	229, // 414: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	25,  // 415: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	78,  // 416: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	239, // 417: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	228, // 418: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	244, // 419: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	246, // 420: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	246, // 421: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	422, // [422:422] is the sub-list for method output_type
+	422, // [422:422] is the sub-list for method input_type
+	422, // [422:422] is the sub-list for extension type_name
+	420, // [420:422] is the sub-list for extension extendee
+	0,   // [0:420] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -22654,6 +22908,7 @@ func file_meta_proto_init() {
 		(*Command_DropPool)(nil),
 		(*Command_RaiseLevel)(nil),
 		(*Command_ReportMissing)(nil),
+		(*Command_SetStorage)(nil),
 		(*Command_AcceptClock)(nil),
 		(*Command_ClaimWorker)(nil),
 		(*Command_AdvanceWorker)(nil),
@@ -22778,13 +23033,14 @@ func file_meta_proto_init() {
 	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[205].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[233].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[242].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   241,
+			NumMessages:   244,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

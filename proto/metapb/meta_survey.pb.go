@@ -151,6 +151,9 @@ func (s *Survey) inCommand(x *Command) {
 		s.inRaiseLevel(o.RaiseLevel)
 	case *Command_ReportMissing:
 		s.inReportMissing(o.ReportMissing)
+	case *Command_SetStorage:
+		s.needs(14)
+		s.inSetStorage(o.SetStorage)
 	case *Command_AcceptClock:
 		s.needs(10)
 		s.inAcceptClock(o.AcceptClock)
@@ -968,6 +971,26 @@ func (s *Survey) inReportMissing(x *ReportMissing) {
 		for _, e := range x.Rows {
 			s.inMissingRow(e)
 		}
+	}
+}
+
+func (s *Survey) inSetStorage(x *SetStorage) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Bucket) > 0 {
+		s.needs(14)
+	}
+	if x.Rule != nil {
+		s.needs(14)
+		s.inStorageRule(x.Rule)
+	}
+	if x.SetPool {
+		s.needs(14)
+	}
+	if x.SetCompression {
+		s.needs(14)
 	}
 }
 
@@ -1818,6 +1841,22 @@ func (s *Survey) inLockDefault(x *LockDefault) {
 	}
 }
 
+func (s *Survey) inStorageRule(x *StorageRule) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.StorageClass) > 0 {
+		s.needs(14)
+	}
+	if x.Pool != nil {
+		s.needs(14)
+	}
+	if x.Compression != 0 {
+		s.needs(14)
+	}
+}
+
 func (s *Survey) inMoveItem(x *MoveItem) {
 	if x == nil {
 		return
@@ -1895,6 +1934,10 @@ func (s *Survey) inRun(x *Run) {
 	if x.Cipher != nil {
 		s.needs(9)
 		s.inCipher(x.Cipher)
+	}
+	if x.Frames != nil {
+		s.needs(14)
+		s.inFrames(x.Frames)
 	}
 }
 
@@ -1985,6 +2028,19 @@ func (s *Survey) inCipher(x *Cipher) {
 	}
 	if len(x.Key) > 0 {
 		s.needs(9)
+	}
+}
+
+func (s *Survey) inFrames(x *Frames) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Length != 0 {
+		s.needs(14)
+	}
+	if x.BlobSize != 0 {
+		s.needs(14)
 	}
 }
 

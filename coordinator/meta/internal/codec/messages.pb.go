@@ -58,6 +58,9 @@ func (d *Decoder) decodeRun(b []byte) *metapb.Run {
 		case 42:
 			d.expect(x.Cipher == nil)
 			x.Cipher = decodeOther(d, r.bytes(), new(metapb.Cipher))
+		case 50:
+			d.expect(x.Frames == nil)
+			x.Frames = decodeOther(d, r.bytes(), new(metapb.Frames))
 		default:
 			d.failed = true
 		}
@@ -91,6 +94,10 @@ func (e *encoder) encodeRun(x *metapb.Run) {
 	if x.Cipher != nil {
 		e.varint(42)
 		e.other(x.Cipher)
+	}
+	if x.Frames != nil {
+		e.varint(50)
+		e.other(x.Frames)
 	}
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }
@@ -717,6 +724,9 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 642:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_ReportMissing{ReportMissing: decodeOther(d, r.bytes(), new(metapb.ReportMissing))}
+		case 2482:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_SetStorage{SetStorage: decodeOther(d, r.bytes(), new(metapb.SetStorage))}
 		case 722:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_AcceptClock{AcceptClock: decodeOther(d, r.bytes(), new(metapb.AcceptClock))}

@@ -1,0 +1,158 @@
+// Package stripe is the format of erasure-coded blobs. Pure.
+//
+// A blob is cut into k consecutive parts of equal length, the last one padded with zeros, and m
+// parity parts are computed from them: Reed-Solomon over GF(2^8), with a Cauchy matrix. Any k of
+// the k+m parts give the blob.
+//
+//	piece     = part | checksums
+//	checksums = for each slot, for each block of 64 KiB of its part: CRC-32C, little-endian
+//
+// Every piece has the checksums of the whole stripe, so whatever is reconstructed is verified
+// against what the writer computed (I24).
+package stripe
+
+import (
+	"encoding/binary"
+	"sync"
+
+	"github.com/klauspost/reedsolomon"
+
+	"minikv/internal/crc32c"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+)
+
+// BlockBytes is the length of the blocks that have a checksum. The last one may be shorter.
+const BlockBytes = 64 << 10
+
+const sumBytes = 4
+
+// BlobMin is the length of the smallest blob that is written as a stripe.
+func BlobMin(c object.Code) int { return c.Data() * BlockBytes }
+
+// Shape is the geometry of one stripe.
+type Shape struct {
+	Code object.Code
+	Part int // bytes of each piece before its checksums
+}
+
+// Of is the shape of a blob's stripe. The code must be valid, and the length positive.
+func Of(c object.Code, blobLen int) Shape {
+	return Shape{Code: c, Part: (blobLen + c.Data() - 1) / c.Data()}
+}
+
+// OfPiece is the shape of a stripe whose pieces have that length. Errors: errs.Invalid.
+func OfPiece(c object.Code, pieceLen int) (Shape, error) {
+	if c.Valid() && pieceLen > 0 {
+		sums := c.Pieces() * sumBytes
+		blocks := (pieceLen-1)/(BlockBytes+sums) + 1
+		if s := (Shape{Code: c, Part: pieceLen - blocks*sums}); s.Part > 0 && s.PieceLen() == pieceLen {
+			return s, nil
+		}
+	}
+	return Shape{}, errs.E("stripe.OfPiece", errs.Invalid, "no piece of the code %v has %d bytes", c, pieceLen)
+}
+
+// StoredLen is the length that one volume stores for a blob: that of a piece, or with code 0 that
+// of the blob.
+func StoredLen(c object.Code, blobLen int) int {
+	if !c.Valid() {
+		return blobLen
+	}
+	return Of(c, blobLen).PieceLen()
+}
+
+func (s Shape) blocks() int { return (s.Part + BlockBytes - 1) / BlockBytes }
+
+// SumsLen is the length of the checksums, which begin at offset Part of each piece.
+func (s Shape) SumsLen() int { return s.Code.Pieces() * s.blocks() * sumBytes }
+
+// PieceLen is the length of each piece.
+func (s Shape) PieceLen() int { return s.Part + s.SumsLen() }
+
+// ParityLen is the length of all parity parts together.
+func (s Shape) ParityLen() int { return s.Code.Parity() * s.Part }
+
+// sum is the place of one block's checksum.
+func (s Shape) sum(sums []byte, slot, block int) []byte {
+	return sums[(slot*s.blocks()+block)*sumBytes:][:sumBytes]
+}
+
+// coders has one coder for each code in use. They are safe for concurrent use.
+var coders [256]struct {
+	once sync.Once
+	reedsolomon.Encoder
+}
+
+func coder(c object.Code) reedsolomon.Encoder {
+	x := &coders[c]
+	x.once.Do(func() {
+		var err error
+		// Requests run side by side already, so one call uses one goroutine.
+		x.Encoder, err = reedsolomon.New(c.Data(), c.Parity(), reedsolomon.WithCauchyMatrix(), reedsolomon.WithMaxGoroutines(1))
+		if err != nil {
+			panic(err) // only for an invalid code
+		}
+	})
+	return x.Encoder
+}
+
+// padding follows a blob whose length is not a multiple of k. It is never written to.
+var padding [object.PiecesMax]byte
+
+// Encode computes the pieces of a blob, by slot. The blob and each piece are lists of buffers of
+// any lengths. The pieces share memory with the blob, which is not changed, and with parity, which
+// must have at least ParityLen bytes and is overwritten.
+func (s Shape) Encode(blob, parity [][]byte) [][][]byte {
+	k, n := s.Code.Data(), s.Code.Pieces()
+	pieces := make([][][]byte, n)
+	s.cut(pieces[:k], append(blob[:len(blob):len(blob)], padding[:k]))
+	s.cut(pieces[k:], parity)
+
+	sums, crcs := make([]byte, s.SumsLen()), make([]uint32, n)
+	rest, next, step := make([][]byte, n), make([]int, n), make([][]byte, n)
+	// A step ends where a buffer or a block does, so the checksums read from the processor's cache.
+	for off := 0; off < s.Part; {
+		size := BlockBytes - off%BlockBytes
+		for slot := range rest {
+			if len(rest[slot]) == 0 {
+				rest[slot] = pieces[slot][next[slot]]
+				next[slot]++
+			}
+			size = min(size, len(rest[slot]))
+		}
+		for slot := range rest {
+			step[slot], rest[slot] = rest[slot][:size], rest[slot][size:]
+		}
+		if err := coder(s.Code).Encode(step); err != nil {
+			panic(err) // only for buffers of unequal lengths
+		}
+		block := off / BlockBytes
+		off += size
+		for slot, p := range step {
+			crcs[slot] = crc32c.Update(crcs[slot], p)
+			if off%BlockBytes == 0 || off == s.Part {
+				binary.LittleEndian.PutUint32(s.sum(sums, slot, block), crcs[slot])
+				crcs[slot] = 0
+			}
+		}
+	}
+	for slot := range pieces {
+		pieces[slot] = append(pieces[slot], sums)
+	}
+	return pieces
+}
+
+// cut gives each part the next Part bytes of the buffers.
+func (s Shape) cut(parts [][][]byte, buffers [][]byte) {
+	var buf []byte
+	for i := range parts {
+		for need := s.Part; need > 0; {
+			for len(buf) == 0 {
+				buf, buffers = buffers[0], buffers[1:]
+			}
+			n := min(need, len(buf))
+			parts[i], buf, need = append(parts[i], buf[:n:n]), buf[n:], need-n
+		}
+	}
+}
