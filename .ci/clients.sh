@@ -309,9 +309,7 @@ RCLONE_NEW=${RCLONE_NEW:-}
 [ ! -x $aws_old ] || check "aws ($($aws_old --version 2>&1 | cut -d' ' -f1)) files" aws_files old $aws_old
 [ "$aws_new" = "$aws_old" ] || check "aws ($($aws_new --version 2>&1 | cut -d' ' -f1)) files" aws_files new "$aws_new"
 [ -z "$CLUSTER" ] || check "aws files at the other gateway" with_other aws_files other "$aws_new"
-# The same client in both suites shows little more, and takes half a minute: one process has it in .ci/run full.
-more=${CLUSTER:-${CLIENT_TREE:-}}
-[ -z "$more" ] || check "aws iam and aws sts" aws_users users "$aws_new"
+check "aws iam and aws sts" aws_users users "$aws_new"
 check "aws s3 sync of $(find "$tree" -type f | wc -l) files" aws_tree one "$aws_new"
 check "rclone ($(/usr/bin/rclone version | head -1)) files" rclone_files /usr/bin/rclone old
 check "rclone --s3-versions" rclone_versions /usr/bin/rclone one
@@ -329,7 +327,7 @@ for py in $pythons; do
   "$py" -c 'import boto3' 2>/dev/null || continue
   check "boto3 $("$py" -c 'import boto3; print(boto3.__version__)')" "$py" .ci/boto3_suite.py "$S3" "$($py -c 'import boto3; print(boto3.__version__.replace(".", "-"))')"
   check "boto3 manages users" "$py" .ci/iam_suite.py "$S3" "$S3_OTHER" "$($py -c 'import boto3; print(boto3.__version__.replace(".", "-"))')"
-  check "boto3 with credentials for a while" "$py" .ci/sessions_suite.py "$S3" "$S3_OTHER" "$($py -c 'import boto3; print(boto3.__version__.replace(".", "-"))')"
+  check "boto3 with temporary credentials" "$py" .ci/sessions_suite.py "$S3" "$S3_OTHER" "$($py -c 'import boto3; print(boto3.__version__.replace(".", "-"))')"
 done
 # over_tls COMMAND...: beside a server of its own that speaks TLS.
 over_tls() {
@@ -386,9 +384,7 @@ ln -s "$(realpath "$BIN")" "$own/mc"
 check "mc admin, by the binary called mc" .ci/mc.sh "$own/mc" "$S3" "$S3_OTHER"
 rm -r "$own"
 restic=$(command -v restic || :)
-if [ -z "$more" ]; then
-  :
-elif [ -n "$restic" ]; then
+if [ -n "$restic" ]; then
   check "restic in a locked bucket" restic_locked "$restic"
 else
   skip "restic: it is missing, and .ci/run installs it with micromamba"
