@@ -413,6 +413,24 @@ var (
 		"Blobs that the garbage collector found to be committed after their commit hint was lost.", "volume")
 )
 
+// Bucket replication.
+var (
+	replicationMetrics = newGroup("Bucket replication",
+		"Exported by coordinators for each `worker` that replicates a bucket. Its lag and failures are among "+
+			"the metrics of the change feed.")
+
+	ReplicationParked = replicationMetrics.add(Gauge, "minikv_replication_parked_changes",
+		"Changes that the remote refuses while it accepts others, and later changes of the same keys.", "bucket", "worker")
+	ReplicationOmitted = replicationMetrics.add(Gauge, "minikv_replication_omitted_objects",
+		"Objects that the rules cover but that were left out, such as those encrypted with SSE-C.", "bucket", "worker")
+	ReplicationScanning = replicationMetrics.add(Gauge, "minikv_replication_scanning",
+		"1 while existing objects are compared with the remote and sent.", "bucket", "worker")
+	ReplicationSentObjects = replicationMetrics.add(Counter, "minikv_replication_sent_objects_total",
+		"Objects sent to the remote.", "bucket", "worker")
+	ReplicationSentBytes = replicationMetrics.add(Counter, "minikv_replication_sent_bytes_total",
+		"Bytes of those objects.", "bucket", "worker")
+)
+
 // Scrub.
 var (
 	scrubMetrics = newGroup("Scrub",

@@ -1007,6 +1007,8 @@ type BucketRow struct {
 	Alias         string         `protobuf:"bytes,42,opt,name=alias,proto3" json:"alias,omitempty"`
 	At            *Moment        `protobuf:"bytes,43,opt,name=at,proto3" json:"at,omitempty"`
 	Storage       []*StorageRule `protobuf:"bytes,310,rep,name=storage,proto3" json:"storage,omitempty"`
+	Replicates    bool           `protobuf:"varint,230,opt,name=replicates,proto3" json:"replicates,omitempty"`                   // it has replication rules
+	HasRemotes    bool           `protobuf:"varint,231,opt,name=has_remotes,json=hasRemotes,proto3" json:"has_remotes,omitempty"` // it has a document with replication targets
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1193,6 +1195,20 @@ func (x *BucketRow) GetStorage() []*StorageRule {
 		return x.Storage
 	}
 	return nil
+}
+
+func (x *BucketRow) GetReplicates() bool {
+	if x != nil {
+		return x.Replicates
+	}
+	return false
+}
+
+func (x *BucketRow) GetHasRemotes() bool {
+	if x != nil {
+		return x.HasRemotes
+	}
+	return false
 }
 
 // ConfigRow is a document of a bucket: its tags, its policy, ...
@@ -2071,9 +2087,10 @@ type WorkerRow struct {
 	Skipped   uint64 `protobuf:"varint,202,opt,name=skipped,proto3" json:"skipped,omitempty"`                      // changes that an operator has skipped
 	Restored  bool   `protobuf:"varint,203,opt,name=restored,proto3" json:"restored,omitempty"`                    // the row comes from a backup, and nobody has resumed the worker since
 	// Only in answers:
-	Bucket        string `protobuf:"bytes,204,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Head          uint64 `protobuf:"varint,205,opt,name=head,proto3" json:"head,omitempty"`                         // number of the bucket's newest change
-	OldestMs      int64  `protobuf:"varint,206,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"` // time of the first change after the position; 0: there is none
+	Bucket        string            `protobuf:"bytes,204,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Head          uint64            `protobuf:"varint,205,opt,name=head,proto3" json:"head,omitempty"`                         // number of the bucket's newest change
+	OldestMs      int64             `protobuf:"varint,206,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"` // time of the first change after the position; 0: there is none
+	Replication   *ReplicationState `protobuf:"bytes,230,opt,name=replication,proto3" json:"replication,omitempty"`            // of a worker that replicates
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2211,6 +2228,13 @@ func (x *WorkerRow) GetOldestMs() int64 {
 		return x.OldestMs
 	}
 	return 0
+}
+
+func (x *WorkerRow) GetReplication() *ReplicationState {
+	if x != nil {
+		return x.Replication
+	}
+	return nil
 }
 
 // BodyRow counts the object rows that point to a body of parts. Its id is the upload's or the
@@ -4498,6 +4522,8 @@ type Command struct {
 	//	*Command_StartRestore
 	//	*Command_PutBack
 	//	*Command_InterruptRestore
+	//	*Command_ParkChange
+	//	*Command_UpdateReplication
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5186,6 +5212,24 @@ func (x *Command) GetInterruptRestore() *InterruptRestore {
 	return nil
 }
 
+func (x *Command) GetParkChange() *ParkChange {
+	if x != nil {
+		if x, ok := x.Op.(*Command_ParkChange); ok {
+			return x.ParkChange
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetUpdateReplication() *UpdateReplication {
+	if x != nil {
+		if x, ok := x.Op.(*Command_UpdateReplication); ok {
+			return x.UpdateReplication
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -5446,6 +5490,14 @@ type Command_InterruptRestore struct {
 	InterruptRestore *InterruptRestore `protobuf:"bytes,156,opt,name=interrupt_restore,json=interruptRestore,proto3,oneof"`
 }
 
+type Command_ParkChange struct {
+	ParkChange *ParkChange `protobuf:"bytes,230,opt,name=park_change,json=parkChange,proto3,oneof"`
+}
+
+type Command_UpdateReplication struct {
+	UpdateReplication *UpdateReplication `protobuf:"bytes,231,opt,name=update_replication,json=updateReplication,proto3,oneof"`
+}
+
 func (*Command_OpenSession) isCommand_Op() {}
 
 func (*Command_RenewSession) isCommand_Op() {}
@@ -5573,6 +5625,10 @@ func (*Command_StartRestore) isCommand_Op() {}
 func (*Command_PutBack) isCommand_Op() {}
 
 func (*Command_InterruptRestore) isCommand_Op() {}
+
+func (*Command_ParkChange) isCommand_Op() {}
+
+func (*Command_UpdateReplication) isCommand_Op() {}
 
 // CallerRef is for whom a request is made, if rows say what that caller may do.
 type CallerRef struct {
@@ -5983,10 +6039,12 @@ func (x *Resealed) GetSecret() []byte {
 
 // SetRing stores a key that seals secrets, or removes it.
 type SetRing struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"` // of the row that the caller knows, 0: there is none; another: Conflict
-	Slots         []*RingSlot            `protobuf:"bytes,3,rep,name=slots,proto3" json:"slots,omitempty"`        // none: remove it
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Number   uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Revision uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"` // of the row that the caller knows, 0: there is none; another: Conflict
+	Slots    []*RingSlot            `protobuf:"bytes,3,rep,name=slots,proto3" json:"slots,omitempty"`        // none: remove it
+	// The gateway has re-encrypted the secrets of remotes. From level 13 on, a removal needs it.
+	KnowsRemotes  bool `protobuf:"varint,230,opt,name=knows_remotes,json=knowsRemotes,proto3" json:"knows_remotes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6040,6 +6098,13 @@ func (x *SetRing) GetSlots() []*RingSlot {
 		return x.Slots
 	}
 	return nil
+}
+
+func (x *SetRing) GetKnowsRemotes() bool {
+	if x != nil {
+		return x.KnowsRemotes
+	}
+	return false
 }
 
 // CountUsage counts some more objects of a bucket from before there were counts.
@@ -7406,11 +7471,13 @@ type SetBucketConfig struct {
 	Bucket *BucketRef             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Empty: removed. A bucket of revision 0 has none, so it needs no command.
-	Document      []byte     `protobuf:"bytes,3,opt,name=document,proto3" json:"document,omitempty"`
-	Expires       bool       `protobuf:"varint,4,opt,name=expires,proto3" json:"expires,omitempty"`  // it says when objects expire
-	Bound         []*Pair    `protobuf:"bytes,5,rep,name=bound,proto3" json:"bound,omitempty"`       // see IdentityRow
-	Origin        bool       `protobuf:"varint,10,opt,name=origin,proto3" json:"origin,omitempty"`   // it names the bucket's origin
-	Workers       *WorkerSet `protobuf:"bytes,200,opt,name=workers,proto3" json:"workers,omitempty"` // that the document needs; unset: they stay
+	Document      []byte            `protobuf:"bytes,3,opt,name=document,proto3" json:"document,omitempty"`
+	Expires       bool              `protobuf:"varint,4,opt,name=expires,proto3" json:"expires,omitempty"`          // it says when objects expire
+	Bound         []*Pair           `protobuf:"bytes,5,rep,name=bound,proto3" json:"bound,omitempty"`               // see IdentityRow
+	Origin        bool              `protobuf:"varint,10,opt,name=origin,proto3" json:"origin,omitempty"`           // it names the bucket's origin
+	Workers       *WorkerSet        `protobuf:"bytes,200,opt,name=workers,proto3" json:"workers,omitempty"`         // that the document needs; unset: they stay
+	Replication   *ReplicationRules `protobuf:"bytes,230,opt,name=replication,proto3" json:"replication,omitempty"` // the document has these rules
+	Remotes       bool              `protobuf:"varint,231,opt,name=remotes,proto3" json:"remotes,omitempty"`        // the document names the remotes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7492,6 +7559,20 @@ func (x *SetBucketConfig) GetWorkers() *WorkerSet {
 		return x.Workers
 	}
 	return nil
+}
+
+func (x *SetBucketConfig) GetReplication() *ReplicationRules {
+	if x != nil {
+		return x.Replication
+	}
+	return nil
+}
+
+func (x *SetBucketConfig) GetRemotes() bool {
+	if x != nil {
+		return x.Remotes
+	}
+	return false
 }
 
 type DeleteBucket struct {
@@ -10300,6 +10381,7 @@ type AdvanceWorker struct {
 	Error         string                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	ErrorKind     uint32                 `protobuf:"varint,6,opt,name=error_kind,json=errorKind,proto3" json:"error_kind,omitempty"`
 	Release       bool                   `protobuf:"varint,7,opt,name=release,proto3" json:"release,omitempty"` // the holder stops, and any gateway may claim the worker
+	Replication   *ReplicationProgress   `protobuf:"bytes,230,opt,name=replication,proto3" json:"replication,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10381,6 +10463,13 @@ func (x *AdvanceWorker) GetRelease() bool {
 		return x.Release
 	}
 	return false
+}
+
+func (x *AdvanceWorker) GetReplication() *ReplicationProgress {
+	if x != nil {
+		return x.Replication
+	}
+	return nil
 }
 
 // MoveStaged makes staged objects point to copies of their bytes on volumes. Nothing that a client
@@ -11393,6 +11482,7 @@ type Query struct {
 	//	*Query_RestorePlan
 	//	*Query_Restores
 	//	*Query_Diff
+	//	*Query_Replication
 	Q             isQuery_Q `protobuf_oneof:"q"`
 	Asker         *Asker    `protobuf:"bytes,100,opt,name=asker,proto3" json:"asker,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -11751,6 +11841,15 @@ func (x *Query) GetDiff() *DiffQuery {
 	return nil
 }
 
+func (x *Query) GetReplication() *ReplicationQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Replication); ok {
+			return x.Replication
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetAsker() *Asker {
 	if x != nil {
 		return x.Asker
@@ -11902,6 +12001,10 @@ type Query_Diff struct {
 	Diff *DiffQuery `protobuf:"bytes,154,opt,name=diff,proto3,oneof"`
 }
 
+type Query_Replication struct {
+	Replication *ReplicationQuery `protobuf:"bytes,230,opt,name=replication,proto3,oneof"`
+}
+
 func (*Query_GetBucket) isQuery_Q() {}
 
 func (*Query_ListBuckets) isQuery_Q() {}
@@ -11971,6 +12074,8 @@ func (*Query_RestorePlan) isQuery_Q() {}
 func (*Query_Restores) isQuery_Q() {}
 
 func (*Query_Diff) isQuery_Q() {}
+
+func (*Query_Replication) isQuery_Q() {}
 
 // Asker is what a gateway says of itself with each query. One that says nothing is of before there
 // were documents: it would not heed them, so it reads nothing of a bucket that has had any.
@@ -12067,6 +12172,7 @@ type Answer struct {
 	//	*Answer_RestorePlan
 	//	*Answer_Restores
 	//	*Answer_Diff
+	//	*Answer_Replication
 	A             isAnswer_A `protobuf_oneof:"a"`
 	Stale         bool       `protobuf:"varint,100,opt,name=stale,proto3" json:"stale,omitempty"` // what the asker knows of its caller is older than the state: read that anew, then decide
 	unknownFields protoimpl.UnknownFields
@@ -12432,6 +12538,15 @@ func (x *Answer) GetDiff() *DiffAnswer {
 	return nil
 }
 
+func (x *Answer) GetReplication() *ReplicationAnswer {
+	if x != nil {
+		if x, ok := x.A.(*Answer_Replication); ok {
+			return x.Replication
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetStale() bool {
 	if x != nil {
 		return x.Stale
@@ -12583,6 +12698,10 @@ type Answer_Diff struct {
 	Diff *DiffAnswer `protobuf:"bytes,154,opt,name=diff,proto3,oneof"`
 }
 
+type Answer_Replication struct {
+	Replication *ReplicationAnswer `protobuf:"bytes,230,opt,name=replication,proto3,oneof"`
+}
+
 func (*Answer_Bucket) isAnswer_A() {}
 
 func (*Answer_ListBuckets) isAnswer_A() {}
@@ -12652,6 +12771,8 @@ func (*Answer_RestorePlan) isAnswer_A() {}
 func (*Answer_Restores) isAnswer_A() {}
 
 func (*Answer_Diff) isAnswer_A() {}
+
+func (*Answer_Replication) isAnswer_A() {}
 
 type GetBucketQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -20020,6 +20141,899 @@ func (x *FeedState) GetRevivable() bool {
 	return false
 }
 
+// ReplicationState is what a worker that replicates a bucket to one remote keeps beside its position.
+type ReplicationState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rules         []*RuleStart           `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
+	Walk          *ReplicationWalk       `protobuf:"bytes,2,opt,name=walk,proto3" json:"walk,omitempty"`                               // the one that runs, else the last one
+	Parked        uint64                 `protobuf:"varint,3,opt,name=parked,proto3" json:"parked,omitempty"`                          // ParkedRows that are retried
+	Skipped       uint64                 `protobuf:"varint,4,opt,name=skipped,proto3" json:"skipped,omitempty"`                        // parked changes that an operator has given up, since the last resync
+	Omitted       uint64                 `protobuf:"varint,5,opt,name=omitted,proto3" json:"omitted,omitempty"`                        // objects that were left out, since the last walk or skip
+	OmittedKey    string                 `protobuf:"bytes,6,opt,name=omitted_key,json=omittedKey,proto3" json:"omitted_key,omitempty"` // the last of them
+	OmittedReason string                 `protobuf:"bytes,7,opt,name=omitted_reason,json=omittedReason,proto3" json:"omitted_reason,omitempty"`
+	SentObjects   uint64                 `protobuf:"varint,8,opt,name=sent_objects,json=sentObjects,proto3" json:"sent_objects,omitempty"`
+	SentBytes     uint64                 `protobuf:"varint,9,opt,name=sent_bytes,json=sentBytes,proto3" json:"sent_bytes,omitempty"`
+	Missed        uint64                 `protobuf:"varint,10,opt,name=missed,proto3" json:"missed,omitempty"` // the worker's lost_total and skipped when the last walk began
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicationState) Reset() {
+	*x = ReplicationState{}
+	mi := &file_meta_proto_msgTypes[238]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicationState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicationState) ProtoMessage() {}
+
+func (x *ReplicationState) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[238]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicationState.ProtoReflect.Descriptor instead.
+func (*ReplicationState) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{238}
+}
+
+func (x *ReplicationState) GetRules() []*RuleStart {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *ReplicationState) GetWalk() *ReplicationWalk {
+	if x != nil {
+		return x.Walk
+	}
+	return nil
+}
+
+func (x *ReplicationState) GetParked() uint64 {
+	if x != nil {
+		return x.Parked
+	}
+	return 0
+}
+
+func (x *ReplicationState) GetSkipped() uint64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+func (x *ReplicationState) GetOmitted() uint64 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
+}
+
+func (x *ReplicationState) GetOmittedKey() string {
+	if x != nil {
+		return x.OmittedKey
+	}
+	return ""
+}
+
+func (x *ReplicationState) GetOmittedReason() string {
+	if x != nil {
+		return x.OmittedReason
+	}
+	return ""
+}
+
+func (x *ReplicationState) GetSentObjects() uint64 {
+	if x != nil {
+		return x.SentObjects
+	}
+	return 0
+}
+
+func (x *ReplicationState) GetSentBytes() uint64 {
+	if x != nil {
+		return x.SentBytes
+	}
+	return 0
+}
+
+func (x *ReplicationState) GetMissed() uint64 {
+	if x != nil {
+		return x.Missed
+	}
+	return 0
+}
+
+// RuleStart says which objects a rule covers by their age.
+type RuleStart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Selector      uint64                 `protobuf:"fixed64,1,opt,name=selector,proto3" json:"selector,omitempty"` // see RuleSelector
+	Stamp         []byte                 `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`         // the versions after it; empty: all
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RuleStart) Reset() {
+	*x = RuleStart{}
+	mi := &file_meta_proto_msgTypes[239]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RuleStart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RuleStart) ProtoMessage() {}
+
+func (x *RuleStart) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[239]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RuleStart.ProtoReflect.Descriptor instead.
+func (*RuleStart) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{239}
+}
+
+func (x *RuleStart) GetSelector() uint64 {
+	if x != nil {
+		return x.Selector
+	}
+	return 0
+}
+
+func (x *RuleStart) GetStamp() []byte {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+// ReplicationWalk is a pass over all keys of a bucket and its remote.
+type ReplicationWalk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`               // index of the entry that started it
+	Cursor        string                 `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`        // all keys up to it are done
+	Overwrite     bool                   `protobuf:"varint,3,opt,name=overwrite,proto3" json:"overwrite,omitempty"` // it replaces objects at the remote that differ, whoever wrote them
+	Delete        bool                   `protobuf:"varint,4,opt,name=delete,proto3" json:"delete,omitempty"`       // it deletes objects that only the remote has
+	StartedMs     int64                  `protobuf:"varint,5,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
+	EndedMs       int64                  `protobuf:"varint,6,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"` // 0: it runs
+	Examined      uint64                 `protobuf:"varint,7,opt,name=examined,proto3" json:"examined,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicationWalk) Reset() {
+	*x = ReplicationWalk{}
+	mi := &file_meta_proto_msgTypes[240]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicationWalk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicationWalk) ProtoMessage() {}
+
+func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[240]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicationWalk.ProtoReflect.Descriptor instead.
+func (*ReplicationWalk) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{240}
+}
+
+func (x *ReplicationWalk) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ReplicationWalk) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *ReplicationWalk) GetOverwrite() bool {
+	if x != nil {
+		return x.Overwrite
+	}
+	return false
+}
+
+func (x *ReplicationWalk) GetDelete() bool {
+	if x != nil {
+		return x.Delete
+	}
+	return false
+}
+
+func (x *ReplicationWalk) GetStartedMs() int64 {
+	if x != nil {
+		return x.StartedMs
+	}
+	return 0
+}
+
+func (x *ReplicationWalk) GetEndedMs() int64 {
+	if x != nil {
+		return x.EndedMs
+	}
+	return 0
+}
+
+func (x *ReplicationWalk) GetExamined() uint64 {
+	if x != nil {
+		return x.Examined
+	}
+	return 0
+}
+
+// ParkedRow is a change that fails while others are delivered, or that waits behind such a change.
+type ParkedRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"` // of the change; 0: a walk has failed at the key
+	Change        []byte                 `protobuf:"bytes,3,opt,name=change,proto3" json:"change,omitempty"`  // an encoded ChangeRow; with number 0, a ReplicationWalk
+	Version       []byte                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	Error         string                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"` // empty: it has not been tried
+	SinceMs       int64                  `protobuf:"varint,6,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	Skipped       bool                   `protobuf:"varint,7,opt,name=skipped,proto3" json:"skipped,omitempty"` // it is no longer retried
+	Worker        string                 `protobuf:"bytes,8,opt,name=worker,proto3" json:"worker,omitempty"`    // only in answers
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ParkedRow) Reset() {
+	*x = ParkedRow{}
+	mi := &file_meta_proto_msgTypes[241]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ParkedRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ParkedRow) ProtoMessage() {}
+
+func (x *ParkedRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[241]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ParkedRow.ProtoReflect.Descriptor instead.
+func (*ParkedRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{241}
+}
+
+func (x *ParkedRow) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ParkedRow) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *ParkedRow) GetChange() []byte {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *ParkedRow) GetVersion() []byte {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *ParkedRow) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *ParkedRow) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *ParkedRow) GetSkipped() bool {
+	if x != nil {
+		return x.Skipped
+	}
+	return false
+}
+
+func (x *ParkedRow) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+// ReplicationRules is what Apply needs to know of the enabled rules of a bucket.
+type ReplicationRules struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rules         []*RuleSelector        `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicationRules) Reset() {
+	*x = ReplicationRules{}
+	mi := &file_meta_proto_msgTypes[242]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicationRules) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicationRules) ProtoMessage() {}
+
+func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[242]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicationRules.ProtoReflect.Descriptor instead.
+func (*ReplicationRules) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{242}
+}
+
+func (x *ReplicationRules) GetRules() []*RuleSelector {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+type RuleSelector struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Remote        string                 `protobuf:"bytes,1,opt,name=remote,proto3" json:"remote,omitempty"`
+	Selector      uint64                 `protobuf:"fixed64,2,opt,name=selector,proto3" json:"selector,omitempty"` // digest of what decides which objects the rule covers
+	Existing      bool                   `protobuf:"varint,3,opt,name=existing,proto3" json:"existing,omitempty"`  // it covers the objects from before the rule
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RuleSelector) Reset() {
+	*x = RuleSelector{}
+	mi := &file_meta_proto_msgTypes[243]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RuleSelector) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RuleSelector) ProtoMessage() {}
+
+func (x *RuleSelector) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[243]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RuleSelector.ProtoReflect.Descriptor instead.
+func (*RuleSelector) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{243}
+}
+
+func (x *RuleSelector) GetRemote() string {
+	if x != nil {
+		return x.Remote
+	}
+	return ""
+}
+
+func (x *RuleSelector) GetSelector() uint64 {
+	if x != nil {
+		return x.Selector
+	}
+	return 0
+}
+
+func (x *RuleSelector) GetExisting() bool {
+	if x != nil {
+		return x.Existing
+	}
+	return false
+}
+
+// ReplicationProgress is what a worker has done since it last advanced.
+type ReplicationProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SentObjects   uint64                 `protobuf:"varint,1,opt,name=sent_objects,json=sentObjects,proto3" json:"sent_objects,omitempty"`
+	SentBytes     uint64                 `protobuf:"varint,2,opt,name=sent_bytes,json=sentBytes,proto3" json:"sent_bytes,omitempty"`
+	Omitted       uint64                 `protobuf:"varint,3,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	OmittedKey    string                 `protobuf:"bytes,4,opt,name=omitted_key,json=omittedKey,proto3" json:"omitted_key,omitempty"`
+	OmittedReason string                 `protobuf:"bytes,5,opt,name=omitted_reason,json=omittedReason,proto3" json:"omitted_reason,omitempty"`
+	Walk          uint64                 `protobuf:"varint,6,opt,name=walk,proto3" json:"walk,omitempty"` // id of the walk that the following fields are about; 0: none
+	Cursor        string                 `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Examined      uint64                 `protobuf:"varint,8,opt,name=examined,proto3" json:"examined,omitempty"` // in total
+	WalkEnded     bool                   `protobuf:"varint,9,opt,name=walk_ended,json=walkEnded,proto3" json:"walk_ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicationProgress) Reset() {
+	*x = ReplicationProgress{}
+	mi := &file_meta_proto_msgTypes[244]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicationProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicationProgress) ProtoMessage() {}
+
+func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[244]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicationProgress.ProtoReflect.Descriptor instead.
+func (*ReplicationProgress) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{244}
+}
+
+func (x *ReplicationProgress) GetSentObjects() uint64 {
+	if x != nil {
+		return x.SentObjects
+	}
+	return 0
+}
+
+func (x *ReplicationProgress) GetSentBytes() uint64 {
+	if x != nil {
+		return x.SentBytes
+	}
+	return 0
+}
+
+func (x *ReplicationProgress) GetOmitted() uint64 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
+}
+
+func (x *ReplicationProgress) GetOmittedKey() string {
+	if x != nil {
+		return x.OmittedKey
+	}
+	return ""
+}
+
+func (x *ReplicationProgress) GetOmittedReason() string {
+	if x != nil {
+		return x.OmittedReason
+	}
+	return ""
+}
+
+func (x *ReplicationProgress) GetWalk() uint64 {
+	if x != nil {
+		return x.Walk
+	}
+	return 0
+}
+
+func (x *ReplicationProgress) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *ReplicationProgress) GetExamined() uint64 {
+	if x != nil {
+		return x.Examined
+	}
+	return 0
+}
+
+func (x *ReplicationProgress) GetWalkEnded() bool {
+	if x != nil {
+		return x.WalkEnded
+	}
+	return false
+}
+
+// ParkChange stores a ParkedRow, or removes it.
+type ParkChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
+	Turn          uint64                 `protobuf:"varint,3,opt,name=turn,proto3" json:"turn,omitempty"` // another one by now: Conflict
+	Row           *ParkedRow             `protobuf:"bytes,4,opt,name=row,proto3" json:"row,omitempty"`
+	Delivered     bool                   `protobuf:"varint,5,opt,name=delivered,proto3" json:"delivered,omitempty"` // remove it
+	Retried       bool                   `protobuf:"varint,6,opt,name=retried,proto3" json:"retried,omitempty"`     // only change its error, if it is still parked
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ParkChange) Reset() {
+	*x = ParkChange{}
+	mi := &file_meta_proto_msgTypes[245]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ParkChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ParkChange) ProtoMessage() {}
+
+func (x *ParkChange) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[245]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ParkChange.ProtoReflect.Descriptor instead.
+func (*ParkChange) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{245}
+}
+
+func (x *ParkChange) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *ParkChange) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *ParkChange) GetTurn() uint64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
+func (x *ParkChange) GetRow() *ParkedRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *ParkChange) GetDelivered() bool {
+	if x != nil {
+		return x.Delivered
+	}
+	return false
+}
+
+func (x *ParkChange) GetRetried() bool {
+	if x != nil {
+		return x.Retried
+	}
+	return false
+}
+
+// UpdateReplication starts a walk or gives up parked changes. It gives the worker's row.
+type UpdateReplication struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
+	Walk          bool                   `protobuf:"varint,3,opt,name=walk,proto3" json:"walk,omitempty"`
+	Resync        bool                   `protobuf:"varint,4,opt,name=resync,proto3" json:"resync,omitempty"`                                    // with walk: it covers all existing objects, and overwrites
+	Delete        bool                   `protobuf:"varint,5,opt,name=delete,proto3" json:"delete,omitempty"`                                    // with resync
+	Skip          []*ParkedRow           `protobuf:"bytes,6,rep,name=skip,proto3" json:"skip,omitempty"`                                         // by key and number
+	AcceptOmitted bool                   `protobuf:"varint,7,opt,name=accept_omitted,json=acceptOmitted,proto3" json:"accept_omitted,omitempty"` // clears the count of omitted objects
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateReplication) Reset() {
+	*x = UpdateReplication{}
+	mi := &file_meta_proto_msgTypes[246]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateReplication) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateReplication) ProtoMessage() {}
+
+func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[246]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateReplication.ProtoReflect.Descriptor instead.
+func (*UpdateReplication) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{246}
+}
+
+func (x *UpdateReplication) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *UpdateReplication) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *UpdateReplication) GetWalk() bool {
+	if x != nil {
+		return x.Walk
+	}
+	return false
+}
+
+func (x *UpdateReplication) GetResync() bool {
+	if x != nil {
+		return x.Resync
+	}
+	return false
+}
+
+func (x *UpdateReplication) GetDelete() bool {
+	if x != nil {
+		return x.Delete
+	}
+	return false
+}
+
+func (x *UpdateReplication) GetSkip() []*ParkedRow {
+	if x != nil {
+		return x.Skip
+	}
+	return nil
+}
+
+func (x *UpdateReplication) GetAcceptOmitted() bool {
+	if x != nil {
+		return x.AcceptOmitted
+	}
+	return false
+}
+
+// ReplicationQuery reads the workers that replicate a bucket, and their ParkedRows.
+type ReplicationQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"` // empty: all
+	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`       // only the rows of this key, and the last one that was skipped
+	After         string                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`   // without key: the rows of later keys
+	Limit         uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`  // rows for each worker
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicationQuery) Reset() {
+	*x = ReplicationQuery{}
+	mi := &file_meta_proto_msgTypes[247]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicationQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicationQuery) ProtoMessage() {}
+
+func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[247]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicationQuery.ProtoReflect.Descriptor instead.
+func (*ReplicationQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{247}
+}
+
+func (x *ReplicationQuery) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *ReplicationQuery) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *ReplicationQuery) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ReplicationQuery) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *ReplicationQuery) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ReplicationAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workers       []*WorkerRow           `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"`
+	Parked        []*ParkedRow           `protobuf:"bytes,2,rep,name=parked,proto3" json:"parked,omitempty"` // by worker, key and number
+	Truncated     bool                   `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicationAnswer) Reset() {
+	*x = ReplicationAnswer{}
+	mi := &file_meta_proto_msgTypes[248]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicationAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicationAnswer) ProtoMessage() {}
+
+func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[248]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicationAnswer.ProtoReflect.Descriptor instead.
+func (*ReplicationAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{248}
+}
+
+func (x *ReplicationAnswer) GetWorkers() []*WorkerRow {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+func (x *ReplicationAnswer) GetParked() []*ParkedRow {
+	if x != nil {
+		return x.Parked
+	}
+	return nil
+}
+
+func (x *ReplicationAnswer) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
 // CreatePool adds an erasure-coded pool of 256 groups, each with k+m slots.
 type CreatePool struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -20032,7 +21046,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20044,7 +21058,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20057,7 +21071,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{238}
+	return file_meta_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -20092,7 +21106,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20104,7 +21118,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20117,7 +21131,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{239}
+	return file_meta_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -20139,7 +21153,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20151,7 +21165,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20164,7 +21178,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{240}
+	return file_meta_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -20200,7 +21214,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20212,7 +21226,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20225,7 +21239,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{241}
+	return file_meta_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -20254,7 +21268,7 @@ type StorageRule struct {
 
 func (x *StorageRule) Reset() {
 	*x = StorageRule{}
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20266,7 +21280,7 @@ func (x *StorageRule) String() string {
 func (*StorageRule) ProtoMessage() {}
 
 func (x *StorageRule) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20279,7 +21293,7 @@ func (x *StorageRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
 func (*StorageRule) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{242}
+	return file_meta_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *StorageRule) GetStorageClass() string {
@@ -20317,7 +21331,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20329,7 +21343,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20342,7 +21356,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{243}
+	return file_meta_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *SetStorage) GetBucket() string {
@@ -20471,7 +21485,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vLockDefault\x12\x18\n" +
 	"\x04mode\x18\x01 \x01(\rB\x04\x88\xb5\x18\bR\x04mode\x12\x18\n" +
 	"\x04days\x18\x02 \x01(\rB\x04\x88\xb5\x18\bR\x04days\x12\x1a\n" +
-	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xb7\x05\n" +
+	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xfa\x05\n" +
 	"\tBucketRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -20499,7 +21513,12 @@ const file_meta_proto_rawDesc = "" +
 	"\x04feed\x18\xc8\x01 \x01(\bR\x04feed\x12\x14\n" +
 	"\x05alias\x18* \x01(\tR\x05alias\x12&\n" +
 	"\x02at\x18+ \x01(\v2\x16.minikv.meta.v1.MomentR\x02at\x126\n" +
-	"\astorage\x18\xb6\x02 \x03(\v2\x1b.minikv.meta.v1.StorageRuleR\astorageB\t\n" +
+	"\astorage\x18\xb6\x02 \x03(\v2\x1b.minikv.meta.v1.StorageRuleR\astorage\x12\x1f\n" +
+	"\n" +
+	"replicates\x18\xe6\x01 \x01(\bR\n" +
+	"replicates\x12 \n" +
+	"\vhas_remotes\x18\xe7\x01 \x01(\bR\n" +
+	"hasRemotesB\t\n" +
 	"\a_keep_s\"o\n" +
 	"\tConfigRow\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1a\n" +
@@ -20578,7 +21597,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\fR\aversion\"O\n" +
 	"\bMovedRow\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\fR\bversions\x12'\n" +
-	"\x04runs\x18\x02 \x03(\v2\x13.minikv.meta.v1.RunR\x04runs\"\x82\x03\n" +
+	"\x04runs\x18\x02 \x03(\v2\x13.minikv.meta.v1.RunR\x04runs\"\xc7\x03\n" +
 	"\tWorkerRow\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -20596,7 +21615,8 @@ const file_meta_proto_rawDesc = "" +
 	"\brestored\x18\xcb\x01 \x01(\bR\brestored\x12\x17\n" +
 	"\x06bucket\x18\xcc\x01 \x01(\tR\x06bucket\x12\x13\n" +
 	"\x04head\x18\xcd\x01 \x01(\x04R\x04head\x12\x1c\n" +
-	"\toldest_ms\x18\xce\x01 \x01(\x03R\boldestMs\"S\n" +
+	"\toldest_ms\x18\xce\x01 \x01(\x03R\boldestMs\x12C\n" +
+	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationStateR\vreplication\"S\n" +
 	"\aBodyRow\x12\x1e\n" +
 	"\n" +
 	"references\x18\x01 \x01(\x04R\n" +
@@ -20826,7 +21846,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\x94%\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xb5&\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -20915,7 +21935,10 @@ const file_meta_proto_rawDesc = "" +
 	"\fset_snapshot\x18\x99\x01 \x01(\v2\x1b.minikv.meta.v1.SetSnapshotB\x04\x88\xb5\x18\fH\x00R\vsetSnapshot\x12J\n" +
 	"\rstart_restore\x18\x9a\x01 \x01(\v2\x1c.minikv.meta.v1.StartRestoreB\x04\x88\xb5\x18\fH\x00R\fstartRestore\x12;\n" +
 	"\bput_back\x18\x9b\x01 \x01(\v2\x17.minikv.meta.v1.PutBackB\x04\x88\xb5\x18\fH\x00R\aputBack\x12V\n" +
-	"\x11interrupt_restore\x18\x9c\x01 \x01(\v2 .minikv.meta.v1.InterruptRestoreB\x04\x88\xb5\x18\fH\x00R\x10interruptRestoreB\x04\n" +
+	"\x11interrupt_restore\x18\x9c\x01 \x01(\v2 .minikv.meta.v1.InterruptRestoreB\x04\x88\xb5\x18\fH\x00R\x10interruptRestore\x12D\n" +
+	"\vpark_change\x18\xe6\x01 \x01(\v2\x1a.minikv.meta.v1.ParkChangeB\x04\x88\xb5\x18\rH\x00R\n" +
+	"parkChange\x12Y\n" +
+	"\x12update_replication\x18\xe7\x01 \x01(\v2!.minikv.meta.v1.UpdateReplicationB\x04\x88\xb5\x18\rH\x00R\x11updateReplicationB\x04\n" +
 	"\x02op\"[\n" +
 	"\tCallerRef\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\bR\x02id\x12\x1e\n" +
@@ -20948,11 +21971,12 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"access_key\x18\x01 \x01(\tB\x04\x88\xb5\x18\bR\taccessKey\x12\x16\n" +
 	"\x03was\x18\x02 \x01(\fB\x04\x88\xb5\x18\bR\x03was\x12\x1c\n" +
-	"\x06secret\x18\x03 \x01(\fB\x04\x88\xb5\x18\bR\x06secret\"\x7f\n" +
+	"\x06secret\x18\x03 \x01(\fB\x04\x88\xb5\x18\bR\x06secret\"\xab\x01\n" +
 	"\aSetRing\x12\x1c\n" +
 	"\x06number\x18\x01 \x01(\rB\x04\x88\xb5\x18\bR\x06number\x12 \n" +
 	"\brevision\x18\x02 \x01(\x04B\x04\x88\xb5\x18\bR\brevision\x124\n" +
-	"\x05slots\x18\x03 \x03(\v2\x18.minikv.meta.v1.RingSlotB\x04\x88\xb5\x18\bR\x05slots\"\\\n" +
+	"\x05slots\x18\x03 \x03(\v2\x18.minikv.meta.v1.RingSlotB\x04\x88\xb5\x18\bR\x05slots\x12*\n" +
+	"\rknows_remotes\x18\xe6\x01 \x01(\bB\x04\x88\xb5\x18\rR\fknowsRemotes\"\\\n" +
 	"\n" +
 	"CountUsage\x12\x1c\n" +
 	"\x06bucket\x18\x01 \x01(\tB\x04\x88\xb5\x18\bR\x06bucket\x12\x14\n" +
@@ -21062,7 +22086,7 @@ const file_meta_proto_rawDesc = "" +
 	"\bDocument\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\x04R\x04name\x12 \n" +
 	"\bdocument\x18\x02 \x01(\fB\x04\x88\xb5\x18\x04R\bdocument\x120\n" +
-	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairB\x04\x88\xb5\x18\bR\x05bound\"\xb2\x02\n" +
+	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairB\x04\x88\xb5\x18\bR\x05bound\"\x9e\x03\n" +
 	"\x0fSetBucketConfig\x127\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\x04R\x06bucket\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\x04R\x04name\x12 \n" +
@@ -21071,7 +22095,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x05bound\x18\x05 \x03(\v2\x14.minikv.meta.v1.PairB\x04\x88\xb5\x18\bR\x05bound\x12\x1c\n" +
 	"\x06origin\x18\n" +
 	" \x01(\bB\x04\x88\xb5\x18\tR\x06origin\x12:\n" +
-	"\aworkers\x18\xc8\x01 \x01(\v2\x19.minikv.meta.v1.WorkerSetB\x04\x88\xb5\x18\rR\aworkers\"A\n" +
+	"\aworkers\x18\xc8\x01 \x01(\v2\x19.minikv.meta.v1.WorkerSetB\x04\x88\xb5\x18\rR\aworkers\x12I\n" +
+	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationRulesB\x04\x88\xb5\x18\rR\vreplication\x12\x1f\n" +
+	"\aremotes\x18\xe7\x01 \x01(\bB\x04\x88\xb5\x18\rR\aremotes\"A\n" +
 	"\fDeleteBucket\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefR\x06bucket\"\x8f\x03\n" +
 	"\tNewObject\x12\x12\n" +
@@ -21317,7 +22343,7 @@ const file_meta_proto_rawDesc = "" +
 	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\vR\bbucketId\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x18\n" +
 	"\x04node\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\x04node\x12\x18\n" +
-	"\x04beat\x18\x04 \x01(\x04B\x04\x88\xb5\x18\vR\x04beat\"\xe9\x01\n" +
+	"\x04beat\x18\x04 \x01(\x04B\x04\x88\xb5\x18\vR\x04beat\"\xb7\x02\n" +
 	"\rAdvanceWorker\x12!\n" +
 	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\vR\bbucketId\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x18\n" +
@@ -21326,7 +22352,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x05error\x12#\n" +
 	"\n" +
 	"error_kind\x18\x06 \x01(\rB\x04\x88\xb5\x18\vR\terrorKind\x12\x1e\n" +
-	"\arelease\x18\a \x01(\bB\x04\x88\xb5\x18\vR\arelease\"\x81\x01\n" +
+	"\arelease\x18\a \x01(\bB\x04\x88\xb5\x18\vR\arelease\x12L\n" +
+	"\vreplication\x18\xe6\x01 \x01(\v2#.minikv.meta.v1.ReplicationProgressB\x04\x88\xb5\x18\rR\vreplication\"\x81\x01\n" +
 	"\n" +
 	"MoveStaged\x12=\n" +
 	"\aadvance\x18\x01 \x01(\v2\x1d.minikv.meta.v1.AdvanceWorkerB\x04\x88\xb5\x18\vR\aadvance\x124\n" +
@@ -21403,7 +22430,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2\x1d.minikv.meta.v1.BatchOpResultR\aresults\"?\n" +
 	"\rReleaseResult\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\rR\breleased\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\"\xfe\x10\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\"\xc5\x11\n" +
 	"\x05Query\x12?\n" +
 	"\n" +
 	"get_bucket\x18\x01 \x01(\v2\x1e.minikv.meta.v1.GetBucketQueryH\x00R\tgetBucket\x12E\n" +
@@ -21450,12 +22477,13 @@ const file_meta_proto_rawDesc = "" +
 	"\x06moment\x18\x97\x01 \x01(\v2\x1b.minikv.meta.v1.MomentQueryH\x00R\x06moment\x12F\n" +
 	"\frestore_plan\x18\x98\x01 \x01(\v2 .minikv.meta.v1.RestorePlanQueryH\x00R\vrestorePlan\x12<\n" +
 	"\brestores\x18\x99\x01 \x01(\v2\x1d.minikv.meta.v1.RestoresQueryH\x00R\brestores\x120\n" +
-	"\x04diff\x18\x9a\x01 \x01(\v2\x19.minikv.meta.v1.DiffQueryH\x00R\x04diff\x12+\n" +
+	"\x04diff\x18\x9a\x01 \x01(\v2\x19.minikv.meta.v1.DiffQueryH\x00R\x04diff\x12E\n" +
+	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationQueryH\x00R\vreplication\x12+\n" +
 	"\x05asker\x18d \x01(\v2\x15.minikv.meta.v1.AskerR\x05askerB\x03\n" +
 	"\x01q\"P\n" +
 	"\x05Asker\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x121\n" +
-	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\x95\x11\n" +
+	"\x06caller\x18\x02 \x01(\v2\x19.minikv.meta.v1.CallerRefR\x06caller\"\xdd\x11\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x123\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRowH\x00R\x06bucket\x12F\n" +
@@ -21502,7 +22530,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x06moment\x18\x97\x01 \x01(\v2\x1c.minikv.meta.v1.MomentAnswerH\x00R\x06moment\x12G\n" +
 	"\frestore_plan\x18\x98\x01 \x01(\v2!.minikv.meta.v1.RestorePlanAnswerH\x00R\vrestorePlan\x12=\n" +
 	"\brestores\x18\x99\x01 \x01(\v2\x1e.minikv.meta.v1.RestoresAnswerH\x00R\brestores\x121\n" +
-	"\x04diff\x18\x9a\x01 \x01(\v2\x1a.minikv.meta.v1.DiffAnswerH\x00R\x04diff\x12\x14\n" +
+	"\x04diff\x18\x9a\x01 \x01(\v2\x1a.minikv.meta.v1.DiffAnswerH\x00R\x04diff\x12F\n" +
+	"\vreplication\x18\xe6\x01 \x01(\v2!.minikv.meta.v1.ReplicationAnswerH\x00R\vreplication\x12\x14\n" +
 	"\x05stale\x18d \x01(\bR\x05staleB\x03\n" +
 	"\x01a\"$\n" +
 	"\x0eGetBucketQuery\x12\x12\n" +
@@ -22099,7 +23128,87 @@ const file_meta_proto_rawDesc = "" +
 	"\toldest_ms\x18\x03 \x01(\x03R\boldestMs\x12\x12\n" +
 	"\x04sent\x18\x04 \x01(\x04R\x04sent\x12\x18\n" +
 	"\aworkers\x18\x05 \x01(\rR\aworkers\x12\x1c\n" +
-	"\trevivable\x18\x06 \x01(\bR\trevivable\"o\n" +
+	"\trevivable\x18\x06 \x01(\bR\trevivable\"\xe6\x02\n" +
+	"\x10ReplicationState\x12/\n" +
+	"\x05rules\x18\x01 \x03(\v2\x19.minikv.meta.v1.RuleStartR\x05rules\x123\n" +
+	"\x04walk\x18\x02 \x01(\v2\x1f.minikv.meta.v1.ReplicationWalkR\x04walk\x12\x16\n" +
+	"\x06parked\x18\x03 \x01(\x04R\x06parked\x12\x18\n" +
+	"\askipped\x18\x04 \x01(\x04R\askipped\x12\x18\n" +
+	"\aomitted\x18\x05 \x01(\x04R\aomitted\x12\x1f\n" +
+	"\vomitted_key\x18\x06 \x01(\tR\n" +
+	"omittedKey\x12%\n" +
+	"\x0eomitted_reason\x18\a \x01(\tR\romittedReason\x12!\n" +
+	"\fsent_objects\x18\b \x01(\x04R\vsentObjects\x12\x1d\n" +
+	"\n" +
+	"sent_bytes\x18\t \x01(\x04R\tsentBytes\x12\x16\n" +
+	"\x06missed\x18\n" +
+	" \x01(\x04R\x06missed\"=\n" +
+	"\tRuleStart\x12\x1a\n" +
+	"\bselector\x18\x01 \x01(\x06R\bselector\x12\x14\n" +
+	"\x05stamp\x18\x02 \x01(\fR\x05stamp\"\xc5\x01\n" +
+	"\x0fReplicationWalk\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x1c\n" +
+	"\toverwrite\x18\x03 \x01(\bR\toverwrite\x12\x16\n" +
+	"\x06delete\x18\x04 \x01(\bR\x06delete\x12\x1d\n" +
+	"\n" +
+	"started_ms\x18\x05 \x01(\x03R\tstartedMs\x12\x19\n" +
+	"\bended_ms\x18\x06 \x01(\x03R\aendedMs\x12\x1a\n" +
+	"\bexamined\x18\a \x01(\x04R\bexamined\"\xfa\x01\n" +
+	"\tParkedRow\x12\x16\n" +
+	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x03key\x12\x1c\n" +
+	"\x06number\x18\x02 \x01(\x04B\x04\x88\xb5\x18\rR\x06number\x12\x1c\n" +
+	"\x06change\x18\x03 \x01(\fB\x04\x88\xb5\x18\rR\x06change\x12\x1e\n" +
+	"\aversion\x18\x04 \x01(\fB\x04\x88\xb5\x18\rR\aversion\x12\x1a\n" +
+	"\x05error\x18\x05 \x01(\tB\x04\x88\xb5\x18\rR\x05error\x12\x1f\n" +
+	"\bsince_ms\x18\x06 \x01(\x03B\x04\x88\xb5\x18\rR\asinceMs\x12\x1e\n" +
+	"\askipped\x18\a \x01(\bB\x04\x88\xb5\x18\rR\askipped\x12\x1c\n" +
+	"\x06worker\x18\b \x01(\tB\x04\x88\xb5\x18\rR\x06worker\"L\n" +
+	"\x10ReplicationRules\x128\n" +
+	"\x05rules\x18\x01 \x03(\v2\x1c.minikv.meta.v1.RuleSelectorB\x04\x88\xb5\x18\rR\x05rules\"p\n" +
+	"\fRuleSelector\x12\x1c\n" +
+	"\x06remote\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x06remote\x12 \n" +
+	"\bselector\x18\x02 \x01(\x06B\x04\x88\xb5\x18\rR\bselector\x12 \n" +
+	"\bexisting\x18\x03 \x01(\bB\x04\x88\xb5\x18\rR\bexisting\"\xd6\x02\n" +
+	"\x13ReplicationProgress\x12'\n" +
+	"\fsent_objects\x18\x01 \x01(\x04B\x04\x88\xb5\x18\rR\vsentObjects\x12#\n" +
+	"\n" +
+	"sent_bytes\x18\x02 \x01(\x04B\x04\x88\xb5\x18\rR\tsentBytes\x12\x1e\n" +
+	"\aomitted\x18\x03 \x01(\x04B\x04\x88\xb5\x18\rR\aomitted\x12%\n" +
+	"\vomitted_key\x18\x04 \x01(\tB\x04\x88\xb5\x18\rR\n" +
+	"omittedKey\x12+\n" +
+	"\x0eomitted_reason\x18\x05 \x01(\tB\x04\x88\xb5\x18\rR\romittedReason\x12\x18\n" +
+	"\x04walk\x18\x06 \x01(\x04B\x04\x88\xb5\x18\rR\x04walk\x12\x1c\n" +
+	"\x06cursor\x18\a \x01(\tB\x04\x88\xb5\x18\rR\x06cursor\x12 \n" +
+	"\bexamined\x18\b \x01(\x04B\x04\x88\xb5\x18\rR\bexamined\x12#\n" +
+	"\n" +
+	"walk_ended\x18\t \x01(\bB\x04\x88\xb5\x18\rR\twalkEnded\"\xde\x01\n" +
+	"\n" +
+	"ParkChange\x12!\n" +
+	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\bbucketId\x12\x1c\n" +
+	"\x06worker\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x06worker\x12\x18\n" +
+	"\x04turn\x18\x03 \x01(\x04B\x04\x88\xb5\x18\rR\x04turn\x121\n" +
+	"\x03row\x18\x04 \x01(\v2\x19.minikv.meta.v1.ParkedRowB\x04\x88\xb5\x18\rR\x03row\x12\"\n" +
+	"\tdelivered\x18\x05 \x01(\bB\x04\x88\xb5\x18\rR\tdelivered\x12\x1e\n" +
+	"\aretried\x18\x06 \x01(\bB\x04\x88\xb5\x18\rR\aretried\"\x8c\x02\n" +
+	"\x11UpdateReplication\x12!\n" +
+	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\bbucketId\x12\x1c\n" +
+	"\x06worker\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x06worker\x12\x18\n" +
+	"\x04walk\x18\x03 \x01(\bB\x04\x88\xb5\x18\rR\x04walk\x12\x1c\n" +
+	"\x06resync\x18\x04 \x01(\bB\x04\x88\xb5\x18\rR\x06resync\x12\x1c\n" +
+	"\x06delete\x18\x05 \x01(\bB\x04\x88\xb5\x18\rR\x06delete\x123\n" +
+	"\x04skip\x18\x06 \x03(\v2\x19.minikv.meta.v1.ParkedRowB\x04\x88\xb5\x18\rR\x04skip\x12+\n" +
+	"\x0eaccept_omitted\x18\a \x01(\bB\x04\x88\xb5\x18\rR\racceptOmitted\"\x85\x01\n" +
+	"\x10ReplicationQuery\x12\x1b\n" +
+	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x16\n" +
+	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\x12\x14\n" +
+	"\x05after\x18\x04 \x01(\tR\x05after\x12\x14\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\"\x99\x01\n" +
+	"\x11ReplicationAnswer\x123\n" +
+	"\aworkers\x18\x01 \x03(\v2\x19.minikv.meta.v1.WorkerRowR\aworkers\x121\n" +
+	"\x06parked\x18\x02 \x03(\v2\x19.minikv.meta.v1.ParkedRowR\x06parked\x12\x1c\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"o\n" +
 	"\n" +
 	"CreatePool\x12\x18\n" +
 	"\x04pool\x18\x01 \x01(\rB\x04\x88\xb5\x18\x0eR\x04pool\x12\x1e\n" +
@@ -22170,7 +23279,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 244)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 255)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -22412,18 +23521,29 @@ var file_meta_proto_goTypes = []any{
 	(*FeedsQuery)(nil),                // 237: minikv.meta.v1.FeedsQuery
 	(*FeedsAnswer)(nil),               // 238: minikv.meta.v1.FeedsAnswer
 	(*FeedState)(nil),                 // 239: minikv.meta.v1.FeedState
-	(*CreatePool)(nil),                // 240: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 241: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 242: minikv.meta.v1.PoolStats
-	(*Frames)(nil),                    // 243: minikv.meta.v1.Frames
-	(*StorageRule)(nil),               // 244: minikv.meta.v1.StorageRule
-	(*SetStorage)(nil),                // 245: minikv.meta.v1.SetStorage
-	(*descriptorpb.FieldOptions)(nil), // 246: google.protobuf.FieldOptions
+	(*ReplicationState)(nil),          // 240: minikv.meta.v1.ReplicationState
+	(*RuleStart)(nil),                 // 241: minikv.meta.v1.RuleStart
+	(*ReplicationWalk)(nil),           // 242: minikv.meta.v1.ReplicationWalk
+	(*ParkedRow)(nil),                 // 243: minikv.meta.v1.ParkedRow
+	(*ReplicationRules)(nil),          // 244: minikv.meta.v1.ReplicationRules
+	(*RuleSelector)(nil),              // 245: minikv.meta.v1.RuleSelector
+	(*ReplicationProgress)(nil),       // 246: minikv.meta.v1.ReplicationProgress
+	(*ParkChange)(nil),                // 247: minikv.meta.v1.ParkChange
+	(*UpdateReplication)(nil),         // 248: minikv.meta.v1.UpdateReplication
+	(*ReplicationQuery)(nil),          // 249: minikv.meta.v1.ReplicationQuery
+	(*ReplicationAnswer)(nil),         // 250: minikv.meta.v1.ReplicationAnswer
+	(*CreatePool)(nil),                // 251: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 252: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 253: minikv.meta.v1.PoolStats
+	(*Frames)(nil),                    // 254: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 255: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 256: minikv.meta.v1.SetStorage
+	(*descriptorpb.FieldOptions)(nil), // 257: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	2,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	4,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	243, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	254, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
 	3,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
 	3,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
 	7,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
@@ -22431,7 +23551,7 @@ var file_meta_proto_depIdxs = []int32{
 	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
 	13,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
 	199, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	244, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	255, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
 	7,   // 11: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
 	8,   // 12: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
 	9,   // 13: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
@@ -22447,407 +23567,421 @@ var file_meta_proto_depIdxs = []int32{
 	16,  // 23: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
 	4,   // 24: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
 	3,   // 25: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	9,   // 26: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 27: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 28: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 29: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 30: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
-	28,  // 31: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
-	8,   // 32: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
-	5,   // 33: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
-	124, // 34: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
-	7,   // 35: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
-	7,   // 36: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
-	32,  // 37: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
-	7,   // 38: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
-	37,  // 39: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
-	3,   // 40: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	3,   // 41: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	244, // 42: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
-	199, // 43: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
-	199, // 44: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
-	50,  // 45: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
-	51,  // 46: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	230, // 47: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
-	72,  // 48: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	73,  // 49: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	74,  // 50: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	75,  // 51: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	77,  // 52: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	80,  // 53: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	82,  // 54: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	84,  // 55: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	87,  // 56: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	90,  // 57: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	92,  // 58: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	94,  // 59: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	95,  // 60: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	97,  // 61: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	98,  // 62: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	99,  // 63: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	102, // 64: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	103, // 65: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	104, // 66: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	106, // 67: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	79,  // 68: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	89,  // 69: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	91,  // 70: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
-	52,  // 71: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
-	57,  // 72: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
-	58,  // 73: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
-	59,  // 74: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
-	60,  // 75: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
-	53,  // 76: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
-	61,  // 77: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
-	63,  // 78: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
-	64,  // 79: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
-	65,  // 80: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
-	66,  // 81: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	55,  // 82: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	107, // 83: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	108, // 84: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	109, // 85: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	110, // 86: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	111, // 87: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	112, // 88: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	114, // 89: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	115, // 90: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	116, // 91: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	113, // 92: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	240, // 93: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	241, // 94: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
-	117, // 95: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	105, // 96: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	245, // 97: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
-	76,  // 98: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	118, // 99: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	119, // 100: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	120, // 101: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	232, // 102: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	233, // 103: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	234, // 104: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	207, // 105: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	208, // 106: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	210, // 107: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	211, // 108: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	212, // 109: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	213, // 110: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	215, // 111: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	31,  // 112: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 113: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	56,  // 114: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	54,  // 115: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	37,  // 116: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	67,  // 117: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	67,  // 118: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 119: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	67,  // 120: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	62,  // 121: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	19,  // 122: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	67,  // 123: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	13,  // 124: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	67,  // 125: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 126: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	3,   // 127: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	69,  // 128: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	22,  // 129: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	70,  // 130: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	43,  // 131: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	44,  // 132: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	41,  // 133: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	240, // 134: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
-	78,  // 135: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	7,   // 136: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	67,  // 137: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 138: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	231, // 139: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	67,  // 140: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	8,   // 141: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 142: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 143: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 144: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 145: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 146: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	67,  // 147: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 148: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	81,  // 149: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	68,  // 150: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	83,  // 151: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	67,  // 152: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	85,  // 153: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	71,  // 154: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	67,  // 155: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 156: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	86,  // 157: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	67,  // 158: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 159: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	9,   // 160: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 161: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	8,   // 162: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	10,  // 163: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 164: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 165: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	68,  // 166: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	71,  // 167: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	67,  // 168: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 169: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	88,  // 170: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	67,  // 171: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 172: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	67,  // 173: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	10,  // 174: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	10,  // 175: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	67,  // 176: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 177: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 178: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 179: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 180: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 181: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	28,  // 182: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	67,  // 183: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	93,  // 184: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	8,   // 185: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	68,  // 186: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	93,  // 187: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	86,  // 188: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	8,   // 189: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	68,  // 190: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	8,   // 191: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	93,  // 192: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	96,  // 193: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	71,  // 194: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	8,   // 195: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	83,  // 196: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	93,  // 197: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	67,  // 198: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	100, // 199: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	71,  // 200: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	101, // 201: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	88,  // 202: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	81,  // 203: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	68,  // 204: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	42,  // 205: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	42,  // 206: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	119, // 207: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	121, // 208: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	68,  // 209: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	14,  // 210: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	124, // 211: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	126, // 212: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	27,  // 213: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	128, // 214: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	129, // 215: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	34,  // 216: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	36,  // 217: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	35,  // 218: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	47,  // 219: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	44,  // 220: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	41,  // 221: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	45,  // 222: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	43,  // 223: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	25,  // 224: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	123, // 225: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	209, // 226: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	203, // 227: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	206, // 228: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	8,   // 229: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 230: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	6,   // 231: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	125, // 232: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 233: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	16,  // 234: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	124, // 235: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	127, // 236: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	133, // 237: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	147, // 238: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	149, // 239: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	162, // 240: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	169, // 241: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	171, // 242: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	173, // 243: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	176, // 244: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	178, // 245: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	181, // 246: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	183, // 247: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	186, // 248: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	188, // 249: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	192, // 250: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	190, // 251: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	195, // 252: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	151, // 253: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	134, // 254: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	136, // 255: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	138, // 256: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	143, // 257: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	140, // 258: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	166, // 259: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	145, // 260: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	157, // 261: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	235, // 262: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	237, // 263: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	159, // 264: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	152, // 265: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	99,  // 266: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	216, // 267: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	219, // 268: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	221, // 269: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	224, // 270: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	226, // 271: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	131, // 272: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	51,  // 273: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	14,  // 274: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	148, // 275: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	150, // 276: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	163, // 277: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	170, // 278: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	172, // 279: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	174, // 280: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	177, // 281: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	180, // 282: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	182, // 283: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	185, // 284: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	187, // 285: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	189, // 286: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	194, // 287: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	191, // 288: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	196, // 289: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	22,  // 290: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	135, // 291: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	137, // 292: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	139, // 293: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	144, // 294: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	141, // 295: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	167, // 296: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	146, // 297: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	158, // 298: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	236, // 299: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	238, // 300: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	160, // 301: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	153, // 302: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	155, // 303: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	217, // 304: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	220, // 305: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	222, // 306: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	225, // 307: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	227, // 308: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	14,  // 309: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	78,  // 310: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	33,  // 311: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	31,  // 312: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 313: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 314: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 315: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 316: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 317: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	142, // 318: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	35,  // 319: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	14,  // 320: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	35,  // 321: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	36,  // 322: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	33,  // 323: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	38,  // 324: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	14,  // 325: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	14,  // 326: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	16,  // 327: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	29,  // 328: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	22,  // 329: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	154, // 330: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	22,  // 331: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	3,   // 332: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	14,  // 333: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	156, // 334: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	122, // 335: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	16,  // 336: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	22,  // 337: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	25,  // 338: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	161, // 339: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	22,  // 340: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	14,  // 341: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	165, // 342: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	164, // 343: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	22,  // 344: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	14,  // 345: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	168, // 346: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	164, // 347: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	16,  // 348: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	14,  // 349: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	27,  // 350: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	30,  // 351: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	14,  // 352: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	27,  // 353: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	29,  // 354: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	14,  // 355: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	175, // 356: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	27,  // 357: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	26,  // 358: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	29,  // 359: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	2,   // 360: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	179, // 361: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	47,  // 362: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	43,  // 363: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	41,  // 364: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	44,  // 365: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	45,  // 366: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	41,  // 367: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	40,  // 368: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	184, // 369: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	18,  // 370: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	25,  // 371: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	25,  // 372: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	242, // 373: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	42,  // 374: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	42,  // 375: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	42,  // 376: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	3,   // 377: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	193, // 378: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	197, // 379: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	198, // 380: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	3,   // 381: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	8,   // 382: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	16,  // 383: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	199, // 384: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	14,  // 385: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	199, // 386: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	35,  // 387: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	199, // 388: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	204, // 389: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	205, // 390: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	204, // 391: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	214, // 392: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	218, // 393: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	14,  // 394: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	199, // 395: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	35,  // 396: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	203, // 397: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	14,  // 398: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	199, // 399: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	78,  // 400: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	204, // 401: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	213, // 402: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	205, // 403: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	223, // 404: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	206, // 405: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	223, // 406: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	14,  // 407: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 408: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	9,   // 409: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	230, // 410: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	67,  // 411: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	228, // 412: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	14,  // 413: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	229, // 414: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	25,  // 415: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	78,  // 416: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	239, // 417: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	228, // 418: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	244, // 419: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	246, // 420: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	246, // 421: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	422, // [422:422] is the sub-list for method output_type
-	422, // [422:422] is the sub-list for method input_type
-	422, // [422:422] is the sub-list for extension type_name
-	420, // [420:422] is the sub-list for extension extendee
-	0,   // [0:420] is the sub-list for field type_name
+	240, // 26: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
+	9,   // 27: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 28: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 29: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 30: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 31: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
+	28,  // 32: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
+	8,   // 33: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
+	5,   // 34: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
+	124, // 35: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
+	7,   // 36: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
+	7,   // 37: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
+	32,  // 38: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
+	7,   // 39: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
+	37,  // 40: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
+	3,   // 41: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
+	3,   // 42: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
+	255, // 43: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	199, // 44: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
+	199, // 45: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
+	50,  // 46: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
+	51,  // 47: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
+	230, // 48: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	72,  // 49: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	73,  // 50: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	74,  // 51: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	75,  // 52: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	77,  // 53: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	80,  // 54: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	82,  // 55: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	84,  // 56: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	87,  // 57: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	90,  // 58: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	92,  // 59: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	94,  // 60: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	95,  // 61: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	97,  // 62: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	98,  // 63: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	99,  // 64: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	102, // 65: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	103, // 66: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	104, // 67: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	106, // 68: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	79,  // 69: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	89,  // 70: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	91,  // 71: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	52,  // 72: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
+	57,  // 73: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
+	58,  // 74: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
+	59,  // 75: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
+	60,  // 76: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
+	53,  // 77: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
+	61,  // 78: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
+	63,  // 79: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
+	64,  // 80: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
+	65,  // 81: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
+	66,  // 82: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
+	55,  // 83: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	107, // 84: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	108, // 85: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	109, // 86: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	110, // 87: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	111, // 88: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	112, // 89: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	114, // 90: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	115, // 91: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	116, // 92: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	113, // 93: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	251, // 94: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	252, // 95: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	117, // 96: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	105, // 97: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	256, // 98: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	76,  // 99: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	118, // 100: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	119, // 101: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	120, // 102: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	232, // 103: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	233, // 104: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	234, // 105: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	207, // 106: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	208, // 107: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	210, // 108: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	211, // 109: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	212, // 110: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	213, // 111: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	215, // 112: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	247, // 113: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	248, // 114: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	31,  // 115: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 116: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	56,  // 117: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	54,  // 118: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	37,  // 119: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	67,  // 120: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	67,  // 121: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 122: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	67,  // 123: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	62,  // 124: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	19,  // 125: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	67,  // 126: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	13,  // 127: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	67,  // 128: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 129: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	3,   // 130: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	69,  // 131: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	22,  // 132: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	70,  // 133: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	43,  // 134: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	44,  // 135: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	41,  // 136: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	251, // 137: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	78,  // 138: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	7,   // 139: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	67,  // 140: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,   // 141: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	231, // 142: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	244, // 143: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	67,  // 144: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	8,   // 145: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 146: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 147: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 148: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 149: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 150: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	67,  // 151: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 152: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	81,  // 153: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	68,  // 154: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	83,  // 155: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	67,  // 156: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	85,  // 157: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	71,  // 158: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	67,  // 159: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 160: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	86,  // 161: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	67,  // 162: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 163: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	9,   // 164: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 165: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	8,   // 166: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	10,  // 167: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 168: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 169: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	68,  // 170: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	71,  // 171: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	67,  // 172: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	71,  // 173: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	88,  // 174: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	67,  // 175: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	7,   // 176: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	67,  // 177: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	10,  // 178: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	10,  // 179: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	67,  // 180: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 181: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	7,   // 182: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 183: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 184: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	6,   // 185: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	28,  // 186: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	67,  // 187: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	93,  // 188: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	8,   // 189: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	68,  // 190: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	93,  // 191: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	86,  // 192: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	8,   // 193: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	68,  // 194: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	8,   // 195: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	93,  // 196: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	96,  // 197: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	71,  // 198: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	8,   // 199: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	83,  // 200: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	93,  // 201: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	67,  // 202: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	100, // 203: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	71,  // 204: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	101, // 205: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	88,  // 206: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	81,  // 207: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	68,  // 208: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	42,  // 209: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	42,  // 210: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	246, // 211: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	119, // 212: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	121, // 213: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	68,  // 214: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	14,  // 215: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	124, // 216: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	126, // 217: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	27,  // 218: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	128, // 219: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	129, // 220: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	34,  // 221: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	36,  // 222: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	35,  // 223: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	47,  // 224: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	44,  // 225: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	41,  // 226: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	45,  // 227: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	43,  // 228: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	25,  // 229: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	123, // 230: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	209, // 231: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	203, // 232: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	206, // 233: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	8,   // 234: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 235: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	6,   // 236: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	125, // 237: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 238: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	16,  // 239: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	124, // 240: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	127, // 241: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	133, // 242: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	147, // 243: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	149, // 244: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	162, // 245: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	169, // 246: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	171, // 247: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	173, // 248: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	176, // 249: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	178, // 250: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	181, // 251: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	183, // 252: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	186, // 253: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	188, // 254: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	192, // 255: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	190, // 256: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	195, // 257: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	151, // 258: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	134, // 259: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	136, // 260: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	138, // 261: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	143, // 262: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	140, // 263: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	166, // 264: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	145, // 265: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	157, // 266: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	235, // 267: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	237, // 268: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	159, // 269: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	152, // 270: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	99,  // 271: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	216, // 272: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	219, // 273: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	221, // 274: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	224, // 275: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	226, // 276: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	249, // 277: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	131, // 278: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	51,  // 279: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	14,  // 280: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	148, // 281: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	150, // 282: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	163, // 283: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	170, // 284: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	172, // 285: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	174, // 286: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	177, // 287: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	180, // 288: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	182, // 289: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	185, // 290: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	187, // 291: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	189, // 292: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	194, // 293: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	191, // 294: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	196, // 295: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	22,  // 296: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	135, // 297: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	137, // 298: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	139, // 299: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	144, // 300: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	141, // 301: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	167, // 302: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	146, // 303: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	158, // 304: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	236, // 305: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	238, // 306: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	160, // 307: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	153, // 308: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	155, // 309: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	217, // 310: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	220, // 311: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	222, // 312: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	225, // 313: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	227, // 314: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	250, // 315: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	14,  // 316: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	78,  // 317: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	33,  // 318: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	31,  // 319: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 320: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 321: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 322: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 323: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 324: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	142, // 325: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	35,  // 326: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	14,  // 327: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	35,  // 328: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	36,  // 329: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	33,  // 330: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	38,  // 331: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	14,  // 332: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	14,  // 333: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	16,  // 334: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	29,  // 335: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	22,  // 336: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	154, // 337: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	22,  // 338: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	3,   // 339: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	14,  // 340: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	156, // 341: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	122, // 342: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	16,  // 343: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	22,  // 344: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	25,  // 345: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	161, // 346: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	22,  // 347: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	14,  // 348: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	165, // 349: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	164, // 350: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	22,  // 351: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	14,  // 352: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	168, // 353: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	164, // 354: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	16,  // 355: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	14,  // 356: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	27,  // 357: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	30,  // 358: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	14,  // 359: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	27,  // 360: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	29,  // 361: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	14,  // 362: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	175, // 363: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	27,  // 364: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	26,  // 365: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	29,  // 366: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	2,   // 367: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	179, // 368: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	47,  // 369: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	43,  // 370: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	41,  // 371: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	44,  // 372: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 373: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	41,  // 374: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	40,  // 375: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	184, // 376: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	18,  // 377: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	25,  // 378: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	25,  // 379: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	253, // 380: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	42,  // 381: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	42,  // 382: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	42,  // 383: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	3,   // 384: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	193, // 385: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	197, // 386: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	198, // 387: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	3,   // 388: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	8,   // 389: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	16,  // 390: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	199, // 391: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	14,  // 392: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	199, // 393: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	35,  // 394: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	199, // 395: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	204, // 396: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	205, // 397: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	204, // 398: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	214, // 399: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	218, // 400: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	14,  // 401: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	199, // 402: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	35,  // 403: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	203, // 404: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	14,  // 405: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	199, // 406: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	78,  // 407: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	204, // 408: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	213, // 409: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	205, // 410: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	223, // 411: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	206, // 412: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	223, // 413: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	14,  // 414: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 415: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	9,   // 416: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	230, // 417: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	67,  // 418: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	228, // 419: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	14,  // 420: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	229, // 421: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	25,  // 422: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	78,  // 423: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	239, // 424: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	228, // 425: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	241, // 426: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	242, // 427: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	245, // 428: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	243, // 429: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	243, // 430: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	25,  // 431: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	243, // 432: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	255, // 433: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	257, // 434: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	257, // 435: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	436, // [436:436] is the sub-list for method output_type
+	436, // [436:436] is the sub-list for method input_type
+	436, // [436:436] is the sub-list for extension type_name
+	434, // [434:436] is the sub-list for extension extendee
+	0,   // [0:434] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -22923,6 +24057,8 @@ func file_meta_proto_init() {
 		(*Command_StartRestore)(nil),
 		(*Command_PutBack)(nil),
 		(*Command_InterruptRestore)(nil),
+		(*Command_ParkChange)(nil),
+		(*Command_UpdateReplication)(nil),
 	}
 	file_meta_proto_msgTypes[69].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[95].OneofWrappers = []any{}
@@ -22992,6 +24128,7 @@ func file_meta_proto_init() {
 		(*Query_RestorePlan)(nil),
 		(*Query_Restores)(nil),
 		(*Query_Diff)(nil),
+		(*Query_Replication)(nil),
 	}
 	file_meta_proto_msgTypes[130].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
@@ -23029,18 +24166,19 @@ func file_meta_proto_init() {
 		(*Answer_RestorePlan)(nil),
 		(*Answer_Restores)(nil),
 		(*Answer_Diff)(nil),
+		(*Answer_Replication)(nil),
 	}
 	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[205].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[233].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[242].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[253].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   244,
+			NumMessages:   255,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -196,6 +196,12 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_InterruptRestore:
 		s.needs(12)
 		s.inInterruptRestore(o.InterruptRestore)
+	case *Command_ParkChange:
+		s.needs(13)
+		s.inParkChange(o.ParkChange)
+	case *Command_UpdateReplication:
+		s.needs(13)
+		s.inUpdateReplication(o.UpdateReplication)
 	}
 }
 
@@ -565,6 +571,13 @@ func (s *Survey) inSetBucketConfig(x *SetBucketConfig) {
 		s.needs(13)
 		s.inWorkerSet(x.Workers)
 	}
+	if x.Replication != nil {
+		s.needs(13)
+		s.inReplicationRules(x.Replication)
+	}
+	if x.Remotes {
+		s.needs(13)
+	}
 }
 
 func (s *Survey) inRenameObject(x *RenameObject) {
@@ -670,6 +683,9 @@ func (s *Survey) inSetRing(x *SetRing) {
 		for _, e := range x.Slots {
 			s.inRingSlot(e)
 		}
+	}
+	if x.KnowsRemotes {
+		s.needs(13)
 	}
 }
 
@@ -1049,6 +1065,10 @@ func (s *Survey) inAdvanceWorker(x *AdvanceWorker) {
 	if x.Release {
 		s.needs(11)
 	}
+	if x.Replication != nil {
+		s.needs(13)
+		s.inReplicationProgress(x.Replication)
+	}
 }
 
 func (s *Survey) inMoveStaged(x *MoveStaged) {
@@ -1266,6 +1286,63 @@ func (s *Survey) inInterruptRestore(x *InterruptRestore) {
 	}
 	if x.End {
 		s.needs(12)
+	}
+}
+
+func (s *Survey) inParkChange(x *ParkChange) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.BucketId) > 0 {
+		s.needs(13)
+	}
+	if len(x.Worker) > 0 {
+		s.needs(13)
+	}
+	if x.Turn != 0 {
+		s.needs(13)
+	}
+	if x.Row != nil {
+		s.needs(13)
+		s.inParkedRow(x.Row)
+	}
+	if x.Delivered {
+		s.needs(13)
+	}
+	if x.Retried {
+		s.needs(13)
+	}
+}
+
+func (s *Survey) inUpdateReplication(x *UpdateReplication) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.BucketId) > 0 {
+		s.needs(13)
+	}
+	if len(x.Worker) > 0 {
+		s.needs(13)
+	}
+	if x.Walk {
+		s.needs(13)
+	}
+	if x.Resync {
+		s.needs(13)
+	}
+	if x.Delete {
+		s.needs(13)
+	}
+	if len(x.Skip) > 0 {
+		s.needs(13)
+		for _, e := range x.Skip {
+			s.inParkedRow(e)
+		}
+	}
+	if x.AcceptOmitted {
+		s.needs(13)
 	}
 }
 
@@ -1573,6 +1650,19 @@ func (s *Survey) inWorkerSet(x *WorkerSet) {
 	}
 }
 
+func (s *Survey) inReplicationRules(x *ReplicationRules) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Rules) > 0 {
+		s.needs(13)
+		for _, e := range x.Rules {
+			s.inRuleSelector(e)
+		}
+	}
+}
+
 func (s *Survey) inMove(x *Move) {
 	if x == nil {
 		return
@@ -1857,6 +1947,40 @@ func (s *Survey) inStorageRule(x *StorageRule) {
 	}
 }
 
+func (s *Survey) inReplicationProgress(x *ReplicationProgress) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.SentObjects != 0 {
+		s.needs(13)
+	}
+	if x.SentBytes != 0 {
+		s.needs(13)
+	}
+	if x.Omitted != 0 {
+		s.needs(13)
+	}
+	if len(x.OmittedKey) > 0 {
+		s.needs(13)
+	}
+	if len(x.OmittedReason) > 0 {
+		s.needs(13)
+	}
+	if x.Walk != 0 {
+		s.needs(13)
+	}
+	if len(x.Cursor) > 0 {
+		s.needs(13)
+	}
+	if x.Examined != 0 {
+		s.needs(13)
+	}
+	if x.WalkEnded {
+		s.needs(13)
+	}
+}
+
 func (s *Survey) inMoveItem(x *MoveItem) {
 	if x == nil {
 		return
@@ -1918,6 +2042,37 @@ func (s *Survey) inPutBackItem(x *PutBackItem) {
 	}
 	if len(x.Versions) > 0 {
 		s.needs(12)
+	}
+}
+
+func (s *Survey) inParkedRow(x *ParkedRow) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Key) > 0 {
+		s.needs(13)
+	}
+	if x.Number != 0 {
+		s.needs(13)
+	}
+	if len(x.Change) > 0 {
+		s.needs(13)
+	}
+	if len(x.Version) > 0 {
+		s.needs(13)
+	}
+	if len(x.Error) > 0 {
+		s.needs(13)
+	}
+	if x.SinceMs != 0 {
+		s.needs(13)
+	}
+	if x.Skipped {
+		s.needs(13)
+	}
+	if len(x.Worker) > 0 {
+		s.needs(13)
 	}
 }
 
@@ -1990,6 +2145,22 @@ func (s *Survey) inBatchPut(x *BatchPut) {
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
 	s.inNewObject(x.Object)
 	s.inWritten(x.Written)
+}
+
+func (s *Survey) inRuleSelector(x *RuleSelector) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Remote) > 0 {
+		s.needs(13)
+	}
+	if x.Selector != 0 {
+		s.needs(13)
+	}
+	if x.Existing {
+		s.needs(13)
+	}
 }
 
 func (s *Survey) inPolicyVersion(x *PolicyVersion) {

@@ -769,6 +769,12 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 1250:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_InterruptRestore{InterruptRestore: decodeOther(d, r.bytes(), new(metapb.InterruptRestore))}
+		case 1842:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_ParkChange{ParkChange: decodeOther(d, r.bytes(), new(metapb.ParkChange))}
+		case 1850:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_UpdateReplication{UpdateReplication: decodeOther(d, r.bytes(), new(metapb.UpdateReplication))}
 		default:
 			d.failed = true
 		}
