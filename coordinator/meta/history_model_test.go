@@ -230,7 +230,7 @@ func TestHistoryModel(tb *testing.T) {
 				h.time = (max(h.time, h.m.cluster.SureMs)/1000 + 1) * 1000
 				for _, b := range m.buckets {
 					if now := m.now[b.Name]; now.id != nil {
-						now.moment = momentText(h.time)
+						now.moment = object.MomentText(h.time)
 						m.copies = append(m.copies, now)
 					}
 				}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -138,9 +137,9 @@ func (p history) notKept(i incarnation) string {
 	case periodOf(p.c, i.b) == 0:
 		return fmt.Sprintf("soft delete is off for bucket %q", i.b.Name)
 	case i.deleted() && before(i.h.DeletedAt.Stamp, i.at.Stamp):
-		return fmt.Sprintf("bucket %q was deleted at %s", i.b.Name, momentText(i.h.DeletedAt.TimeMs))
+		return fmt.Sprintf("bucket %q was deleted at %s", i.b.Name, object.MomentText(i.h.DeletedAt.TimeMs))
 	case !i.existed() || before(i.at.Stamp, floor.Stamp) || i.at.TimeMs != 0 && i.at.TimeMs < floor.TimeMs:
-		return fmt.Sprintf("the oldest time that is kept of bucket %q is %s", i.b.Name, momentText(oldestMs(i.b, floor)))
+		return fmt.Sprintf("the oldest time that is kept of bucket %q is %s", i.b.Name, object.MomentText(oldestMs(i.b, floor)))
 	}
 	return ""
 }
@@ -149,8 +148,6 @@ func (p history) notKept(i incarnation) string {
 func oldestMs(b *metapb.BucketRow, floor *metapb.Moment) int64 {
 	return (max(floor.TimeMs, b.CreatedMs+1) + msPerSecond - 1) / msPerSecond * msPerSecond
 }
-
-func momentText(ms int64) string { return time.UnixMilli(ms).UTC().Format(object.MomentLayout) }
 
 // shown is find for a moment that can be shown; otherwise errs.NoSuchBucket.
 func (p history) shown(name, moment string) (incarnation, error) {

@@ -1,8 +1,6 @@
 package meta
 
 import (
-	"time"
-
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
@@ -29,8 +27,8 @@ func (t *txn) storeBucket(b *metapb.BucketRow) error {
 
 // setSoftDelete sets a period. A history begins when its period does.
 func (t *txn) setSoftDelete(op *metapb.SetSoftDelete) error {
-	if op.GetKeepS() > uint32(object.KeepMax/time.Second) || op.Bucket == "" && op.KeepS == nil {
-		return refuse(errs.Invalid, "a soft delete period is off, or at most %d days", object.KeepMax/(24*time.Hour))
+	if float64(op.GetKeepS()) > object.KeepMax.Seconds() || op.Bucket == "" && op.KeepS == nil {
+		return refuse(errs.Invalid, "a soft delete period is off, or at most %d days", object.KeepMaxDays)
 	}
 	if err := t.announceLevel(); err != nil {
 		return err

@@ -161,6 +161,6 @@ func TestHistoryAfterAClockThatWasAhead(t *testing.T) {
 	h.put(b, "b", 1)
 	require.False(t, h.histories(h.time + 59_000)[0].Due)
 	require.True(t, h.histories(h.time + 61_000)[0].Due)
-	require.Equal(t, []string{"a"}, h.listAll(object.Alias(b.Name, momentText(h.time-1000)), ""))
-	require.Equal(t, []string{"b"}, h.listAll(object.Alias(b.Name, momentText(h.time+1000)), ""))
+	require.Equal(t, []string{"a"}, h.listAll(object.Alias(b.Name, object.MomentText(h.time-1000)), ""))
+	require.Equal(t, []string{"b"}, h.listAll(object.Alias(b.Name, object.MomentText(h.time+1000)), ""))
 }

@@ -59,8 +59,9 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 		}
 		if !before(at, floor) {
 			h.Floor = latest(h.Floor, momentAfter(at, row.TimeMs))
-			if forSpace {
+			if forSpace && periodOf(past.c, b) > 0 {
 				h.CutMs = t.now()
+				t.stats.pushedOut++
 			}
 		}
 		h.Swept, read = append(bytes.Clone(place), 0), read+size

@@ -198,7 +198,7 @@ func (m *Machine) count(d *counters) {
 		{&s.InlineObjects, d.inlineObjects}, {&s.InlineBytes, d.inlineBytes},
 		{&s.StagedObjects, d.stagedObjects}, {&s.StagedBytes, d.stagedBytes},
 		{&s.KeptRows, d.keptRows}, {&s.KeptBytes, d.keptBytes}, {&s.KeptMetadataBytes, d.keptMetadataBytes},
-		{&s.SnapshotBytes, d.snapshotBytes}, {&s.Restoring, d.restoring},
+		{&s.SnapshotBytes, d.snapshotBytes}, {&s.Restoring, d.restoring}, {&s.PushedOut, d.pushedOut},
 		{&s.WrittenBytes, d.writtenBytes}, {&s.WrittenMetadataBytes, d.writtenMetadataBytes},
 	} {
 		*c.to = uint64(int64(*c.to) + c.by)

@@ -54,7 +54,7 @@ type counters struct {
 	buckets, objects, bytes, uploads, queued, missing, sessions, inlineObjects, inlineBytes int64
 	stagedObjects, stagedBytes                                                              int64
 	keptRows, keptBytes, keptMetadataBytes, snapshotBytes                                   int64
-	writtenBytes, writtenMetadataBytes, restoring                                           int64
+	writtenBytes, writtenMetadataBytes, restoring, pushedOut                                int64
 }
 
 // begin makes the transaction empty for the next command.

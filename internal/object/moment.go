@@ -19,8 +19,14 @@ const (
 	snapshotNameMax = 40
 )
 
-// KeepMax is the longest soft delete period.
-const KeepMax = 365 * 24 * time.Hour
+// The longest soft delete period.
+const (
+	KeepMaxDays = 365
+	KeepMax     = KeepMaxDays * 24 * time.Hour
+)
+
+// MomentText writes a Unix time in milliseconds as an alias does.
+func MomentText(ms int64) string { return time.UnixMilli(ms).UTC().Format(MomentLayout) }
 
 // Moment names a past state of a bucket. One of its fields is set.
 type Moment struct {
@@ -35,7 +41,7 @@ func ParseMoment(s string) (Moment, error) {
 	if t, err := time.Parse(MomentLayout, s); err == nil && len(s) == len(MomentLayout) && t.Unix() > 0 {
 		return Moment{Time: t}, nil
 	}
-	if b, err := hex.DecodeString(s); err == nil && len(b) == stampBytes {
+	if b, err := hex.DecodeString(s); err == nil && len(b) == stampBytes && s == strings.ToLower(s) {
 		return Moment{Stamp: b}, nil
 	}
 	if CheckSnapshotName(s) != nil {
@@ -74,6 +80,14 @@ func CutAlias(name string) (bucket, moment string, ok bool) {
 	_, badBucket := ParseBucket(bucket)
 	_, badMoment := ParseMoment(moment)
 	return bucket, moment, badBucket == nil && badMoment == nil
+}
+
+// BucketOf returns the bucket that an alias shows. It returns any other name as it is.
+func BucketOf(name string) string {
+	if bucket, _, ok := CutAlias(name); ok {
+		return bucket
+	}
+	return name
 }
 
 // Actor is how the history records who made a change. user is the name of a user or role, or empty.
@@ -125,4 +139,5 @@ const (
 	ChangeDeleted  = 3
 	ChangeVersions = 4 // of a restore: only noncurrent versions return
 	ChangeConflict = 5 // of a restore: the key is left alone because of a later change
+	ChangeFolder   = 6 // of a listing of deleted objects: a common prefix of some
 )

@@ -209,6 +209,8 @@ var (
 		"Size in bytes of what soft delete keeps on volumes.")
 	KeptMetadataBytes = metaMetrics.add(Gauge, "minikv_soft_delete_metadata_bytes",
 		"Size in bytes of what soft delete keeps in the metadata.")
+	KeptPushedOut = metaMetrics.add(Counter, "minikv_soft_delete_evicted_total",
+		"Kept objects that were dropped before the end of their period, at the space limit or on a full disk.")
 	SnapshotBytes = metaMetrics.add(Gauge, "minikv_bucket_snapshot_bytes",
 		"Total size in bytes of the objects that only bucket snapshots hold.")
 	RestoreJobs = metaMetrics.add(Gauge, "minikv_restore_jobs",

@@ -1009,6 +1009,7 @@ type BucketRow struct {
 	Storage       []*StorageRule `protobuf:"bytes,310,rep,name=storage,proto3" json:"storage,omitempty"`
 	Replicates    bool           `protobuf:"varint,230,opt,name=replicates,proto3" json:"replicates,omitempty"`                   // it has replication rules
 	HasRemotes    bool           `protobuf:"varint,231,opt,name=has_remotes,json=hasRemotes,proto3" json:"has_remotes,omitempty"` // it has a document with replication targets
+	NotKept       string         `protobuf:"bytes,330,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`           // why that moment can't be shown; at is empty then, and shows no object
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1209,6 +1210,13 @@ func (x *BucketRow) GetHasRemotes() bool {
 		return x.HasRemotes
 	}
 	return false
+}
+
+func (x *BucketRow) GetNotKept() string {
+	if x != nil {
+		return x.NotKept
+	}
+	return ""
 }
 
 // ConfigRow is a document of a bucket: its tags, its policy, ...
@@ -11483,6 +11491,7 @@ type Query struct {
 	//	*Query_Restores
 	//	*Query_Diff
 	//	*Query_Replication
+	//	*Query_Deleted
 	Q             isQuery_Q `protobuf_oneof:"q"`
 	Asker         *Asker    `protobuf:"bytes,100,opt,name=asker,proto3" json:"asker,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -11850,6 +11859,15 @@ func (x *Query) GetReplication() *ReplicationQuery {
 	return nil
 }
 
+func (x *Query) GetDeleted() *DeletedQuery {
+	if x != nil {
+		if x, ok := x.Q.(*Query_Deleted); ok {
+			return x.Deleted
+		}
+	}
+	return nil
+}
+
 func (x *Query) GetAsker() *Asker {
 	if x != nil {
 		return x.Asker
@@ -12005,6 +12023,10 @@ type Query_Replication struct {
 	Replication *ReplicationQuery `protobuf:"bytes,230,opt,name=replication,proto3,oneof"`
 }
 
+type Query_Deleted struct {
+	Deleted *DeletedQuery `protobuf:"bytes,330,opt,name=deleted,proto3,oneof"` // its answer is a diff
+}
+
 func (*Query_GetBucket) isQuery_Q() {}
 
 func (*Query_ListBuckets) isQuery_Q() {}
@@ -12076,6 +12098,8 @@ func (*Query_Restores) isQuery_Q() {}
 func (*Query_Diff) isQuery_Q() {}
 
 func (*Query_Replication) isQuery_Q() {}
+
+func (*Query_Deleted) isQuery_Q() {}
 
 // Asker is what a gateway says of itself with each query. One that says nothing is of before there
 // were documents: it would not heed them, so it reads nothing of a bucket that has had any.
@@ -16153,8 +16177,9 @@ type StatsAnswer struct {
 	// What was written while something was kept. Above the space limit, it pushes out as much.
 	WrittenBytes         uint64       `protobuf:"varint,24,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
 	WrittenMetadataBytes uint64       `protobuf:"varint,25,opt,name=written_metadata_bytes,json=writtenMetadataBytes,proto3" json:"written_metadata_bytes,omitempty"`
-	Restoring            uint64       `protobuf:"varint,26,opt,name=restoring,proto3" json:"restoring,omitempty"` // restore jobs that have not ended
-	Pools                []*PoolStats `protobuf:"bytes,280,rep,name=pools,proto3" json:"pools,omitempty"`         // the erasure-coded pools that hold data, sorted by number
+	Restoring            uint64       `protobuf:"varint,26,opt,name=restoring,proto3" json:"restoring,omitempty"`                   // restore jobs that have not ended
+	Pools                []*PoolStats `protobuf:"bytes,280,rep,name=pools,proto3" json:"pools,omitempty"`                           // the erasure-coded pools that hold data, sorted by number
+	PushedOut            uint64       `protobuf:"varint,330,opt,name=pushed_out,json=pushedOut,proto3" json:"pushed_out,omitempty"` // PastRows that were trimmed for lack of space
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -16362,6 +16387,13 @@ func (x *StatsAnswer) GetPools() []*PoolStats {
 		return x.Pools
 	}
 	return nil
+}
+
+func (x *StatsAnswer) GetPushedOut() uint64 {
+	if x != nil {
+		return x.PushedOut
+	}
+	return 0
 }
 
 // MissingQuery pages through the replicas that lack a blob, in the order of blob ids.
@@ -17354,6 +17386,7 @@ type RestoreSpec struct {
 	Undelete      bool                   `protobuf:"varint,6,opt,name=undelete,proto3" json:"undelete,omitempty"`                          // only give keys without an object the last one that they had
 	Partial       bool                   `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`                            // the history does not reach back to the moment: delete nothing
 	BlockPublic   bool                   `protobuf:"varint,8,opt,name=block_public,json=blockPublic,proto3" json:"block_public,omitempty"` // public ACLs do not return
+	Exact         bool                   `protobuf:"varint,9,opt,name=exact,proto3" json:"exact,omitempty"`                                // the prefix is a whole key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17440,6 +17473,13 @@ func (x *RestoreSpec) GetPartial() bool {
 func (x *RestoreSpec) GetBlockPublic() bool {
 	if x != nil {
 		return x.BlockPublic
+	}
+	return false
+}
+
+func (x *RestoreSpec) GetExact() bool {
+	if x != nil {
+		return x.Exact
 	}
 	return false
 }
@@ -18314,6 +18354,7 @@ type HistoryQuery struct {
 	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`                      // with its snapshots; empty: all buckets
 	KeptOnly      bool                   `protobuf:"varint,2,opt,name=kept_only,json=keptOnly,proto3" json:"kept_only,omitempty"` // only those with a HistoryRow
 	NowMs         int64                  `protobuf:"varint,3,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`          // by which periods end
+	After         []byte                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`                        // next of the previous page: a name, or with kept_only an id
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18369,10 +18410,18 @@ func (x *HistoryQuery) GetNowMs() int64 {
 	return 0
 }
 
+func (x *HistoryQuery) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
 type HistoryAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	KeepS         uint32                 `protobuf:"varint,1,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"` // the default
 	Buckets       []*BucketHistory       `protobuf:"bytes,2,rep,name=buckets,proto3" json:"buckets,omitempty"`
+	Next          []byte                 `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"` // empty: this is the last page
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18417,6 +18466,13 @@ func (x *HistoryAnswer) GetKeepS() uint32 {
 func (x *HistoryAnswer) GetBuckets() []*BucketHistory {
 	if x != nil {
 		return x.Buckets
+	}
+	return nil
+}
+
+func (x *HistoryAnswer) GetNext() []byte {
+	if x != nil {
+		return x.Next
 	}
 	return nil
 }
@@ -18836,6 +18892,7 @@ type Change struct {
 	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`                   // of the object in the second state, else in the first
 	TimeMs        int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // of the key's last change; 0: unknown
 	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`
+	Before        []byte                 `protobuf:"bytes,6,opt,name=before,proto3" json:"before,omitempty"` // of a DeletedQuery: the last moment at which the key had its object
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18905,8 +18962,16 @@ func (x *Change) GetBy() string {
 	return ""
 }
 
+func (x *Change) GetBefore() []byte {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
 type RestoresQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ids           [][]byte               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"` // empty: all jobs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18941,6 +19006,98 @@ func (*RestoresQuery) Descriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{222}
 }
 
+func (x *RestoresQuery) GetIds() [][]byte {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+// DeletedQuery reads a page of the keys that have no object, but one that soft delete keeps.
+type DeletedQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	BucketId      []byte                 `protobuf:"bytes,2,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Delimiter     string                 `protobuf:"bytes,4,opt,name=delimiter,proto3" json:"delimiter,omitempty"`
+	After         string                 `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	Limit         uint32                 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletedQuery) Reset() {
+	*x = DeletedQuery{}
+	mi := &file_meta_proto_msgTypes[223]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletedQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletedQuery) ProtoMessage() {}
+
+func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[223]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletedQuery.ProtoReflect.Descriptor instead.
+func (*DeletedQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{223}
+}
+
+func (x *DeletedQuery) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *DeletedQuery) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *DeletedQuery) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *DeletedQuery) GetDelimiter() string {
+	if x != nil {
+		return x.Delimiter
+	}
+	return ""
+}
+
+func (x *DeletedQuery) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *DeletedQuery) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
 type RestoresAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Jobs          []*RestoreRow          `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"` // oldest first
@@ -18950,7 +19107,7 @@ type RestoresAnswer struct {
 
 func (x *RestoresAnswer) Reset() {
 	*x = RestoresAnswer{}
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18962,7 +19119,7 @@ func (x *RestoresAnswer) String() string {
 func (*RestoresAnswer) ProtoMessage() {}
 
 func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18975,7 +19132,7 @@ func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresAnswer.ProtoReflect.Descriptor instead.
 func (*RestoresAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{223}
+	return file_meta_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *RestoresAnswer) GetJobs() []*RestoreRow {
@@ -18999,7 +19156,7 @@ type DiffQuery struct {
 
 func (x *DiffQuery) Reset() {
 	*x = DiffQuery{}
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19011,7 +19168,7 @@ func (x *DiffQuery) String() string {
 func (*DiffQuery) ProtoMessage() {}
 
 func (x *DiffQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19024,7 +19181,7 @@ func (x *DiffQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffQuery.ProtoReflect.Descriptor instead.
 func (*DiffQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{224}
+	return file_meta_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *DiffQuery) GetBucket() string {
@@ -19073,7 +19230,7 @@ type DiffAnswer struct {
 
 func (x *DiffAnswer) Reset() {
 	*x = DiffAnswer{}
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19085,7 +19242,7 @@ func (x *DiffAnswer) String() string {
 func (*DiffAnswer) ProtoMessage() {}
 
 func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19098,7 +19255,7 @@ func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffAnswer.ProtoReflect.Descriptor instead.
 func (*DiffAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{225}
+	return file_meta_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *DiffAnswer) GetChanges() []*Change {
@@ -19141,7 +19298,7 @@ type FeedRow struct {
 
 func (x *FeedRow) Reset() {
 	*x = FeedRow{}
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19153,7 +19310,7 @@ func (x *FeedRow) String() string {
 func (*FeedRow) ProtoMessage() {}
 
 func (x *FeedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19166,7 +19323,7 @@ func (x *FeedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRow.ProtoReflect.Descriptor instead.
 func (*FeedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{226}
+	return file_meta_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *FeedRow) GetBucket() string {
@@ -19273,7 +19430,7 @@ type ChangeRow struct {
 
 func (x *ChangeRow) Reset() {
 	*x = ChangeRow{}
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19285,7 +19442,7 @@ func (x *ChangeRow) String() string {
 func (*ChangeRow) ProtoMessage() {}
 
 func (x *ChangeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19298,7 +19455,7 @@ func (x *ChangeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRow.ProtoReflect.Descriptor instead.
 func (*ChangeRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{227}
+	return file_meta_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *ChangeRow) GetNumber() uint64 {
@@ -19475,7 +19632,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19487,7 +19644,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19500,7 +19657,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{228}
+	return file_meta_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *Client) GetAddress() string {
@@ -19542,7 +19699,7 @@ type WorkerSet struct {
 
 func (x *WorkerSet) Reset() {
 	*x = WorkerSet{}
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19554,7 +19711,7 @@ func (x *WorkerSet) String() string {
 func (*WorkerSet) ProtoMessage() {}
 
 func (x *WorkerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19567,7 +19724,7 @@ func (x *WorkerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSet.ProtoReflect.Descriptor instead.
 func (*WorkerSet) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{229}
+	return file_meta_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *WorkerSet) GetKind() string {
@@ -19594,7 +19751,7 @@ type OpenFeed struct {
 
 func (x *OpenFeed) Reset() {
 	*x = OpenFeed{}
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19606,7 +19763,7 @@ func (x *OpenFeed) String() string {
 func (*OpenFeed) ProtoMessage() {}
 
 func (x *OpenFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19619,7 +19776,7 @@ func (x *OpenFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenFeed.ProtoReflect.Descriptor instead.
 func (*OpenFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{230}
+	return file_meta_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *OpenFeed) GetBucket() *BucketRef {
@@ -19644,7 +19801,7 @@ type TrimFeed struct {
 
 func (x *TrimFeed) Reset() {
 	*x = TrimFeed{}
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19656,7 +19813,7 @@ func (x *TrimFeed) String() string {
 func (*TrimFeed) ProtoMessage() {}
 
 func (x *TrimFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19669,7 +19826,7 @@ func (x *TrimFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimFeed.ProtoReflect.Descriptor instead.
 func (*TrimFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{231}
+	return file_meta_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *TrimFeed) GetBucketId() []byte {
@@ -19729,7 +19886,7 @@ type UpdateWorker struct {
 
 func (x *UpdateWorker) Reset() {
 	*x = UpdateWorker{}
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19741,7 +19898,7 @@ func (x *UpdateWorker) String() string {
 func (*UpdateWorker) ProtoMessage() {}
 
 func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19754,7 +19911,7 @@ func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorker.ProtoReflect.Descriptor instead.
 func (*UpdateWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{232}
+	return file_meta_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *UpdateWorker) GetBucketId() []byte {
@@ -19813,7 +19970,7 @@ type ChangesQuery struct {
 
 func (x *ChangesQuery) Reset() {
 	*x = ChangesQuery{}
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19825,7 +19982,7 @@ func (x *ChangesQuery) String() string {
 func (*ChangesQuery) ProtoMessage() {}
 
 func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19838,7 +19995,7 @@ func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesQuery.ProtoReflect.Descriptor instead.
 func (*ChangesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{233}
+	return file_meta_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ChangesQuery) GetBucketId() []byte {
@@ -19890,7 +20047,7 @@ type ChangesAnswer struct {
 
 func (x *ChangesAnswer) Reset() {
 	*x = ChangesAnswer{}
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19902,7 +20059,7 @@ func (x *ChangesAnswer) String() string {
 func (*ChangesAnswer) ProtoMessage() {}
 
 func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19915,7 +20072,7 @@ func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesAnswer.ProtoReflect.Descriptor instead.
 func (*ChangesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{234}
+	return file_meta_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *ChangesAnswer) GetFeed() *FeedRow {
@@ -19971,7 +20128,7 @@ type FeedsQuery struct {
 
 func (x *FeedsQuery) Reset() {
 	*x = FeedsQuery{}
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19983,7 +20140,7 @@ func (x *FeedsQuery) String() string {
 func (*FeedsQuery) ProtoMessage() {}
 
 func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19996,7 +20153,7 @@ func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsQuery.ProtoReflect.Descriptor instead.
 func (*FeedsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{235}
+	return file_meta_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *FeedsQuery) GetChangedAfter() uint64 {
@@ -20022,7 +20179,7 @@ type FeedsAnswer struct {
 
 func (x *FeedsAnswer) Reset() {
 	*x = FeedsAnswer{}
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20034,7 +20191,7 @@ func (x *FeedsAnswer) String() string {
 func (*FeedsAnswer) ProtoMessage() {}
 
 func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20047,7 +20204,7 @@ func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsAnswer.ProtoReflect.Descriptor instead.
 func (*FeedsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{236}
+	return file_meta_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *FeedsAnswer) GetFeeds() []*FeedState {
@@ -20071,7 +20228,7 @@ type FeedState struct {
 
 func (x *FeedState) Reset() {
 	*x = FeedState{}
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20083,7 +20240,7 @@ func (x *FeedState) String() string {
 func (*FeedState) ProtoMessage() {}
 
 func (x *FeedState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20096,7 +20253,7 @@ func (x *FeedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedState.ProtoReflect.Descriptor instead.
 func (*FeedState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{237}
+	return file_meta_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *FeedState) GetBucketId() []byte {
@@ -20160,7 +20317,7 @@ type ReplicationState struct {
 
 func (x *ReplicationState) Reset() {
 	*x = ReplicationState{}
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20172,7 +20329,7 @@ func (x *ReplicationState) String() string {
 func (*ReplicationState) ProtoMessage() {}
 
 func (x *ReplicationState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20185,7 +20342,7 @@ func (x *ReplicationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationState.ProtoReflect.Descriptor instead.
 func (*ReplicationState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{238}
+	return file_meta_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *ReplicationState) GetRules() []*RuleStart {
@@ -20269,7 +20426,7 @@ type RuleStart struct {
 
 func (x *RuleStart) Reset() {
 	*x = RuleStart{}
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20281,7 +20438,7 @@ func (x *RuleStart) String() string {
 func (*RuleStart) ProtoMessage() {}
 
 func (x *RuleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20294,7 +20451,7 @@ func (x *RuleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleStart.ProtoReflect.Descriptor instead.
 func (*RuleStart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{239}
+	return file_meta_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *RuleStart) GetSelector() uint64 {
@@ -20327,7 +20484,7 @@ type ReplicationWalk struct {
 
 func (x *ReplicationWalk) Reset() {
 	*x = ReplicationWalk{}
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20339,7 +20496,7 @@ func (x *ReplicationWalk) String() string {
 func (*ReplicationWalk) ProtoMessage() {}
 
 func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20352,7 +20509,7 @@ func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationWalk.ProtoReflect.Descriptor instead.
 func (*ReplicationWalk) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{240}
+	return file_meta_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *ReplicationWalk) GetId() uint64 {
@@ -20421,7 +20578,7 @@ type ParkedRow struct {
 
 func (x *ParkedRow) Reset() {
 	*x = ParkedRow{}
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20433,7 +20590,7 @@ func (x *ParkedRow) String() string {
 func (*ParkedRow) ProtoMessage() {}
 
 func (x *ParkedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20446,7 +20603,7 @@ func (x *ParkedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkedRow.ProtoReflect.Descriptor instead.
 func (*ParkedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{241}
+	return file_meta_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *ParkedRow) GetKey() string {
@@ -20515,7 +20672,7 @@ type ReplicationRules struct {
 
 func (x *ReplicationRules) Reset() {
 	*x = ReplicationRules{}
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20527,7 +20684,7 @@ func (x *ReplicationRules) String() string {
 func (*ReplicationRules) ProtoMessage() {}
 
 func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20540,7 +20697,7 @@ func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationRules.ProtoReflect.Descriptor instead.
 func (*ReplicationRules) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{242}
+	return file_meta_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *ReplicationRules) GetRules() []*RuleSelector {
@@ -20561,7 +20718,7 @@ type RuleSelector struct {
 
 func (x *RuleSelector) Reset() {
 	*x = RuleSelector{}
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20573,7 +20730,7 @@ func (x *RuleSelector) String() string {
 func (*RuleSelector) ProtoMessage() {}
 
 func (x *RuleSelector) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20586,7 +20743,7 @@ func (x *RuleSelector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSelector.ProtoReflect.Descriptor instead.
 func (*RuleSelector) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{243}
+	return file_meta_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *RuleSelector) GetRemote() string {
@@ -20628,7 +20785,7 @@ type ReplicationProgress struct {
 
 func (x *ReplicationProgress) Reset() {
 	*x = ReplicationProgress{}
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20640,7 +20797,7 @@ func (x *ReplicationProgress) String() string {
 func (*ReplicationProgress) ProtoMessage() {}
 
 func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20653,7 +20810,7 @@ func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationProgress.ProtoReflect.Descriptor instead.
 func (*ReplicationProgress) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{244}
+	return file_meta_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *ReplicationProgress) GetSentObjects() uint64 {
@@ -20734,7 +20891,7 @@ type ParkChange struct {
 
 func (x *ParkChange) Reset() {
 	*x = ParkChange{}
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20746,7 +20903,7 @@ func (x *ParkChange) String() string {
 func (*ParkChange) ProtoMessage() {}
 
 func (x *ParkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20759,7 +20916,7 @@ func (x *ParkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkChange.ProtoReflect.Descriptor instead.
 func (*ParkChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{245}
+	return file_meta_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ParkChange) GetBucketId() []byte {
@@ -20820,7 +20977,7 @@ type UpdateReplication struct {
 
 func (x *UpdateReplication) Reset() {
 	*x = UpdateReplication{}
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20832,7 +20989,7 @@ func (x *UpdateReplication) String() string {
 func (*UpdateReplication) ProtoMessage() {}
 
 func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20845,7 +21002,7 @@ func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReplication.ProtoReflect.Descriptor instead.
 func (*UpdateReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{246}
+	return file_meta_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *UpdateReplication) GetBucketId() []byte {
@@ -20911,7 +21068,7 @@ type ReplicationQuery struct {
 
 func (x *ReplicationQuery) Reset() {
 	*x = ReplicationQuery{}
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20923,7 +21080,7 @@ func (x *ReplicationQuery) String() string {
 func (*ReplicationQuery) ProtoMessage() {}
 
 func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20936,7 +21093,7 @@ func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationQuery.ProtoReflect.Descriptor instead.
 func (*ReplicationQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{247}
+	return file_meta_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *ReplicationQuery) GetBucketId() []byte {
@@ -20985,7 +21142,7 @@ type ReplicationAnswer struct {
 
 func (x *ReplicationAnswer) Reset() {
 	*x = ReplicationAnswer{}
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20997,7 +21154,7 @@ func (x *ReplicationAnswer) String() string {
 func (*ReplicationAnswer) ProtoMessage() {}
 
 func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21010,7 +21167,7 @@ func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationAnswer.ProtoReflect.Descriptor instead.
 func (*ReplicationAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{248}
+	return file_meta_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ReplicationAnswer) GetWorkers() []*WorkerRow {
@@ -21046,7 +21203,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21058,7 +21215,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21071,7 +21228,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{249}
+	return file_meta_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -21106,7 +21263,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21118,7 +21275,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21131,7 +21288,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{250}
+	return file_meta_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -21153,7 +21310,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21165,7 +21322,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21178,7 +21335,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{251}
+	return file_meta_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -21214,7 +21371,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21226,7 +21383,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21239,7 +21396,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{252}
+	return file_meta_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -21268,7 +21425,7 @@ type StorageRule struct {
 
 func (x *StorageRule) Reset() {
 	*x = StorageRule{}
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21280,7 +21437,7 @@ func (x *StorageRule) String() string {
 func (*StorageRule) ProtoMessage() {}
 
 func (x *StorageRule) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21293,7 +21450,7 @@ func (x *StorageRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
 func (*StorageRule) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{253}
+	return file_meta_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *StorageRule) GetStorageClass() string {
@@ -21331,7 +21488,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21343,7 +21500,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21356,7 +21513,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{254}
+	return file_meta_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *SetStorage) GetBucket() string {
@@ -21485,7 +21642,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vLockDefault\x12\x18\n" +
 	"\x04mode\x18\x01 \x01(\rB\x04\x88\xb5\x18\bR\x04mode\x12\x18\n" +
 	"\x04days\x18\x02 \x01(\rB\x04\x88\xb5\x18\bR\x04days\x12\x1a\n" +
-	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xfa\x05\n" +
+	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\x96\x06\n" +
 	"\tBucketRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -21518,7 +21675,8 @@ const file_meta_proto_rawDesc = "" +
 	"replicates\x18\xe6\x01 \x01(\bR\n" +
 	"replicates\x12 \n" +
 	"\vhas_remotes\x18\xe7\x01 \x01(\bR\n" +
-	"hasRemotesB\t\n" +
+	"hasRemotes\x12\x1a\n" +
+	"\bnot_kept\x18\xca\x02 \x01(\tR\anotKeptB\t\n" +
 	"\a_keep_s\"o\n" +
 	"\tConfigRow\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1a\n" +
@@ -22430,7 +22588,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2\x1d.minikv.meta.v1.BatchOpResultR\aresults\"?\n" +
 	"\rReleaseResult\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\rR\breleased\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\"\xc5\x11\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\"\x80\x12\n" +
 	"\x05Query\x12?\n" +
 	"\n" +
 	"get_bucket\x18\x01 \x01(\v2\x1e.minikv.meta.v1.GetBucketQueryH\x00R\tgetBucket\x12E\n" +
@@ -22478,7 +22636,8 @@ const file_meta_proto_rawDesc = "" +
 	"\frestore_plan\x18\x98\x01 \x01(\v2 .minikv.meta.v1.RestorePlanQueryH\x00R\vrestorePlan\x12<\n" +
 	"\brestores\x18\x99\x01 \x01(\v2\x1d.minikv.meta.v1.RestoresQueryH\x00R\brestores\x120\n" +
 	"\x04diff\x18\x9a\x01 \x01(\v2\x19.minikv.meta.v1.DiffQueryH\x00R\x04diff\x12E\n" +
-	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationQueryH\x00R\vreplication\x12+\n" +
+	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationQueryH\x00R\vreplication\x129\n" +
+	"\adeleted\x18\xca\x02 \x01(\v2\x1c.minikv.meta.v1.DeletedQueryH\x00R\adeleted\x12+\n" +
 	"\x05asker\x18d \x01(\v2\x15.minikv.meta.v1.AskerR\x05askerB\x03\n" +
 	"\x01q\"P\n" +
 	"\x05Asker\x12\x14\n" +
@@ -22779,7 +22938,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vQueueAnswer\x124\n" +
 	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"\f\n" +
 	"\n" +
-	"StatsQuery\"\x9a\a\n" +
+	"StatsQuery\"\xba\a\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +
@@ -22808,7 +22967,9 @@ const file_meta_proto_rawDesc = "" +
 	"\rwritten_bytes\x18\x18 \x01(\x04R\fwrittenBytes\x124\n" +
 	"\x16written_metadata_bytes\x18\x19 \x01(\x04R\x14writtenMetadataBytes\x12\x1c\n" +
 	"\trestoring\x18\x1a \x01(\x04R\trestoring\x120\n" +
-	"\x05pools\x18\x98\x02 \x03(\v2\x19.minikv.meta.v1.PoolStatsR\x05pools\"j\n" +
+	"\x05pools\x18\x98\x02 \x03(\v2\x19.minikv.meta.v1.PoolStatsR\x05pools\x12\x1e\n" +
+	"\n" +
+	"pushed_out\x18\xca\x02 \x01(\x04R\tpushedOut\"j\n" +
 	"\fMissingQuery\x120\n" +
 	"\x05after\x18\x01 \x01(\v2\x1a.minikv.meta.v1.MissingRowR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
@@ -22879,7 +23040,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05quota\x18\a \x01(\v2\x18.minikv.meta.v1.UsageRowR\x05quota\"I\n" +
 	"\vSnapshotRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +
-	"\x02at\x18\x02 \x01(\v2\x16.minikv.meta.v1.MomentR\x02at\"\x87\x02\n" +
+	"\x02at\x18\x02 \x01(\v2\x16.minikv.meta.v1.MomentR\x02at\"\xa3\x02\n" +
 	"\vRestoreSpec\x12\x1c\n" +
 	"\x06prefix\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06prefix\x12\x14\n" +
 	"\x02to\x18\x02 \x01(\fB\x04\x88\xb5\x18\fR\x02to\x12\x1a\n" +
@@ -22889,7 +23050,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x04user\x18\x05 \x01(\tB\x04\x88\xb5\x18\fR\x04user\x12 \n" +
 	"\bundelete\x18\x06 \x01(\bB\x04\x88\xb5\x18\fR\bundelete\x12\x1e\n" +
 	"\apartial\x18\a \x01(\bB\x04\x88\xb5\x18\fR\apartial\x12'\n" +
-	"\fblock_public\x18\b \x01(\bB\x04\x88\xb5\x18\fR\vblockPublic\"\xa3\x02\n" +
+	"\fblock_public\x18\b \x01(\bB\x04\x88\xb5\x18\fR\vblockPublic\x12\x1a\n" +
+	"\x05exact\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x05exact\"\xa3\x02\n" +
 	"\rRestoreCounts\x12 \n" +
 	"\bexamined\x18\x01 \x01(\x04B\x04\x88\xb5\x18\fR\bexamined\x12\"\n" +
 	"\tundeleted\x18\x02 \x01(\x04B\x04\x88\xb5\x18\fR\tundeleted\x12 \n" +
@@ -22969,14 +23131,16 @@ const file_meta_proto_rawDesc = "" +
 	"\x10InterruptRestore\x12\x16\n" +
 	"\x03job\x18\x01 \x01(\fB\x04\x88\xb5\x18\fR\x03job\x12\x1a\n" +
 	"\x05error\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\x05error\x12\x16\n" +
-	"\x03end\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\x03end\"Z\n" +
+	"\x03end\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\x03end\"p\n" +
 	"\fHistoryQuery\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x1b\n" +
 	"\tkept_only\x18\x02 \x01(\bR\bkeptOnly\x12\x15\n" +
-	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\"_\n" +
+	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x12\x14\n" +
+	"\x05after\x18\x04 \x01(\fR\x05after\"s\n" +
 	"\rHistoryAnswer\x12\x15\n" +
 	"\x06keep_s\x18\x01 \x01(\rR\x05keepS\x127\n" +
-	"\abuckets\x18\x02 \x03(\v2\x1d.minikv.meta.v1.BucketHistoryR\abuckets\"\xd5\x02\n" +
+	"\abuckets\x18\x02 \x03(\v2\x1d.minikv.meta.v1.BucketHistoryR\abuckets\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\fR\x04next\"\xd5\x02\n" +
 	"\rBucketHistory\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x12\x15\n" +
 	"\x06keep_s\x18\x02 \x01(\rR\x05keepS\x12,\n" +
@@ -23012,14 +23176,23 @@ const file_meta_proto_rawDesc = "" +
 	"\achanges\x18\x03 \x03(\v2\x16.minikv.meta.v1.ChangeR\achanges\x12\x1e\n" +
 	"\n" +
 	"impossible\x18\x04 \x01(\tR\n" +
-	"impossible\"k\n" +
+	"impossible\"\x83\x01\n" +
 	"\x06Change\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x17\n" +
 	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\x12\x0e\n" +
-	"\x02by\x18\x05 \x01(\tR\x02by\"\x0f\n" +
-	"\rRestoresQuery\"@\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\x12\x16\n" +
+	"\x06before\x18\x06 \x01(\fR\x06before\"!\n" +
+	"\rRestoresQuery\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\fR\x03ids\"\xa5\x01\n" +
+	"\fDeletedQuery\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x1b\n" +
+	"\tbucket_id\x18\x02 \x01(\fR\bbucketId\x12\x16\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x1c\n" +
+	"\tdelimiter\x18\x04 \x01(\tR\tdelimiter\x12\x14\n" +
+	"\x05after\x18\x05 \x01(\tR\x05after\x12\x14\n" +
+	"\x05limit\x18\x06 \x01(\rR\x05limit\"@\n" +
 	"\x0eRestoresAnswer\x12.\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1a.minikv.meta.v1.RestoreRowR\x04jobs\"u\n" +
 	"\tDiffQuery\x12\x16\n" +
@@ -23279,7 +23452,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 255)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 256)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -23506,44 +23679,45 @@ var file_meta_proto_goTypes = []any{
 	(*RestorePlanAnswer)(nil),         // 222: minikv.meta.v1.RestorePlanAnswer
 	(*Change)(nil),                    // 223: minikv.meta.v1.Change
 	(*RestoresQuery)(nil),             // 224: minikv.meta.v1.RestoresQuery
-	(*RestoresAnswer)(nil),            // 225: minikv.meta.v1.RestoresAnswer
-	(*DiffQuery)(nil),                 // 226: minikv.meta.v1.DiffQuery
-	(*DiffAnswer)(nil),                // 227: minikv.meta.v1.DiffAnswer
-	(*FeedRow)(nil),                   // 228: minikv.meta.v1.FeedRow
-	(*ChangeRow)(nil),                 // 229: minikv.meta.v1.ChangeRow
-	(*Client)(nil),                    // 230: minikv.meta.v1.Client
-	(*WorkerSet)(nil),                 // 231: minikv.meta.v1.WorkerSet
-	(*OpenFeed)(nil),                  // 232: minikv.meta.v1.OpenFeed
-	(*TrimFeed)(nil),                  // 233: minikv.meta.v1.TrimFeed
-	(*UpdateWorker)(nil),              // 234: minikv.meta.v1.UpdateWorker
-	(*ChangesQuery)(nil),              // 235: minikv.meta.v1.ChangesQuery
-	(*ChangesAnswer)(nil),             // 236: minikv.meta.v1.ChangesAnswer
-	(*FeedsQuery)(nil),                // 237: minikv.meta.v1.FeedsQuery
-	(*FeedsAnswer)(nil),               // 238: minikv.meta.v1.FeedsAnswer
-	(*FeedState)(nil),                 // 239: minikv.meta.v1.FeedState
-	(*ReplicationState)(nil),          // 240: minikv.meta.v1.ReplicationState
-	(*RuleStart)(nil),                 // 241: minikv.meta.v1.RuleStart
-	(*ReplicationWalk)(nil),           // 242: minikv.meta.v1.ReplicationWalk
-	(*ParkedRow)(nil),                 // 243: minikv.meta.v1.ParkedRow
-	(*ReplicationRules)(nil),          // 244: minikv.meta.v1.ReplicationRules
-	(*RuleSelector)(nil),              // 245: minikv.meta.v1.RuleSelector
-	(*ReplicationProgress)(nil),       // 246: minikv.meta.v1.ReplicationProgress
-	(*ParkChange)(nil),                // 247: minikv.meta.v1.ParkChange
-	(*UpdateReplication)(nil),         // 248: minikv.meta.v1.UpdateReplication
-	(*ReplicationQuery)(nil),          // 249: minikv.meta.v1.ReplicationQuery
-	(*ReplicationAnswer)(nil),         // 250: minikv.meta.v1.ReplicationAnswer
-	(*CreatePool)(nil),                // 251: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 252: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 253: minikv.meta.v1.PoolStats
-	(*Frames)(nil),                    // 254: minikv.meta.v1.Frames
-	(*StorageRule)(nil),               // 255: minikv.meta.v1.StorageRule
-	(*SetStorage)(nil),                // 256: minikv.meta.v1.SetStorage
-	(*descriptorpb.FieldOptions)(nil), // 257: google.protobuf.FieldOptions
+	(*DeletedQuery)(nil),              // 225: minikv.meta.v1.DeletedQuery
+	(*RestoresAnswer)(nil),            // 226: minikv.meta.v1.RestoresAnswer
+	(*DiffQuery)(nil),                 // 227: minikv.meta.v1.DiffQuery
+	(*DiffAnswer)(nil),                // 228: minikv.meta.v1.DiffAnswer
+	(*FeedRow)(nil),                   // 229: minikv.meta.v1.FeedRow
+	(*ChangeRow)(nil),                 // 230: minikv.meta.v1.ChangeRow
+	(*Client)(nil),                    // 231: minikv.meta.v1.Client
+	(*WorkerSet)(nil),                 // 232: minikv.meta.v1.WorkerSet
+	(*OpenFeed)(nil),                  // 233: minikv.meta.v1.OpenFeed
+	(*TrimFeed)(nil),                  // 234: minikv.meta.v1.TrimFeed
+	(*UpdateWorker)(nil),              // 235: minikv.meta.v1.UpdateWorker
+	(*ChangesQuery)(nil),              // 236: minikv.meta.v1.ChangesQuery
+	(*ChangesAnswer)(nil),             // 237: minikv.meta.v1.ChangesAnswer
+	(*FeedsQuery)(nil),                // 238: minikv.meta.v1.FeedsQuery
+	(*FeedsAnswer)(nil),               // 239: minikv.meta.v1.FeedsAnswer
+	(*FeedState)(nil),                 // 240: minikv.meta.v1.FeedState
+	(*ReplicationState)(nil),          // 241: minikv.meta.v1.ReplicationState
+	(*RuleStart)(nil),                 // 242: minikv.meta.v1.RuleStart
+	(*ReplicationWalk)(nil),           // 243: minikv.meta.v1.ReplicationWalk
+	(*ParkedRow)(nil),                 // 244: minikv.meta.v1.ParkedRow
+	(*ReplicationRules)(nil),          // 245: minikv.meta.v1.ReplicationRules
+	(*RuleSelector)(nil),              // 246: minikv.meta.v1.RuleSelector
+	(*ReplicationProgress)(nil),       // 247: minikv.meta.v1.ReplicationProgress
+	(*ParkChange)(nil),                // 248: minikv.meta.v1.ParkChange
+	(*UpdateReplication)(nil),         // 249: minikv.meta.v1.UpdateReplication
+	(*ReplicationQuery)(nil),          // 250: minikv.meta.v1.ReplicationQuery
+	(*ReplicationAnswer)(nil),         // 251: minikv.meta.v1.ReplicationAnswer
+	(*CreatePool)(nil),                // 252: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 253: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 254: minikv.meta.v1.PoolStats
+	(*Frames)(nil),                    // 255: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 256: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 257: minikv.meta.v1.SetStorage
+	(*descriptorpb.FieldOptions)(nil), // 258: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	2,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	4,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	254, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	255, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
 	3,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
 	3,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
 	7,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
@@ -23551,7 +23725,7 @@ var file_meta_proto_depIdxs = []int32{
 	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
 	13,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
 	199, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	255, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	256, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
 	7,   // 11: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
 	8,   // 12: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
 	9,   // 13: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
@@ -23567,7 +23741,7 @@ var file_meta_proto_depIdxs = []int32{
 	16,  // 23: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
 	4,   // 24: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
 	3,   // 25: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	240, // 26: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
+	241, // 26: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
 	9,   // 27: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
 	7,   // 28: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
 	10,  // 29: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
@@ -23584,12 +23758,12 @@ var file_meta_proto_depIdxs = []int32{
 	37,  // 40: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
 	3,   // 41: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
 	3,   // 42: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	255, // 43: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	256, // 43: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
 	199, // 44: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
 	199, // 45: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
 	50,  // 46: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
 	51,  // 47: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	230, // 48: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	231, // 48: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
 	72,  // 49: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
 	73,  // 50: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
 	74,  // 51: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
@@ -23635,18 +23809,18 @@ var file_meta_proto_depIdxs = []int32{
 	115, // 91: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
 	116, // 92: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
 	113, // 93: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	251, // 94: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	252, // 95: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	252, // 94: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	253, // 95: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
 	117, // 96: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
 	105, // 97: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	256, // 98: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	257, // 98: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
 	76,  // 99: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
 	118, // 100: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
 	119, // 101: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
 	120, // 102: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	232, // 103: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	233, // 104: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	234, // 105: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	233, // 103: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	234, // 104: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	235, // 105: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
 	207, // 106: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
 	208, // 107: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
 	210, // 108: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
@@ -23654,8 +23828,8 @@ var file_meta_proto_depIdxs = []int32{
 	212, // 110: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
 	213, // 111: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
 	215, // 112: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	247, // 113: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
-	248, // 114: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	248, // 113: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	249, // 114: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
 	31,  // 115: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
 	33,  // 116: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
 	56,  // 117: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
@@ -23678,13 +23852,13 @@ var file_meta_proto_depIdxs = []int32{
 	43,  // 134: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
 	44,  // 135: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
 	41,  // 136: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	251, // 137: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	252, // 137: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
 	78,  // 138: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
 	7,   // 139: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
 	67,  // 140: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
 	7,   // 141: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	231, // 142: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	244, // 143: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	232, // 142: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	245, // 143: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
 	67,  // 144: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
 	8,   // 145: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
 	9,   // 146: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
@@ -23752,7 +23926,7 @@ var file_meta_proto_depIdxs = []int32{
 	68,  // 208: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
 	42,  // 209: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
 	42,  // 210: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	246, // 211: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	247, // 211: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
 	119, // 212: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
 	121, // 213: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
 	68,  // 214: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
@@ -23808,8 +23982,8 @@ var file_meta_proto_depIdxs = []int32{
 	166, // 264: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
 	145, // 265: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
 	157, // 266: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	235, // 267: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	237, // 268: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	236, // 267: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	238, // 268: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
 	159, // 269: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
 	152, // 270: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
 	99,  // 271: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
@@ -23817,171 +23991,172 @@ var file_meta_proto_depIdxs = []int32{
 	219, // 273: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
 	221, // 274: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
 	224, // 275: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	226, // 276: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	249, // 277: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	131, // 278: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	51,  // 279: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	14,  // 280: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	148, // 281: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	150, // 282: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	163, // 283: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	170, // 284: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	172, // 285: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	174, // 286: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	177, // 287: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	180, // 288: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	182, // 289: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	185, // 290: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	187, // 291: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	189, // 292: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	194, // 293: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	191, // 294: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	196, // 295: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	22,  // 296: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	135, // 297: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	137, // 298: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	139, // 299: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	144, // 300: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	141, // 301: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	167, // 302: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	146, // 303: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	158, // 304: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	236, // 305: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	238, // 306: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	160, // 307: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	153, // 308: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	155, // 309: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	217, // 310: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	220, // 311: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	222, // 312: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	225, // 313: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	227, // 314: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	250, // 315: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	14,  // 316: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	78,  // 317: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	33,  // 318: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	31,  // 319: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 320: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 321: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 322: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 323: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 324: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	142, // 325: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	35,  // 326: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	14,  // 327: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	35,  // 328: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	36,  // 329: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	33,  // 330: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	38,  // 331: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	14,  // 332: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	14,  // 333: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	16,  // 334: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	29,  // 335: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	22,  // 336: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	154, // 337: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	22,  // 338: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	3,   // 339: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	14,  // 340: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	156, // 341: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	122, // 342: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	16,  // 343: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	22,  // 344: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	25,  // 345: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	161, // 346: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	22,  // 347: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	14,  // 348: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	165, // 349: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	164, // 350: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	22,  // 351: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	14,  // 352: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	168, // 353: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	164, // 354: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	16,  // 355: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	14,  // 356: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	27,  // 357: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	30,  // 358: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	14,  // 359: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	27,  // 360: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	29,  // 361: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	14,  // 362: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	175, // 363: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	27,  // 364: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	26,  // 365: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	29,  // 366: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	2,   // 367: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	179, // 368: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	47,  // 369: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	43,  // 370: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	41,  // 371: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	44,  // 372: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	45,  // 373: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	41,  // 374: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	40,  // 375: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	184, // 376: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	18,  // 377: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	25,  // 378: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	25,  // 379: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	253, // 380: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	42,  // 381: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	42,  // 382: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	42,  // 383: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	3,   // 384: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	193, // 385: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	197, // 386: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	198, // 387: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	3,   // 388: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	8,   // 389: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	16,  // 390: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	199, // 391: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	14,  // 392: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	199, // 393: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	35,  // 394: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	199, // 395: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	204, // 396: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	205, // 397: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	204, // 398: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	214, // 399: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	218, // 400: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	14,  // 401: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	199, // 402: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	35,  // 403: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	203, // 404: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	14,  // 405: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	199, // 406: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	78,  // 407: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	204, // 408: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	213, // 409: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	205, // 410: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	223, // 411: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	206, // 412: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	223, // 413: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	14,  // 414: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 415: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	9,   // 416: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	230, // 417: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	67,  // 418: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	228, // 419: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	14,  // 420: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	229, // 421: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	25,  // 422: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	78,  // 423: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	239, // 424: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	228, // 425: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	241, // 426: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	242, // 427: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	245, // 428: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	243, // 429: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	243, // 430: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	25,  // 431: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	243, // 432: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	255, // 433: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	257, // 434: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	257, // 435: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	436, // [436:436] is the sub-list for method output_type
-	436, // [436:436] is the sub-list for method input_type
-	436, // [436:436] is the sub-list for extension type_name
-	434, // [434:436] is the sub-list for extension extendee
-	0,   // [0:434] is the sub-list for field type_name
+	227, // 276: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	250, // 277: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	225, // 278: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	131, // 279: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	51,  // 280: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	14,  // 281: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	148, // 282: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	150, // 283: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	163, // 284: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	170, // 285: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	172, // 286: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	174, // 287: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	177, // 288: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	180, // 289: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	182, // 290: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	185, // 291: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	187, // 292: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	189, // 293: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	194, // 294: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	191, // 295: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	196, // 296: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	22,  // 297: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	135, // 298: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	137, // 299: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	139, // 300: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	144, // 301: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	141, // 302: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	167, // 303: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	146, // 304: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	158, // 305: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	237, // 306: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	239, // 307: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	160, // 308: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	153, // 309: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	155, // 310: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	217, // 311: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	220, // 312: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	222, // 313: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	226, // 314: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	228, // 315: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	251, // 316: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	14,  // 317: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	78,  // 318: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	33,  // 319: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	31,  // 320: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 321: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 322: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 323: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	31,  // 324: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 325: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	142, // 326: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	35,  // 327: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	14,  // 328: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	35,  // 329: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	36,  // 330: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	33,  // 331: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	38,  // 332: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	14,  // 333: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	14,  // 334: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	16,  // 335: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	29,  // 336: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	22,  // 337: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	154, // 338: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	22,  // 339: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	3,   // 340: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	14,  // 341: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	156, // 342: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	122, // 343: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	16,  // 344: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	22,  // 345: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	25,  // 346: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	161, // 347: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	22,  // 348: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	14,  // 349: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	165, // 350: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	164, // 351: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	22,  // 352: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	14,  // 353: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	168, // 354: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	164, // 355: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	16,  // 356: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	14,  // 357: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	27,  // 358: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	30,  // 359: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	14,  // 360: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	27,  // 361: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	29,  // 362: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	14,  // 363: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	175, // 364: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	27,  // 365: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	26,  // 366: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	29,  // 367: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	2,   // 368: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	179, // 369: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	47,  // 370: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	43,  // 371: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	41,  // 372: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	44,  // 373: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	45,  // 374: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	41,  // 375: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	40,  // 376: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	184, // 377: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	18,  // 378: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	25,  // 379: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	25,  // 380: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	254, // 381: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	42,  // 382: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	42,  // 383: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	42,  // 384: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	3,   // 385: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	193, // 386: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	197, // 387: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	198, // 388: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	3,   // 389: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	8,   // 390: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	16,  // 391: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	199, // 392: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	14,  // 393: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	199, // 394: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	35,  // 395: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	199, // 396: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	204, // 397: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	205, // 398: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	204, // 399: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	214, // 400: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	218, // 401: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	14,  // 402: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	199, // 403: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	35,  // 404: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	203, // 405: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	14,  // 406: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	199, // 407: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	78,  // 408: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	204, // 409: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	213, // 410: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	205, // 411: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	223, // 412: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	206, // 413: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	223, // 414: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	14,  // 415: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 416: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	9,   // 417: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	231, // 418: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	67,  // 419: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	229, // 420: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	14,  // 421: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	230, // 422: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	25,  // 423: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	78,  // 424: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	240, // 425: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	229, // 426: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	242, // 427: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	243, // 428: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	246, // 429: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	244, // 430: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	244, // 431: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	25,  // 432: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	244, // 433: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	256, // 434: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	258, // 435: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	258, // 436: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	437, // [437:437] is the sub-list for method output_type
+	437, // [437:437] is the sub-list for method input_type
+	437, // [437:437] is the sub-list for extension type_name
+	435, // [435:437] is the sub-list for extension extendee
+	0,   // [0:435] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -24129,6 +24304,7 @@ func file_meta_proto_init() {
 		(*Query_Restores)(nil),
 		(*Query_Diff)(nil),
 		(*Query_Replication)(nil),
+		(*Query_Deleted)(nil),
 	}
 	file_meta_proto_msgTypes[130].OneofWrappers = []any{
 		(*Answer_Bucket)(nil),
@@ -24170,15 +24346,15 @@ func file_meta_proto_init() {
 	}
 	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[205].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[233].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[253].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[234].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[254].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   255,
+			NumMessages:   256,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

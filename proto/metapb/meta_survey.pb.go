@@ -2024,6 +2024,9 @@ func (s *Survey) inRestoreSpec(x *RestoreSpec) {
 	if x.BlockPublic {
 		s.needs(12)
 	}
+	if x.Exact {
+		s.needs(12)
+	}
 }
 
 func (s *Survey) inPutBackItem(x *PutBackItem) {

@@ -32,6 +32,8 @@ var unlike = map[string]struct {
 	"policy test":   {add: []string{"--action", "s3:GetObject", "--on", "x"}},
 	"quota set":     {add: []string{"--objects", "1"}},
 	"quota remove":  {add: []string{"x"}},
+	"undo set":      {add: []string{"--default"}},
+	"undo purge":    {add: []string{"x"}},
 	"doctor cas":    {ends: map[int]int{ExitDenied: ExitUnavailable, ExitNotFound: ExitUnavailable}, why: "5 says that it could not look"},
 }
 

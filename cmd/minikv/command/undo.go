@@ -88,8 +88,8 @@ func printUndoStatus(e *env, a *ops.UndoStatusAnswer) error {
 func newUndoSet(e *env) *cobra.Command {
 	var byDefault bool
 	c := &cobra.Command{
-		Use: "set {BUCKET | --default} PERIOD", Short: "Set how long deleted and overwritten objects are kept",
-		Long: "Set the soft delete period of a bucket, or the store's default. PERIOD is a duration from 1s " +
+		Use: "set [BUCKET] PERIOD", Short: "Set how long deleted and overwritten objects are kept",
+		Long: "Set the soft delete period of a bucket, or with --default the store's default. PERIOD is a duration from 1s " +
 			"to 365d, off, or default for a bucket that follows the default again.\n\n" +
 			"A shorter period erases the older objects within seconds, and off erases all. Turning soft " +
 			"delete on in an upgraded store raises its format level, so older versions of minikv can no " +
@@ -116,8 +116,8 @@ func newUndoSet(e *env) *cobra.Command {
 func newUndoPurge(e *env) *cobra.Command {
 	var all, yes bool
 	c := &cobra.Command{
-		Use: "purge {BUCKET | --all} --yes", Short: "Erase the deleted and overwritten objects for good",
-		Long: "Erase what soft delete keeps of a bucket, which may be deleted, or of all buckets. This cannot " +
+		Use: "purge [BUCKET] --yes", Short: "Erase the deleted and overwritten objects for good",
+		Long: "Erase what soft delete keeps of a bucket, which may be deleted, or with --all of all buckets. This cannot " +
 			"be undone. Snapshots keep their objects until they are removed. The data leaves the disks " +
 			"after queue.delay.",
 		Args: func(cmd *cobra.Command, args []string) error {

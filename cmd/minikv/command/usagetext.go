@@ -16,6 +16,7 @@ import (
 var rootGroups = []struct{ title, commands string }{
 	{"Server", "serve status healthcheck"},
 	{"Object", "put get delete range batch buckets find zip presign"},
+	{"Soft Delete", "undelete undo snapshot diff"},
 	{"Access Control", "user group key policy role account can"},
 	{"Quota and Encryption", "usage quota kms keyring"},
 	{"Migration", "import export origin"},

@@ -117,6 +117,7 @@ func countSamples(n *metapb.StatsAnswer) []telemetry.Sample {
 		telemetry.KeptObjects.Sample(float64(n.KeptRows)),
 		telemetry.KeptBytes.Sample(float64(n.KeptBytes)),
 		telemetry.KeptMetadataBytes.Sample(float64(n.KeptMetadataBytes)),
+		telemetry.KeptPushedOut.Sample(float64(n.PushedOut)),
 		telemetry.SnapshotBytes.Sample(float64(n.SnapshotBytes)),
 		telemetry.RestoreJobs.Sample(float64(n.Restoring)),
 		telemetry.WorkersFailing.Sample(float64(len(n.Failing))),

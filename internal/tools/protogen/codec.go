@@ -16,11 +16,11 @@ import (
 var (
 	decoded = []protoreflect.Name{
 		"Entry", "Command", "PutObject", "Batch", "BatchOp", "BatchPut", "NewObject", "Checksum", "Attributes", "Written", "InlineRow",
-		"Run", "CounterRange", "ShardWrite", "Confirmation", "ObjectRow", "Client",
+		"Run", "CounterRange", "ShardWrite", "Confirmation", "ObjectRow", "Client", "PastRow",
 	}
 	encoded = []protoreflect.Name{
 		"ObjectRow", "Checksum", "Attributes", "InlineRow", "RunRow", "Run", "CounterRange", "QueueRow", "StagedRow",
-		"Result", "BatchResult", "BatchOpResult", "PutResult", "ChangeRow", "Client",
+		"Result", "BatchResult", "BatchOpResult", "PutResult", "ChangeRow", "Client", "PastRow",
 	}
 )
 

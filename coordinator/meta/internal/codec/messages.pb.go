@@ -1154,6 +1154,58 @@ func (e *encoder) encodeBatchResult(x *metapb.BatchResult) {
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }
 
+func (d *Decoder) decodePastRow(b []byte) *metapb.PastRow {
+	x := d.ofPastRow.next()
+	for r := (reader{d, b}); len(r.rest) > 0 && !d.failed; {
+		switch r.varint() {
+		case 10:
+			d.expect(x.Was == nil)
+			x.Was = d.decodeObjectRow(r.bytes())
+		case 18:
+			x.By = r.string()
+		case 24:
+			x.TimeMs = int64(r.varint())
+		case 32:
+			x.Last = r.varint() != 0
+		case 40:
+			x.Spared = r.varint() != 0
+		default:
+			d.failed = true
+		}
+	}
+	return x
+}
+
+func (e *encoder) encodePastRow(x *metapb.PastRow) {
+	if x == nil {
+		e.failed = true
+		return
+	}
+	if x.Was != nil {
+		e.varint(10)
+		start := e.begin()
+		e.encodeObjectRow(x.Was)
+		e.end(start)
+	}
+	if len(x.By) > 0 {
+		e.varint(18)
+		e.string(x.By)
+	}
+	if x.TimeMs != 0 {
+		e.varint(24)
+		e.varint(uint64(x.TimeMs))
+	}
+	if x.Last {
+		e.varint(32)
+		e.bool(x.Last)
+	}
+	if x.Spared {
+		e.varint(40)
+		e.bool(x.Spared)
+	}
+	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
+}
+
 func (e *encoder) encodeChangeRow(x *metapb.ChangeRow) {
 	if x == nil {
 		e.failed = true
@@ -1322,5 +1374,6 @@ type slabs struct {
 	ofBatchOp           slab[metapb.BatchOp]
 	ofBatchOp_Put       slab[metapb.BatchOp_Put]
 	ofBatchPut          slab[metapb.BatchPut]
+	ofPastRow           slab[metapb.PastRow]
 	ofClient            slab[metapb.Client]
 }
