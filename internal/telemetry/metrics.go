@@ -431,6 +431,8 @@ var (
 		"Objects sent to the remote.", "bucket", "worker")
 	ReplicationSentBytes = replicationMetrics.add(Counter, "minikv_replication_sent_bytes_total",
 		"Bytes of those objects.", "bucket", "worker")
+	ReplicationRole = replicationMetrics.add(Gauge, "minikv_replication_role",
+		"1 for the role of a bucket that has or is a standby: primary, leaving, standby or diverged.", "bucket", "role")
 )
 
 // Scrub.

@@ -171,6 +171,131 @@ func (ChangeKind) EnumDescriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{1}
 }
 
+type PairRole int32
+
+const (
+	PairRole_ROLE_NONE     PairRole = 0
+	PairRole_ROLE_PRIMARY  PairRole = 1 // it accepts the writes of clients, and sends them to the other site
+	PairRole_ROLE_LEAVING  PairRole = 2 // a primary that refuses writes and sends the rest
+	PairRole_ROLE_STANDBY  PairRole = 3 // it accepts only what its primary sends
+	PairRole_ROLE_DIVERGED PairRole = 4 // it may have writes that the other site lacks, and accepts nothing
+)
+
+// Enum value maps for PairRole.
+var (
+	PairRole_name = map[int32]string{
+		0: "ROLE_NONE",
+		1: "ROLE_PRIMARY",
+		2: "ROLE_LEAVING",
+		3: "ROLE_STANDBY",
+		4: "ROLE_DIVERGED",
+	}
+	PairRole_value = map[string]int32{
+		"ROLE_NONE":     0,
+		"ROLE_PRIMARY":  1,
+		"ROLE_LEAVING":  2,
+		"ROLE_STANDBY":  3,
+		"ROLE_DIVERGED": 4,
+	}
+)
+
+func (x PairRole) Enum() *PairRole {
+	p := new(PairRole)
+	*p = x
+	return p
+}
+
+func (x PairRole) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PairRole) Descriptor() protoreflect.EnumDescriptor {
+	return file_meta_proto_enumTypes[2].Descriptor()
+}
+
+func (PairRole) Type() protoreflect.EnumType {
+	return &file_meta_proto_enumTypes[2]
+}
+
+func (x PairRole) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PairRole.Descriptor instead.
+func (PairRole) EnumDescriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{2}
+}
+
+type PairAction int32
+
+const (
+	PairAction_PAIR_UNKNOWN   PairAction = 0
+	PairAction_PAIR_PRIMARY   PairAction = 1 // a bucket becomes a primary
+	PairAction_PAIR_STANDBY   PairAction = 2 // an empty bucket becomes a standby
+	PairAction_PAIR_MEET      PairAction = 3 // it learns the state of the other site
+	PairAction_PAIR_LEAVE     PairAction = 4
+	PairAction_PAIR_STAY      PairAction = 5 // it cancels PAIR_LEAVE
+	PairAction_PAIR_HAND_OVER PairAction = 6
+	PairAction_PAIR_PROMOTE   PairAction = 7
+	PairAction_PAIR_REJOIN    PairAction = 8
+	PairAction_PAIR_END       PairAction = 9
+)
+
+// Enum value maps for PairAction.
+var (
+	PairAction_name = map[int32]string{
+		0: "PAIR_UNKNOWN",
+		1: "PAIR_PRIMARY",
+		2: "PAIR_STANDBY",
+		3: "PAIR_MEET",
+		4: "PAIR_LEAVE",
+		5: "PAIR_STAY",
+		6: "PAIR_HAND_OVER",
+		7: "PAIR_PROMOTE",
+		8: "PAIR_REJOIN",
+		9: "PAIR_END",
+	}
+	PairAction_value = map[string]int32{
+		"PAIR_UNKNOWN":   0,
+		"PAIR_PRIMARY":   1,
+		"PAIR_STANDBY":   2,
+		"PAIR_MEET":      3,
+		"PAIR_LEAVE":     4,
+		"PAIR_STAY":      5,
+		"PAIR_HAND_OVER": 6,
+		"PAIR_PROMOTE":   7,
+		"PAIR_REJOIN":    8,
+		"PAIR_END":       9,
+	}
+)
+
+func (x PairAction) Enum() *PairAction {
+	p := new(PairAction)
+	*p = x
+	return p
+}
+
+func (x PairAction) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PairAction) Descriptor() protoreflect.EnumDescriptor {
+	return file_meta_proto_enumTypes[3].Descriptor()
+}
+
+func (PairAction) Type() protoreflect.EnumType {
+	return &file_meta_proto_enumTypes[3]
+}
+
+func (x PairAction) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PairAction.Descriptor instead.
+func (PairAction) EnumDescriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{3}
+}
+
 // CounterRange is counters first .. first+count-1 of a run's blobs.
 type CounterRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1010,6 +1135,8 @@ type BucketRow struct {
 	Replicates    bool           `protobuf:"varint,230,opt,name=replicates,proto3" json:"replicates,omitempty"`                   // it has replication rules
 	HasRemotes    bool           `protobuf:"varint,231,opt,name=has_remotes,json=hasRemotes,proto3" json:"has_remotes,omitempty"` // it has a document with replication targets
 	NotKept       string         `protobuf:"bytes,330,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`           // why that moment can't be shown; at is empty then, and shows no object
+	Pair          *StandbyPair   `protobuf:"bytes,250,opt,name=pair,proto3" json:"pair,omitempty"`                                // set while it is a primary or a standby
+	Term          uint32         `protobuf:"varint,251,opt,name=term,proto3" json:"term,omitempty"`                               // the first two bytes of its new versions; it outlasts the pair
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1219,6 +1346,20 @@ func (x *BucketRow) GetNotKept() string {
 	return ""
 }
 
+func (x *BucketRow) GetPair() *StandbyPair {
+	if x != nil {
+		return x.Pair
+	}
+	return nil
+}
+
+func (x *BucketRow) GetTerm() uint32 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
 // ConfigRow is a document of a bucket: its tags, its policy, ...
 type ConfigRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1314,8 +1455,11 @@ type ObjectRow struct {
 	LockAheadMs int64 `protobuf:"varint,31,opt,name=lock_ahead_ms,json=lockAheadMs,proto3" json:"lock_ahead_ms,omitempty"`
 	Staged      bool  `protobuf:"varint,19,opt,name=staged,proto3" json:"staged,omitempty"` // with inline: the bytes wait to be moved to volumes, see StagedRow; level 11
 	// Only in buckets that keep a history; level 12.
-	Since         []byte `protobuf:"bytes,24,opt,name=since,proto3" json:"since,omitempty"` // stamp from which on it was the current object in this form; unset: its version
-	By            string `protobuf:"bytes,25,opt,name=by,proto3" json:"by,omitempty"`       // who made that change; see Command
+	Since []byte `protobuf:"bytes,24,opt,name=since,proto3" json:"since,omitempty"` // stamp from which on it was the current object in this form; unset: its version
+	By    string `protobuf:"bytes,25,opt,name=by,proto3" json:"by,omitempty"`       // who made that change; see Command
+	// Only in buckets that are or were a primary or a standby; level 13.
+	Stored        []byte `protobuf:"bytes,250,opt,name=stored,proto3" json:"stored,omitempty"`   // stamp at which this store got the version, if that is not its id
+	Amended       []byte `protobuf:"bytes,251,opt,name=amended,proto3" json:"amended,omitempty"` // like a version: when its tags or lock last changed, or it was put back
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1537,6 +1681,20 @@ func (x *ObjectRow) GetBy() string {
 		return x.By
 	}
 	return ""
+}
+
+func (x *ObjectRow) GetStored() []byte {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
+func (x *ObjectRow) GetAmended() []byte {
+	if x != nil {
+		return x.Amended
+	}
+	return nil
 }
 
 // DueRow is an object that goes at a time of its own. It may be another one by then.
@@ -2099,6 +2257,7 @@ type WorkerRow struct {
 	Head          uint64            `protobuf:"varint,205,opt,name=head,proto3" json:"head,omitempty"`                         // number of the bucket's newest change
 	OldestMs      int64             `protobuf:"varint,206,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"` // time of the first change after the position; 0: there is none
 	Replication   *ReplicationState `protobuf:"bytes,230,opt,name=replication,proto3" json:"replication,omitempty"`            // of a worker that replicates
+	Pair          *StandbyPair      `protobuf:"bytes,250,opt,name=pair,proto3" json:"pair,omitempty"`                          // only in answers, without its id: the worker sends to the other site
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2241,6 +2400,13 @@ func (x *WorkerRow) GetOldestMs() int64 {
 func (x *WorkerRow) GetReplication() *ReplicationState {
 	if x != nil {
 		return x.Replication
+	}
+	return nil
+}
+
+func (x *WorkerRow) GetPair() *StandbyPair {
+	if x != nil {
+		return x.Pair
 	}
 	return nil
 }
@@ -4461,9 +4627,10 @@ type Command struct {
 	TimeMs            int64                  `protobuf:"varint,5,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // stamped by the leader
 	Seed              []byte                 `protobuf:"bytes,6,opt,name=seed,proto3" json:"seed,omitempty"`                    // 16 random bytes, stamped by the proposer
 	IamRevision       uint64                 `protobuf:"varint,7,opt,name=iam_revision,json=iamRevision,proto3" json:"iam_revision,omitempty"`
-	Caller            *CallerRef             `protobuf:"bytes,8,opt,name=caller,proto3" json:"caller,omitempty"`   // unset: a key of the settings, or nobody
-	By                string                 `protobuf:"bytes,9,opt,name=by,proto3" json:"by,omitempty"`           // the access key and the user or role: see object.Actor
-	Client            *Client                `protobuf:"bytes,200,opt,name=client,proto3" json:"client,omitempty"` // only for buckets with a change feed
+	Caller            *CallerRef             `protobuf:"bytes,8,opt,name=caller,proto3" json:"caller,omitempty"`     // unset: a key of the settings, or nobody
+	By                string                 `protobuf:"bytes,9,opt,name=by,proto3" json:"by,omitempty"`             // the access key and the user or role: see object.Actor
+	Client            *Client                `protobuf:"bytes,200,opt,name=client,proto3" json:"client,omitempty"`   // only for buckets with a change feed
+	Replica           *Replica               `protobuf:"bytes,250,opt,name=replica,proto3" json:"replica,omitempty"` // the primary of a standby bucket has sent it
 	// Types that are valid to be assigned to Op:
 	//
 	//	*Command_OpenSession
@@ -4532,6 +4699,9 @@ type Command struct {
 	//	*Command_InterruptRestore
 	//	*Command_ParkChange
 	//	*Command_UpdateReplication
+	//	*Command_SetPair
+	//	*Command_AmendReplica
+	//	*Command_SaveVersions
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4633,6 +4803,13 @@ func (x *Command) GetBy() string {
 func (x *Command) GetClient() *Client {
 	if x != nil {
 		return x.Client
+	}
+	return nil
+}
+
+func (x *Command) GetReplica() *Replica {
+	if x != nil {
+		return x.Replica
 	}
 	return nil
 }
@@ -5238,6 +5415,33 @@ func (x *Command) GetUpdateReplication() *UpdateReplication {
 	return nil
 }
 
+func (x *Command) GetSetPair() *SetPair {
+	if x != nil {
+		if x, ok := x.Op.(*Command_SetPair); ok {
+			return x.SetPair
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAmendReplica() *AmendReplica {
+	if x != nil {
+		if x, ok := x.Op.(*Command_AmendReplica); ok {
+			return x.AmendReplica
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSaveVersions() *SaveVersions {
+	if x != nil {
+		if x, ok := x.Op.(*Command_SaveVersions); ok {
+			return x.SaveVersions
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -5506,6 +5710,18 @@ type Command_UpdateReplication struct {
 	UpdateReplication *UpdateReplication `protobuf:"bytes,231,opt,name=update_replication,json=updateReplication,proto3,oneof"`
 }
 
+type Command_SetPair struct {
+	SetPair *SetPair `protobuf:"bytes,251,opt,name=set_pair,json=setPair,proto3,oneof"`
+}
+
+type Command_AmendReplica struct {
+	AmendReplica *AmendReplica `protobuf:"bytes,252,opt,name=amend_replica,json=amendReplica,proto3,oneof"`
+}
+
+type Command_SaveVersions struct {
+	SaveVersions *SaveVersions `protobuf:"bytes,253,opt,name=save_versions,json=saveVersions,proto3,oneof"`
+}
+
 func (*Command_OpenSession) isCommand_Op() {}
 
 func (*Command_RenewSession) isCommand_Op() {}
@@ -5637,6 +5853,12 @@ func (*Command_InterruptRestore) isCommand_Op() {}
 func (*Command_ParkChange) isCommand_Op() {}
 
 func (*Command_UpdateReplication) isCommand_Op() {}
+
+func (*Command_SetPair) isCommand_Op() {}
+
+func (*Command_AmendReplica) isCommand_Op() {}
+
+func (*Command_SaveVersions) isCommand_Op() {}
 
 // CallerRef is for whom a request is made, if rows say what that caller may do.
 type CallerRef struct {
@@ -21191,6 +21413,772 @@ func (x *ReplicationAnswer) GetTruncated() bool {
 	return false
 }
 
+// PairState is what each bucket of a pair tells the other one; see docs/protocol.md.
+type PairState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 16 random bytes that only the two sites know; empty: a new standby
+	Role          PairRole               `protobuf:"varint,2,opt,name=role,proto3,enum=minikv.meta.v1.PairRole" json:"role,omitempty"`
+	Term          uint32                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`         // it rises whenever another site becomes the primary
+	Token         []byte                 `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`        // 16 random bytes, chosen by the site that began the term
+	Handover      bool                   `protobuf:"varint,5,opt,name=handover,proto3" json:"handover,omitempty"` // it has given the term to the other site, which has not confirmed that
+	Behind        []byte                 `protobuf:"bytes,6,opt,name=behind,proto3" json:"behind,omitempty"`      // of a standby that waits for a walk: the stamp since which it does
+	Walked        []byte                 `protobuf:"bytes,7,opt,name=walked,proto3" json:"walked,omitempty"`      // of a primary: the other site's behind, once the walk for it has ended
+	Partial       bool                   `protobuf:"varint,8,opt,name=partial,proto3" json:"partial,omitempty"`   // it was promoted without all that the earlier primary had delivered
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PairState) Reset() {
+	*x = PairState{}
+	mi := &file_meta_proto_msgTypes[250]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PairState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PairState) ProtoMessage() {}
+
+func (x *PairState) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[250]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PairState.ProtoReflect.Descriptor instead.
+func (*PairState) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{250}
+}
+
+func (x *PairState) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *PairState) GetRole() PairRole {
+	if x != nil {
+		return x.Role
+	}
+	return PairRole_ROLE_NONE
+}
+
+func (x *PairState) GetTerm() uint32 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *PairState) GetToken() []byte {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+func (x *PairState) GetHandover() bool {
+	if x != nil {
+		return x.Handover
+	}
+	return false
+}
+
+func (x *PairState) GetBehind() []byte {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
+}
+
+func (x *PairState) GetWalked() []byte {
+	if x != nil {
+		return x.Walked
+	}
+	return nil
+}
+
+func (x *PairState) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+// StandbyPair is the part of a bucket in a pair of a primary and a standby.
+type StandbyPair struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         *PairState             `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	Remote        string                 `protobuf:"bytes,2,opt,name=remote,proto3" json:"remote,omitempty"`                      // name of the remote that is the other bucket
+	Odd           bool                   `protobuf:"varint,3,opt,name=odd,proto3" json:"odd,omitempty"`                           // this site is the primary in the odd terms
+	PeerTerm      uint32                 `protobuf:"varint,4,opt,name=peer_term,json=peerTerm,proto3" json:"peer_term,omitempty"` // the highest one that the other site has reported
+	Walking       []byte                 `protobuf:"bytes,5,opt,name=walking,proto3" json:"walking,omitempty"`                    // the other site's behind, while the walk for it runs
+	SinceMs       int64                  `protobuf:"varint,6,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`    // of the role
+	SavedIn       string                 `protobuf:"bytes,7,opt,name=saved_in,json=savedIn,proto3" json:"saved_in,omitempty"`     // the bucket in which the last rejoin saved versions
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StandbyPair) Reset() {
+	*x = StandbyPair{}
+	mi := &file_meta_proto_msgTypes[251]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StandbyPair) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StandbyPair) ProtoMessage() {}
+
+func (x *StandbyPair) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[251]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StandbyPair.ProtoReflect.Descriptor instead.
+func (*StandbyPair) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{251}
+}
+
+func (x *StandbyPair) GetState() *PairState {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+func (x *StandbyPair) GetRemote() string {
+	if x != nil {
+		return x.Remote
+	}
+	return ""
+}
+
+func (x *StandbyPair) GetOdd() bool {
+	if x != nil {
+		return x.Odd
+	}
+	return false
+}
+
+func (x *StandbyPair) GetPeerTerm() uint32 {
+	if x != nil {
+		return x.PeerTerm
+	}
+	return 0
+}
+
+func (x *StandbyPair) GetWalking() []byte {
+	if x != nil {
+		return x.Walking
+	}
+	return nil
+}
+
+func (x *StandbyPair) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *StandbyPair) GetSavedIn() string {
+	if x != nil {
+		return x.SavedIn
+	}
+	return ""
+}
+
+// LaneRow is the last request of a lane that a standby has applied.
+type LaneRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Term          uint32                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	Turn          uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
+	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LaneRow) Reset() {
+	*x = LaneRow{}
+	mi := &file_meta_proto_msgTypes[252]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LaneRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LaneRow) ProtoMessage() {}
+
+func (x *LaneRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[252]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LaneRow.ProtoReflect.Descriptor instead.
+func (*LaneRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{252}
+}
+
+func (x *LaneRow) GetTerm() uint32 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *LaneRow) GetTurn() uint64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
+func (x *LaneRow) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+// Replica comes with each command that a primary sends to its standby.
+type Replica struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pair          []byte                 `protobuf:"bytes,1,opt,name=pair,proto3" json:"pair,omitempty"` // id, term and token as in the primary's PairState
+	Term          uint32                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Token         []byte                 `protobuf:"bytes,3,opt,name=token,proto3" json:"token,omitempty"`
+	Lane          uint32                 `protobuf:"varint,4,opt,name=lane,proto3" json:"lane,omitempty"`
+	Turn          uint64                 `protobuf:"varint,5,opt,name=turn,proto3" json:"turn,omitempty"`      // of the primary's worker
+	Number        uint64                 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`  // it rises within a lane and a turn
+	Version       *ReplicaVersion        `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"` // unset in the commands of an upload before its completion
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replica) Reset() {
+	*x = Replica{}
+	mi := &file_meta_proto_msgTypes[253]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replica) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replica) ProtoMessage() {}
+
+func (x *Replica) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[253]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replica.ProtoReflect.Descriptor instead.
+func (*Replica) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{253}
+}
+
+func (x *Replica) GetPair() []byte {
+	if x != nil {
+		return x.Pair
+	}
+	return nil
+}
+
+func (x *Replica) GetTerm() uint32 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Replica) GetToken() []byte {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+func (x *Replica) GetLane() uint32 {
+	if x != nil {
+		return x.Lane
+	}
+	return 0
+}
+
+func (x *Replica) GetTurn() uint64 {
+	if x != nil {
+		return x.Turn
+	}
+	return 0
+}
+
+func (x *Replica) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Replica) GetVersion() *ReplicaVersion {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+// ReplicaVersion is what a standby takes over from the primary's ObjectRow.
+type ReplicaVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       []byte                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	NullVersion   bool                   `protobuf:"varint,2,opt,name=null_version,json=nullVersion,proto3" json:"null_version,omitempty"`
+	DeleteMarker  bool                   `protobuf:"varint,3,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"`
+	Etag          []byte                 `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
+	EtagParts     uint32                 `protobuf:"varint,5,opt,name=etag_parts,json=etagParts,proto3" json:"etag_parts,omitempty"`
+	ModifiedMs    int64                  `protobuf:"varint,6,opt,name=modified_ms,json=modifiedMs,proto3" json:"modified_ms,omitempty"`
+	ReplacedMs    int64                  `protobuf:"varint,7,opt,name=replaced_ms,json=replacedMs,proto3" json:"replaced_ms,omitempty"`
+	ExpiresMs     int64                  `protobuf:"varint,8,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	Checksum      *Checksum              `protobuf:"bytes,9,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	Tags          []*Pair                `protobuf:"bytes,10,rep,name=tags,proto3" json:"tags,omitempty"`
+	Lock          *Lock                  `protobuf:"bytes,11,opt,name=lock,proto3" json:"lock,omitempty"`
+	StorageClass  string                 `protobuf:"bytes,12,opt,name=storage_class,json=storageClass,proto3" json:"storage_class,omitempty"`
+	Amended       []byte                 `protobuf:"bytes,13,opt,name=amended,proto3" json:"amended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaVersion) Reset() {
+	*x = ReplicaVersion{}
+	mi := &file_meta_proto_msgTypes[254]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaVersion) ProtoMessage() {}
+
+func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[254]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaVersion.ProtoReflect.Descriptor instead.
+func (*ReplicaVersion) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{254}
+}
+
+func (x *ReplicaVersion) GetVersion() []byte {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *ReplicaVersion) GetNullVersion() bool {
+	if x != nil {
+		return x.NullVersion
+	}
+	return false
+}
+
+func (x *ReplicaVersion) GetDeleteMarker() bool {
+	if x != nil {
+		return x.DeleteMarker
+	}
+	return false
+}
+
+func (x *ReplicaVersion) GetEtag() []byte {
+	if x != nil {
+		return x.Etag
+	}
+	return nil
+}
+
+func (x *ReplicaVersion) GetEtagParts() uint32 {
+	if x != nil {
+		return x.EtagParts
+	}
+	return 0
+}
+
+func (x *ReplicaVersion) GetModifiedMs() int64 {
+	if x != nil {
+		return x.ModifiedMs
+	}
+	return 0
+}
+
+func (x *ReplicaVersion) GetReplacedMs() int64 {
+	if x != nil {
+		return x.ReplacedMs
+	}
+	return 0
+}
+
+func (x *ReplicaVersion) GetExpiresMs() int64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
+}
+
+func (x *ReplicaVersion) GetChecksum() *Checksum {
+	if x != nil {
+		return x.Checksum
+	}
+	return nil
+}
+
+func (x *ReplicaVersion) GetTags() []*Pair {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *ReplicaVersion) GetLock() *Lock {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
+func (x *ReplicaVersion) GetStorageClass() string {
+	if x != nil {
+		return x.StorageClass
+	}
+	return ""
+}
+
+func (x *ReplicaVersion) GetAmended() []byte {
+	if x != nil {
+		return x.Amended
+	}
+	return nil
+}
+
+// AmendReplica gives the version in Command.replica the primary's tags, lock and storage class, or
+// removes it. It adds a delete marker that is missing; a missing object is NoSuchKey.
+type AmendReplica struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        *BucketRef             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Remove        bool                   `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
+	Bypass        bool                   `protobuf:"varint,4,opt,name=bypass,proto3" json:"bypass,omitempty"`                           // the sender may weaken GOVERNANCE
+	KeepLocked    bool                   `protobuf:"varint,5,opt,name=keep_locked,json=keepLocked,proto3" json:"keep_locked,omitempty"` // with remove: the primary may never have had it, so any lock keeps it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AmendReplica) Reset() {
+	*x = AmendReplica{}
+	mi := &file_meta_proto_msgTypes[255]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AmendReplica) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AmendReplica) ProtoMessage() {}
+
+func (x *AmendReplica) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[255]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AmendReplica.ProtoReflect.Descriptor instead.
+func (*AmendReplica) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{255}
+}
+
+func (x *AmendReplica) GetBucket() *BucketRef {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *AmendReplica) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *AmendReplica) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
+func (x *AmendReplica) GetBypass() bool {
+	if x != nil {
+		return x.Bypass
+	}
+	return false
+}
+
+func (x *AmendReplica) GetKeepLocked() bool {
+	if x != nil {
+		return x.KeepLocked
+	}
+	return false
+}
+
+// SetPair changes the role of a bucket. It gives the bucket's row.
+type SetPair struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        *BucketRef             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Action        PairAction             `protobuf:"varint,2,opt,name=action,proto3,enum=minikv.meta.v1.PairAction" json:"action,omitempty"`
+	Remote        string                 `protobuf:"bytes,3,opt,name=remote,proto3" json:"remote,omitempty"`                  // of a new pair
+	Peer          *PairState             `protobuf:"bytes,4,opt,name=peer,proto3" json:"peer,omitempty"`                      // as the other site has reported it
+	Random        []byte                 `protobuf:"bytes,5,opt,name=random,proto3" json:"random,omitempty"`                  // 32 bytes: for the id of a pair, and for the token of a term
+	SavedIn       string                 `protobuf:"bytes,6,opt,name=saved_in,json=savedIn,proto3" json:"saved_in,omitempty"` // see StandbyPair
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetPair) Reset() {
+	*x = SetPair{}
+	mi := &file_meta_proto_msgTypes[256]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetPair) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetPair) ProtoMessage() {}
+
+func (x *SetPair) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[256]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetPair.ProtoReflect.Descriptor instead.
+func (*SetPair) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{256}
+}
+
+func (x *SetPair) GetBucket() *BucketRef {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *SetPair) GetAction() PairAction {
+	if x != nil {
+		return x.Action
+	}
+	return PairAction_PAIR_UNKNOWN
+}
+
+func (x *SetPair) GetRemote() string {
+	if x != nil {
+		return x.Remote
+	}
+	return ""
+}
+
+func (x *SetPair) GetPeer() *PairState {
+	if x != nil {
+		return x.Peer
+	}
+	return nil
+}
+
+func (x *SetPair) GetRandom() []byte {
+	if x != nil {
+		return x.Random
+	}
+	return nil
+}
+
+func (x *SetPair) GetSavedIn() string {
+	if x != nil {
+		return x.SavedIn
+	}
+	return ""
+}
+
+// SaveVersions copies versions of a diverged bucket to another bucket, with their ids and times,
+// and without locks. It moves no data.
+type SaveVersions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          *BucketRef             `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	Bucket        *BucketRef             `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Versions      []*VersionRef          `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SaveVersions) Reset() {
+	*x = SaveVersions{}
+	mi := &file_meta_proto_msgTypes[257]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SaveVersions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SaveVersions) ProtoMessage() {}
+
+func (x *SaveVersions) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[257]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SaveVersions.ProtoReflect.Descriptor instead.
+func (*SaveVersions) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{257}
+}
+
+func (x *SaveVersions) GetFrom() *BucketRef {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *SaveVersions) GetBucket() *BucketRef {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
+func (x *SaveVersions) GetVersions() []*VersionRef {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+type VersionRef struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Version       []byte                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersionRef) Reset() {
+	*x = VersionRef{}
+	mi := &file_meta_proto_msgTypes[258]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersionRef) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersionRef) ProtoMessage() {}
+
+func (x *VersionRef) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[258]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersionRef.ProtoReflect.Descriptor instead.
+func (*VersionRef) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{258}
+}
+
+func (x *VersionRef) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *VersionRef) GetVersion() []byte {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
 // CreatePool adds an erasure-coded pool of 256 groups, each with k+m slots.
 type CreatePool struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -21203,7 +22191,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21215,7 +22203,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21228,7 +22216,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{250}
+	return file_meta_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -21263,7 +22251,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21275,7 +22263,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21288,7 +22276,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{251}
+	return file_meta_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -21310,7 +22298,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21322,7 +22310,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21335,7 +22323,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{252}
+	return file_meta_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -21371,7 +22359,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21383,7 +22371,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21396,7 +22384,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{253}
+	return file_meta_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -21425,7 +22413,7 @@ type StorageRule struct {
 
 func (x *StorageRule) Reset() {
 	*x = StorageRule{}
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21437,7 +22425,7 @@ func (x *StorageRule) String() string {
 func (*StorageRule) ProtoMessage() {}
 
 func (x *StorageRule) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21450,7 +22438,7 @@ func (x *StorageRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
 func (*StorageRule) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{254}
+	return file_meta_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *StorageRule) GetStorageClass() string {
@@ -21488,7 +22476,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21500,7 +22488,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21513,7 +22501,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{255}
+	return file_meta_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *SetStorage) GetBucket() string {
@@ -21642,7 +22630,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vLockDefault\x12\x18\n" +
 	"\x04mode\x18\x01 \x01(\rB\x04\x88\xb5\x18\bR\x04mode\x12\x18\n" +
 	"\x04days\x18\x02 \x01(\rB\x04\x88\xb5\x18\bR\x04days\x12\x1a\n" +
-	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\x96\x06\n" +
+	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xdd\x06\n" +
 	"\tBucketRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -21676,12 +22664,14 @@ const file_meta_proto_rawDesc = "" +
 	"replicates\x12 \n" +
 	"\vhas_remotes\x18\xe7\x01 \x01(\bR\n" +
 	"hasRemotes\x12\x1a\n" +
-	"\bnot_kept\x18\xca\x02 \x01(\tR\anotKeptB\t\n" +
+	"\bnot_kept\x18\xca\x02 \x01(\tR\anotKept\x120\n" +
+	"\x04pair\x18\xfa\x01 \x01(\v2\x1b.minikv.meta.v1.StandbyPairR\x04pair\x12\x13\n" +
+	"\x04term\x18\xfb\x01 \x01(\rR\x04termB\t\n" +
 	"\a_keep_s\"o\n" +
 	"\tConfigRow\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12*\n" +
-	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\"\x80\a\n" +
+	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\"\xb4\a\n" +
 	"\tObjectRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\fR\aversion\x12!\n" +
 	"\fnull_version\x18\x02 \x01(\bR\vnullVersion\x12#\n" +
@@ -21716,7 +22706,9 @@ const file_meta_proto_rawDesc = "" +
 	"\rlock_ahead_ms\x18\x1f \x01(\x03R\vlockAheadMs\x12\x16\n" +
 	"\x06staged\x18\x13 \x01(\bR\x06staged\x12\x14\n" +
 	"\x05since\x18\x18 \x01(\fR\x05since\x12\x0e\n" +
-	"\x02by\x18\x19 \x01(\tR\x02by\"O\n" +
+	"\x02by\x18\x19 \x01(\tR\x02by\x12\x17\n" +
+	"\x06stored\x18\xfa\x01 \x01(\fR\x06stored\x12\x19\n" +
+	"\aamended\x18\xfb\x01 \x01(\fR\aamended\"O\n" +
 	"\x06DueRow\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x1b\n" +
 	"\tbucket_id\x18\x02 \x01(\fR\bbucketId\x12\x10\n" +
@@ -21755,7 +22747,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\fR\aversion\"O\n" +
 	"\bMovedRow\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\fR\bversions\x12'\n" +
-	"\x04runs\x18\x02 \x03(\v2\x13.minikv.meta.v1.RunR\x04runs\"\xc7\x03\n" +
+	"\x04runs\x18\x02 \x03(\v2\x13.minikv.meta.v1.RunR\x04runs\"\xf9\x03\n" +
 	"\tWorkerRow\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -21774,7 +22766,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x06bucket\x18\xcc\x01 \x01(\tR\x06bucket\x12\x13\n" +
 	"\x04head\x18\xcd\x01 \x01(\x04R\x04head\x12\x1c\n" +
 	"\toldest_ms\x18\xce\x01 \x01(\x03R\boldestMs\x12C\n" +
-	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationStateR\vreplication\"S\n" +
+	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationStateR\vreplication\x120\n" +
+	"\x04pair\x18\xfa\x01 \x01(\v2\x1b.minikv.meta.v1.StandbyPairR\x04pair\"S\n" +
 	"\aBodyRow\x12\x1e\n" +
 	"\n" +
 	"references\x18\x01 \x01(\x04R\n" +
@@ -22004,7 +22997,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fopened_epoch\x18\x03 \x01(\x04R\vopenedEpoch\"R\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x123\n" +
-	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xb5&\n" +
+	"\bcommands\x18\x02 \x03(\v2\x17.minikv.meta.v1.CommandR\bcommands\"\xc4(\n" +
 	"\aCommand\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -22015,7 +23008,8 @@ const file_meta_proto_rawDesc = "" +
 	"\fiam_revision\x18\a \x01(\x04R\viamRevision\x127\n" +
 	"\x06caller\x18\b \x01(\v2\x19.minikv.meta.v1.CallerRefB\x04\x88\xb5\x18\bR\x06caller\x12\x14\n" +
 	"\x02by\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x02by\x125\n" +
-	"\x06client\x18\xc8\x01 \x01(\v2\x16.minikv.meta.v1.ClientB\x04\x88\xb5\x18\rR\x06client\x12@\n" +
+	"\x06client\x18\xc8\x01 \x01(\v2\x16.minikv.meta.v1.ClientB\x04\x88\xb5\x18\rR\x06client\x128\n" +
+	"\areplica\x18\xfa\x01 \x01(\v2\x17.minikv.meta.v1.ReplicaB\x04\x88\xb5\x18\rR\areplica\x12@\n" +
 	"\fopen_session\x18\x14 \x01(\v2\x1b.minikv.meta.v1.OpenSessionH\x00R\vopenSession\x12C\n" +
 	"\rrenew_session\x18\x15 \x01(\v2\x1c.minikv.meta.v1.RenewSessionH\x00R\frenewSession\x12F\n" +
 	"\x0ecreate_cluster\x18\x16 \x01(\v2\x1d.minikv.meta.v1.CreateClusterH\x00R\rcreateCluster\x12:\n" +
@@ -22096,7 +23090,10 @@ const file_meta_proto_rawDesc = "" +
 	"\x11interrupt_restore\x18\x9c\x01 \x01(\v2 .minikv.meta.v1.InterruptRestoreB\x04\x88\xb5\x18\fH\x00R\x10interruptRestore\x12D\n" +
 	"\vpark_change\x18\xe6\x01 \x01(\v2\x1a.minikv.meta.v1.ParkChangeB\x04\x88\xb5\x18\rH\x00R\n" +
 	"parkChange\x12Y\n" +
-	"\x12update_replication\x18\xe7\x01 \x01(\v2!.minikv.meta.v1.UpdateReplicationB\x04\x88\xb5\x18\rH\x00R\x11updateReplicationB\x04\n" +
+	"\x12update_replication\x18\xe7\x01 \x01(\v2!.minikv.meta.v1.UpdateReplicationB\x04\x88\xb5\x18\rH\x00R\x11updateReplication\x12;\n" +
+	"\bset_pair\x18\xfb\x01 \x01(\v2\x17.minikv.meta.v1.SetPairB\x04\x88\xb5\x18\rH\x00R\asetPair\x12J\n" +
+	"\ramend_replica\x18\xfc\x01 \x01(\v2\x1c.minikv.meta.v1.AmendReplicaB\x04\x88\xb5\x18\rH\x00R\famendReplica\x12J\n" +
+	"\rsave_versions\x18\xfd\x01 \x01(\v2\x1c.minikv.meta.v1.SaveVersionsB\x04\x88\xb5\x18\rH\x00R\fsaveVersionsB\x04\n" +
 	"\x02op\"[\n" +
 	"\tCallerRef\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\bR\x02id\x12\x1e\n" +
@@ -23381,7 +24378,77 @@ const file_meta_proto_rawDesc = "" +
 	"\x11ReplicationAnswer\x123\n" +
 	"\aworkers\x18\x01 \x03(\v2\x19.minikv.meta.v1.WorkerRowR\aworkers\x121\n" +
 	"\x06parked\x18\x02 \x03(\v2\x19.minikv.meta.v1.ParkedRowR\x06parked\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"o\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x89\x02\n" +
+	"\tPairState\x12\x14\n" +
+	"\x02id\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\x02id\x122\n" +
+	"\x04role\x18\x02 \x01(\x0e2\x18.minikv.meta.v1.PairRoleB\x04\x88\xb5\x18\rR\x04role\x12\x18\n" +
+	"\x04term\x18\x03 \x01(\rB\x04\x88\xb5\x18\rR\x04term\x12\x1a\n" +
+	"\x05token\x18\x04 \x01(\fB\x04\x88\xb5\x18\rR\x05token\x12 \n" +
+	"\bhandover\x18\x05 \x01(\bB\x04\x88\xb5\x18\rR\bhandover\x12\x1c\n" +
+	"\x06behind\x18\x06 \x01(\fB\x04\x88\xb5\x18\rR\x06behind\x12\x1c\n" +
+	"\x06walked\x18\a \x01(\fB\x04\x88\xb5\x18\rR\x06walked\x12\x1e\n" +
+	"\apartial\x18\b \x01(\bB\x04\x88\xb5\x18\rR\apartial\"\xd5\x01\n" +
+	"\vStandbyPair\x12/\n" +
+	"\x05state\x18\x01 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x12\x16\n" +
+	"\x06remote\x18\x02 \x01(\tR\x06remote\x12\x10\n" +
+	"\x03odd\x18\x03 \x01(\bR\x03odd\x12\x1b\n" +
+	"\tpeer_term\x18\x04 \x01(\rR\bpeerTerm\x12\x18\n" +
+	"\awalking\x18\x05 \x01(\fR\awalking\x12\x19\n" +
+	"\bsince_ms\x18\x06 \x01(\x03R\asinceMs\x12\x19\n" +
+	"\bsaved_in\x18\a \x01(\tR\asavedIn\"I\n" +
+	"\aLaneRow\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\rR\x04term\x12\x12\n" +
+	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12\x16\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xeb\x01\n" +
+	"\aReplica\x12\x18\n" +
+	"\x04pair\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\x04pair\x12\x18\n" +
+	"\x04term\x18\x02 \x01(\rB\x04\x88\xb5\x18\rR\x04term\x12\x1a\n" +
+	"\x05token\x18\x03 \x01(\fB\x04\x88\xb5\x18\rR\x05token\x12\x18\n" +
+	"\x04lane\x18\x04 \x01(\rB\x04\x88\xb5\x18\rR\x04lane\x12\x18\n" +
+	"\x04turn\x18\x05 \x01(\x04B\x04\x88\xb5\x18\rR\x04turn\x12\x1c\n" +
+	"\x06number\x18\x06 \x01(\x04B\x04\x88\xb5\x18\rR\x06number\x12>\n" +
+	"\aversion\x18\a \x01(\v2\x1e.minikv.meta.v1.ReplicaVersionB\x04\x88\xb5\x18\rR\aversion\"\x9d\x04\n" +
+	"\x0eReplicaVersion\x12\x1e\n" +
+	"\aversion\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\aversion\x12'\n" +
+	"\fnull_version\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\vnullVersion\x12)\n" +
+	"\rdelete_marker\x18\x03 \x01(\bB\x04\x88\xb5\x18\rR\fdeleteMarker\x12\x18\n" +
+	"\x04etag\x18\x04 \x01(\fB\x04\x88\xb5\x18\rR\x04etag\x12#\n" +
+	"\n" +
+	"etag_parts\x18\x05 \x01(\rB\x04\x88\xb5\x18\rR\tetagParts\x12%\n" +
+	"\vmodified_ms\x18\x06 \x01(\x03B\x04\x88\xb5\x18\rR\n" +
+	"modifiedMs\x12%\n" +
+	"\vreplaced_ms\x18\a \x01(\x03B\x04\x88\xb5\x18\rR\n" +
+	"replacedMs\x12#\n" +
+	"\n" +
+	"expires_ms\x18\b \x01(\x03B\x04\x88\xb5\x18\rR\texpiresMs\x12:\n" +
+	"\bchecksum\x18\t \x01(\v2\x18.minikv.meta.v1.ChecksumB\x04\x88\xb5\x18\rR\bchecksum\x12.\n" +
+	"\x04tags\x18\n" +
+	" \x03(\v2\x14.minikv.meta.v1.PairB\x04\x88\xb5\x18\rR\x04tags\x12.\n" +
+	"\x04lock\x18\v \x01(\v2\x14.minikv.meta.v1.LockB\x04\x88\xb5\x18\rR\x04lock\x12)\n" +
+	"\rstorage_class\x18\f \x01(\tB\x04\x88\xb5\x18\rR\fstorageClass\x12\x1e\n" +
+	"\aamended\x18\r \x01(\fB\x04\x88\xb5\x18\rR\aamended\"\xc2\x01\n" +
+	"\fAmendReplica\x127\n" +
+	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x06bucket\x12\x16\n" +
+	"\x03key\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x03key\x12\x1c\n" +
+	"\x06remove\x18\x03 \x01(\bB\x04\x88\xb5\x18\rR\x06remove\x12\x1c\n" +
+	"\x06bypass\x18\x04 \x01(\bB\x04\x88\xb5\x18\rR\x06bypass\x12%\n" +
+	"\vkeep_locked\x18\x05 \x01(\bB\x04\x88\xb5\x18\rR\n" +
+	"keepLocked\"\x8e\x02\n" +
+	"\aSetPair\x127\n" +
+	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x06bucket\x128\n" +
+	"\x06action\x18\x02 \x01(\x0e2\x1a.minikv.meta.v1.PairActionB\x04\x88\xb5\x18\rR\x06action\x12\x1c\n" +
+	"\x06remote\x18\x03 \x01(\tB\x04\x88\xb5\x18\rR\x06remote\x123\n" +
+	"\x04peer\x18\x04 \x01(\v2\x19.minikv.meta.v1.PairStateB\x04\x88\xb5\x18\rR\x04peer\x12\x1c\n" +
+	"\x06random\x18\x05 \x01(\fB\x04\x88\xb5\x18\rR\x06random\x12\x1f\n" +
+	"\bsaved_in\x18\x06 \x01(\tB\x04\x88\xb5\x18\rR\asavedIn\"\xba\x01\n" +
+	"\fSaveVersions\x123\n" +
+	"\x04from\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x04from\x127\n" +
+	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x06bucket\x12<\n" +
+	"\bversions\x18\x03 \x03(\v2\x1a.minikv.meta.v1.VersionRefB\x04\x88\xb5\x18\rR\bversions\"D\n" +
+	"\n" +
+	"VersionRef\x12\x16\n" +
+	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x03key\x12\x1e\n" +
+	"\aversion\x18\x02 \x01(\fB\x04\x88\xb5\x18\rR\aversion\"o\n" +
 	"\n" +
 	"CreatePool\x12\x18\n" +
 	"\x04pool\x18\x01 \x01(\rB\x04\x88\xb5\x18\x0eR\x04pool\x12\x1e\n" +
@@ -23434,7 +24501,26 @@ const file_meta_proto_rawDesc = "" +
 	"CHANGE_ACL\x10\x0e\x12\x14\n" +
 	"\x10CHANGE_RETENTION\x10\x0f\x12\x15\n" +
 	"\x11CHANGE_LEGAL_HOLD\x10\x10\x12\x15\n" +
-	"\x11CHANGE_TRANSITION\x10\x11:@\n" +
+	"\x11CHANGE_TRANSITION\x10\x11*b\n" +
+	"\bPairRole\x12\r\n" +
+	"\tROLE_NONE\x10\x00\x12\x10\n" +
+	"\fROLE_PRIMARY\x10\x01\x12\x10\n" +
+	"\fROLE_LEAVING\x10\x02\x12\x10\n" +
+	"\fROLE_STANDBY\x10\x03\x12\x11\n" +
+	"\rROLE_DIVERGED\x10\x04*\xb5\x01\n" +
+	"\n" +
+	"PairAction\x12\x10\n" +
+	"\fPAIR_UNKNOWN\x10\x00\x12\x10\n" +
+	"\fPAIR_PRIMARY\x10\x01\x12\x10\n" +
+	"\fPAIR_STANDBY\x10\x02\x12\r\n" +
+	"\tPAIR_MEET\x10\x03\x12\x0e\n" +
+	"\n" +
+	"PAIR_LEAVE\x10\x04\x12\r\n" +
+	"\tPAIR_STAY\x10\x05\x12\x12\n" +
+	"\x0ePAIR_HAND_OVER\x10\x06\x12\x10\n" +
+	"\fPAIR_PROMOTE\x10\a\x12\x0f\n" +
+	"\vPAIR_REJOIN\x10\b\x12\f\n" +
+	"\bPAIR_END\x10\t:@\n" +
 	"\vneeds_level\x12\x1d.google.protobuf.FieldOptions\x18ц\x03 \x01(\rR\n" +
 	"needsLevel::\n" +
 	"\bknown_to\x12\x1d.google.protobuf.FieldOptions\x18҆\x03 \x01(\rR\aknownToB\x15Z\x13minikv/proto/metapbb\x06proto3"
@@ -23451,712 +24537,742 @@ func file_meta_proto_rawDescGZIP() []byte {
 	return file_meta_proto_rawDescData
 }
 
-var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 256)
+var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 265)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
-	(*CounterRange)(nil),              // 2: minikv.meta.v1.CounterRange
-	(*Run)(nil),                       // 3: minikv.meta.v1.Run
-	(*Cipher)(nil),                    // 4: minikv.meta.v1.Cipher
-	(*Slice)(nil),                     // 5: minikv.meta.v1.Slice
-	(*Seal)(nil),                      // 6: minikv.meta.v1.Seal
-	(*Pair)(nil),                      // 7: minikv.meta.v1.Pair
-	(*Checksum)(nil),                  // 8: minikv.meta.v1.Checksum
-	(*Attributes)(nil),                // 9: minikv.meta.v1.Attributes
-	(*Acl)(nil),                       // 10: minikv.meta.v1.Acl
-	(*Grant)(nil),                     // 11: minikv.meta.v1.Grant
-	(*Lock)(nil),                      // 12: minikv.meta.v1.Lock
-	(*LockDefault)(nil),               // 13: minikv.meta.v1.LockDefault
-	(*BucketRow)(nil),                 // 14: minikv.meta.v1.BucketRow
-	(*ConfigRow)(nil),                 // 15: minikv.meta.v1.ConfigRow
-	(*ObjectRow)(nil),                 // 16: minikv.meta.v1.ObjectRow
-	(*DueRow)(nil),                    // 17: minikv.meta.v1.DueRow
-	(*WalkRow)(nil),                   // 18: minikv.meta.v1.WalkRow
-	(*Walk)(nil),                      // 19: minikv.meta.v1.Walk
-	(*Expired)(nil),                   // 20: minikv.meta.v1.Expired
-	(*StackRow)(nil),                  // 21: minikv.meta.v1.StackRow
-	(*InlineRow)(nil),                 // 22: minikv.meta.v1.InlineRow
-	(*StagedRow)(nil),                 // 23: minikv.meta.v1.StagedRow
-	(*MovedRow)(nil),                  // 24: minikv.meta.v1.MovedRow
-	(*WorkerRow)(nil),                 // 25: minikv.meta.v1.WorkerRow
-	(*BodyRow)(nil),                   // 26: minikv.meta.v1.BodyRow
-	(*UploadRow)(nil),                 // 27: minikv.meta.v1.UploadRow
-	(*Principal)(nil),                 // 28: minikv.meta.v1.Principal
-	(*PartRow)(nil),                   // 29: minikv.meta.v1.PartRow
-	(*CompletedRow)(nil),              // 30: minikv.meta.v1.CompletedRow
-	(*IdentityRow)(nil),               // 31: minikv.meta.v1.IdentityRow
-	(*PolicyVersion)(nil),             // 32: minikv.meta.v1.PolicyVersion
-	(*AccessKeyRow)(nil),              // 33: minikv.meta.v1.AccessKeyRow
-	(*ChangedRow)(nil),                // 34: minikv.meta.v1.ChangedRow
-	(*UsageRow)(nil),                  // 35: minikv.meta.v1.UsageRow
-	(*RingRow)(nil),                   // 36: minikv.meta.v1.RingRow
-	(*RingSlot)(nil),                  // 37: minikv.meta.v1.RingSlot
-	(*DataKeyRow)(nil),                // 38: minikv.meta.v1.DataKeyRow
-	(*RunRow)(nil),                    // 39: minikv.meta.v1.RunRow
-	(*QueueRow)(nil),                  // 40: minikv.meta.v1.QueueRow
-	(*ShardRow)(nil),                  // 41: minikv.meta.v1.ShardRow
-	(*MissingRow)(nil),                // 42: minikv.meta.v1.MissingRow
-	(*PoolRow)(nil),                   // 43: minikv.meta.v1.PoolRow
-	(*VolumeRow)(nil),                 // 44: minikv.meta.v1.VolumeRow
-	(*RebalanceRow)(nil),              // 45: minikv.meta.v1.RebalanceRow
-	(*MissingCountRow)(nil),           // 46: minikv.meta.v1.MissingCountRow
-	(*ClusterRow)(nil),                // 47: minikv.meta.v1.ClusterRow
-	(*SessionRow)(nil),                // 48: minikv.meta.v1.SessionRow
-	(*Entry)(nil),                     // 49: minikv.meta.v1.Entry
-	(*Command)(nil),                   // 50: minikv.meta.v1.Command
-	(*CallerRef)(nil),                 // 51: minikv.meta.v1.CallerRef
-	(*ChangeIdentity)(nil),            // 52: minikv.meta.v1.ChangeIdentity
-	(*Reseal)(nil),                    // 53: minikv.meta.v1.Reseal
-	(*ResealedDataKey)(nil),           // 54: minikv.meta.v1.ResealedDataKey
-	(*PutDataKey)(nil),                // 55: minikv.meta.v1.PutDataKey
-	(*Resealed)(nil),                  // 56: minikv.meta.v1.Resealed
-	(*SetRing)(nil),                   // 57: minikv.meta.v1.SetRing
-	(*CountUsage)(nil),                // 58: minikv.meta.v1.CountUsage
-	(*SetQuota)(nil),                  // 59: minikv.meta.v1.SetQuota
-	(*SetVersioning)(nil),             // 60: minikv.meta.v1.SetVersioning
-	(*Expire)(nil),                    // 61: minikv.meta.v1.Expire
-	(*ExpireItem)(nil),                // 62: minikv.meta.v1.ExpireItem
-	(*ExpireDue)(nil),                 // 63: minikv.meta.v1.ExpireDue
-	(*SetBucketLock)(nil),             // 64: minikv.meta.v1.SetBucketLock
-	(*SetLock)(nil),                   // 65: minikv.meta.v1.SetLock
-	(*DropUnnamed)(nil),               // 66: minikv.meta.v1.DropUnnamed
-	(*BucketRef)(nil),                 // 67: minikv.meta.v1.BucketRef
-	(*Written)(nil),                   // 68: minikv.meta.v1.Written
-	(*ShardWrite)(nil),                // 69: minikv.meta.v1.ShardWrite
-	(*Confirmation)(nil),              // 70: minikv.meta.v1.Confirmation
-	(*Conditions)(nil),                // 71: minikv.meta.v1.Conditions
-	(*OpenSession)(nil),               // 72: minikv.meta.v1.OpenSession
-	(*RenewSession)(nil),              // 73: minikv.meta.v1.RenewSession
-	(*CreateCluster)(nil),             // 74: minikv.meta.v1.CreateCluster
-	(*TickEpoch)(nil),                 // 75: minikv.meta.v1.TickEpoch
-	(*AcceptClock)(nil),               // 76: minikv.meta.v1.AcceptClock
-	(*CreateBucket)(nil),              // 77: minikv.meta.v1.CreateBucket
-	(*Document)(nil),                  // 78: minikv.meta.v1.Document
-	(*SetBucketConfig)(nil),           // 79: minikv.meta.v1.SetBucketConfig
-	(*DeleteBucket)(nil),              // 80: minikv.meta.v1.DeleteBucket
-	(*NewObject)(nil),                 // 81: minikv.meta.v1.NewObject
-	(*PutObject)(nil),                 // 82: minikv.meta.v1.PutObject
-	(*Brought)(nil),                   // 83: minikv.meta.v1.Brought
-	(*DeleteObjects)(nil),             // 84: minikv.meta.v1.DeleteObjects
-	(*DeleteKey)(nil),                 // 85: minikv.meta.v1.DeleteKey
-	(*Source)(nil),                    // 86: minikv.meta.v1.Source
-	(*CopyObject)(nil),                // 87: minikv.meta.v1.CopyObject
-	(*Move)(nil),                      // 88: minikv.meta.v1.Move
-	(*RenameObject)(nil),              // 89: minikv.meta.v1.RenameObject
-	(*PutTags)(nil),                   // 90: minikv.meta.v1.PutTags
-	(*PutAcl)(nil),                    // 91: minikv.meta.v1.PutAcl
-	(*CreateUpload)(nil),              // 92: minikv.meta.v1.CreateUpload
-	(*UploadRef)(nil),                 // 93: minikv.meta.v1.UploadRef
-	(*PutPart)(nil),                   // 94: minikv.meta.v1.PutPart
-	(*CopyPart)(nil),                  // 95: minikv.meta.v1.CopyPart
-	(*CompletePart)(nil),              // 96: minikv.meta.v1.CompletePart
-	(*CompleteUpload)(nil),            // 97: minikv.meta.v1.CompleteUpload
-	(*AbortUpload)(nil),               // 98: minikv.meta.v1.AbortUpload
-	(*Batch)(nil),                     // 99: minikv.meta.v1.Batch
-	(*BatchOp)(nil),                   // 100: minikv.meta.v1.BatchOp
-	(*BatchPut)(nil),                  // 101: minikv.meta.v1.BatchPut
-	(*ReleaseParts)(nil),              // 102: minikv.meta.v1.ReleaseParts
-	(*CollectRuns)(nil),               // 103: minikv.meta.v1.CollectRuns
-	(*ClearMissing)(nil),              // 104: minikv.meta.v1.ClearMissing
-	(*ReportMissing)(nil),             // 105: minikv.meta.v1.ReportMissing
-	(*PruneCompleted)(nil),            // 106: minikv.meta.v1.PruneCompleted
-	(*RegisterVolume)(nil),            // 107: minikv.meta.v1.RegisterVolume
-	(*SetVolumeState)(nil),            // 108: minikv.meta.v1.SetVolumeState
-	(*JoinShard)(nil),                 // 109: minikv.meta.v1.JoinShard
-	(*FlipShard)(nil),                 // 110: minikv.meta.v1.FlipShard
-	(*CancelJoin)(nil),                // 111: minikv.meta.v1.CancelJoin
-	(*ReleaseShard)(nil),              // 112: minikv.meta.v1.ReleaseShard
-	(*SetLoadSteps)(nil),              // 113: minikv.meta.v1.SetLoadSteps
-	(*SetRebalance)(nil),              // 114: minikv.meta.v1.SetRebalance
-	(*SetReplication)(nil),            // 115: minikv.meta.v1.SetReplication
-	(*SetVolumeWeight)(nil),           // 116: minikv.meta.v1.SetVolumeWeight
-	(*RaiseLevel)(nil),                // 117: minikv.meta.v1.RaiseLevel
-	(*ClaimWorker)(nil),               // 118: minikv.meta.v1.ClaimWorker
-	(*AdvanceWorker)(nil),             // 119: minikv.meta.v1.AdvanceWorker
-	(*MoveStaged)(nil),                // 120: minikv.meta.v1.MoveStaged
-	(*MoveItem)(nil),                  // 121: minikv.meta.v1.MoveItem
-	(*Result)(nil),                    // 122: minikv.meta.v1.Result
-	(*MoveResult)(nil),                // 123: minikv.meta.v1.MoveResult
-	(*PutResult)(nil),                 // 124: minikv.meta.v1.PutResult
-	(*DeleteResult)(nil),              // 125: minikv.meta.v1.DeleteResult
-	(*DeleteResults)(nil),             // 126: minikv.meta.v1.DeleteResults
-	(*BatchOpResult)(nil),             // 127: minikv.meta.v1.BatchOpResult
-	(*BatchResult)(nil),               // 128: minikv.meta.v1.BatchResult
-	(*ReleaseResult)(nil),             // 129: minikv.meta.v1.ReleaseResult
-	(*Query)(nil),                     // 130: minikv.meta.v1.Query
-	(*Asker)(nil),                     // 131: minikv.meta.v1.Asker
-	(*Answer)(nil),                    // 132: minikv.meta.v1.Answer
-	(*GetBucketQuery)(nil),            // 133: minikv.meta.v1.GetBucketQuery
-	(*GetConfigQuery)(nil),            // 134: minikv.meta.v1.GetConfigQuery
-	(*GetConfigAnswer)(nil),           // 135: minikv.meta.v1.GetConfigAnswer
-	(*CallerQuery)(nil),               // 136: minikv.meta.v1.CallerQuery
-	(*CallerAnswer)(nil),              // 137: minikv.meta.v1.CallerAnswer
-	(*IdentitiesQuery)(nil),           // 138: minikv.meta.v1.IdentitiesQuery
-	(*IdentitiesAnswer)(nil),          // 139: minikv.meta.v1.IdentitiesAnswer
-	(*UsageQuery)(nil),                // 140: minikv.meta.v1.UsageQuery
-	(*UsageAnswer)(nil),               // 141: minikv.meta.v1.UsageAnswer
-	(*BucketUsage)(nil),               // 142: minikv.meta.v1.BucketUsage
-	(*RingQuery)(nil),                 // 143: minikv.meta.v1.RingQuery
-	(*RingAnswer)(nil),                // 144: minikv.meta.v1.RingAnswer
-	(*DataKeysQuery)(nil),             // 145: minikv.meta.v1.DataKeysQuery
-	(*DataKeysAnswer)(nil),            // 146: minikv.meta.v1.DataKeysAnswer
-	(*ListBucketsQuery)(nil),          // 147: minikv.meta.v1.ListBucketsQuery
-	(*ListBucketsAnswer)(nil),         // 148: minikv.meta.v1.ListBucketsAnswer
-	(*GetObjectQuery)(nil),            // 149: minikv.meta.v1.GetObjectQuery
-	(*GetObjectAnswer)(nil),           // 150: minikv.meta.v1.GetObjectAnswer
-	(*InlineQuery)(nil),               // 151: minikv.meta.v1.InlineQuery
-	(*InlinesQuery)(nil),              // 152: minikv.meta.v1.InlinesQuery
-	(*InlinesAnswer)(nil),             // 153: minikv.meta.v1.InlinesAnswer
-	(*InlineBytes)(nil),               // 154: minikv.meta.v1.InlineBytes
-	(*GetObjectsAnswer)(nil),          // 155: minikv.meta.v1.GetObjectsAnswer
-	(*FoundObject)(nil),               // 156: minikv.meta.v1.FoundObject
-	(*WorkersQuery)(nil),              // 157: minikv.meta.v1.WorkersQuery
-	(*WorkersAnswer)(nil),             // 158: minikv.meta.v1.WorkersAnswer
-	(*StagedQuery)(nil),               // 159: minikv.meta.v1.StagedQuery
-	(*StagedAnswer)(nil),              // 160: minikv.meta.v1.StagedAnswer
-	(*StagedObject)(nil),              // 161: minikv.meta.v1.StagedObject
-	(*ListObjectsQuery)(nil),          // 162: minikv.meta.v1.ListObjectsQuery
-	(*ListObjectsAnswer)(nil),         // 163: minikv.meta.v1.ListObjectsAnswer
-	(*Gone)(nil),                      // 164: minikv.meta.v1.Gone
-	(*ListEntry)(nil),                 // 165: minikv.meta.v1.ListEntry
-	(*ListVersionsQuery)(nil),         // 166: minikv.meta.v1.ListVersionsQuery
-	(*ListVersionsAnswer)(nil),        // 167: minikv.meta.v1.ListVersionsAnswer
-	(*VersionEntry)(nil),              // 168: minikv.meta.v1.VersionEntry
-	(*GetUploadQuery)(nil),            // 169: minikv.meta.v1.GetUploadQuery
-	(*GetUploadAnswer)(nil),           // 170: minikv.meta.v1.GetUploadAnswer
-	(*ListPartsQuery)(nil),            // 171: minikv.meta.v1.ListPartsQuery
-	(*ListPartsAnswer)(nil),           // 172: minikv.meta.v1.ListPartsAnswer
-	(*ListUploadsQuery)(nil),          // 173: minikv.meta.v1.ListUploadsQuery
-	(*ListUploadsAnswer)(nil),         // 174: minikv.meta.v1.ListUploadsAnswer
-	(*UploadEntry)(nil),               // 175: minikv.meta.v1.UploadEntry
-	(*BodyPartsQuery)(nil),            // 176: minikv.meta.v1.BodyPartsQuery
-	(*BodyPartsAnswer)(nil),           // 177: minikv.meta.v1.BodyPartsAnswer
-	(*RunStatesQuery)(nil),            // 178: minikv.meta.v1.RunStatesQuery
-	(*RunState)(nil),                  // 179: minikv.meta.v1.RunState
-	(*RunStatesAnswer)(nil),           // 180: minikv.meta.v1.RunStatesAnswer
-	(*LayoutQuery)(nil),               // 181: minikv.meta.v1.LayoutQuery
-	(*Layout)(nil),                    // 182: minikv.meta.v1.Layout
-	(*QueueQuery)(nil),                // 183: minikv.meta.v1.QueueQuery
-	(*QueueEntry)(nil),                // 184: minikv.meta.v1.QueueEntry
-	(*QueueAnswer)(nil),               // 185: minikv.meta.v1.QueueAnswer
-	(*StatsQuery)(nil),                // 186: minikv.meta.v1.StatsQuery
-	(*StatsAnswer)(nil),               // 187: minikv.meta.v1.StatsAnswer
-	(*MissingQuery)(nil),              // 188: minikv.meta.v1.MissingQuery
-	(*MissingAnswer)(nil),             // 189: minikv.meta.v1.MissingAnswer
-	(*RunsQuery)(nil),                 // 190: minikv.meta.v1.RunsQuery
-	(*RunsAnswer)(nil),                // 191: minikv.meta.v1.RunsAnswer
-	(*MissingCountsQuery)(nil),        // 192: minikv.meta.v1.MissingCountsQuery
-	(*MissingCount)(nil),              // 193: minikv.meta.v1.MissingCount
-	(*MissingCountsAnswer)(nil),       // 194: minikv.meta.v1.MissingCountsAnswer
-	(*AuditQuery)(nil),                // 195: minikv.meta.v1.AuditQuery
-	(*AuditAnswer)(nil),               // 196: minikv.meta.v1.AuditAnswer
-	(*Dangling)(nil),                  // 197: minikv.meta.v1.Dangling
-	(*WholeSum)(nil),                  // 198: minikv.meta.v1.WholeSum
-	(*Moment)(nil),                    // 199: minikv.meta.v1.Moment
-	(*PastRow)(nil),                   // 200: minikv.meta.v1.PastRow
-	(*SharedRow)(nil),                 // 201: minikv.meta.v1.SharedRow
-	(*HistoryRow)(nil),                // 202: minikv.meta.v1.HistoryRow
-	(*SnapshotRow)(nil),               // 203: minikv.meta.v1.SnapshotRow
-	(*RestoreSpec)(nil),               // 204: minikv.meta.v1.RestoreSpec
-	(*RestoreCounts)(nil),             // 205: minikv.meta.v1.RestoreCounts
-	(*RestoreRow)(nil),                // 206: minikv.meta.v1.RestoreRow
-	(*SetSoftDelete)(nil),             // 207: minikv.meta.v1.SetSoftDelete
-	(*TrimHistory)(nil),               // 208: minikv.meta.v1.TrimHistory
-	(*TrimResult)(nil),                // 209: minikv.meta.v1.TrimResult
-	(*PurgeHistory)(nil),              // 210: minikv.meta.v1.PurgeHistory
-	(*SetSnapshot)(nil),               // 211: minikv.meta.v1.SetSnapshot
-	(*StartRestore)(nil),              // 212: minikv.meta.v1.StartRestore
-	(*PutBack)(nil),                   // 213: minikv.meta.v1.PutBack
-	(*PutBackItem)(nil),               // 214: minikv.meta.v1.PutBackItem
-	(*InterruptRestore)(nil),          // 215: minikv.meta.v1.InterruptRestore
-	(*HistoryQuery)(nil),              // 216: minikv.meta.v1.HistoryQuery
-	(*HistoryAnswer)(nil),             // 217: minikv.meta.v1.HistoryAnswer
-	(*BucketHistory)(nil),             // 218: minikv.meta.v1.BucketHistory
-	(*MomentQuery)(nil),               // 219: minikv.meta.v1.MomentQuery
-	(*MomentAnswer)(nil),              // 220: minikv.meta.v1.MomentAnswer
-	(*RestorePlanQuery)(nil),          // 221: minikv.meta.v1.RestorePlanQuery
-	(*RestorePlanAnswer)(nil),         // 222: minikv.meta.v1.RestorePlanAnswer
-	(*Change)(nil),                    // 223: minikv.meta.v1.Change
-	(*RestoresQuery)(nil),             // 224: minikv.meta.v1.RestoresQuery
-	(*DeletedQuery)(nil),              // 225: minikv.meta.v1.DeletedQuery
-	(*RestoresAnswer)(nil),            // 226: minikv.meta.v1.RestoresAnswer
-	(*DiffQuery)(nil),                 // 227: minikv.meta.v1.DiffQuery
-	(*DiffAnswer)(nil),                // 228: minikv.meta.v1.DiffAnswer
-	(*FeedRow)(nil),                   // 229: minikv.meta.v1.FeedRow
-	(*ChangeRow)(nil),                 // 230: minikv.meta.v1.ChangeRow
-	(*Client)(nil),                    // 231: minikv.meta.v1.Client
-	(*WorkerSet)(nil),                 // 232: minikv.meta.v1.WorkerSet
-	(*OpenFeed)(nil),                  // 233: minikv.meta.v1.OpenFeed
-	(*TrimFeed)(nil),                  // 234: minikv.meta.v1.TrimFeed
-	(*UpdateWorker)(nil),              // 235: minikv.meta.v1.UpdateWorker
-	(*ChangesQuery)(nil),              // 236: minikv.meta.v1.ChangesQuery
-	(*ChangesAnswer)(nil),             // 237: minikv.meta.v1.ChangesAnswer
-	(*FeedsQuery)(nil),                // 238: minikv.meta.v1.FeedsQuery
-	(*FeedsAnswer)(nil),               // 239: minikv.meta.v1.FeedsAnswer
-	(*FeedState)(nil),                 // 240: minikv.meta.v1.FeedState
-	(*ReplicationState)(nil),          // 241: minikv.meta.v1.ReplicationState
-	(*RuleStart)(nil),                 // 242: minikv.meta.v1.RuleStart
-	(*ReplicationWalk)(nil),           // 243: minikv.meta.v1.ReplicationWalk
-	(*ParkedRow)(nil),                 // 244: minikv.meta.v1.ParkedRow
-	(*ReplicationRules)(nil),          // 245: minikv.meta.v1.ReplicationRules
-	(*RuleSelector)(nil),              // 246: minikv.meta.v1.RuleSelector
-	(*ReplicationProgress)(nil),       // 247: minikv.meta.v1.ReplicationProgress
-	(*ParkChange)(nil),                // 248: minikv.meta.v1.ParkChange
-	(*UpdateReplication)(nil),         // 249: minikv.meta.v1.UpdateReplication
-	(*ReplicationQuery)(nil),          // 250: minikv.meta.v1.ReplicationQuery
-	(*ReplicationAnswer)(nil),         // 251: minikv.meta.v1.ReplicationAnswer
-	(*CreatePool)(nil),                // 252: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 253: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 254: minikv.meta.v1.PoolStats
-	(*Frames)(nil),                    // 255: minikv.meta.v1.Frames
-	(*StorageRule)(nil),               // 256: minikv.meta.v1.StorageRule
-	(*SetStorage)(nil),                // 257: minikv.meta.v1.SetStorage
-	(*descriptorpb.FieldOptions)(nil), // 258: google.protobuf.FieldOptions
+	(PairRole)(0),                     // 2: minikv.meta.v1.PairRole
+	(PairAction)(0),                   // 3: minikv.meta.v1.PairAction
+	(*CounterRange)(nil),              // 4: minikv.meta.v1.CounterRange
+	(*Run)(nil),                       // 5: minikv.meta.v1.Run
+	(*Cipher)(nil),                    // 6: minikv.meta.v1.Cipher
+	(*Slice)(nil),                     // 7: minikv.meta.v1.Slice
+	(*Seal)(nil),                      // 8: minikv.meta.v1.Seal
+	(*Pair)(nil),                      // 9: minikv.meta.v1.Pair
+	(*Checksum)(nil),                  // 10: minikv.meta.v1.Checksum
+	(*Attributes)(nil),                // 11: minikv.meta.v1.Attributes
+	(*Acl)(nil),                       // 12: minikv.meta.v1.Acl
+	(*Grant)(nil),                     // 13: minikv.meta.v1.Grant
+	(*Lock)(nil),                      // 14: minikv.meta.v1.Lock
+	(*LockDefault)(nil),               // 15: minikv.meta.v1.LockDefault
+	(*BucketRow)(nil),                 // 16: minikv.meta.v1.BucketRow
+	(*ConfigRow)(nil),                 // 17: minikv.meta.v1.ConfigRow
+	(*ObjectRow)(nil),                 // 18: minikv.meta.v1.ObjectRow
+	(*DueRow)(nil),                    // 19: minikv.meta.v1.DueRow
+	(*WalkRow)(nil),                   // 20: minikv.meta.v1.WalkRow
+	(*Walk)(nil),                      // 21: minikv.meta.v1.Walk
+	(*Expired)(nil),                   // 22: minikv.meta.v1.Expired
+	(*StackRow)(nil),                  // 23: minikv.meta.v1.StackRow
+	(*InlineRow)(nil),                 // 24: minikv.meta.v1.InlineRow
+	(*StagedRow)(nil),                 // 25: minikv.meta.v1.StagedRow
+	(*MovedRow)(nil),                  // 26: minikv.meta.v1.MovedRow
+	(*WorkerRow)(nil),                 // 27: minikv.meta.v1.WorkerRow
+	(*BodyRow)(nil),                   // 28: minikv.meta.v1.BodyRow
+	(*UploadRow)(nil),                 // 29: minikv.meta.v1.UploadRow
+	(*Principal)(nil),                 // 30: minikv.meta.v1.Principal
+	(*PartRow)(nil),                   // 31: minikv.meta.v1.PartRow
+	(*CompletedRow)(nil),              // 32: minikv.meta.v1.CompletedRow
+	(*IdentityRow)(nil),               // 33: minikv.meta.v1.IdentityRow
+	(*PolicyVersion)(nil),             // 34: minikv.meta.v1.PolicyVersion
+	(*AccessKeyRow)(nil),              // 35: minikv.meta.v1.AccessKeyRow
+	(*ChangedRow)(nil),                // 36: minikv.meta.v1.ChangedRow
+	(*UsageRow)(nil),                  // 37: minikv.meta.v1.UsageRow
+	(*RingRow)(nil),                   // 38: minikv.meta.v1.RingRow
+	(*RingSlot)(nil),                  // 39: minikv.meta.v1.RingSlot
+	(*DataKeyRow)(nil),                // 40: minikv.meta.v1.DataKeyRow
+	(*RunRow)(nil),                    // 41: minikv.meta.v1.RunRow
+	(*QueueRow)(nil),                  // 42: minikv.meta.v1.QueueRow
+	(*ShardRow)(nil),                  // 43: minikv.meta.v1.ShardRow
+	(*MissingRow)(nil),                // 44: minikv.meta.v1.MissingRow
+	(*PoolRow)(nil),                   // 45: minikv.meta.v1.PoolRow
+	(*VolumeRow)(nil),                 // 46: minikv.meta.v1.VolumeRow
+	(*RebalanceRow)(nil),              // 47: minikv.meta.v1.RebalanceRow
+	(*MissingCountRow)(nil),           // 48: minikv.meta.v1.MissingCountRow
+	(*ClusterRow)(nil),                // 49: minikv.meta.v1.ClusterRow
+	(*SessionRow)(nil),                // 50: minikv.meta.v1.SessionRow
+	(*Entry)(nil),                     // 51: minikv.meta.v1.Entry
+	(*Command)(nil),                   // 52: minikv.meta.v1.Command
+	(*CallerRef)(nil),                 // 53: minikv.meta.v1.CallerRef
+	(*ChangeIdentity)(nil),            // 54: minikv.meta.v1.ChangeIdentity
+	(*Reseal)(nil),                    // 55: minikv.meta.v1.Reseal
+	(*ResealedDataKey)(nil),           // 56: minikv.meta.v1.ResealedDataKey
+	(*PutDataKey)(nil),                // 57: minikv.meta.v1.PutDataKey
+	(*Resealed)(nil),                  // 58: minikv.meta.v1.Resealed
+	(*SetRing)(nil),                   // 59: minikv.meta.v1.SetRing
+	(*CountUsage)(nil),                // 60: minikv.meta.v1.CountUsage
+	(*SetQuota)(nil),                  // 61: minikv.meta.v1.SetQuota
+	(*SetVersioning)(nil),             // 62: minikv.meta.v1.SetVersioning
+	(*Expire)(nil),                    // 63: minikv.meta.v1.Expire
+	(*ExpireItem)(nil),                // 64: minikv.meta.v1.ExpireItem
+	(*ExpireDue)(nil),                 // 65: minikv.meta.v1.ExpireDue
+	(*SetBucketLock)(nil),             // 66: minikv.meta.v1.SetBucketLock
+	(*SetLock)(nil),                   // 67: minikv.meta.v1.SetLock
+	(*DropUnnamed)(nil),               // 68: minikv.meta.v1.DropUnnamed
+	(*BucketRef)(nil),                 // 69: minikv.meta.v1.BucketRef
+	(*Written)(nil),                   // 70: minikv.meta.v1.Written
+	(*ShardWrite)(nil),                // 71: minikv.meta.v1.ShardWrite
+	(*Confirmation)(nil),              // 72: minikv.meta.v1.Confirmation
+	(*Conditions)(nil),                // 73: minikv.meta.v1.Conditions
+	(*OpenSession)(nil),               // 74: minikv.meta.v1.OpenSession
+	(*RenewSession)(nil),              // 75: minikv.meta.v1.RenewSession
+	(*CreateCluster)(nil),             // 76: minikv.meta.v1.CreateCluster
+	(*TickEpoch)(nil),                 // 77: minikv.meta.v1.TickEpoch
+	(*AcceptClock)(nil),               // 78: minikv.meta.v1.AcceptClock
+	(*CreateBucket)(nil),              // 79: minikv.meta.v1.CreateBucket
+	(*Document)(nil),                  // 80: minikv.meta.v1.Document
+	(*SetBucketConfig)(nil),           // 81: minikv.meta.v1.SetBucketConfig
+	(*DeleteBucket)(nil),              // 82: minikv.meta.v1.DeleteBucket
+	(*NewObject)(nil),                 // 83: minikv.meta.v1.NewObject
+	(*PutObject)(nil),                 // 84: minikv.meta.v1.PutObject
+	(*Brought)(nil),                   // 85: minikv.meta.v1.Brought
+	(*DeleteObjects)(nil),             // 86: minikv.meta.v1.DeleteObjects
+	(*DeleteKey)(nil),                 // 87: minikv.meta.v1.DeleteKey
+	(*Source)(nil),                    // 88: minikv.meta.v1.Source
+	(*CopyObject)(nil),                // 89: minikv.meta.v1.CopyObject
+	(*Move)(nil),                      // 90: minikv.meta.v1.Move
+	(*RenameObject)(nil),              // 91: minikv.meta.v1.RenameObject
+	(*PutTags)(nil),                   // 92: minikv.meta.v1.PutTags
+	(*PutAcl)(nil),                    // 93: minikv.meta.v1.PutAcl
+	(*CreateUpload)(nil),              // 94: minikv.meta.v1.CreateUpload
+	(*UploadRef)(nil),                 // 95: minikv.meta.v1.UploadRef
+	(*PutPart)(nil),                   // 96: minikv.meta.v1.PutPart
+	(*CopyPart)(nil),                  // 97: minikv.meta.v1.CopyPart
+	(*CompletePart)(nil),              // 98: minikv.meta.v1.CompletePart
+	(*CompleteUpload)(nil),            // 99: minikv.meta.v1.CompleteUpload
+	(*AbortUpload)(nil),               // 100: minikv.meta.v1.AbortUpload
+	(*Batch)(nil),                     // 101: minikv.meta.v1.Batch
+	(*BatchOp)(nil),                   // 102: minikv.meta.v1.BatchOp
+	(*BatchPut)(nil),                  // 103: minikv.meta.v1.BatchPut
+	(*ReleaseParts)(nil),              // 104: minikv.meta.v1.ReleaseParts
+	(*CollectRuns)(nil),               // 105: minikv.meta.v1.CollectRuns
+	(*ClearMissing)(nil),              // 106: minikv.meta.v1.ClearMissing
+	(*ReportMissing)(nil),             // 107: minikv.meta.v1.ReportMissing
+	(*PruneCompleted)(nil),            // 108: minikv.meta.v1.PruneCompleted
+	(*RegisterVolume)(nil),            // 109: minikv.meta.v1.RegisterVolume
+	(*SetVolumeState)(nil),            // 110: minikv.meta.v1.SetVolumeState
+	(*JoinShard)(nil),                 // 111: minikv.meta.v1.JoinShard
+	(*FlipShard)(nil),                 // 112: minikv.meta.v1.FlipShard
+	(*CancelJoin)(nil),                // 113: minikv.meta.v1.CancelJoin
+	(*ReleaseShard)(nil),              // 114: minikv.meta.v1.ReleaseShard
+	(*SetLoadSteps)(nil),              // 115: minikv.meta.v1.SetLoadSteps
+	(*SetRebalance)(nil),              // 116: minikv.meta.v1.SetRebalance
+	(*SetReplication)(nil),            // 117: minikv.meta.v1.SetReplication
+	(*SetVolumeWeight)(nil),           // 118: minikv.meta.v1.SetVolumeWeight
+	(*RaiseLevel)(nil),                // 119: minikv.meta.v1.RaiseLevel
+	(*ClaimWorker)(nil),               // 120: minikv.meta.v1.ClaimWorker
+	(*AdvanceWorker)(nil),             // 121: minikv.meta.v1.AdvanceWorker
+	(*MoveStaged)(nil),                // 122: minikv.meta.v1.MoveStaged
+	(*MoveItem)(nil),                  // 123: minikv.meta.v1.MoveItem
+	(*Result)(nil),                    // 124: minikv.meta.v1.Result
+	(*MoveResult)(nil),                // 125: minikv.meta.v1.MoveResult
+	(*PutResult)(nil),                 // 126: minikv.meta.v1.PutResult
+	(*DeleteResult)(nil),              // 127: minikv.meta.v1.DeleteResult
+	(*DeleteResults)(nil),             // 128: minikv.meta.v1.DeleteResults
+	(*BatchOpResult)(nil),             // 129: minikv.meta.v1.BatchOpResult
+	(*BatchResult)(nil),               // 130: minikv.meta.v1.BatchResult
+	(*ReleaseResult)(nil),             // 131: minikv.meta.v1.ReleaseResult
+	(*Query)(nil),                     // 132: minikv.meta.v1.Query
+	(*Asker)(nil),                     // 133: minikv.meta.v1.Asker
+	(*Answer)(nil),                    // 134: minikv.meta.v1.Answer
+	(*GetBucketQuery)(nil),            // 135: minikv.meta.v1.GetBucketQuery
+	(*GetConfigQuery)(nil),            // 136: minikv.meta.v1.GetConfigQuery
+	(*GetConfigAnswer)(nil),           // 137: minikv.meta.v1.GetConfigAnswer
+	(*CallerQuery)(nil),               // 138: minikv.meta.v1.CallerQuery
+	(*CallerAnswer)(nil),              // 139: minikv.meta.v1.CallerAnswer
+	(*IdentitiesQuery)(nil),           // 140: minikv.meta.v1.IdentitiesQuery
+	(*IdentitiesAnswer)(nil),          // 141: minikv.meta.v1.IdentitiesAnswer
+	(*UsageQuery)(nil),                // 142: minikv.meta.v1.UsageQuery
+	(*UsageAnswer)(nil),               // 143: minikv.meta.v1.UsageAnswer
+	(*BucketUsage)(nil),               // 144: minikv.meta.v1.BucketUsage
+	(*RingQuery)(nil),                 // 145: minikv.meta.v1.RingQuery
+	(*RingAnswer)(nil),                // 146: minikv.meta.v1.RingAnswer
+	(*DataKeysQuery)(nil),             // 147: minikv.meta.v1.DataKeysQuery
+	(*DataKeysAnswer)(nil),            // 148: minikv.meta.v1.DataKeysAnswer
+	(*ListBucketsQuery)(nil),          // 149: minikv.meta.v1.ListBucketsQuery
+	(*ListBucketsAnswer)(nil),         // 150: minikv.meta.v1.ListBucketsAnswer
+	(*GetObjectQuery)(nil),            // 151: minikv.meta.v1.GetObjectQuery
+	(*GetObjectAnswer)(nil),           // 152: minikv.meta.v1.GetObjectAnswer
+	(*InlineQuery)(nil),               // 153: minikv.meta.v1.InlineQuery
+	(*InlinesQuery)(nil),              // 154: minikv.meta.v1.InlinesQuery
+	(*InlinesAnswer)(nil),             // 155: minikv.meta.v1.InlinesAnswer
+	(*InlineBytes)(nil),               // 156: minikv.meta.v1.InlineBytes
+	(*GetObjectsAnswer)(nil),          // 157: minikv.meta.v1.GetObjectsAnswer
+	(*FoundObject)(nil),               // 158: minikv.meta.v1.FoundObject
+	(*WorkersQuery)(nil),              // 159: minikv.meta.v1.WorkersQuery
+	(*WorkersAnswer)(nil),             // 160: minikv.meta.v1.WorkersAnswer
+	(*StagedQuery)(nil),               // 161: minikv.meta.v1.StagedQuery
+	(*StagedAnswer)(nil),              // 162: minikv.meta.v1.StagedAnswer
+	(*StagedObject)(nil),              // 163: minikv.meta.v1.StagedObject
+	(*ListObjectsQuery)(nil),          // 164: minikv.meta.v1.ListObjectsQuery
+	(*ListObjectsAnswer)(nil),         // 165: minikv.meta.v1.ListObjectsAnswer
+	(*Gone)(nil),                      // 166: minikv.meta.v1.Gone
+	(*ListEntry)(nil),                 // 167: minikv.meta.v1.ListEntry
+	(*ListVersionsQuery)(nil),         // 168: minikv.meta.v1.ListVersionsQuery
+	(*ListVersionsAnswer)(nil),        // 169: minikv.meta.v1.ListVersionsAnswer
+	(*VersionEntry)(nil),              // 170: minikv.meta.v1.VersionEntry
+	(*GetUploadQuery)(nil),            // 171: minikv.meta.v1.GetUploadQuery
+	(*GetUploadAnswer)(nil),           // 172: minikv.meta.v1.GetUploadAnswer
+	(*ListPartsQuery)(nil),            // 173: minikv.meta.v1.ListPartsQuery
+	(*ListPartsAnswer)(nil),           // 174: minikv.meta.v1.ListPartsAnswer
+	(*ListUploadsQuery)(nil),          // 175: minikv.meta.v1.ListUploadsQuery
+	(*ListUploadsAnswer)(nil),         // 176: minikv.meta.v1.ListUploadsAnswer
+	(*UploadEntry)(nil),               // 177: minikv.meta.v1.UploadEntry
+	(*BodyPartsQuery)(nil),            // 178: minikv.meta.v1.BodyPartsQuery
+	(*BodyPartsAnswer)(nil),           // 179: minikv.meta.v1.BodyPartsAnswer
+	(*RunStatesQuery)(nil),            // 180: minikv.meta.v1.RunStatesQuery
+	(*RunState)(nil),                  // 181: minikv.meta.v1.RunState
+	(*RunStatesAnswer)(nil),           // 182: minikv.meta.v1.RunStatesAnswer
+	(*LayoutQuery)(nil),               // 183: minikv.meta.v1.LayoutQuery
+	(*Layout)(nil),                    // 184: minikv.meta.v1.Layout
+	(*QueueQuery)(nil),                // 185: minikv.meta.v1.QueueQuery
+	(*QueueEntry)(nil),                // 186: minikv.meta.v1.QueueEntry
+	(*QueueAnswer)(nil),               // 187: minikv.meta.v1.QueueAnswer
+	(*StatsQuery)(nil),                // 188: minikv.meta.v1.StatsQuery
+	(*StatsAnswer)(nil),               // 189: minikv.meta.v1.StatsAnswer
+	(*MissingQuery)(nil),              // 190: minikv.meta.v1.MissingQuery
+	(*MissingAnswer)(nil),             // 191: minikv.meta.v1.MissingAnswer
+	(*RunsQuery)(nil),                 // 192: minikv.meta.v1.RunsQuery
+	(*RunsAnswer)(nil),                // 193: minikv.meta.v1.RunsAnswer
+	(*MissingCountsQuery)(nil),        // 194: minikv.meta.v1.MissingCountsQuery
+	(*MissingCount)(nil),              // 195: minikv.meta.v1.MissingCount
+	(*MissingCountsAnswer)(nil),       // 196: minikv.meta.v1.MissingCountsAnswer
+	(*AuditQuery)(nil),                // 197: minikv.meta.v1.AuditQuery
+	(*AuditAnswer)(nil),               // 198: minikv.meta.v1.AuditAnswer
+	(*Dangling)(nil),                  // 199: minikv.meta.v1.Dangling
+	(*WholeSum)(nil),                  // 200: minikv.meta.v1.WholeSum
+	(*Moment)(nil),                    // 201: minikv.meta.v1.Moment
+	(*PastRow)(nil),                   // 202: minikv.meta.v1.PastRow
+	(*SharedRow)(nil),                 // 203: minikv.meta.v1.SharedRow
+	(*HistoryRow)(nil),                // 204: minikv.meta.v1.HistoryRow
+	(*SnapshotRow)(nil),               // 205: minikv.meta.v1.SnapshotRow
+	(*RestoreSpec)(nil),               // 206: minikv.meta.v1.RestoreSpec
+	(*RestoreCounts)(nil),             // 207: minikv.meta.v1.RestoreCounts
+	(*RestoreRow)(nil),                // 208: minikv.meta.v1.RestoreRow
+	(*SetSoftDelete)(nil),             // 209: minikv.meta.v1.SetSoftDelete
+	(*TrimHistory)(nil),               // 210: minikv.meta.v1.TrimHistory
+	(*TrimResult)(nil),                // 211: minikv.meta.v1.TrimResult
+	(*PurgeHistory)(nil),              // 212: minikv.meta.v1.PurgeHistory
+	(*SetSnapshot)(nil),               // 213: minikv.meta.v1.SetSnapshot
+	(*StartRestore)(nil),              // 214: minikv.meta.v1.StartRestore
+	(*PutBack)(nil),                   // 215: minikv.meta.v1.PutBack
+	(*PutBackItem)(nil),               // 216: minikv.meta.v1.PutBackItem
+	(*InterruptRestore)(nil),          // 217: minikv.meta.v1.InterruptRestore
+	(*HistoryQuery)(nil),              // 218: minikv.meta.v1.HistoryQuery
+	(*HistoryAnswer)(nil),             // 219: minikv.meta.v1.HistoryAnswer
+	(*BucketHistory)(nil),             // 220: minikv.meta.v1.BucketHistory
+	(*MomentQuery)(nil),               // 221: minikv.meta.v1.MomentQuery
+	(*MomentAnswer)(nil),              // 222: minikv.meta.v1.MomentAnswer
+	(*RestorePlanQuery)(nil),          // 223: minikv.meta.v1.RestorePlanQuery
+	(*RestorePlanAnswer)(nil),         // 224: minikv.meta.v1.RestorePlanAnswer
+	(*Change)(nil),                    // 225: minikv.meta.v1.Change
+	(*RestoresQuery)(nil),             // 226: minikv.meta.v1.RestoresQuery
+	(*DeletedQuery)(nil),              // 227: minikv.meta.v1.DeletedQuery
+	(*RestoresAnswer)(nil),            // 228: minikv.meta.v1.RestoresAnswer
+	(*DiffQuery)(nil),                 // 229: minikv.meta.v1.DiffQuery
+	(*DiffAnswer)(nil),                // 230: minikv.meta.v1.DiffAnswer
+	(*FeedRow)(nil),                   // 231: minikv.meta.v1.FeedRow
+	(*ChangeRow)(nil),                 // 232: minikv.meta.v1.ChangeRow
+	(*Client)(nil),                    // 233: minikv.meta.v1.Client
+	(*WorkerSet)(nil),                 // 234: minikv.meta.v1.WorkerSet
+	(*OpenFeed)(nil),                  // 235: minikv.meta.v1.OpenFeed
+	(*TrimFeed)(nil),                  // 236: minikv.meta.v1.TrimFeed
+	(*UpdateWorker)(nil),              // 237: minikv.meta.v1.UpdateWorker
+	(*ChangesQuery)(nil),              // 238: minikv.meta.v1.ChangesQuery
+	(*ChangesAnswer)(nil),             // 239: minikv.meta.v1.ChangesAnswer
+	(*FeedsQuery)(nil),                // 240: minikv.meta.v1.FeedsQuery
+	(*FeedsAnswer)(nil),               // 241: minikv.meta.v1.FeedsAnswer
+	(*FeedState)(nil),                 // 242: minikv.meta.v1.FeedState
+	(*ReplicationState)(nil),          // 243: minikv.meta.v1.ReplicationState
+	(*RuleStart)(nil),                 // 244: minikv.meta.v1.RuleStart
+	(*ReplicationWalk)(nil),           // 245: minikv.meta.v1.ReplicationWalk
+	(*ParkedRow)(nil),                 // 246: minikv.meta.v1.ParkedRow
+	(*ReplicationRules)(nil),          // 247: minikv.meta.v1.ReplicationRules
+	(*RuleSelector)(nil),              // 248: minikv.meta.v1.RuleSelector
+	(*ReplicationProgress)(nil),       // 249: minikv.meta.v1.ReplicationProgress
+	(*ParkChange)(nil),                // 250: minikv.meta.v1.ParkChange
+	(*UpdateReplication)(nil),         // 251: minikv.meta.v1.UpdateReplication
+	(*ReplicationQuery)(nil),          // 252: minikv.meta.v1.ReplicationQuery
+	(*ReplicationAnswer)(nil),         // 253: minikv.meta.v1.ReplicationAnswer
+	(*PairState)(nil),                 // 254: minikv.meta.v1.PairState
+	(*StandbyPair)(nil),               // 255: minikv.meta.v1.StandbyPair
+	(*LaneRow)(nil),                   // 256: minikv.meta.v1.LaneRow
+	(*Replica)(nil),                   // 257: minikv.meta.v1.Replica
+	(*ReplicaVersion)(nil),            // 258: minikv.meta.v1.ReplicaVersion
+	(*AmendReplica)(nil),              // 259: minikv.meta.v1.AmendReplica
+	(*SetPair)(nil),                   // 260: minikv.meta.v1.SetPair
+	(*SaveVersions)(nil),              // 261: minikv.meta.v1.SaveVersions
+	(*VersionRef)(nil),                // 262: minikv.meta.v1.VersionRef
+	(*CreatePool)(nil),                // 263: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 264: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 265: minikv.meta.v1.PoolStats
+	(*Frames)(nil),                    // 266: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 267: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 268: minikv.meta.v1.SetStorage
+	(*descriptorpb.FieldOptions)(nil), // 269: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
-	2,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
-	4,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	255, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
-	3,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
-	3,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
-	7,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
-	11,  // 6: minikv.meta.v1.Acl.grants:type_name -> minikv.meta.v1.Grant
+	4,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
+	6,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
+	266, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	5,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
+	5,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
+	9,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
+	13,  // 6: minikv.meta.v1.Acl.grants:type_name -> minikv.meta.v1.Grant
 	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
-	13,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
-	199, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	256, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
-	7,   // 11: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
-	8,   // 12: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 13: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 14: minikv.meta.v1.ObjectRow.tags:type_name -> minikv.meta.v1.Pair
-	3,   // 15: minikv.meta.v1.ObjectRow.run:type_name -> minikv.meta.v1.Run
-	10,  // 16: minikv.meta.v1.ObjectRow.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 17: minikv.meta.v1.ObjectRow.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 18: minikv.meta.v1.ObjectRow.seal:type_name -> minikv.meta.v1.Seal
-	3,   // 19: minikv.meta.v1.ObjectRow.sealed:type_name -> minikv.meta.v1.Run
-	19,  // 20: minikv.meta.v1.WalkRow.walk:type_name -> minikv.meta.v1.Walk
-	20,  // 21: minikv.meta.v1.WalkRow.run:type_name -> minikv.meta.v1.Expired
-	20,  // 22: minikv.meta.v1.WalkRow.all:type_name -> minikv.meta.v1.Expired
-	16,  // 23: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
-	4,   // 24: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
-	3,   // 25: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	241, // 26: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
-	9,   // 27: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 28: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 29: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 30: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 31: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
-	28,  // 32: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
-	8,   // 33: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
-	5,   // 34: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
-	124, // 35: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
-	7,   // 36: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
-	7,   // 37: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
-	32,  // 38: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
-	7,   // 39: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
-	37,  // 40: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
-	3,   // 41: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	3,   // 42: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	256, // 43: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
-	199, // 44: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
-	199, // 45: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
-	50,  // 46: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
-	51,  // 47: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	231, // 48: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
-	72,  // 49: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	73,  // 50: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	74,  // 51: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	75,  // 52: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	77,  // 53: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	80,  // 54: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	82,  // 55: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	84,  // 56: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	87,  // 57: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	90,  // 58: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	92,  // 59: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	94,  // 60: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	95,  // 61: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	97,  // 62: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	98,  // 63: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	99,  // 64: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	102, // 65: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	103, // 66: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	104, // 67: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	106, // 68: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	79,  // 69: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	89,  // 70: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	91,  // 71: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
-	52,  // 72: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
-	57,  // 73: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
-	58,  // 74: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
-	59,  // 75: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
-	60,  // 76: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
-	53,  // 77: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
-	61,  // 78: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
-	63,  // 79: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
-	64,  // 80: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
-	65,  // 81: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
-	66,  // 82: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	55,  // 83: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	107, // 84: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	108, // 85: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	109, // 86: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	110, // 87: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	111, // 88: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	112, // 89: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	114, // 90: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	115, // 91: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	116, // 92: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	113, // 93: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	252, // 94: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	253, // 95: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
-	117, // 96: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	105, // 97: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	257, // 98: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
-	76,  // 99: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	118, // 100: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	119, // 101: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	120, // 102: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	233, // 103: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	234, // 104: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	235, // 105: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	207, // 106: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	208, // 107: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	210, // 108: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	211, // 109: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	212, // 110: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	213, // 111: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	215, // 112: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	248, // 113: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
-	249, // 114: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
-	31,  // 115: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 116: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	56,  // 117: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	54,  // 118: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	37,  // 119: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	67,  // 120: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	67,  // 121: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 122: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	67,  // 123: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	62,  // 124: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	19,  // 125: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	67,  // 126: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	13,  // 127: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	67,  // 128: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 129: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	3,   // 130: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	69,  // 131: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	22,  // 132: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	70,  // 133: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	43,  // 134: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	44,  // 135: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	41,  // 136: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	252, // 137: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
-	78,  // 138: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	7,   // 139: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	67,  // 140: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 141: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	232, // 142: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	245, // 143: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
-	67,  // 144: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	8,   // 145: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 146: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 147: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 148: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 149: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 150: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	67,  // 151: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 152: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	81,  // 153: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	68,  // 154: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	83,  // 155: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	67,  // 156: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	85,  // 157: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	71,  // 158: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	67,  // 159: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 160: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	86,  // 161: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	67,  // 162: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 163: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	9,   // 164: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 165: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	8,   // 166: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	10,  // 167: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 168: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 169: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	68,  // 170: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	71,  // 171: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	67,  // 172: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	71,  // 173: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	88,  // 174: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	67,  // 175: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	7,   // 176: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	67,  // 177: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	10,  // 178: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	10,  // 179: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	67,  // 180: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 181: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	7,   // 182: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 183: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 184: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	6,   // 185: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	28,  // 186: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	67,  // 187: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	93,  // 188: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	8,   // 189: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	68,  // 190: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	93,  // 191: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	86,  // 192: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	8,   // 193: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	68,  // 194: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	8,   // 195: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	93,  // 196: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	96,  // 197: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	71,  // 198: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	8,   // 199: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	83,  // 200: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	93,  // 201: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	67,  // 202: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	100, // 203: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	71,  // 204: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	101, // 205: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	88,  // 206: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	81,  // 207: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	68,  // 208: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	42,  // 209: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	42,  // 210: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	247, // 211: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
-	119, // 212: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	121, // 213: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	68,  // 214: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	14,  // 215: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	124, // 216: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	126, // 217: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	27,  // 218: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	128, // 219: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	129, // 220: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	34,  // 221: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	36,  // 222: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	35,  // 223: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	47,  // 224: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	44,  // 225: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	41,  // 226: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	45,  // 227: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	43,  // 228: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	25,  // 229: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	123, // 230: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	209, // 231: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	203, // 232: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	206, // 233: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	8,   // 234: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 235: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	6,   // 236: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	125, // 237: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 238: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	16,  // 239: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	124, // 240: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	127, // 241: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	133, // 242: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	147, // 243: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	149, // 244: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	162, // 245: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	169, // 246: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	171, // 247: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	173, // 248: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	176, // 249: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	178, // 250: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	181, // 251: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	183, // 252: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	186, // 253: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	188, // 254: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	192, // 255: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	190, // 256: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	195, // 257: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	151, // 258: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	134, // 259: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	136, // 260: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	138, // 261: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	143, // 262: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	140, // 263: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	166, // 264: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	145, // 265: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	157, // 266: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	236, // 267: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	238, // 268: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	159, // 269: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	152, // 270: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	99,  // 271: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	216, // 272: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	219, // 273: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	221, // 274: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	224, // 275: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	227, // 276: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	250, // 277: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	225, // 278: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
-	131, // 279: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	51,  // 280: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	14,  // 281: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	148, // 282: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	150, // 283: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	163, // 284: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	170, // 285: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	172, // 286: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	174, // 287: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	177, // 288: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	180, // 289: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	182, // 290: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	185, // 291: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	187, // 292: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	189, // 293: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	194, // 294: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	191, // 295: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	196, // 296: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	22,  // 297: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	135, // 298: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	137, // 299: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	139, // 300: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	144, // 301: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	141, // 302: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	167, // 303: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	146, // 304: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	158, // 305: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	237, // 306: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	239, // 307: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	160, // 308: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	153, // 309: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	155, // 310: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	217, // 311: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	220, // 312: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	222, // 313: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	226, // 314: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	228, // 315: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	251, // 316: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	14,  // 317: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	78,  // 318: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	33,  // 319: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	31,  // 320: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 321: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 322: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 323: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	31,  // 324: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 325: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	142, // 326: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	35,  // 327: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	14,  // 328: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	35,  // 329: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	36,  // 330: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	33,  // 331: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	38,  // 332: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	14,  // 333: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	14,  // 334: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	16,  // 335: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	29,  // 336: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	22,  // 337: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	154, // 338: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	22,  // 339: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	3,   // 340: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	14,  // 341: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	156, // 342: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	122, // 343: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	16,  // 344: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	22,  // 345: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	25,  // 346: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	161, // 347: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	22,  // 348: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	14,  // 349: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	165, // 350: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	164, // 351: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	22,  // 352: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	14,  // 353: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	168, // 354: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	164, // 355: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	16,  // 356: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	14,  // 357: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	27,  // 358: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	30,  // 359: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	14,  // 360: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	27,  // 361: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	29,  // 362: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	14,  // 363: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	175, // 364: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	27,  // 365: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	26,  // 366: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	29,  // 367: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	2,   // 368: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	179, // 369: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	47,  // 370: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	43,  // 371: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	41,  // 372: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	44,  // 373: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	45,  // 374: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	41,  // 375: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	40,  // 376: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	184, // 377: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	18,  // 378: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	25,  // 379: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	25,  // 380: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	254, // 381: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	42,  // 382: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	42,  // 383: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	42,  // 384: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	3,   // 385: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	193, // 386: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	197, // 387: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	198, // 388: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	3,   // 389: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	8,   // 390: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	16,  // 391: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	199, // 392: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	14,  // 393: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	199, // 394: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	35,  // 395: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	199, // 396: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	204, // 397: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	205, // 398: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	204, // 399: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	214, // 400: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	218, // 401: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	14,  // 402: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	199, // 403: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	35,  // 404: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	203, // 405: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	14,  // 406: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	199, // 407: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	78,  // 408: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	204, // 409: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	213, // 410: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	205, // 411: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	223, // 412: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	206, // 413: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	223, // 414: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	14,  // 415: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 416: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	9,   // 417: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	231, // 418: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	67,  // 419: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	229, // 420: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	14,  // 421: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	230, // 422: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	25,  // 423: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	78,  // 424: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	240, // 425: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	229, // 426: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	242, // 427: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	243, // 428: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	246, // 429: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	244, // 430: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	244, // 431: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	25,  // 432: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	244, // 433: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	256, // 434: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	258, // 435: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	258, // 436: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	437, // [437:437] is the sub-list for method output_type
-	437, // [437:437] is the sub-list for method input_type
-	437, // [437:437] is the sub-list for extension type_name
-	435, // [435:437] is the sub-list for extension extendee
-	0,   // [0:435] is the sub-list for field type_name
+	15,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
+	201, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
+	267, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	255, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	9,   // 12: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
+	10,  // 13: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
+	11,  // 14: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 15: minikv.meta.v1.ObjectRow.tags:type_name -> minikv.meta.v1.Pair
+	5,   // 16: minikv.meta.v1.ObjectRow.run:type_name -> minikv.meta.v1.Run
+	12,  // 17: minikv.meta.v1.ObjectRow.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 18: minikv.meta.v1.ObjectRow.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 19: minikv.meta.v1.ObjectRow.seal:type_name -> minikv.meta.v1.Seal
+	5,   // 20: minikv.meta.v1.ObjectRow.sealed:type_name -> minikv.meta.v1.Run
+	21,  // 21: minikv.meta.v1.WalkRow.walk:type_name -> minikv.meta.v1.Walk
+	22,  // 22: minikv.meta.v1.WalkRow.run:type_name -> minikv.meta.v1.Expired
+	22,  // 23: minikv.meta.v1.WalkRow.all:type_name -> minikv.meta.v1.Expired
+	18,  // 24: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
+	6,   // 25: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
+	5,   // 26: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
+	243, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
+	255, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	11,  // 29: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 30: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 31: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 32: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 33: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
+	30,  // 34: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
+	10,  // 35: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
+	7,   // 36: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
+	126, // 37: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
+	9,   // 38: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
+	9,   // 39: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
+	34,  // 40: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
+	9,   // 41: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
+	39,  // 42: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
+	5,   // 43: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
+	5,   // 44: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
+	267, // 45: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	201, // 46: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
+	201, // 47: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
+	52,  // 48: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
+	53,  // 49: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
+	233, // 50: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	257, // 51: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
+	74,  // 52: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	75,  // 53: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	76,  // 54: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	77,  // 55: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	79,  // 56: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	82,  // 57: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	84,  // 58: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	86,  // 59: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	89,  // 60: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	92,  // 61: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	94,  // 62: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	96,  // 63: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	97,  // 64: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	99,  // 65: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	100, // 66: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	101, // 67: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	104, // 68: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	105, // 69: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	106, // 70: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	108, // 71: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	81,  // 72: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	91,  // 73: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	93,  // 74: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	54,  // 75: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
+	59,  // 76: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
+	60,  // 77: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
+	61,  // 78: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
+	62,  // 79: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
+	55,  // 80: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
+	63,  // 81: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
+	65,  // 82: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
+	66,  // 83: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
+	67,  // 84: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
+	68,  // 85: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
+	57,  // 86: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	109, // 87: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	110, // 88: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	111, // 89: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	112, // 90: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	113, // 91: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	114, // 92: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	116, // 93: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	117, // 94: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	118, // 95: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	115, // 96: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	263, // 97: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	264, // 98: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	119, // 99: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	107, // 100: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	268, // 101: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	78,  // 102: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	120, // 103: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	121, // 104: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	122, // 105: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	235, // 106: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	236, // 107: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	237, // 108: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	209, // 109: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	210, // 110: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	212, // 111: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	213, // 112: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	214, // 113: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	215, // 114: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	217, // 115: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	250, // 116: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	251, // 117: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	260, // 118: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
+	259, // 119: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
+	261, // 120: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
+	33,  // 121: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	35,  // 122: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	58,  // 123: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	56,  // 124: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	39,  // 125: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	69,  // 126: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	69,  // 127: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 128: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	69,  // 129: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	64,  // 130: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	21,  // 131: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	69,  // 132: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	15,  // 133: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	69,  // 134: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	14,  // 135: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 136: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	71,  // 137: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	24,  // 138: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	72,  // 139: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	45,  // 140: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	46,  // 141: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	43,  // 142: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	263, // 143: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	80,  // 144: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	9,   // 145: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	69,  // 146: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 147: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	234, // 148: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	247, // 149: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	69,  // 150: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	10,  // 151: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	11,  // 152: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 153: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 154: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 155: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 156: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	69,  // 157: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 158: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	83,  // 159: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	70,  // 160: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	85,  // 161: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	69,  // 162: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	87,  // 163: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	73,  // 164: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	69,  // 165: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 166: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	88,  // 167: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	69,  // 168: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 169: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	11,  // 170: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 171: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 172: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	12,  // 173: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 174: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 175: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	70,  // 176: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	73,  // 177: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	69,  // 178: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 179: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	90,  // 180: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	69,  // 181: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 182: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	69,  // 183: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 184: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 185: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	69,  // 186: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 187: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 188: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 189: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 190: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 191: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	30,  // 192: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	69,  // 193: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	95,  // 194: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	10,  // 195: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	70,  // 196: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	95,  // 197: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	88,  // 198: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	10,  // 199: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	70,  // 200: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	10,  // 201: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	95,  // 202: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	98,  // 203: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	73,  // 204: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	10,  // 205: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	85,  // 206: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	95,  // 207: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	69,  // 208: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	102, // 209: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	73,  // 210: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	103, // 211: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	90,  // 212: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	83,  // 213: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	70,  // 214: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	44,  // 215: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	44,  // 216: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	249, // 217: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	121, // 218: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	123, // 219: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	70,  // 220: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	16,  // 221: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	126, // 222: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	128, // 223: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	29,  // 224: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	130, // 225: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	131, // 226: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	36,  // 227: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	38,  // 228: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	37,  // 229: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	49,  // 230: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	46,  // 231: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	43,  // 232: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	47,  // 233: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	45,  // 234: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	27,  // 235: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	125, // 236: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	211, // 237: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	205, // 238: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	208, // 239: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	10,  // 240: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 241: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	8,   // 242: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	127, // 243: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 244: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	18,  // 245: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	126, // 246: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	129, // 247: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	135, // 248: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	149, // 249: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	151, // 250: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	164, // 251: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	171, // 252: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	173, // 253: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	175, // 254: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	178, // 255: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	180, // 256: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	183, // 257: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	185, // 258: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	188, // 259: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	190, // 260: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	194, // 261: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	192, // 262: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	197, // 263: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	153, // 264: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	136, // 265: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	138, // 266: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	140, // 267: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	145, // 268: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	142, // 269: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	168, // 270: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	147, // 271: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	159, // 272: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	238, // 273: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	240, // 274: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	161, // 275: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	154, // 276: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	101, // 277: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	218, // 278: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	221, // 279: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	223, // 280: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	226, // 281: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	229, // 282: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	252, // 283: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	227, // 284: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	133, // 285: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	53,  // 286: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	16,  // 287: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	150, // 288: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	152, // 289: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	165, // 290: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	172, // 291: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	174, // 292: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	176, // 293: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	179, // 294: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	182, // 295: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	184, // 296: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	187, // 297: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	189, // 298: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	191, // 299: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	196, // 300: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	193, // 301: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	198, // 302: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	24,  // 303: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	137, // 304: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	139, // 305: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	141, // 306: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	146, // 307: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	143, // 308: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	169, // 309: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	148, // 310: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	160, // 311: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	239, // 312: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	241, // 313: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	162, // 314: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	155, // 315: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	157, // 316: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	219, // 317: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	222, // 318: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	224, // 319: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	228, // 320: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	230, // 321: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	253, // 322: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	16,  // 323: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	80,  // 324: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	35,  // 325: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	33,  // 326: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 327: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 328: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 329: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 330: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	35,  // 331: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	144, // 332: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	37,  // 333: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	16,  // 334: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	37,  // 335: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	38,  // 336: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	35,  // 337: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	40,  // 338: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	16,  // 339: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	16,  // 340: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	18,  // 341: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	31,  // 342: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	24,  // 343: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	156, // 344: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	24,  // 345: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	5,   // 346: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	16,  // 347: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	158, // 348: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	124, // 349: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	18,  // 350: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	24,  // 351: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	27,  // 352: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	163, // 353: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	24,  // 354: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 355: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	167, // 356: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	166, // 357: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	24,  // 358: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 359: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	170, // 360: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	166, // 361: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	18,  // 362: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	16,  // 363: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 364: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	32,  // 365: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	16,  // 366: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 367: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	31,  // 368: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	16,  // 369: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	177, // 370: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	29,  // 371: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 372: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	31,  // 373: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	4,   // 374: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	181, // 375: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	49,  // 376: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	45,  // 377: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	43,  // 378: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	46,  // 379: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	47,  // 380: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	43,  // 381: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	42,  // 382: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	186, // 383: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	20,  // 384: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	27,  // 385: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	27,  // 386: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	265, // 387: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	44,  // 388: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	44,  // 389: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	44,  // 390: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	5,   // 391: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	195, // 392: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	199, // 393: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	200, // 394: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	5,   // 395: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	10,  // 396: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	18,  // 397: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	201, // 398: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	16,  // 399: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	201, // 400: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	37,  // 401: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	201, // 402: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	206, // 403: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	207, // 404: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	206, // 405: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	216, // 406: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	220, // 407: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	16,  // 408: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	201, // 409: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	37,  // 410: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	205, // 411: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	16,  // 412: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	201, // 413: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	80,  // 414: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	206, // 415: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	215, // 416: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	207, // 417: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	225, // 418: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	208, // 419: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	225, // 420: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	16,  // 421: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 422: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	11,  // 423: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	233, // 424: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	69,  // 425: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	231, // 426: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	16,  // 427: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	232, // 428: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	27,  // 429: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	80,  // 430: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	242, // 431: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	231, // 432: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	244, // 433: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	245, // 434: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	248, // 435: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	246, // 436: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	246, // 437: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	27,  // 438: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	246, // 439: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	2,   // 440: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
+	254, // 441: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
+	258, // 442: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	10,  // 443: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 444: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	14,  // 445: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	69,  // 446: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	69,  // 447: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	3,   // 448: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	254, // 449: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	69,  // 450: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	69,  // 451: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	262, // 452: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	267, // 453: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	269, // 454: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	269, // 455: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	456, // [456:456] is the sub-list for method output_type
+	456, // [456:456] is the sub-list for method input_type
+	456, // [456:456] is the sub-list for extension type_name
+	454, // [454:456] is the sub-list for extension extendee
+	0,   // [0:454] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -24234,6 +25350,9 @@ func file_meta_proto_init() {
 		(*Command_InterruptRestore)(nil),
 		(*Command_ParkChange)(nil),
 		(*Command_UpdateReplication)(nil),
+		(*Command_SetPair)(nil),
+		(*Command_AmendReplica)(nil),
+		(*Command_SaveVersions)(nil),
 	}
 	file_meta_proto_msgTypes[69].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[95].OneofWrappers = []any{}
@@ -24347,14 +25466,14 @@ func file_meta_proto_init() {
 	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[205].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[234].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[254].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[263].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   256,
+			NumEnums:      4,
+			NumMessages:   265,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

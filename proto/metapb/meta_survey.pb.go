@@ -32,6 +32,10 @@ func (s *Survey) inCommand(x *Command) {
 		s.needs(13)
 		s.inClient(x.Client)
 	}
+	if x.Replica != nil {
+		s.needs(13)
+		s.inReplica(x.Replica)
+	}
 	switch o := x.Op.(type) {
 	case *Command_OpenSession:
 		s.inOpenSession(o.OpenSession)
@@ -202,6 +206,15 @@ func (s *Survey) inCommand(x *Command) {
 	case *Command_UpdateReplication:
 		s.needs(13)
 		s.inUpdateReplication(o.UpdateReplication)
+	case *Command_SetPair:
+		s.needs(13)
+		s.inSetPair(o.SetPair)
+	case *Command_AmendReplica:
+		s.needs(13)
+		s.inAmendReplica(o.AmendReplica)
+	case *Command_SaveVersions:
+		s.needs(13)
+		s.inSaveVersions(o.SaveVersions)
 	}
 }
 
@@ -237,6 +250,35 @@ func (s *Survey) inClient(x *Client) {
 	}
 	if x.Form {
 		s.needs(13)
+	}
+}
+
+func (s *Survey) inReplica(x *Replica) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Pair) > 0 {
+		s.needs(13)
+	}
+	if x.Term != 0 {
+		s.needs(13)
+	}
+	if len(x.Token) > 0 {
+		s.needs(13)
+	}
+	if x.Lane != 0 {
+		s.needs(13)
+	}
+	if x.Turn != 0 {
+		s.needs(13)
+	}
+	if x.Number != 0 {
+		s.needs(13)
+	}
+	if x.Version != nil {
+		s.needs(13)
+		s.inReplicaVersion(x.Version)
 	}
 }
 
@@ -1346,6 +1388,128 @@ func (s *Survey) inUpdateReplication(x *UpdateReplication) {
 	}
 }
 
+func (s *Survey) inSetPair(x *SetPair) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Bucket != nil {
+		s.needs(13)
+		s.inBucketRef(x.Bucket)
+	}
+	if x.Action != 0 {
+		s.needs(13)
+	}
+	if len(x.Remote) > 0 {
+		s.needs(13)
+	}
+	if x.Peer != nil {
+		s.needs(13)
+		s.inPairState(x.Peer)
+	}
+	if len(x.Random) > 0 {
+		s.needs(13)
+	}
+	if len(x.SavedIn) > 0 {
+		s.needs(13)
+	}
+}
+
+func (s *Survey) inAmendReplica(x *AmendReplica) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Bucket != nil {
+		s.needs(13)
+		s.inBucketRef(x.Bucket)
+	}
+	if len(x.Key) > 0 {
+		s.needs(13)
+	}
+	if x.Remove {
+		s.needs(13)
+	}
+	if x.Bypass {
+		s.needs(13)
+	}
+	if x.KeepLocked {
+		s.needs(13)
+	}
+}
+
+func (s *Survey) inSaveVersions(x *SaveVersions) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.From != nil {
+		s.needs(13)
+		s.inBucketRef(x.From)
+	}
+	if x.Bucket != nil {
+		s.needs(13)
+		s.inBucketRef(x.Bucket)
+	}
+	if len(x.Versions) > 0 {
+		s.needs(13)
+		for _, e := range x.Versions {
+			s.inVersionRef(e)
+		}
+	}
+}
+
+func (s *Survey) inReplicaVersion(x *ReplicaVersion) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Version) > 0 {
+		s.needs(13)
+	}
+	if x.NullVersion {
+		s.needs(13)
+	}
+	if x.DeleteMarker {
+		s.needs(13)
+	}
+	if len(x.Etag) > 0 {
+		s.needs(13)
+	}
+	if x.EtagParts != 0 {
+		s.needs(13)
+	}
+	if x.ModifiedMs != 0 {
+		s.needs(13)
+	}
+	if x.ReplacedMs != 0 {
+		s.needs(13)
+	}
+	if x.ExpiresMs != 0 {
+		s.needs(13)
+	}
+	if x.Checksum != nil {
+		s.needs(13)
+		s.inChecksum(x.Checksum)
+	}
+	if len(x.Tags) > 0 {
+		s.needs(13)
+		for _, e := range x.Tags {
+			s.inPair(e)
+		}
+	}
+	if x.Lock != nil {
+		s.needs(13)
+		s.inLock(x.Lock)
+	}
+	if len(x.StorageClass) > 0 {
+		s.needs(13)
+	}
+	if len(x.Amended) > 0 {
+		s.needs(13)
+	}
+}
+
 func (s *Survey) inPoolRow(x *PoolRow) {
 	if x == nil {
 		return
@@ -2075,6 +2239,50 @@ func (s *Survey) inParkedRow(x *ParkedRow) {
 		s.needs(13)
 	}
 	if len(x.Worker) > 0 {
+		s.needs(13)
+	}
+}
+
+func (s *Survey) inPairState(x *PairState) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Id) > 0 {
+		s.needs(13)
+	}
+	if x.Role != 0 {
+		s.needs(13)
+	}
+	if x.Term != 0 {
+		s.needs(13)
+	}
+	if len(x.Token) > 0 {
+		s.needs(13)
+	}
+	if x.Handover {
+		s.needs(13)
+	}
+	if len(x.Behind) > 0 {
+		s.needs(13)
+	}
+	if len(x.Walked) > 0 {
+		s.needs(13)
+	}
+	if x.Partial {
+		s.needs(13)
+	}
+}
+
+func (s *Survey) inVersionRef(x *VersionRef) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Key) > 0 {
+		s.needs(13)
+	}
+	if len(x.Version) > 0 {
 		s.needs(13)
 	}
 }

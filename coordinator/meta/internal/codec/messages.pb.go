@@ -283,6 +283,10 @@ func (d *Decoder) decodeObjectRow(b []byte) *metapb.ObjectRow {
 			x.Since = r.bytes()
 		case 202:
 			x.By = r.string()
+		case 2002:
+			x.Stored = r.bytes()
+		case 2010:
+			x.Amended = r.bytes()
 		default:
 			d.failed = true
 		}
@@ -410,6 +414,14 @@ func (e *encoder) encodeObjectRow(x *metapb.ObjectRow) {
 	if x.LockAheadMs != 0 {
 		e.varint(248)
 		e.varint(uint64(x.LockAheadMs))
+	}
+	if len(x.Stored) > 0 {
+		e.varint(2002)
+		e.bytes(x.Stored)
+	}
+	if len(x.Amended) > 0 {
+		e.varint(2010)
+		e.bytes(x.Amended)
 	}
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }
@@ -575,6 +587,9 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 1602:
 			d.expect(x.Client == nil)
 			x.Client = d.decodeClient(r.bytes())
+		case 2002:
+			d.expect(x.Replica == nil)
+			x.Replica = decodeOther(d, r.bytes(), new(metapb.Replica))
 		case 162:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_OpenSession{OpenSession: decodeOther(d, r.bytes(), new(metapb.OpenSession))}
@@ -775,6 +790,15 @@ func (d *Decoder) decodeCommand(b []byte) *metapb.Command {
 		case 1850:
 			d.expect(x.Op == nil)
 			x.Op = &metapb.Command_UpdateReplication{UpdateReplication: decodeOther(d, r.bytes(), new(metapb.UpdateReplication))}
+		case 2010:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_SetPair{SetPair: decodeOther(d, r.bytes(), new(metapb.SetPair))}
+		case 2018:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_AmendReplica{AmendReplica: decodeOther(d, r.bytes(), new(metapb.AmendReplica))}
+		case 2026:
+			d.expect(x.Op == nil)
+			x.Op = &metapb.Command_SaveVersions{SaveVersions: decodeOther(d, r.bytes(), new(metapb.SaveVersions))}
 		default:
 			d.failed = true
 		}
