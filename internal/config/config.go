@@ -27,7 +27,9 @@ const (
 // Config is everything `minikv serve` can be told. Sizes are in bytes.
 type Config struct {
 	File string // the configuration file that was read; empty: none
-	Data string
+	Data string // the data directory, or the first of several
+
+	Disks Disks
 
 	S3     string // listen address, host:port
 	REST   string // listen address, host:port

@@ -44,6 +44,8 @@ func AddFlags(fs *pflag.FlagSet) {
 	for _, s := range Settings() {
 		switch {
 		case s.Secret:
+		case s.Key == dataKey:
+			fs.Var(&pathsFlag{def: s.Default}, s.Key, s.Help())
 		case s.Type == "bool":
 			fs.Bool(s.Key, s.Default == "true", s.Help())
 		default:
@@ -108,6 +110,7 @@ type source struct {
 // was set makes a difference.
 func (c *Config) apply(sources ...source) error {
 	var all []error
+	var data []string
 	c.AnyRegion = !slices.ContainsFunc(sources, func(s source) bool { return s.values.Exists("region") })
 	c.texts, c.sources = make(map[string]string, len(settings)), make(map[string]string, len(settings))
 	for _, s := range settings {
@@ -118,6 +121,11 @@ func (c *Config) apply(sources ...source) error {
 				if src.typed != nil {
 					typed = src.typed.Get(s.key)
 				}
+			}
+		}
+		if s.key == dataKey {
+			if data = dataList(value); data != nil {
+				value, typed = data[0], nil
 			}
 		}
 		t, ok := text(value)
@@ -140,6 +148,7 @@ func (c *Config) apply(sources ...source) error {
 		}
 		all = append(all, fmt.Errorf("%s: %s from %s is not allowed%s; allowed: %s", s.key, shown, from, why(err), s.allowed))
 	}
+	c.settleDisks(data, sources)
 	return errors.Join(all...)
 }
 
@@ -156,7 +165,7 @@ func changed(f *pflag.Flag) (string, any) {
 	if !f.Changed || find(f.Name) == nil {
 		return "", nil
 	}
-	return f.Name, f.Value.String()
+	return f.Name, flagValue(f)
 }
 
 func find(key string) *setting {

@@ -50,7 +50,7 @@ const (
 
 var settings = []*setting{
 	{key: "data", typ: "path", def: "./data", group: groupCommon, allowed: "a path",
-		usage: "data directory",
+		usage: "data directory; for several disks, repeat the flag or give a list in the file",
 		set:   to(func(c *Config) *string { return &c.Data }, notEmpty)},
 	{key: "s3", typ: "address", def: "127.0.0.1:9000", group: groupCommon, allowed: allowedAddr,
 		usage: "listen address of the S3 API",

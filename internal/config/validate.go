@@ -15,7 +15,7 @@ const usersMax = 10000
 
 // Validate checks what no setting can check alone.
 func (c *Config) Validate() error {
-	return errors.Join(c.validateTLS(), c.validateVault(), c.validateDomains(), c.validateRoot(), c.validateDev(), c.validateUsers(), c.validateListeners(), c.validateConsole(), c.validateCluster())
+	return errors.Join(c.validateTLS(), c.validateVault(), c.validateDomains(), c.validateRoot(), c.validateDev(), c.validateUsers(), c.validateListeners(), c.validateConsole(), c.validateCluster(), c.validateDisks())
 }
 
 func (c *Config) validateTLS() error {

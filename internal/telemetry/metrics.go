@@ -354,6 +354,14 @@ var (
 	volumeMetrics = newGroup("Volume",
 		"Exported by volumes. `volume` is the number of the volume in the cluster.")
 
+	DiskUp = volumeMetrics.add(Gauge, "minikv_disk_up",
+		"1 if a disk is in use, 0 if it has failed or is missing. Exported by processes with several disks.", "disk", "path")
+	DiskFailures = volumeMetrics.add(Counter, "minikv_disk_failures_total",
+		"Times that a disk was taken out of use because it failed, hung or was unmounted.", "disk", "path")
+	DiskMetadataCopies = volumeMetrics.add(Gauge, "minikv_disk_metadata_copies",
+		"Number of disks of this process that have a current copy of the metadata.")
+	DiskMetadataCopiesWanted = volumeMetrics.add(Gauge, "minikv_disk_metadata_copies_wanted",
+		"Number of disks of this process that should have a copy of the metadata.")
 	VolumeBlobs = volumeMetrics.add(Gauge, "minikv_volume_blobs",
 		"Number of live blobs.", "volume")
 	VolumeBytes = volumeMetrics.add(Gauge, "minikv_volume_bytes",

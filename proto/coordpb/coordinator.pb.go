@@ -1317,15 +1317,17 @@ type NodeInfo struct {
 	Leaving     bool                   `protobuf:"varint,10,opt,name=leaving,proto3" json:"leaving,omitempty"` // it ends in good order
 	// Of a gateway: nobody reads through it, now or later, what entries up to this one have deleted;
 	// 0: it does not know.
-	Unread        uint64         `protobuf:"varint,60,opt,name=unread,proto3" json:"unread,omitempty"`
-	Certificates  []*Certificate `protobuf:"bytes,30,rep,name=certificates,proto3" json:"certificates,omitempty"`
-	Start         []byte         `protobuf:"bytes,70,opt,name=start,proto3" json:"start,omitempty"`                          // 16 bytes, drawn when the process started
-	ClockMs       int64          `protobuf:"varint,71,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`      // its wall clock, Unix time; 0: it does not tell
-	Decided       uint64         `protobuf:"varint,72,opt,name=decided,proto3" json:"decided,omitempty"`                     // the newest entry of which a leader told it that it was decided
-	DecidedIn     string         `protobuf:"bytes,73,opt,name=decided_in,json=decidedIn,proto3" json:"decided_in,omitempty"` // that leader's cluster
-	Ring          string         `protobuf:"bytes,74,opt,name=ring,proto3" json:"ring,omitempty"`                            // of a gateway: why the key ring does not open there; empty: it does, or there is none
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unread               uint64         `protobuf:"varint,60,opt,name=unread,proto3" json:"unread,omitempty"`
+	Certificates         []*Certificate `protobuf:"bytes,30,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	Start                []byte         `protobuf:"bytes,70,opt,name=start,proto3" json:"start,omitempty"`                          // 16 bytes, drawn when the process started
+	ClockMs              int64          `protobuf:"varint,71,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`      // its wall clock, Unix time; 0: it does not tell
+	Decided              uint64         `protobuf:"varint,72,opt,name=decided,proto3" json:"decided,omitempty"`                     // the newest entry of which a leader told it that it was decided
+	DecidedIn            string         `protobuf:"bytes,73,opt,name=decided_in,json=decidedIn,proto3" json:"decided_in,omitempty"` // that leader's cluster
+	Ring                 string         `protobuf:"bytes,74,opt,name=ring,proto3" json:"ring,omitempty"`                            // of a gateway: why the key ring does not open there; empty: it does, or there is none
+	Disks                []*NodeDisk    `protobuf:"bytes,270,rep,name=disks,proto3" json:"disks,omitempty"`
+	MetadataCopiesWanted uint32         `protobuf:"varint,271,opt,name=metadata_copies_wanted,json=metadataCopiesWanted,proto3" json:"metadata_copies_wanted,omitempty"` // on its disks; 0: it has one disk, or no coordinator
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *NodeInfo) Reset() {
@@ -1477,6 +1479,121 @@ func (x *NodeInfo) GetRing() string {
 	return ""
 }
 
+func (x *NodeInfo) GetDisks() []*NodeDisk {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *NodeInfo) GetMetadataCopiesWanted() uint32 {
+	if x != nil {
+		return x.MetadataCopiesWanted
+	}
+	return 0
+}
+
+// NodeDisk is a data directory of a node.
+type NodeDisk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // empty: the node has one disk, or the directory is not a disk of the node
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Volume        []byte                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`      // incarnation of its volume; empty: it has none
+	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`        // see ops.Disk
+	Cause         string                 `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`        // why it is not in use
+	Metadata      bool                   `protobuf:"varint,6,opt,name=metadata,proto3" json:"metadata,omitempty"` // it has a current copy of the coordinator's directory
+	Replaces      uint32                 `protobuf:"varint,7,opt,name=replaces,proto3" json:"replaces,omitempty"` // number of a volume that is removed once its data is rebuilt
+	Unlisted      bool                   `protobuf:"varint,8,opt,name=unlisted,proto3" json:"unlisted,omitempty"` // the settings do not name its path
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeDisk) Reset() {
+	*x = NodeDisk{}
+	mi := &file_coordinator_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeDisk) ProtoMessage() {}
+
+func (x *NodeDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
+func (*NodeDisk) Descriptor() ([]byte, []int) {
+	return file_coordinator_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *NodeDisk) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *NodeDisk) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *NodeDisk) GetVolume() []byte {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *NodeDisk) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *NodeDisk) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *NodeDisk) GetMetadata() bool {
+	if x != nil {
+		return x.Metadata
+	}
+	return false
+}
+
+func (x *NodeDisk) GetReplaces() uint32 {
+	if x != nil {
+		return x.Replaces
+	}
+	return 0
+}
+
+func (x *NodeDisk) GetUnlisted() bool {
+	if x != nil {
+		return x.Unlisted
+	}
+	return false
+}
+
 // Certificate is a file of a node whose certificate ends one day.
 type Certificate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1489,7 +1606,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_coordinator_proto_msgTypes[18]
+	mi := &file_coordinator_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1618,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[18]
+	mi := &file_coordinator_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1631,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Certificate) GetFile() string {
@@ -1550,7 +1667,7 @@ type Fingerprint struct {
 
 func (x *Fingerprint) Reset() {
 	*x = Fingerprint{}
-	mi := &file_coordinator_proto_msgTypes[19]
+	mi := &file_coordinator_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1679,7 @@ func (x *Fingerprint) String() string {
 func (*Fingerprint) ProtoMessage() {}
 
 func (x *Fingerprint) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[19]
+	mi := &file_coordinator_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1692,7 @@ func (x *Fingerprint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fingerprint.ProtoReflect.Descriptor instead.
 func (*Fingerprint) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Fingerprint) GetSetting() string {
@@ -1603,7 +1720,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_coordinator_proto_msgTypes[20]
+	mi := &file_coordinator_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1615,7 +1732,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[20]
+	mi := &file_coordinator_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1628,7 +1745,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Difference) GetSetting() string {
@@ -1654,7 +1771,7 @@ type NodeGroup struct {
 
 func (x *NodeGroup) Reset() {
 	*x = NodeGroup{}
-	mi := &file_coordinator_proto_msgTypes[21]
+	mi := &file_coordinator_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1666,7 +1783,7 @@ func (x *NodeGroup) String() string {
 func (*NodeGroup) ProtoMessage() {}
 
 func (x *NodeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[21]
+	mi := &file_coordinator_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1679,7 +1796,7 @@ func (x *NodeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeGroup.ProtoReflect.Descriptor instead.
 func (*NodeGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NodeGroup) GetNodes() []string {
@@ -1697,7 +1814,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_coordinator_proto_msgTypes[22]
+	mi := &file_coordinator_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1709,7 +1826,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[22]
+	mi := &file_coordinator_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1722,7 +1839,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_proto_rawDescGZIP(), []int{23}
 }
 
 type NodesReply struct {
@@ -1736,7 +1853,7 @@ type NodesReply struct {
 
 func (x *NodesReply) Reset() {
 	*x = NodesReply{}
-	mi := &file_coordinator_proto_msgTypes[23]
+	mi := &file_coordinator_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1748,7 +1865,7 @@ func (x *NodesReply) String() string {
 func (*NodesReply) ProtoMessage() {}
 
 func (x *NodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[23]
+	mi := &file_coordinator_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1761,7 +1878,7 @@ func (x *NodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesReply.ProtoReflect.Descriptor instead.
 func (*NodesReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NodesReply) GetNodes() []*KnownNode {
@@ -1803,7 +1920,7 @@ type KnownNode struct {
 
 func (x *KnownNode) Reset() {
 	*x = KnownNode{}
-	mi := &file_coordinator_proto_msgTypes[24]
+	mi := &file_coordinator_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1815,7 +1932,7 @@ func (x *KnownNode) String() string {
 func (*KnownNode) ProtoMessage() {}
 
 func (x *KnownNode) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[24]
+	mi := &file_coordinator_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1828,7 +1945,7 @@ func (x *KnownNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownNode.ProtoReflect.Descriptor instead.
 func (*KnownNode) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KnownNode) GetNode() string {
@@ -1906,7 +2023,7 @@ type Copies struct {
 
 func (x *Copies) Reset() {
 	*x = Copies{}
-	mi := &file_coordinator_proto_msgTypes[25]
+	mi := &file_coordinator_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +2035,7 @@ func (x *Copies) String() string {
 func (*Copies) ProtoMessage() {}
 
 func (x *Copies) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[25]
+	mi := &file_coordinator_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2048,7 @@ func (x *Copies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copies.ProtoReflect.Descriptor instead.
 func (*Copies) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Copies) GetFirst() string {
@@ -1973,7 +2090,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_coordinator_proto_msgTypes[26]
+	mi := &file_coordinator_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1985,7 +2102,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[26]
+	mi := &file_coordinator_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1998,7 +2115,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JoinReply) GetCluster() string {
@@ -2133,7 +2250,7 @@ type Reader struct {
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_coordinator_proto_msgTypes[27]
+	mi := &file_coordinator_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2145,7 +2262,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[27]
+	mi := &file_coordinator_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2158,7 +2275,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Reader) GetNode() string {
@@ -2199,7 +2316,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_coordinator_proto_msgTypes[28]
+	mi := &file_coordinator_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2211,7 +2328,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[28]
+	mi := &file_coordinator_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2224,7 +2341,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *HeartbeatRequest) GetNode() string {
@@ -2253,7 +2370,7 @@ type HeartbeatReply struct {
 
 func (x *HeartbeatReply) Reset() {
 	*x = HeartbeatReply{}
-	mi := &file_coordinator_proto_msgTypes[29]
+	mi := &file_coordinator_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2265,7 +2382,7 @@ func (x *HeartbeatReply) String() string {
 func (*HeartbeatReply) ProtoMessage() {}
 
 func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[29]
+	mi := &file_coordinator_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2278,7 +2395,7 @@ func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatReply.ProtoReflect.Descriptor instead.
 func (*HeartbeatReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *HeartbeatReply) GetEpoch() uint64 {
@@ -2322,7 +2439,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_coordinator_proto_msgTypes[30]
+	mi := &file_coordinator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2334,7 +2451,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[30]
+	mi := &file_coordinator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2347,7 +2464,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReportRequest) GetSuspects() []*Suspect {
@@ -2390,7 +2507,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_coordinator_proto_msgTypes[31]
+	mi := &file_coordinator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2519,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[31]
+	mi := &file_coordinator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2532,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Suspect) GetBlob() []byte {
@@ -2448,7 +2565,7 @@ type ReportReply struct {
 
 func (x *ReportReply) Reset() {
 	*x = ReportReply{}
-	mi := &file_coordinator_proto_msgTypes[32]
+	mi := &file_coordinator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2577,7 @@ func (x *ReportReply) String() string {
 func (*ReportReply) ProtoMessage() {}
 
 func (x *ReportReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[32]
+	mi := &file_coordinator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2590,7 @@ func (x *ReportReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReply.ProtoReflect.Descriptor instead.
 func (*ReportReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReportReply) GetTaken() uint32 {
@@ -2493,7 +2610,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_coordinator_proto_msgTypes[33]
+	mi := &file_coordinator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2622,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[33]
+	mi := &file_coordinator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2635,7 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AdminRequest) GetOperation() string {
@@ -2551,7 +2668,7 @@ type AdminReply struct {
 
 func (x *AdminReply) Reset() {
 	*x = AdminReply{}
-	mi := &file_coordinator_proto_msgTypes[34]
+	mi := &file_coordinator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2563,7 +2680,7 @@ func (x *AdminReply) String() string {
 func (*AdminReply) ProtoMessage() {}
 
 func (x *AdminReply) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_proto_msgTypes[34]
+	mi := &file_coordinator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2576,7 +2693,7 @@ func (x *AdminReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminReply.ProtoReflect.Descriptor instead.
 func (*AdminReply) Descriptor() ([]byte, []int) {
-	return file_coordinator_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AdminReply) GetStep() isAdminReply_Step {
@@ -2749,7 +2866,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\avolumes\x18\a \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12\x14\n" +
 	"\x05fsync\x18\b \x01(\tR\x05fsync\x12\x14\n" +
 	"\x05level\x18\t \x01(\rR\x05level\x123\n" +
-	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\x85\x04\n" +
+	"\x04info\x18\x1e \x01(\v2\x1f.minikv.coordinator.v1.NodeInfoR\x04info\"\xf4\x04\n" +
 	"\bNodeInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x18\n" +
@@ -2771,7 +2888,18 @@ const file_coordinator_proto_rawDesc = "" +
 	"\adecided\x18H \x01(\x04R\adecided\x12\x1d\n" +
 	"\n" +
 	"decided_in\x18I \x01(\tR\tdecidedIn\x12\x12\n" +
-	"\x04ring\x18J \x01(\tR\x04ring\"R\n" +
+	"\x04ring\x18J \x01(\tR\x04ring\x126\n" +
+	"\x05disks\x18\x8e\x02 \x03(\v2\x1f.minikv.coordinator.v1.NodeDiskR\x05disks\x125\n" +
+	"\x16metadata_copies_wanted\x18\x8f\x02 \x01(\rR\x14metadataCopiesWanted\"\xc6\x01\n" +
+	"\bNodeDisk\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
+	"\x06volume\x18\x03 \x01(\fR\x06volume\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x1a\n" +
+	"\bmetadata\x18\x06 \x01(\bR\bmetadata\x12\x1a\n" +
+	"\breplaces\x18\a \x01(\rR\breplaces\x12\x1a\n" +
+	"\bunlisted\x18\b \x01(\bR\bunlisted\"R\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1b\n" +
 	"\tnot_after\x18\x02 \x01(\x03R\bnotAfter\x12\x12\n" +
@@ -2886,7 +3014,7 @@ func file_coordinator_proto_rawDescGZIP() []byte {
 	return file_coordinator_proto_rawDescData
 }
 
-var file_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_coordinator_proto_goTypes = []any{
 	(*NodeCall)(nil),               // 0: minikv.coordinator.v1.NodeCall
 	(*NodeAnswer)(nil),             // 1: minikv.coordinator.v1.NodeAnswer
@@ -2906,89 +3034,91 @@ var file_coordinator_proto_goTypes = []any{
 	(*NodeVolume)(nil),             // 15: minikv.coordinator.v1.NodeVolume
 	(*JoinRequest)(nil),            // 16: minikv.coordinator.v1.JoinRequest
 	(*NodeInfo)(nil),               // 17: minikv.coordinator.v1.NodeInfo
-	(*Certificate)(nil),            // 18: minikv.coordinator.v1.Certificate
-	(*Fingerprint)(nil),            // 19: minikv.coordinator.v1.Fingerprint
-	(*Difference)(nil),             // 20: minikv.coordinator.v1.Difference
-	(*NodeGroup)(nil),              // 21: minikv.coordinator.v1.NodeGroup
-	(*NodesRequest)(nil),           // 22: minikv.coordinator.v1.NodesRequest
-	(*NodesReply)(nil),             // 23: minikv.coordinator.v1.NodesReply
-	(*KnownNode)(nil),              // 24: minikv.coordinator.v1.KnownNode
-	(*Copies)(nil),                 // 25: minikv.coordinator.v1.Copies
-	(*JoinReply)(nil),              // 26: minikv.coordinator.v1.JoinReply
-	(*Reader)(nil),                 // 27: minikv.coordinator.v1.Reader
-	(*HeartbeatRequest)(nil),       // 28: minikv.coordinator.v1.HeartbeatRequest
-	(*HeartbeatReply)(nil),         // 29: minikv.coordinator.v1.HeartbeatReply
-	(*ReportRequest)(nil),          // 30: minikv.coordinator.v1.ReportRequest
-	(*Suspect)(nil),                // 31: minikv.coordinator.v1.Suspect
-	(*ReportReply)(nil),            // 32: minikv.coordinator.v1.ReportReply
-	(*AdminRequest)(nil),           // 33: minikv.coordinator.v1.AdminRequest
-	(*AdminReply)(nil),             // 34: minikv.coordinator.v1.AdminReply
-	(*metapb.Command)(nil),         // 35: minikv.meta.v1.Command
-	(*metapb.Result)(nil),          // 36: minikv.meta.v1.Result
-	(*metapb.Query)(nil),           // 37: minikv.meta.v1.Query
-	(*metapb.Answer)(nil),          // 38: minikv.meta.v1.Answer
-	(*metapb.RunStatesQuery)(nil),  // 39: minikv.meta.v1.RunStatesQuery
-	(*metapb.RunStatesAnswer)(nil), // 40: minikv.meta.v1.RunStatesAnswer
+	(*NodeDisk)(nil),               // 18: minikv.coordinator.v1.NodeDisk
+	(*Certificate)(nil),            // 19: minikv.coordinator.v1.Certificate
+	(*Fingerprint)(nil),            // 20: minikv.coordinator.v1.Fingerprint
+	(*Difference)(nil),             // 21: minikv.coordinator.v1.Difference
+	(*NodeGroup)(nil),              // 22: minikv.coordinator.v1.NodeGroup
+	(*NodesRequest)(nil),           // 23: minikv.coordinator.v1.NodesRequest
+	(*NodesReply)(nil),             // 24: minikv.coordinator.v1.NodesReply
+	(*KnownNode)(nil),              // 25: minikv.coordinator.v1.KnownNode
+	(*Copies)(nil),                 // 26: minikv.coordinator.v1.Copies
+	(*JoinReply)(nil),              // 27: minikv.coordinator.v1.JoinReply
+	(*Reader)(nil),                 // 28: minikv.coordinator.v1.Reader
+	(*HeartbeatRequest)(nil),       // 29: minikv.coordinator.v1.HeartbeatRequest
+	(*HeartbeatReply)(nil),         // 30: minikv.coordinator.v1.HeartbeatReply
+	(*ReportRequest)(nil),          // 31: minikv.coordinator.v1.ReportRequest
+	(*Suspect)(nil),                // 32: minikv.coordinator.v1.Suspect
+	(*ReportReply)(nil),            // 33: minikv.coordinator.v1.ReportReply
+	(*AdminRequest)(nil),           // 34: minikv.coordinator.v1.AdminRequest
+	(*AdminReply)(nil),             // 35: minikv.coordinator.v1.AdminReply
+	(*metapb.Command)(nil),         // 36: minikv.meta.v1.Command
+	(*metapb.Result)(nil),          // 37: minikv.meta.v1.Result
+	(*metapb.Query)(nil),           // 38: minikv.meta.v1.Query
+	(*metapb.Answer)(nil),          // 39: minikv.meta.v1.Answer
+	(*metapb.RunStatesQuery)(nil),  // 40: minikv.meta.v1.RunStatesQuery
+	(*metapb.RunStatesAnswer)(nil), // 41: minikv.meta.v1.RunStatesAnswer
 }
 var file_coordinator_proto_depIdxs = []int32{
-	35, // 0: minikv.coordinator.v1.ProposeSomeRequest.commands:type_name -> minikv.meta.v1.Command
-	36, // 1: minikv.coordinator.v1.ProposeSomeReply.results:type_name -> minikv.meta.v1.Result
-	37, // 2: minikv.coordinator.v1.ReadSomeRequest.queries:type_name -> minikv.meta.v1.Query
-	38, // 3: minikv.coordinator.v1.ReadSomeReply.answers:type_name -> minikv.meta.v1.Answer
+	36, // 0: minikv.coordinator.v1.ProposeSomeRequest.commands:type_name -> minikv.meta.v1.Command
+	37, // 1: minikv.coordinator.v1.ProposeSomeReply.results:type_name -> minikv.meta.v1.Result
+	38, // 2: minikv.coordinator.v1.ReadSomeRequest.queries:type_name -> minikv.meta.v1.Query
+	39, // 3: minikv.coordinator.v1.ReadSomeReply.answers:type_name -> minikv.meta.v1.Answer
 	12, // 4: minikv.coordinator.v1.StatusReply.servers:type_name -> minikv.coordinator.v1.Server
 	10, // 5: minikv.coordinator.v1.StatusReply.digests:type_name -> minikv.coordinator.v1.Digest
 	11, // 6: minikv.coordinator.v1.StatusReply.held:type_name -> minikv.coordinator.v1.Held
-	24, // 7: minikv.coordinator.v1.StatusReply.relayed:type_name -> minikv.coordinator.v1.KnownNode
+	25, // 7: minikv.coordinator.v1.StatusReply.relayed:type_name -> minikv.coordinator.v1.KnownNode
 	15, // 8: minikv.coordinator.v1.JoinRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
 	17, // 9: minikv.coordinator.v1.JoinRequest.info:type_name -> minikv.coordinator.v1.NodeInfo
-	19, // 10: minikv.coordinator.v1.NodeInfo.settings:type_name -> minikv.coordinator.v1.Fingerprint
-	18, // 11: minikv.coordinator.v1.NodeInfo.certificates:type_name -> minikv.coordinator.v1.Certificate
-	21, // 12: minikv.coordinator.v1.Difference.groups:type_name -> minikv.coordinator.v1.NodeGroup
-	24, // 13: minikv.coordinator.v1.NodesReply.nodes:type_name -> minikv.coordinator.v1.KnownNode
-	20, // 14: minikv.coordinator.v1.NodesReply.differences:type_name -> minikv.coordinator.v1.Difference
-	25, // 15: minikv.coordinator.v1.NodesReply.copies:type_name -> minikv.coordinator.v1.Copies
-	17, // 16: minikv.coordinator.v1.KnownNode.info:type_name -> minikv.coordinator.v1.NodeInfo
-	15, // 17: minikv.coordinator.v1.JoinReply.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	20, // 18: minikv.coordinator.v1.JoinReply.differences:type_name -> minikv.coordinator.v1.Difference
-	11, // 19: minikv.coordinator.v1.JoinReply.held:type_name -> minikv.coordinator.v1.Held
-	27, // 20: minikv.coordinator.v1.JoinReply.readers:type_name -> minikv.coordinator.v1.Reader
-	15, // 21: minikv.coordinator.v1.HeartbeatRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
-	31, // 22: minikv.coordinator.v1.ReportRequest.suspects:type_name -> minikv.coordinator.v1.Suspect
-	35, // 23: minikv.coordinator.v1.Coordinator.Propose:input_type -> minikv.meta.v1.Command
-	4,  // 24: minikv.coordinator.v1.Coordinator.ProposeSome:input_type -> minikv.coordinator.v1.ProposeSomeRequest
-	37, // 25: minikv.coordinator.v1.Coordinator.Read:input_type -> minikv.meta.v1.Query
-	6,  // 26: minikv.coordinator.v1.Coordinator.ReadSome:input_type -> minikv.coordinator.v1.ReadSomeRequest
-	39, // 27: minikv.coordinator.v1.Coordinator.RunStates:input_type -> minikv.meta.v1.RunStatesQuery
-	8,  // 28: minikv.coordinator.v1.Coordinator.Status:input_type -> minikv.coordinator.v1.StatusRequest
-	13, // 29: minikv.coordinator.v1.Coordinator.Confirm:input_type -> minikv.coordinator.v1.ConfirmRequest
-	16, // 30: minikv.coordinator.v1.Coordinator.Join:input_type -> minikv.coordinator.v1.JoinRequest
-	28, // 31: minikv.coordinator.v1.Coordinator.Heartbeat:input_type -> minikv.coordinator.v1.HeartbeatRequest
-	22, // 32: minikv.coordinator.v1.Coordinator.Nodes:input_type -> minikv.coordinator.v1.NodesRequest
-	30, // 33: minikv.coordinator.v1.Coordinator.Report:input_type -> minikv.coordinator.v1.ReportRequest
-	33, // 34: minikv.coordinator.v1.Coordinator.Admin:input_type -> minikv.coordinator.v1.AdminRequest
-	0,  // 35: minikv.coordinator.v1.Node.Ask:input_type -> minikv.coordinator.v1.NodeCall
-	2,  // 36: minikv.coordinator.v1.Node.Poll:input_type -> minikv.coordinator.v1.PollRequest
-	1,  // 37: minikv.coordinator.v1.Node.Answer:input_type -> minikv.coordinator.v1.NodeAnswer
-	36, // 38: minikv.coordinator.v1.Coordinator.Propose:output_type -> minikv.meta.v1.Result
-	5,  // 39: minikv.coordinator.v1.Coordinator.ProposeSome:output_type -> minikv.coordinator.v1.ProposeSomeReply
-	38, // 40: minikv.coordinator.v1.Coordinator.Read:output_type -> minikv.meta.v1.Answer
-	7,  // 41: minikv.coordinator.v1.Coordinator.ReadSome:output_type -> minikv.coordinator.v1.ReadSomeReply
-	40, // 42: minikv.coordinator.v1.Coordinator.RunStates:output_type -> minikv.meta.v1.RunStatesAnswer
-	9,  // 43: minikv.coordinator.v1.Coordinator.Status:output_type -> minikv.coordinator.v1.StatusReply
-	14, // 44: minikv.coordinator.v1.Coordinator.Confirm:output_type -> minikv.coordinator.v1.ConfirmReply
-	26, // 45: minikv.coordinator.v1.Coordinator.Join:output_type -> minikv.coordinator.v1.JoinReply
-	29, // 46: minikv.coordinator.v1.Coordinator.Heartbeat:output_type -> minikv.coordinator.v1.HeartbeatReply
-	23, // 47: minikv.coordinator.v1.Coordinator.Nodes:output_type -> minikv.coordinator.v1.NodesReply
-	32, // 48: minikv.coordinator.v1.Coordinator.Report:output_type -> minikv.coordinator.v1.ReportReply
-	34, // 49: minikv.coordinator.v1.Coordinator.Admin:output_type -> minikv.coordinator.v1.AdminReply
-	1,  // 50: minikv.coordinator.v1.Node.Ask:output_type -> minikv.coordinator.v1.NodeAnswer
-	0,  // 51: minikv.coordinator.v1.Node.Poll:output_type -> minikv.coordinator.v1.NodeCall
-	3,  // 52: minikv.coordinator.v1.Node.Answer:output_type -> minikv.coordinator.v1.AnswerReply
-	38, // [38:53] is the sub-list for method output_type
-	23, // [23:38] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	20, // 10: minikv.coordinator.v1.NodeInfo.settings:type_name -> minikv.coordinator.v1.Fingerprint
+	19, // 11: minikv.coordinator.v1.NodeInfo.certificates:type_name -> minikv.coordinator.v1.Certificate
+	18, // 12: minikv.coordinator.v1.NodeInfo.disks:type_name -> minikv.coordinator.v1.NodeDisk
+	22, // 13: minikv.coordinator.v1.Difference.groups:type_name -> minikv.coordinator.v1.NodeGroup
+	25, // 14: minikv.coordinator.v1.NodesReply.nodes:type_name -> minikv.coordinator.v1.KnownNode
+	21, // 15: minikv.coordinator.v1.NodesReply.differences:type_name -> minikv.coordinator.v1.Difference
+	26, // 16: minikv.coordinator.v1.NodesReply.copies:type_name -> minikv.coordinator.v1.Copies
+	17, // 17: minikv.coordinator.v1.KnownNode.info:type_name -> minikv.coordinator.v1.NodeInfo
+	15, // 18: minikv.coordinator.v1.JoinReply.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	21, // 19: minikv.coordinator.v1.JoinReply.differences:type_name -> minikv.coordinator.v1.Difference
+	11, // 20: minikv.coordinator.v1.JoinReply.held:type_name -> minikv.coordinator.v1.Held
+	28, // 21: minikv.coordinator.v1.JoinReply.readers:type_name -> minikv.coordinator.v1.Reader
+	15, // 22: minikv.coordinator.v1.HeartbeatRequest.volumes:type_name -> minikv.coordinator.v1.NodeVolume
+	32, // 23: minikv.coordinator.v1.ReportRequest.suspects:type_name -> minikv.coordinator.v1.Suspect
+	36, // 24: minikv.coordinator.v1.Coordinator.Propose:input_type -> minikv.meta.v1.Command
+	4,  // 25: minikv.coordinator.v1.Coordinator.ProposeSome:input_type -> minikv.coordinator.v1.ProposeSomeRequest
+	38, // 26: minikv.coordinator.v1.Coordinator.Read:input_type -> minikv.meta.v1.Query
+	6,  // 27: minikv.coordinator.v1.Coordinator.ReadSome:input_type -> minikv.coordinator.v1.ReadSomeRequest
+	40, // 28: minikv.coordinator.v1.Coordinator.RunStates:input_type -> minikv.meta.v1.RunStatesQuery
+	8,  // 29: minikv.coordinator.v1.Coordinator.Status:input_type -> minikv.coordinator.v1.StatusRequest
+	13, // 30: minikv.coordinator.v1.Coordinator.Confirm:input_type -> minikv.coordinator.v1.ConfirmRequest
+	16, // 31: minikv.coordinator.v1.Coordinator.Join:input_type -> minikv.coordinator.v1.JoinRequest
+	29, // 32: minikv.coordinator.v1.Coordinator.Heartbeat:input_type -> minikv.coordinator.v1.HeartbeatRequest
+	23, // 33: minikv.coordinator.v1.Coordinator.Nodes:input_type -> minikv.coordinator.v1.NodesRequest
+	31, // 34: minikv.coordinator.v1.Coordinator.Report:input_type -> minikv.coordinator.v1.ReportRequest
+	34, // 35: minikv.coordinator.v1.Coordinator.Admin:input_type -> minikv.coordinator.v1.AdminRequest
+	0,  // 36: minikv.coordinator.v1.Node.Ask:input_type -> minikv.coordinator.v1.NodeCall
+	2,  // 37: minikv.coordinator.v1.Node.Poll:input_type -> minikv.coordinator.v1.PollRequest
+	1,  // 38: minikv.coordinator.v1.Node.Answer:input_type -> minikv.coordinator.v1.NodeAnswer
+	37, // 39: minikv.coordinator.v1.Coordinator.Propose:output_type -> minikv.meta.v1.Result
+	5,  // 40: minikv.coordinator.v1.Coordinator.ProposeSome:output_type -> minikv.coordinator.v1.ProposeSomeReply
+	39, // 41: minikv.coordinator.v1.Coordinator.Read:output_type -> minikv.meta.v1.Answer
+	7,  // 42: minikv.coordinator.v1.Coordinator.ReadSome:output_type -> minikv.coordinator.v1.ReadSomeReply
+	41, // 43: minikv.coordinator.v1.Coordinator.RunStates:output_type -> minikv.meta.v1.RunStatesAnswer
+	9,  // 44: minikv.coordinator.v1.Coordinator.Status:output_type -> minikv.coordinator.v1.StatusReply
+	14, // 45: minikv.coordinator.v1.Coordinator.Confirm:output_type -> minikv.coordinator.v1.ConfirmReply
+	27, // 46: minikv.coordinator.v1.Coordinator.Join:output_type -> minikv.coordinator.v1.JoinReply
+	30, // 47: minikv.coordinator.v1.Coordinator.Heartbeat:output_type -> minikv.coordinator.v1.HeartbeatReply
+	24, // 48: minikv.coordinator.v1.Coordinator.Nodes:output_type -> minikv.coordinator.v1.NodesReply
+	33, // 49: minikv.coordinator.v1.Coordinator.Report:output_type -> minikv.coordinator.v1.ReportReply
+	35, // 50: minikv.coordinator.v1.Coordinator.Admin:output_type -> minikv.coordinator.v1.AdminReply
+	1,  // 51: minikv.coordinator.v1.Node.Ask:output_type -> minikv.coordinator.v1.NodeAnswer
+	0,  // 52: minikv.coordinator.v1.Node.Poll:output_type -> minikv.coordinator.v1.NodeCall
+	3,  // 53: minikv.coordinator.v1.Node.Answer:output_type -> minikv.coordinator.v1.AnswerReply
+	39, // [39:54] is the sub-list for method output_type
+	24, // [24:39] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_proto_init() }
@@ -2997,7 +3127,7 @@ func file_coordinator_proto_init() {
 		return
 	}
 	file_coordinator_proto_msgTypes[15].OneofWrappers = []any{}
-	file_coordinator_proto_msgTypes[34].OneofWrappers = []any{
+	file_coordinator_proto_msgTypes[35].OneofWrappers = []any{
 		(*AdminReply_Event)(nil),
 		(*AdminReply_Chunk)(nil),
 		(*AdminReply_Result)(nil),
@@ -3008,7 +3138,7 @@ func file_coordinator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_proto_rawDesc), len(file_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -1,0 +1,161 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+)
+
+const (
+	dataKey  = "data"
+	pathsKey = "disks.paths"
+)
+
+// Values of the setting code, besides K+M.
+const (
+	CodeAuto = "auto"
+	CodeOff  = "off"
+)
+
+// Disks are the settings of a process with several data directories.
+type Disks struct {
+	Paths   []string // all data directories if there are several; Config.Data is the first
+	Shared  bool     // they may be on the same file system
+	Lost    []string // ids or paths of disks that the start does not wait for
+	Timeout time.Duration
+	Code    string // of a new store: CodeAuto, CodeOff or K+M
+}
+
+var diskSettings = []*setting{
+	{key: pathsKey, typ: "list", def: "", group: groupStore, allowed: "paths, separated by commas",
+		usage: "data directories, one on each disk, in place of data; for the environment, where data cannot be repeated",
+		set:   to(func(c *Config) *[]string { return &c.Disks.Paths }, func(s string) ([]string, error) { return parseList(s), nil })},
+	{key: "disks.shared", typ: "bool", def: "false", group: groupStore, allowed: allowedBool,
+		usage: "allow several data directories on one file system, and create missing ones at the first start; for tests, because they fail together",
+		set:   to(func(c *Config) *bool { return &c.Disks.Shared }, parseBool)},
+	{key: "disks.lost", typ: "list", def: "", group: groupStore, allowed: "disk ids or paths, separated by commas",
+		usage: "permanently lost disks, for one start with half of the disks or fewer",
+		set:   to(func(c *Config) *[]string { return &c.Disks.Lost }, func(s string) ([]string, error) { return parseList(s), nil })},
+	{key: "disks.timeout", typ: "duration", def: "30s", group: groupStore, allowed: "a duration from 1s to 1m",
+		usage: "with several disks, time after which a disk that does not complete an operation counts as failed",
+		set:   to(func(c *Config) *time.Duration { return &c.Disks.Timeout }, durationIn(time.Second, time.Minute))},
+	{key: "code", typ: "string", def: CodeAuto, group: groupStore,
+		allowed: "auto, off, or K+M such as 4+2, with K at least 2, M from 1 to 4 and at most K, and K+M at most 16",
+		usage:   "erasure code of a new single-process store with several disks; auto chooses one for 4 or more disks, and off keeps replicas",
+		set:     to(func(c *Config) *string { return &c.Disks.Code }, parseCode)},
+}
+
+func init() { settings = append(settings, diskSettings...) }
+
+// DataPaths returns all data directories.
+func (c *Config) DataPaths() []string {
+	if len(c.Disks.Paths) > 0 {
+		return c.Disks.Paths
+	}
+	return []string{c.Data}
+}
+
+// Pieces returns the numbers of data and parity pieces of Code, or zeros for auto and off.
+func (d Disks) Pieces() (k, m int) {
+	data, parity, _ := strings.Cut(d.Code, "+")
+	k, _ = strconv.Atoi(data)
+	m, _ = strconv.Atoi(parity)
+	return k, m
+}
+
+func parseCode(s string) (string, error) {
+	if word, err := oneOf(CodeAuto, CodeOff)(s); err == nil {
+		return word, nil
+	}
+	k, m := Disks{Code: s}.Pieces()
+	if k < 2 || k > 15 || m < 1 || m > min(k, 4) || k+m > 16 || s != fmt.Sprintf("%d+%d", k, m) {
+		return "", errValue
+	}
+	return s, nil
+}
+
+// pathsFlag is --data, which can be repeated. A path is never split.
+type pathsFlag struct {
+	def   string
+	paths []any
+}
+
+func (p *pathsFlag) Set(s string) error { p.paths = append(p.paths, s); return nil }
+func (p *pathsFlag) Type() string       { return "string" }
+
+func (p *pathsFlag) String() string {
+	if len(p.paths) == 0 {
+		return p.def
+	}
+	return p.paths[0].(string)
+}
+
+// flagValue is the text of a flag, or the list of a repeated --data.
+func flagValue(f *pflag.Flag) any {
+	if p, ok := f.Value.(*pathsFlag); ok && len(p.paths) > 1 {
+		return p.paths
+	}
+	return f.Value.String()
+}
+
+// dataList returns the paths if the value of data is a list of them.
+func dataList(value any) (paths []string) {
+	list, _ := value.([]any)
+	for _, v := range list {
+		path, ok := v.(string)
+		if !ok || path == "" {
+			return nil
+		}
+		paths = append(paths, path)
+	}
+	return paths
+}
+
+// settleDisks chooses between data, whose list is given, and disks.paths. The later source wins,
+// and disks.paths within one source, because container images set MINIKV_DATA.
+func (c *Config) settleDisks(data []string, sources []source) {
+	last := func(key string) (n int) {
+		for i, s := range sources {
+			if s.values.Exists(key) {
+				n = i + 1
+			}
+		}
+		return n
+	}
+	switch paths := c.Disks.Paths; {
+	case len(paths) > 0 && last(pathsKey) >= last(dataKey):
+		if last(dataKey) > 0 && !slices.Contains(paths, c.Data) {
+			c.warn("data: %q from %s is not used, because %s is set", c.Data, c.sources[dataKey], pathsKey)
+		}
+		c.Data = paths[0]
+	case len(paths) > 0:
+		c.warn("%s: not used, because data is set by %s", pathsKey, c.sources[dataKey])
+		fallthrough
+	default:
+		c.Disks.Paths = data
+		if len(data) > 1 {
+			c.texts[dataKey] = strings.Join(data, ", ")
+		} else if strings.Contains(c.Data, ",/") {
+			c.warn("data: %q is used as one directory; for several disks, repeat --data or set %s", c.Data, find(pathsKey).Env())
+		}
+	}
+}
+
+func (c *Config) validateDisks() error {
+	for i, path := range c.Disks.Paths {
+		if slices.Contains(c.Disks.Paths[:i], path) {
+			return fmt.Errorf("data: %q is listed twice; allowed: each directory once", path)
+		}
+	}
+	if k, _ := c.Disks.Pieces(); k > 0 && c.Clustered() {
+		return fmt.Errorf("code: %q on a node of a cluster; allowed: auto or off. Run minikv pool add %s when the cluster is up", c.Disks.Code, c.Disks.Code)
+	}
+	if len(c.Disks.Paths) > 1 && !c.Has(RoleVolume) {
+		return fmt.Errorf("data: %d directories on a node without the role volume; allowed: one", len(c.Disks.Paths))
+	}
+	return nil
+}
