@@ -74,6 +74,13 @@ type Config struct {
 	// them. 0: a tenth of what the volumes can hold.
 	SoftDeleteLimit uint64
 
+	// ChangesKeep is how long a change feed keeps a change. 0: 1 h.
+	ChangesKeep time.Duration
+	// ChangesUnsent is how long it keeps one that a worker has not sent. 0: 7 days.
+	ChangesUnsent time.Duration
+	// ChangesLimit bounds the bytes of all feeds. 0: a tenth of the coordinator's disk.
+	ChangesLimit uint64
+
 	// Day is how long one is for the rules by which objects expire. 0: 24 h; less is for tests.
 	Day time.Duration
 
@@ -148,6 +155,8 @@ func (c *Config) setDefaults() error {
 	setDefault(&c.HorizonLag, horizonLagDefault)
 	setDefault(&c.QueueDelay, queueDelayDefault)
 	setDefault(&c.CompletedKeep, completedKeepDefault)
+	setDefault(&c.ChangesKeep, changesKeepDefault)
+	setDefault(&c.ChangesUnsent, changesUnsentDefault)
 	setDefault(&c.Day, 24*time.Hour)
 	setDefault(&c.BallastBytes, ballastDefault)
 	setDefault(&c.RepairRate, repair.RateDefault)

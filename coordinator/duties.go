@@ -47,6 +47,7 @@ func (c *Coordinator) duties() []upkeep.Duty {
 		{Name: "count buckets", Next: upkeep.Every(countEvery), Step: c.countBuckets},
 		c.clockDuty(),
 		c.trimDuty(),
+		c.feedDuty(),
 		c.restoreDuty(),
 	}
 	return append(duties, c.expire()...)

@@ -41,6 +41,9 @@ func (c *Coordinator) allow(ctx context.Context, op string, cmd *metapb.Command)
 	if cmd.By != "" { // likewise
 		return nil, errs.E(op, errs.StaleEpoch, "the store's format level has no soft delete")
 	}
+	if cmd.Client != nil { // likewise
+		return nil, errs.E(op, errs.StaleIAM, "the store's format level has no change feeds")
+	}
 	if done, err = c.lockLevel(ctx, op); err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"minikv/gateway/callers"
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/console"
+	"minikv/gateway/internal/feed"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
@@ -47,6 +48,7 @@ type Gateway struct {
 	rest    *rest.Server
 	console *console.Server // nil if it is off
 	issuers *oidc.Verifier
+	feed    *feed.Hub
 
 	operations ops.Caller // of the admin API; may be nil
 
@@ -102,6 +104,7 @@ func (g *Gateway) open(ctx context.Context) error {
 
 	// The workers. Close stops them in the reverse order, before the parts.
 	g.startWorker(g.maintainKeyRing)
+	g.startWorker(g.feed.Run)
 	g.startWorker(g.runWorkers)
 	g.onClose(g.deliverAuditLog())
 

@@ -8,6 +8,7 @@ import (
 
 	"minikv/gateway/accesslog"
 	"minikv/gateway/identity"
+	"minikv/gateway/internal/feed"
 	"minikv/gateway/internal/worker"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
@@ -32,6 +33,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 		First: g.warnAboutKeys,
 	})
 	g.openObjects(meta, backend)
+	g.feed = feed.NewHub(feed.Config{Meta: meta, Node: opt.Node, Every: opt.WorkerInterval, Log: g.log.Named("feed")})
 
 	g.AccessLogs = accesslog.New(accesslog.Config{Objects: g.Objects, Accounts: directory, Every: opt.LogInterval, Log: g.log.Named("access-logs")})
 	g.onClose(g.AccessLogs.Close)
@@ -106,7 +108,7 @@ func (g *Gateway) warnAboutKeys() {
 
 func (g *Gateway) samples() []telemetry.Sample {
 	m := g.Objects.Memory()
-	return append(g.AccessLogs.Samples(),
+	return append(append(g.AccessLogs.Samples(), g.feed.Samples()...),
 		telemetry.GatewayBodyBytes.Sample(float64(m.Writes), "in"),
 		telemetry.GatewayBodyBytes.Sample(float64(m.Reads), "out"),
 		telemetry.GatewayBodiesStalled.Sample(float64(m.Stalled)),

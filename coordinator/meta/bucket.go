@@ -137,7 +137,7 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 			return err
 		}
 	}
-	if err := t.keepBucket(b); err != nil {
+	if err := cmpErr(t.noteDeleted(b, true), t.keepBucket(b)); err != nil {
 		return err
 	}
 	if err := t.endUsage(b); err != nil {

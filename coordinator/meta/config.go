@@ -61,6 +61,16 @@ func (t *txn) setConfig(op *metapb.SetBucketConfig, res *metapb.Result) error {
 			return err
 		}
 	}
+	if w := op.Workers; w != nil {
+		if _, err := t.setWorkers(b, w.Kind, w.Names); err != nil {
+			return err
+		}
+	}
+	if b.Feed { // its workers and watchers read the documents again
+		if err := t.wakeWorkers(b.Id); err != nil {
+			return err
+		}
+	}
 	res.Value = &metapb.Result_Bucket{Bucket: b}
 	t.buckets = append(t.buckets, b.Name)
 	return t.store(bucketKey(b.Name), b)
@@ -108,8 +118,11 @@ func checkDocuments(all []*metapb.Document) error {
 	return nil
 }
 
-// removeDocuments is for a bucket that goes.
+// removeDocuments is for a bucket that goes. While it has a feed, they stay for its workers.
 func (t *txn) removeDocuments(bucket []byte) error {
+	if f, err := t.feed(bucket); err != nil || f != nil {
+		return err
+	}
 	return scanTable(t.b, tableKey(tableConfig, bucket), func(k, _ []byte) (bool, error) {
 		t.remove(bytes.Clone(k))
 		return true, nil

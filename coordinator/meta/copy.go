@@ -141,5 +141,5 @@ func (t *txn) amend(bucket *metapb.BucketRef, name, version string, res *metapb.
 		t.wrote(0, pastRowBytes+2*len(name)+proto.Size(was))
 	}
 	res.Value = &metapb.Result_Put{Put: putResult(b, p.row)}
-	return t.store(p.object, p.row)
+	return cmpErr(t.store(p.object, p.row), t.record(b, t.amendKind(), name, p.row, p.top))
 }

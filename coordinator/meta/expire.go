@@ -242,10 +242,8 @@ func (e *expiry) transition(i *metapb.ExpireItem) error {
 			row.Attributes = new(metapb.Attributes)
 		}
 		row.Attributes.StorageClass = i.StorageClass
-		if err := e.t.store(at, row); err != nil {
-			return err
-		}
-		return e.t.flush()
+		err = cmpErr(e.t.store(at, row), e.t.record(e.b, metapb.ChangeKind_CHANGE_TRANSITION, i.Key, row, at[0] == tableObjects))
+		return cmpErr(err, e.t.flush())
 	}
 	return e.changed()
 }

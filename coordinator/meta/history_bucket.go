@@ -75,6 +75,9 @@ func (t *txn) revive(h *metapb.HistoryRow) error {
 		return err
 	}
 	u.QuotaBytes, u.QuotaObjects = h.Quota.GetQuotaBytes(), h.Quota.GetQuotaObjects()
+	if err := t.noteDeleted(b, false); err != nil {
+		return err
+	}
 	t.stats.buckets++
 	t.remove(deletedKey(b))
 	h.Deleted, h.DeletedAt, h.Quota = nil, nil, nil

@@ -61,6 +61,10 @@ import (
 //	 T | Unix second (8)                             stamp         of the first change in that second
 //	 Y | stamp (12)                                  RestoreRow    restore jobs
 //
+//	change feed
+//	 l | bucket id (8)                               FeedRow
+//	 E | bucket id (8) | number (8)                  ChangeRow
+//
 //	cluster
 //	 C |                                             ClusterRow
 //	 P | pool (4)                                    PoolRow
@@ -120,6 +124,8 @@ const (
 	tableShared        = 'I'
 	tableTimes         = 'T'
 	tableRestores      = 'Y'
+	tableFeeds         = 'l'
+	tableChanges       = 'E'
 )
 
 // Lengths of ids in keys, in bytes.

@@ -23,6 +23,8 @@ type Machine struct {
 	// look at it after they have pinned a state: it is never behind that.
 	identities atomic.Uint64
 	shared     atomic.Pointer[metapb.ClusterRow] // cluster, for other goroutines
+	// feedsChanged is like identities, for the FeedRows.
+	feedsChanged atomic.Uint64
 
 	// Of Apply.
 	txn       txn
@@ -36,6 +38,7 @@ type Machine struct {
 	sessions  map[[idLen]byte]*session
 	published published
 	usages    usages
+	feeds     feeds
 	dirty     []*session // to be written at the end of the entry
 	stats     metapb.StatsAnswer
 	counted   bool   // stats changed
@@ -51,8 +54,14 @@ func New(db *kv.DB) (*Machine, error) {
 		sessions:  make(map[[idLen]byte]*session),
 		published: published{make(map[[blockPrefixBytes]byte]*blockRuns)},
 		usages:    usages{make(map[string]*metapb.UsageRow), make(map[string]bool)},
+		feeds:     feeds{make(map[string]*metapb.FeedRow), make(map[string]bool)},
 	}
-	m.txn.m = m
+	m.txn.m, m.txn.feeds = m, make(map[string]*metapb.FeedRow)
+	applied, _, err := db.Applied()
+	if err != nil {
+		return nil, err
+	}
+	m.feedsChanged.Store(applied)
 	if _, err := load(db, statsKey, &m.stats); err != nil {
 		return nil, err
 	}
@@ -118,7 +127,7 @@ func (m *Machine) endEntry(b *kv.Batch) error {
 		}
 	}
 	m.dirty = m.dirty[:0]
-	if err := m.writeUsages(b); err != nil {
+	if err := cmpErr(m.writeUsages(b), m.writeFeeds(b)); err != nil {
 		return err
 	}
 	if !m.counted {
@@ -158,6 +167,7 @@ func (m *Machine) command(t *txn) (*metapb.Result, error) {
 func (m *Machine) absorb(t *txn) error {
 	m.queued = t.queued
 	m.absorbUsages(t)
+	m.absorbFeeds(t)
 	if t.stats != (counters{}) {
 		m.count(&t.stats)
 	}
@@ -291,6 +301,12 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 		return t.advanceWorker(op.AdvanceWorker, res)
 	case *metapb.Command_MoveStaged:
 		return t.moveStaged(op.MoveStaged, res)
+	case *metapb.Command_OpenFeed:
+		return t.openFeed(op.OpenFeed, res)
+	case *metapb.Command_TrimFeed:
+		return t.trimFeed(op.TrimFeed, res)
+	case *metapb.Command_UpdateWorker:
+		return t.updateWorker(op.UpdateWorker, res)
 	case *metapb.Command_SetSoftDelete:
 		return t.setSoftDelete(op.SetSoftDelete)
 	case *metapb.Command_TrimHistory:

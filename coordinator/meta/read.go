@@ -26,7 +26,7 @@ func (m *Machine) Read(q *metapb.Query) (*metapb.Answer, error) {
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	v := &view{s, q.GetAsker().GetLevel()}
+	v := &view{m: m, s: s, level: q.GetAsker().GetLevel()}
 	a, err := v.answer(q)
 	if caller := q.GetAsker().GetCaller(); err == nil && caller != nil && m.identities.Load() > caller.Seen {
 		a.Stale, err = v.stale(caller)
@@ -46,6 +46,7 @@ func (m *Machine) Read(q *metapb.Query) (*metapb.Answer, error) {
 
 // view answers queries from one state.
 type view struct {
+	m     *Machine
 	s     *kv.Newest
 	level uint32 // that the asker knows
 }
@@ -141,7 +142,7 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 			err = expired(v.s, r)
 		}
 		if err == nil {
-			r.Failing, err = v.failingWorkers(r)
+			err = v.describeWorkers(r)
 		}
 		a.A = &metapb.Answer_Stats{Stats: r}
 		return a, err
@@ -170,8 +171,16 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 		a.A = &metapb.Answer_Staged{Staged: r}
 		return a, err
 	case *metapb.Query_Workers:
-		r, err := v.workers()
+		r, err := v.workers(q.Workers.GetBucketId())
 		a.A = &metapb.Answer_Workers{Workers: r}
+		return a, err
+	case *metapb.Query_Changes:
+		r, err := v.changes(q.Changes)
+		a.A = &metapb.Answer_Changes{Changes: r}
+		return a, err
+	case *metapb.Query_Feeds:
+		r, err := v.feeds(q.Feeds)
+		a.A = &metapb.Answer_Feeds{Feeds: r}
 		return a, err
 	case *metapb.Query_History, *metapb.Query_Moment, *metapb.Query_RestorePlan, *metapb.Query_Restores, *metapb.Query_Diff:
 		return a, v.answerHistory(query, a)

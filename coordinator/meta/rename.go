@@ -106,5 +106,8 @@ func (t *txn) move(b *metapb.BucketRow, key string, c *metapb.Conditions, m *met
 	if err := t.countObject(b, m.Source, src, -1); err != nil {
 		return nil, err
 	}
-	return row, t.publish(b, key, row, old)
+	t.renaming.from, t.renaming.to = m.Source, key
+	err = cmpErr(t.publish(b, key, row, old), t.record(b, metapb.ChangeKind_CHANGE_RENAME_SOURCE, m.Source, src, true))
+	t.renaming.to = ""
+	return row, err
 }

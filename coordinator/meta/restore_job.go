@@ -293,6 +293,9 @@ func (t *txn) insert(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow
 		t.arrives(b, row)
 		return row, true, t.cover(b, key, s, row, cur)
 	}
+	if err := t.recordAdded(b, key, row, false); err != nil {
+		return nil, false, err
+	}
 	if row.ReplacedMs = t.now(); row.NullVersion {
 		s.Null = row.Version
 	}

@@ -41,8 +41,10 @@ type txn struct {
 	ahead     change // the stored row of a batch's current operation; see readAhead
 	decoder   codec.Decoder
 	scratch   []byte
-	by        string // who makes the changes, for the history
-	recorded  bool   // a history has changed
+	by        string                     // who makes the changes, for the history
+	recorded  bool                       // a history has changed
+	feeds     map[string]*metapb.FeedRow // changed, by bucket id; nil: removed
+	renaming  struct{ from, to string }  // set during a move
 }
 
 type change struct {
@@ -67,6 +69,7 @@ func (t *txn) begin(b *kv.Batch, index uint64, number uint16, c *metapb.Command)
 	t.buckets, t.ended, t.usages = t.buckets[:0], t.ended[:0], t.usages[:0]
 	t.arena, t.pending, t.places = t.arena[:0], t.pending[:0], t.places[:0]
 	t.ahead, t.usageKeys.of = change{}, nil
+	clear(t.feeds)
 }
 
 // Get appends the value of key, changes of this transaction included.

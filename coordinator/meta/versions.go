@@ -101,6 +101,9 @@ func (t *txn) push(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) 
 
 // cover puts row on top of the stack of a key, whose current object is old.
 func (t *txn) cover(b *metapb.BucketRow, key string, s *metapb.StackRow, row, old *metapb.ObjectRow) error {
+	if err := t.recordAdded(b, key, row, true); err != nil {
+		return err
+	}
 	if err := t.keep(b, key, pastCurrent, old, false); err != nil {
 		return err
 	}
@@ -180,6 +183,9 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 	}
 	t.gone(b, key)
 	current := p.top && !p.row.DeleteMarker
+	if err := t.record(b, metapb.ChangeKind_CHANGE_DELETE_VERSION, key, p.row, p.top); err != nil {
+		return err
+	}
 	if err := t.keep(b, key, pastVersion, p.row, !current); err != nil {
 		return err
 	}
@@ -226,6 +232,9 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 		return t.storeStack(b.Id, key, s)
 	}
 	t.arrives(b, next)
+	if err := t.record(b, metapb.ChangeKind_CHANGE_REVEAL, key, next, true); err != nil {
+		return err
+	}
 	if err := t.store(objectKey(b.Id, key), next); err != nil {
 		return err
 	}

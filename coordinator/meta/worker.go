@@ -2,11 +2,9 @@ package meta
 
 import (
 	"bytes"
-	"slices"
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -63,10 +61,13 @@ func (t *txn) advanced(op *metapb.AdvanceWorker) (*metapb.WorkerRow, error) {
 		return nil, refuse(errs.Conflict, "turn %d of worker %q is over", op.GetTurn(), op.GetName())
 	case max(len(op.Position), len(op.Error)) > workerTextMax:
 		return nil, refuse(errs.Invalid, "the position and the error of a worker have at most %d bytes", workerTextMax)
+	case len(row.BucketId) > 0:
+		if err := t.advanceInFeed(row, op.Position); err != nil {
+			return nil, err
+		}
 	case len(op.Position) > 0 && bytes.Compare(op.Position, row.Position) < 0:
 		return nil, refuse(errs.Invalid, "the position of worker %q would fall", op.Name)
-	}
-	if len(op.Position) > 0 {
+	case len(op.Position) > 0:
 		row.Position = op.Position
 	}
 	row.Error, row.ErrorKind = op.Error, op.ErrorKind
@@ -85,27 +86,21 @@ func (t *txn) storeWorker(row *metapb.WorkerRow, res *metapb.Result) error {
 	return t.store(workerKey(row.BucketId, row.Name), row)
 }
 
-// workers reads all workers, and the counters that say whether they have work.
-func (v *view) workers() (*metapb.WorkersAnswer, error) {
+// workers reads the workers of a bucket, or all of them, and the counters that say whether they have work.
+func (v *view) workers(bucket []byte) (*metapb.WorkersAnswer, error) {
 	stats := new(metapb.StatsAnswer)
 	if _, err := load(v.s, statsKey, stats); err != nil {
 		return nil, err
 	}
 	a := &metapb.WorkersAnswer{StagedObjects: stats.StagedObjects, StagedBytes: stats.StagedBytes}
-	return a, scanTable(v.s, []byte{tableWorkers}, func(_, value []byte) (bool, error) {
+	return a, scanTable(v.s, tableKey(tableWorkers, bucket), func(_, value []byte) (bool, error) {
 		row := new(metapb.WorkerRow)
 		a.Workers = append(a.Workers, row)
-		return true, decodeRow(value, row)
+		if err := decodeRow(value, row); err != nil || len(row.BucketId) == 0 {
+			return true, err
+		}
+		return true, v.describeLag(row)
 	})
-}
-
-// failingWorkers returns the workers that have an error. That of the mover is obsolete once the
-// objects that it could not move are deleted.
-func (v *view) failingWorkers(stats *metapb.StatsAnswer) ([]*metapb.WorkerRow, error) {
-	a, err := v.workers()
-	return slices.DeleteFunc(a.GetWorkers(), func(w *metapb.WorkerRow) bool {
-		return w.Error == "" || w.Name == object.Mover && stats.StagedObjects == 0
-	}), err
 }
 
 // releaseWorkers ends all turns in a restored store: a holder that outlives the restore has made
@@ -116,7 +111,7 @@ func releaseWorkers(db *kv.DB, b *kv.Batch) error {
 		if err := decodeRow(v, row); err != nil {
 			return false, err
 		}
-		row.Node, row.Error, row.ErrorKind = "", "", 0
+		row.Node, row.Error, row.ErrorKind, row.Restored = "", "", 0, len(row.BucketId) > 0
 		return true, putRow(b, bytes.Clone(k), row)
 	})
 }

@@ -143,6 +143,7 @@ func (o *Objects) decide(ctx context.Context, op string, build func() *metapb.Co
 			if o.HasLevel(object.LevelSoftDelete) {
 				cmd.By = object.ActorOf(ctx)
 			}
+			cmd.Client = clientOf(ctx, permits)
 		}
 		res, err = o.meta.Do(ctx, cmd)
 		if err == nil && res.GetFailed() {
@@ -162,6 +163,19 @@ func (o *Objects) decide(ctx context.Context, op string, build func() *metapb.Co
 			}
 		}
 	}
+}
+
+// clientOf describes the request that makes a command, if a change feed will record that.
+func clientOf(ctx context.Context, permits []*Permit) *metapb.Client {
+	for _, p := range permits {
+		if !p.bucket.GetFeed() {
+			continue
+		}
+		if a, ok := object.ActingOf(ctx).(interface{ Client() *metapb.Client }); ok {
+			return a.Client()
+		}
+	}
+	return nil
 }
 
 // Refused says whether an error of Metadata.Do means that the command surely neither took

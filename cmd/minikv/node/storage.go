@@ -150,6 +150,7 @@ func baseCoordinatorConfig(cfg *config.Config, dir *datadir.Dir, log *zap.Logger
 		Pool:          coordinator.Pool{Shards: uint32(cfg.Shards), BlobSize: uint32(cfg.BlobSize)},
 		EpochInterval: cfg.EpochInterval, Day: cfg.LifecycleDay, HorizonLag: uint64(cfg.HorizonLag), QueueDelay: orNone(cfg.QueueDelay),
 		BallastBytes: orNone(cfg.Ballast), SoftDelete: cfg.SoftDelete, SoftDeleteLimit: uint64(cfg.SoftDeleteLimit),
+		ChangesKeep: cfg.ChangesKeep, ChangesUnsent: cfg.ChangesUnsent, ChangesLimit: uint64(cfg.ChangesLimit),
 	}
 	caches := process.CachesForLimit()
 	c.KV.MemTableBytes, c.KV.CacheBytes, c.Raft.LogCacheBytes = uint64(caches.MemTable), caches.Blocks, int(caches.Log)

@@ -1,8 +1,6 @@
 package request
 
 import (
-	"net/http"
-
 	"minikv/gateway/callers"
 	"minikv/gateway/rates"
 	"minikv/gateway/s3"
@@ -33,6 +31,8 @@ func (r *Request) Authenticate(v *sigv4.Verifier, signed *sigv4.Request, service
 	r.Auth = auth
 	if found != nil {
 		r.setCaller(found)
+	} else if r.writes() {
+		r.HTTP = r.HTTP.WithContext(object.WithActing(r.HTTP.Context(), r.acting()))
 	}
 	return nil
 }
@@ -71,9 +71,9 @@ func (r *Request) AuthenticateSecret(accessKey, secret string) (ok bool, err err
 // setCaller makes everything that the request does from now on happen on behalf of the caller.
 func (r *Request) setCaller(found *callers.Found) {
 	r.Found, r.Account = found, found.Account
-	ctx, reads := found.Context(r.HTTP.Context()), r.HTTP.Method == http.MethodGet || r.HTTP.Method == http.MethodHead
+	ctx, reads := found.Context(r.HTTP.Context()), !r.writes()
 	if !reads {
-		ctx = object.WithActing(ctx, found)
+		ctx = object.WithActing(ctx, r.acting())
 	}
 	if found.Stored() || !reads { // else nothing was added to the context, and the copy would allocate
 		r.HTTP = r.HTTP.WithContext(ctx)

@@ -39,11 +39,20 @@ func (t *Turn) Advanced(op *metapb.AdvanceWorker) {
 // fail shows an error in the worker's row. It does not repeat one of the same kind, so a holder
 // that keeps failing becomes stale, and a gateway that may be better connected takes over.
 func (t *Turn) fail(ctx context.Context, err error) {
-	op, text := t.Progress(nil), errs.Message(err)
-	op.Error, op.ErrorKind = strings.ToValidUTF8(text[:min(len(text), errorBytesMax)], ""), uint32(errs.KindOf(err))
+	op := t.Progress(nil)
+	SetError(op, err)
 	if t.row.Error == "" || t.row.ErrorKind != op.ErrorKind {
 		_ = t.propose(ctx, op) // the next failure tries again
 	}
+}
+
+// SetError makes op show an error in the worker's row.
+func SetError(op *metapb.AdvanceWorker, err error) {
+	kind, text := errs.KindOf(err), errs.Message(err)
+	if text == kind.String() { // it has no message for people
+		text = err.Error()
+	}
+	op.Error, op.ErrorKind = strings.ToValidUTF8(text[:min(len(text), errorBytesMax)], ""), uint32(kind)
 }
 
 func (t *Turn) propose(ctx context.Context, op *metapb.AdvanceWorker) error {

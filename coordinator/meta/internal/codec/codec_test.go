@@ -16,7 +16,7 @@ import (
 func encodable() []proto.Message {
 	return []proto.Message{
 		new(metapb.ObjectRow), new(metapb.InlineRow), new(metapb.RunRow), new(metapb.QueueRow), new(metapb.StagedRow), new(metapb.Result),
-		new(metapb.BatchOpResult),
+		new(metapb.BatchOpResult), new(metapb.ChangeRow),
 	}
 }
 

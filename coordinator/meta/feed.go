@@ -1,0 +1,226 @@
+package meta
+
+import (
+	"encoding/binary"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/proto/metapb"
+)
+
+// The change feed of a bucket lists its changes in the order of the log. The command that makes a
+// change also writes its row, so there is no state in which only one of them exists (I17). The feed
+// is on only while a watcher or a worker needs it; other buckets pay for one test of a flag (I22).
+
+// feedsCachedMax bounds the cached FeedRows.
+const feedsCachedMax = 4096
+
+// changeKeyLen is the length of the key of a ChangeRow.
+const changeKeyLen = 1 + bucketIDLen + 8
+
+func feedKey(bucket []byte) []byte { return tableKey(tableFeeds, bucket) }
+
+func changeKey(bucket []byte, number uint64) []byte {
+	k := append(append(make([]byte, 0, changeKeyLen), tableChanges), bucket...)
+	return binary.BigEndian.AppendUint64(k, number)
+}
+
+// feeds are the cached FeedRows, by bucket id. nil: the bucket has none. A row changes with each
+// write to its bucket, and is stored once for each entry.
+type feeds struct {
+	rows  map[string]*metapb.FeedRow
+	dirty map[string]bool
+}
+
+// feed returns the FeedRow of a bucket, or nil. The row must not be changed.
+func (t *txn) feed(bucket []byte) (*metapb.FeedRow, error) {
+	if row, ok := t.feeds[string(bucket)]; ok {
+		return row, nil
+	}
+	if row, ok := t.m.feeds.rows[string(bucket)]; ok {
+		return row, nil
+	}
+	row := new(metapb.FeedRow)
+	if found, err := load(t.b, feedKey(bucket), row); err != nil {
+		return nil, err
+	} else if !found {
+		row = nil
+	}
+	t.m.feeds.rows[string(bucket)] = row
+	return row, nil
+}
+
+// changeFeed returns the FeedRow of a bucket for the caller to change. The bucket must have one.
+func (t *txn) changeFeed(bucket []byte) (*metapb.FeedRow, error) {
+	if row := t.feeds[string(bucket)]; row != nil {
+		return row, nil
+	}
+	row, err := t.feed(bucket)
+	if err != nil || row == nil {
+		return nil, cmpErr(err, broken("bucket %x has no change feed", bucket))
+	}
+	row = proto.CloneOf(row)
+	row.Changed, t.feeds[string(bucket)] = t.index, row
+	return row, nil
+}
+
+// absorbFeeds takes over what a committed transaction changed.
+func (m *Machine) absorbFeeds(t *txn) {
+	if len(t.feeds) == 0 {
+		return
+	}
+	for id, row := range t.feeds {
+		m.feeds.rows[id], m.feeds.dirty[id] = row, true
+	}
+	m.feedsChanged.Store(t.index)
+}
+
+// writeFeeds is for the end of an entry.
+func (m *Machine) writeFeeds(b *kv.Batch) error {
+	for id := range m.feeds.dirty {
+		var err error
+		if row := m.feeds.rows[id]; row != nil {
+			err = setRow(b, feedKey([]byte(id)), row)
+		} else {
+			err = b.Delete(feedKey([]byte(id)))
+		}
+		if err != nil {
+			return err
+		}
+		delete(m.feeds.dirty, id)
+	}
+	if len(m.feeds.rows) > feedsCachedMax {
+		clear(m.feeds.rows)
+	}
+	return nil
+}
+
+// startFeed turns on the feed of a bucket, unless it is on. The caller stores b. Its revision
+// moves, so that every later write names its client.
+func (t *txn) startFeed(b *metapb.BucketRow) error {
+	if b.Feed {
+		return nil
+	}
+	b.Feed, b.Revision = true, t.index
+	t.feeds[string(b.Id)] = &metapb.FeedRow{Bucket: b.Name, Started: t.index<<16 | uint64(t.number), Changed: t.index}
+	return t.announceLevel()
+}
+
+// openFeed notes that a watcher needs the feed of a bucket.
+func (t *txn) openFeed(op *metapb.OpenFeed, res *metapb.Result) error {
+	b, err := t.bucket(op.Bucket)
+	if err != nil {
+		return err
+	}
+	if !b.Feed {
+		b = proto.CloneOf(b)
+		if err := cmpErr(t.startFeed(b), t.storeBucket(b)); err != nil {
+			return err
+		}
+	}
+	f, err := t.changeFeed(b.Id)
+	if err != nil {
+		return err
+	}
+	f.WatchedMs, res.Value = max(1, t.now()), &metapb.Result_Bucket{Bucket: b}
+	return nil
+}
+
+// noteDeleted tells the feed of a bucket that the bucket is deleted, or has come back.
+func (t *txn) noteDeleted(b *metapb.BucketRow, deleted bool) error {
+	if !b.Feed {
+		return nil
+	}
+	f, err := t.changeFeed(b.Id)
+	if err != nil {
+		return err
+	}
+	if f.Deleted, f.DeletedMs = nil, 0; deleted {
+		f.Deleted, f.DeletedMs = b, t.now()
+	}
+	return nil
+}
+
+// record adds a change of the version o to the feed of its bucket. latest says that o is or was the
+// newest version of the key. Call it after the operation's last refusal.
+func (t *txn) record(b *metapb.BucketRow, kind metapb.ChangeKind, key string, o *metapb.ObjectRow, latest bool) error {
+	if !b.Feed {
+		return nil
+	}
+	f, err := t.changeFeed(b.Id)
+	if err != nil {
+		return err
+	}
+	f.Head++
+	c := &metapb.ChangeRow{
+		Number: f.Head, Offset: f.HeadOffset, Stamp: t.version(), TimeMs: t.now(), Kind: kind, Key: key, Latest: latest,
+		Versioned: b.Versioning != metapb.Versioning_UNVERSIONED, Version: o.Version, NullVersion: o.NullVersion,
+		DeleteMarker: o.DeleteMarker, Size: o.Size, Etag: o.Etag, EtagParts: o.EtagParts, Attributes: o.Attributes,
+		SealKind: o.Seal.GetKind(), By: t.by, Client: t.c.Client,
+		Lifecycle: t.c.GetExpire() != nil || t.c.GetExpireDue() != nil, Origin: t.brought() != nil,
+	}
+	if o.Owner != b.Owner {
+		c.Owner = o.Owner
+	}
+	switch kind {
+	case metapb.ChangeKind_CHANGE_RENAME:
+		c.OtherKey = t.renaming.from
+	case metapb.ChangeKind_CHANGE_RENAME_SOURCE:
+		c.OtherKey, c.Attributes = t.renaming.to, nil
+	case metapb.ChangeKind_CHANGE_DELETE, metapb.ChangeKind_CHANGE_DELETE_VERSION:
+		c.Attributes = nil
+	}
+	used := len(t.arena)
+	err = t.store(changeKey(b.Id, f.Head), c)
+	f.HeadOffset += uint64(changeKeyLen + len(t.arena) - used)
+	return err
+}
+
+// recordAdded records that the operation at hand has given a key the version o.
+func (t *txn) recordAdded(b *metapb.BucketRow, key string, o *metapb.ObjectRow, latest bool) error {
+	if !b.Feed {
+		return nil
+	}
+	kind := metapb.ChangeKind_CHANGE_PUT
+	switch {
+	case o.DeleteMarker:
+		kind = metapb.ChangeKind_CHANGE_DELETE_MARKER
+	case t.renaming.to != "":
+		kind = metapb.ChangeKind_CHANGE_RENAME
+	case t.c.GetCopyObject() != nil:
+		kind = metapb.ChangeKind_CHANGE_COPY
+	case t.c.GetCompleteUpload() != nil:
+		kind = metapb.ChangeKind_CHANGE_COMPLETE
+	case t.c.GetPutBack() != nil:
+		kind = metapb.ChangeKind_CHANGE_RESTORE
+	case t.c.Client.GetForm():
+		kind = metapb.ChangeKind_CHANGE_POST
+	}
+	return t.record(b, kind, key, o, latest)
+}
+
+// amendKind returns the kind of the change that the command makes to an existing version.
+func (t *txn) amendKind() metapb.ChangeKind {
+	switch {
+	case t.c.GetPutAcl() != nil:
+		return metapb.ChangeKind_CHANGE_ACL
+	case t.c.GetSetLock().GetLock().GetHold() != 0:
+		return metapb.ChangeKind_CHANGE_LEGAL_HOLD
+	case t.c.GetSetLock() != nil:
+		return metapb.ChangeKind_CHANGE_RETENTION
+	case len(t.c.GetPutTags().GetTags()) == 0:
+		return metapb.ChangeKind_CHANGE_DELETE_TAGS
+	}
+	return metapb.ChangeKind_CHANGE_PUT_TAGS
+}
+
+// changeAt reads a change that the feed of a bucket has.
+func changeAt(r getter, bucket []byte, number uint64) (*metapb.ChangeRow, error) {
+	c := new(metapb.ChangeRow)
+	if found, err := load(r, changeKey(bucket, number), c); err != nil || !found {
+		return nil, cmpErr(err, errs.E("meta.changeAt", errs.Corrupt, "the feed of bucket %x lacks change %d", bucket, number))
+	}
+	return c, nil
+}

@@ -1,0 +1,158 @@
+package meta
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// Bounds of answers about feeds.
+const (
+	changesPageMax   = 10000
+	changesPageBytes = 1 << 20
+	statsWorkersMax  = 500 // each is a line of the status, and four time series
+)
+
+// feedRow is nil if the bucket has no feed.
+func (v *view) feedRow(bucket []byte) (*metapb.FeedRow, error) {
+	f := new(metapb.FeedRow)
+	if found, err := load(v.s, feedKey(bucket), f); err != nil || !found {
+		return nil, err
+	}
+	return f, nil
+}
+
+// changes reads a page of a feed, and what its reader must know of the same state.
+func (v *view) changes(q *metapb.ChangesQuery) (*metapb.ChangesAnswer, error) {
+	f, err := v.feedRow(q.BucketId)
+	a, cluster := &metapb.ChangesAnswer{Feed: f, Bucket: f.GetDeleted()}, new(metapb.ClusterRow)
+	if err != nil || f == nil {
+		return a, err
+	}
+	if _, err := load(v.s, clusterKey, cluster); err != nil {
+		return nil, err
+	}
+	a.Id = binary.BigEndian.AppendUint64(bytes.Clone(cluster.Id[:min(len(cluster.Id), 8)]), f.Started)
+	if a.Bucket == nil {
+		if a.Bucket, err = v.bucketNamed(f.Bucket); err != nil {
+			return nil, err
+		}
+	}
+	if q.Revision != nil && *q.Revision != a.Bucket.Revision {
+		err := scanConfig(v.s, q.BucketId, func(name string, row *metapb.ConfigRow) {
+			a.Documents = append(a.Documents, &metapb.Document{Name: name, Document: row.Document, Bound: row.Bound})
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	after := max(q.After, f.Floor)
+	if q.Worker != "" {
+		w := new(metapb.WorkerRow)
+		if found, err := load(v.s, workerKey(q.BucketId, q.Worker), w); err != nil || !found {
+			return a, err
+		}
+		w.Bucket, w.Head = f.Bucket, f.Head
+		a.Worker, after = w, max(after, object.PositionNumber(w.Position))
+	}
+	if after >= f.Head || q.Limit == 0 {
+		return a, nil
+	}
+	size, last := 0, min(f.Head, after+uint64(min(q.Limit, changesPageMax)))
+	return a, scan(v.s, changeKey(q.BucketId, after+1), changeKey(q.BucketId, last+1), func(_, value []byte) (bool, error) {
+		c := new(metapb.ChangeRow)
+		a.Changes, size = append(a.Changes, c), size+len(value)
+		return size < changesPageBytes, decodeRow(value, c)
+	})
+}
+
+// scanFeeds goes through the feeds of all buckets.
+func (v *view) scanFeeds(each func(bucket []byte, f *metapb.FeedRow) error) error {
+	return scanTable(v.s, []byte{tableFeeds}, func(k, value []byte) (bool, error) {
+		f := new(metapb.FeedRow)
+		if err := decodeRow(value, f); err != nil {
+			return false, err
+		}
+		return true, each(k[1:], f)
+	})
+}
+
+// feeds reads the feeds that have changed. Gateways ask ten times a second, mostly in vain.
+func (v *view) feeds(q *metapb.FeedsQuery) (*metapb.FeedsAnswer, error) {
+	a := new(metapb.FeedsAnswer)
+	if q.ChangedAfter >= v.m.feedsChanged.Load() {
+		return a, nil
+	}
+	return a, v.scanFeeds(func(bucket []byte, f *metapb.FeedRow) error {
+		if f.Changed <= q.ChangedAfter {
+			return nil
+		}
+		if bucket = bytes.Clone(bucket); !q.ForTrimming {
+			a.Feeds = append(a.Feeds, &metapb.FeedState{BucketId: bucket, Feed: f})
+			return nil
+		}
+		workers, err := workersOf(v.s, bucket)
+		if err != nil {
+			return err
+		}
+		s, err := feedState(v.s, bucket, f, workers)
+		if err == nil {
+			a.Feeds = append(a.Feeds, s)
+			s.OldestMs, err = v.timeAfter(bucket, f, f.Floor)
+		}
+		return err
+	})
+}
+
+// timeAfter returns the time of the change that follows a number; 0 if there is none.
+func (v *view) timeAfter(bucket []byte, f *metapb.FeedRow, number uint64) (int64, error) {
+	if number >= f.Head {
+		return 0, nil
+	}
+	c, err := changeAt(v.s, bucket, number+1)
+	return max(1, c.GetTimeMs()), err
+}
+
+// describeLag fills in the fields of a bucket's worker that only answers have.
+func (v *view) describeLag(w *metapb.WorkerRow) error {
+	f, err := v.feedRow(w.BucketId)
+	if err != nil || f == nil {
+		return err
+	}
+	w.Bucket, w.Head = f.Bucket, f.Head
+	w.OldestMs, err = v.timeAfter(w.BucketId, f, object.PositionNumber(w.Position))
+	return err
+}
+
+// describeWorkers adds to the counters the size of the feeds, and the workers that most need
+// attention. The error of the mover is obsolete once the objects that it could not move are deleted.
+func (v *view) describeWorkers(stats *metapb.StatsAnswer) error {
+	a, err := v.workers(nil)
+	if err != nil {
+		return err
+	}
+	for _, w := range a.Workers {
+		switch {
+		case len(w.BucketId) > 0:
+			stats.BucketWorkers = append(stats.BucketWorkers, w)
+		case w.Error != "" && (w.Name != object.Mover || stats.StagedObjects > 0):
+			stats.Failing = append(stats.Failing, w)
+		}
+	}
+	if len(stats.BucketWorkers) > statsWorkersMax {
+		slices.SortStableFunc(stats.BucketWorkers, func(a, b *metapb.WorkerRow) int {
+			lag := func(w *metapb.WorkerRow) uint64 { return w.Head - object.PositionNumber(w.Position) }
+			return cmp.Or(cmp.Compare(b.Lost, a.Lost), cmp.Compare(len(b.Error), len(a.Error)), cmp.Compare(lag(b), lag(a)))
+		})
+		stats.BucketWorkers = stats.BucketWorkers[:statsWorkersMax]
+	}
+	return v.scanFeeds(func(_ []byte, f *metapb.FeedRow) error {
+		stats.FeedChanges += f.Head - f.Floor
+		stats.FeedBytes += f.HeadOffset - f.FloorOffset
+		return nil
+	})
+}

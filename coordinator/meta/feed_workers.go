@@ -1,0 +1,188 @@
+package meta
+
+import (
+	"slices"
+	"strings"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// bucketWorkersMax bounds the workers of one bucket: trimming reads them all.
+const bucketWorkersMax = 128
+
+// workersOf returns the workers of a bucket, by name.
+func workersOf(r kv.Reader, bucket []byte) (all []*metapb.WorkerRow, err error) {
+	err = scanTable(r, tableKey(tableWorkers, bucket), func(_, v []byte) (bool, error) {
+		all = append(all, new(metapb.WorkerRow))
+		return true, decodeRow(v, all[len(all)-1])
+	})
+	return all, err
+}
+
+// setWorkers gives a bucket the worker kind/name for each name, and removes its other workers of
+// that kind. New workers begin at the head of the feed, which it turns on. The caller stores b.
+func (t *txn) setWorkers(b *metapb.BucketRow, kind string, names []string) (removed []string, err error) {
+	all, err := workersOf(t.b, b.Id)
+	if err != nil {
+		return nil, err
+	}
+	missing := map[string]bool{}
+	for _, name := range names {
+		if kind == "" || strings.Contains(kind, "/") || len(kind)+1+len(name) > workerNameMax {
+			return nil, refuse(errs.Invalid, "a worker is named KIND/TARGET, in at most %d bytes", workerNameMax)
+		}
+		missing[name] = true
+	}
+	for _, w := range all {
+		if name, ok := strings.CutPrefix(w.Name, kind+"/"); ok && missing[name] {
+			delete(missing, name)
+		} else if ok {
+			removed = append(removed, w.Name)
+		}
+	}
+	if len(all)-len(removed)+len(missing) > bucketWorkersMax {
+		return nil, refuse(errs.LimitExceeded, "a bucket has at most %d notification and replication targets", bucketWorkersMax)
+	}
+	if len(names) > 0 {
+		if err := t.startFeed(b); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range names {
+		if !missing[name] {
+			continue
+		}
+		if err := t.storeAtHead(&metapb.WorkerRow{BucketId: b.Id, Name: kind + "/" + name}); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range removed {
+		if err := t.removeWorker(b.Id, name); err != nil {
+			return nil, err
+		}
+	}
+	return removed, nil
+}
+
+func (t *txn) storeAtHead(w *metapb.WorkerRow) error {
+	f, err := t.changeFeed(w.BucketId)
+	if err != nil {
+		return err
+	}
+	w.Position, w.Beat = object.FeedPosition(f.Head, t.version()), t.index
+	return t.store(workerKey(w.BucketId, w.Name), w)
+}
+
+// bucketWorker reads the row of a bucket's worker.
+func (t *txn) bucketWorker(bucket []byte, name string) (*metapb.WorkerRow, error) {
+	w := new(metapb.WorkerRow)
+	if found, err := t.load(workerKey(bucket, name), w); err != nil || !found || len(w.BucketId) == 0 {
+		return nil, cmpErr(err, refuse(errs.NoSuchKey, "the bucket has no worker %q", name))
+	}
+	return w, nil
+}
+
+// moveWorkerToHead lets a worker begin anew with the next change, in a new turn.
+func (t *txn) moveWorkerToHead(bucket []byte, name string) error {
+	w, err := t.bucketWorker(bucket, name)
+	if err != nil {
+		return err
+	}
+	w.Node, w.Error, w.ErrorKind = "", "", 0
+	return t.storeAtHead(w)
+}
+
+// removeWorker removes the worker of a bucket, with everything that belongs to it.
+func (t *txn) removeWorker(bucket []byte, name string) error {
+	t.remove(workerKey(bucket, name))
+	return t.wakeWorkers(bucket)
+}
+
+// wakeWorkers makes the holders of a bucket's workers read their rows.
+func (t *txn) wakeWorkers(bucket []byte) error {
+	_, err := t.changeFeed(bucket)
+	return err
+}
+
+// advanceInFeed moves a bucket's worker to the position that its holder reports. Trimming or an
+// operator may have moved it further already.
+func (t *txn) advanceInFeed(w *metapb.WorkerRow, position []byte) error {
+	if len(position) == 0 {
+		return nil
+	}
+	f, err := t.feed(w.BucketId)
+	if err != nil {
+		return err
+	}
+	n := object.PositionNumber(position)
+	if object.PositionStamp(position) == nil || n > f.GetHead() {
+		return refuse(errs.Invalid, "the position of worker %q is not in the feed", w.Name)
+	}
+	if n > object.PositionNumber(w.Position) {
+		w.Position = position
+	}
+	return nil
+}
+
+// passOver moves a worker beyond changes that it has not sent, and returns how many those are.
+func (t *txn) passOver(w *metapb.WorkerRow, through uint64) (uint64, error) {
+	at := object.PositionNumber(w.Position)
+	if through <= at {
+		return 0, nil
+	}
+	c, err := changeAt(t, w.BucketId, through)
+	if err != nil {
+		return 0, err
+	}
+	w.Position = object.FeedPosition(through, c.Stamp)
+	return through - at, nil
+}
+
+// updateWorker carries out what an operator asks of a bucket's worker.
+func (t *txn) updateWorker(op *metapb.UpdateWorker, res *metapb.Result) error {
+	w, err := t.bucketWorker(op.BucketId, op.Name)
+	if err != nil {
+		return err
+	}
+	f, err := t.changeFeed(w.BucketId)
+	if err != nil {
+		return err
+	}
+	through := min(op.Skip, f.Head)
+	if op.SkipAll {
+		through = f.Head
+	}
+	skipped, err := t.passOver(w, through)
+	if err != nil {
+		return err
+	}
+	if w.Skipped += skipped; skipped > 0 && through == f.Head {
+		w.Error, w.ErrorKind = "", 0
+	}
+	if op.Acknowledge {
+		w.Lost = 0
+	}
+	w.Restored = w.Restored && !op.Resume
+	res.Value = &metapb.Result_Worker{Worker: w}
+	return t.store(workerKey(w.BucketId, w.Name), w)
+}
+
+// sentBy returns the number of the last change that none of a feed's workers needs.
+func sentBy(f *metapb.FeedRow, workers []*metapb.WorkerRow) uint64 {
+	sent := f.Head
+	for _, w := range workers {
+		sent = min(sent, object.PositionNumber(w.Position))
+	}
+	return sent
+}
+
+// keepingAlive counts the workers for which a feed must stay. Those of a deleted bucket are done
+// once they have sent everything, and any loss is acknowledged.
+func keepingAlive(f *metapb.FeedRow, workers []*metapb.WorkerRow) int {
+	return len(slices.DeleteFunc(slices.Clone(workers), func(w *metapb.WorkerRow) bool {
+		return f.Deleted != nil && w.Lost == 0 && object.PositionNumber(w.Position) == f.Head
+	}))
+}

@@ -1,0 +1,81 @@
+// Package event turns the changes of a bucket into S3 events, in the forms of AWS and of MinIO.
+package event
+
+import (
+	"strings"
+
+	"minikv/proto/metapb"
+)
+
+// names are what AWS and MinIO call a change; empty: that has no event for it.
+type names struct{ aws, minio string }
+
+func both(name string) names { return names{name, name} }
+
+var (
+	copied  = both("s3:ObjectCreated:Copy")
+	removed = both("s3:ObjectRemoved:Delete")
+	marked  = both("s3:ObjectRemoved:DeleteMarkerCreated")
+
+	expired       = names{"s3:LifecycleExpiration:Delete", removed.minio}
+	expiredMarked = names{"s3:LifecycleExpiration:DeleteMarkerCreated", marked.minio}
+)
+
+var byKind = map[metapb.ChangeKind]names{
+	metapb.ChangeKind_CHANGE_PUT:            both("s3:ObjectCreated:Put"),
+	metapb.ChangeKind_CHANGE_POST:           both("s3:ObjectCreated:Post"),
+	metapb.ChangeKind_CHANGE_COPY:           copied,
+	metapb.ChangeKind_CHANGE_COMPLETE:       both("s3:ObjectCreated:CompleteMultipartUpload"),
+	metapb.ChangeKind_CHANGE_RENAME:         copied,
+	metapb.ChangeKind_CHANGE_RESTORE:        copied,
+	metapb.ChangeKind_CHANGE_DELETE:         removed,
+	metapb.ChangeKind_CHANGE_DELETE_MARKER:  marked,
+	metapb.ChangeKind_CHANGE_DELETE_VERSION: removed,
+	metapb.ChangeKind_CHANGE_RENAME_SOURCE:  removed,
+	metapb.ChangeKind_CHANGE_PUT_TAGS:       {"s3:ObjectTagging:Put", "s3:ObjectCreated:PutTagging"},
+	metapb.ChangeKind_CHANGE_DELETE_TAGS:    {"s3:ObjectTagging:Delete", "s3:ObjectCreated:DeleteTagging"},
+	metapb.ChangeKind_CHANGE_ACL:            both("s3:ObjectAcl:Put"),
+	metapb.ChangeKind_CHANGE_RETENTION:      {"s3:ObjectRetention:Put", "s3:ObjectCreated:PutRetention"},
+	metapb.ChangeKind_CHANGE_LEGAL_HOLD:     {"", "s3:ObjectCreated:PutLegalHold"},
+	metapb.ChangeKind_CHANGE_TRANSITION:     {"s3:LifecycleTransition", "s3:ObjectTransition:Complete"},
+}
+
+func namesOf(c *metapb.ChangeRow) names {
+	n := byKind[c.Kind]
+	switch {
+	case c.Origin || c.Replica: // the event belongs to the store in which a client made the change
+		return names{}
+	case c.Lifecycle && n == removed:
+		return expired
+	case c.Lifecycle && n == marked:
+		return expiredMarked
+	}
+	return n
+}
+
+// Name returns what AWS calls the event of a change, such as s3:ObjectCreated:Put. It is empty if
+// the change makes none.
+func Name(c *metapb.ChangeRow) string { return namesOf(c).aws }
+
+// MinIOName is Name for MinIO, where changes of tags and locks count as ObjectCreated, and
+// expirations as ObjectRemoved.
+func MinIOName(c *metapb.ChangeRow) string { return namesOf(c).minio }
+
+// Matches reports whether a name is the pattern, or is in a group such as s3:ObjectCreated:*.
+func Matches(pattern, name string) bool {
+	group, ok := strings.CutSuffix(pattern, "*")
+	if !ok {
+		return name != "" && pattern == name
+	}
+	return strings.Count(group, ":") == 2 && strings.HasSuffix(group, ":") && strings.HasPrefix(name, group)
+}
+
+// Known reports whether a pattern matches any event of either form.
+func Known(pattern string) bool {
+	for _, n := range byKind {
+		if Matches(pattern, n.aws) || Matches(pattern, n.minio) {
+			return true
+		}
+	}
+	return Matches(pattern, expired.aws) || Matches(pattern, expiredMarked.aws)
+}

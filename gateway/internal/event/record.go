@@ -1,0 +1,196 @@
+package event
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/textproto"
+	"net/url"
+	"strings"
+	"time"
+
+	"minikv/internal/digest"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// Source is what a record says beyond its change.
+type Source struct {
+	Region          string
+	Bucket          string
+	Owner           string // of the bucket
+	ConfigurationID string // of the rule that asks for the event
+	Endpoint        string // URL of the store, for MinIO's form; may be empty
+}
+
+// Record is an S3 event record.
+type Record struct {
+	EventVersion      string            `json:"eventVersion"`
+	EventSource       string            `json:"eventSource"`
+	AWSRegion         string            `json:"awsRegion"`
+	EventTime         string            `json:"eventTime"`
+	EventName         string            `json:"eventName"`
+	UserIdentity      Identity          `json:"userIdentity"`
+	RequestParameters RequestParameters `json:"requestParameters"`
+	ResponseElements  ResponseElements  `json:"responseElements"`
+	S3                Entity            `json:"s3"`
+	Source            *Client           `json:"source,omitempty"`             // only in MinIO's form
+	Lifecycle         *LifecycleData    `json:"lifecycleEventData,omitempty"` // only in AWS's form
+}
+
+// Identity names a caller or an owner.
+type Identity struct {
+	PrincipalID string `json:"principalId"`
+}
+
+// RequestParameters describe the request that made a change.
+type RequestParameters struct {
+	PrincipalID     string `json:"principalId,omitempty"`
+	Region          string `json:"region,omitempty"`
+	SourceIPAddress string `json:"sourceIPAddress"`
+}
+
+// ResponseElements identify that request.
+type ResponseElements struct {
+	RequestID string `json:"x-amz-request-id"`
+	HostID    string `json:"x-amz-id-2"`
+	Endpoint  string `json:"x-minio-origin-endpoint,omitempty"`
+}
+
+// Entity is what has changed.
+type Entity struct {
+	SchemaVersion   string `json:"s3SchemaVersion"`
+	ConfigurationID string `json:"configurationId"`
+	Bucket          Bucket `json:"bucket"`
+	Object          Object `json:"object"`
+}
+
+// Bucket is the bucket of an Entity.
+type Bucket struct {
+	Name          string   `json:"name"`
+	OwnerIdentity Identity `json:"ownerIdentity"`
+	ARN           string   `json:"arn"`
+}
+
+// Object is the object of an Entity.
+type Object struct {
+	Key          string            `json:"key"`
+	Size         *uint64           `json:"size,omitempty"`
+	ETag         string            `json:"eTag,omitempty"`
+	ContentType  string            `json:"contentType,omitempty"`
+	UserMetadata map[string]string `json:"userMetadata,omitempty"`
+	VersionID    string            `json:"versionId,omitempty"`
+	Sequencer    string            `json:"sequencer"`
+}
+
+// Client is the sender of the request that made a change.
+type Client struct {
+	Host      string `json:"host"`
+	Port      string `json:"port"`
+	UserAgent string `json:"userAgent"`
+}
+
+// LifecycleData belongs to a transition.
+type LifecycleData struct {
+	Transition struct {
+		StorageClass string `json:"destinationStorageClass"`
+	} `json:"transitionEventData"`
+}
+
+// TimeFormat is how events write times, in UTC.
+const TimeFormat = "2006-01-02T15:04:05.000Z"
+
+// lifecycleService is whom AWS names as the caller and the address of lifecycle actions.
+const lifecycleService = "s3.amazonaws.com"
+
+// HasObject reports whether the version of a change is an object that exists after it.
+func HasObject(c *metapb.ChangeRow) bool { return !c.DeleteMarker && byKind[c.Kind] != removed }
+
+// ShowsAttributes reports whether the content type and the user metadata of a change may be passed
+// on. Reading those of SSE-KMS and SSE-C objects takes a key.
+func ShowsAttributes(c *metapb.ChangeRow) bool {
+	return HasObject(c) && c.Attributes != nil && (c.SealKind == 0 || c.SealKind == object.SealedByStore)
+}
+
+// record returns what both forms have in common.
+func record(c *metapb.ChangeRow, s Source) Record {
+	accessKey, _, _ := strings.Cut(c.By, " ")
+	r := Record{
+		AWSRegion: s.Region, EventTime: time.UnixMilli(c.TimeMs).UTC().Format(TimeFormat), UserIdentity: Identity{accessKey},
+		RequestParameters: RequestParameters{SourceIPAddress: c.Client.GetAddress()},
+		ResponseElements:  ResponseElements{RequestID: c.Client.GetRequestId(), HostID: c.Client.GetRequestId()},
+		S3: Entity{
+			SchemaVersion: "1.0", ConfigurationID: s.ConfigurationID,
+			Bucket: Bucket{Name: s.Bucket, OwnerIdentity: Identity{s.Owner}, ARN: "arn:aws:s3:::" + s.Bucket},
+			// The stamp rises across restored backups, and the number within one operation.
+			Object: Object{Sequencer: fmt.Sprintf("%X%016X", c.Stamp, c.Number)},
+		},
+	}
+	if o := &r.S3.Object; HasObject(c) {
+		o.Size, o.ETag = &c.Size, digest.ETagOf(c.Etag, c.EtagParts).String()
+	}
+	if c.Versioned {
+		r.S3.Object.VersionID = object.VersionText(c.Version, c.NullVersion)
+	}
+	return r
+}
+
+// AWS returns the record of a change as Amazon S3 sends it.
+func AWS(c *metapb.ChangeRow, s Source) Record {
+	r := record(c, s)
+	r.EventVersion, r.EventSource, r.EventName = "2.3", "aws:s3", strings.TrimPrefix(Name(c), "s3:")
+	if strings.HasPrefix(r.EventName, "ObjectCreated:") || strings.HasPrefix(r.EventName, "ObjectRemoved:") {
+		r.EventVersion = "2.1"
+	}
+	r.S3.Object.Key = strings.ReplaceAll(url.QueryEscape(c.Key), "%2F", "/")
+	if r.UserIdentity.PrincipalID = cmp.Or(r.UserIdentity.PrincipalID, "Anonymous"); c.Lifecycle {
+		r.UserIdentity.PrincipalID, r.RequestParameters.SourceIPAddress = lifecycleService, lifecycleService
+	}
+	if c.Kind == metapb.ChangeKind_CHANGE_TRANSITION {
+		r.Lifecycle = new(LifecycleData)
+		r.Lifecycle.Transition.StorageClass = c.Attributes.GetStorageClass()
+	}
+	return r
+}
+
+// MinIO returns the record of a change as MinIO sends it to a target.
+func MinIO(c *metapb.ChangeRow, s Source) Record {
+	r := record(c, s)
+	r.EventVersion, r.EventSource, r.EventName = "2.0", "minio:s3", MinIOName(c)
+	r.RequestParameters.PrincipalID, r.RequestParameters.Region = r.UserIdentity.PrincipalID, s.Region
+	r.ResponseElements.Endpoint = s.Endpoint
+	r.Source = &Client{Host: c.Client.GetAddress(), UserAgent: c.Client.GetUserAgent()}
+	o := &r.S3.Object
+	if o.Key = url.QueryEscape(c.Key); !ShowsAttributes(c) {
+		return r
+	}
+	o.ContentType, o.UserMetadata = c.Attributes.ContentType, make(map[string]string, 1+len(c.Attributes.UserMetadata))
+	if o.ContentType != "" {
+		o.UserMetadata["content-type"] = o.ContentType
+	}
+	for _, p := range c.Attributes.UserMetadata {
+		o.UserMetadata[textproto.CanonicalMIMEHeaderKey("x-amz-meta-"+p.Name)] = p.Value
+	}
+	return r
+}
+
+// AWSMessage returns the JSON message with the record that AWS returns.
+func AWSMessage(c *metapb.ChangeRow, s Source) []byte { return Message(AWS(c, s)) }
+
+// Message returns the JSON message {"Records":[...]}.
+func Message(records ...Record) []byte {
+	return encode(struct{ Records []Record }{records})
+}
+
+// MinIOMessage returns the JSON message with the record that MinIO returns.
+func MinIOMessage(c *metapb.ChangeRow, s Source) []byte {
+	return encode(struct {
+		EventName, Key string
+		Records        []Record
+	}{MinIOName(c), s.Bucket + "/" + c.Key, []Record{MinIO(c, s)}})
+}
+
+func encode(message any) []byte {
+	text, _ := json.Marshal(message) // strings, numbers and maps of strings cannot fail
+	return text
+}

@@ -1,0 +1,379 @@
+package feed
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"minikv/gateway/internal/worker"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// Bounds of reading ahead. They also bound what is sent again after a crash.
+const (
+	aheadChanges = 10000
+	aheadBytes   = 32 << 20
+	pageChanges  = 2000
+	// Once all workers of a gateway hold gatewayAheadBytes, as when a target of many buckets is down,
+	// each reads only aheadChangesLow.
+	gatewayAheadBytes = 128 << 20
+	aheadChangesLow   = 2 * Lanes
+	changeOverhead    = 600 // bytes that a decoded change takes beyond its encoding
+)
+
+// Timing, in multiples of Config.Every, which is also the time between two checkpoints.
+const (
+	beatEvery = 5 // a holder with work shows that it is alive, and every holder reads its row
+	// A holder that has only failed for so long lets another gateway try: that one may reach the target.
+	giveUpAfter = 120
+)
+
+// lastWait bounds the checkpoint at the end of a run.
+const lastWait = time.Second
+
+// Delivery is a gateway's run of one worker. Its methods are safe for concurrent use.
+type Delivery struct {
+	hub      *Hub
+	kind     Kind
+	counts   *attempts
+	bucketID []byte
+	name     string
+	turnID   uint64
+	sender   Sender
+	bucket   atomic.Pointer[Bucket]
+	row      atomic.Pointer[metapb.WorkerRow]
+	asked    atomic.Bool   // for a checkpoint
+	room     chan struct{} // has a value after the window has shrunk
+	running  sync.WaitGroup
+
+	// These belong to the goroutine of run.
+	turn           *worker.Turn
+	read           uint64 // number of the last change that was read
+	readAt, beatAt time.Time
+
+	mu        sync.Mutex
+	window    []*item // the changes after position, up to read
+	bytes     int64   // of the window
+	position  []byte
+	lanes     [Lanes]lane
+	begun     uint64        // counts the calls of Send
+	lastOK    uint64        // the highest of them that has delivered a change
+	okAt      time.Time     // when that was, or when the run began
+	recovered chan struct{} // closed when failed changes should be tried again early
+	inherited error         // of the row, until this run knows better
+	reported  error
+}
+
+func newDelivery(h *Hub, k Kind, counts *attempts, t *worker.Turn) *Delivery {
+	row := t.Row()
+	d := &Delivery{
+		hub: h, kind: k, counts: counts, bucketID: row.BucketId, name: row.Name, turnID: row.Turn, turn: t,
+		room: make(chan struct{}, 1), recovered: make(chan struct{}), okAt: time.Now(),
+	}
+	if row.Error != "" {
+		d.inherited = errs.E("", errs.Kind(row.ErrorKind), "%s", row.Error)
+	}
+	for i := range d.lanes {
+		d.lanes[i].slot = make(chan struct{}, 1)
+	}
+	return d
+}
+
+// Target returns the part of the worker's name after the slash.
+func (d *Delivery) Target() string { return strings.TrimPrefix(d.name, d.kind.Name+"/") }
+
+// Turn returns the number of the holder's turn. Later turns have higher ones.
+func (d *Delivery) Turn() uint64 { return d.turnID }
+
+// Bucket returns the bucket as it was last read.
+func (d *Delivery) Bucket() *Bucket { return d.bucket.Load() }
+
+// Worker returns the worker's row as it was last read. The caller must not change it.
+func (d *Delivery) Worker() *metapb.WorkerRow { return d.row.Load() }
+
+// Checkpoint asks for a checkpoint soon, even if the position has not moved.
+func (d *Delivery) Checkpoint() { d.asked.Store(true) }
+
+// Report sets the error that the worker's row shows while no Send fails. nil clears it.
+func (d *Delivery) Report(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.reported = err
+}
+
+// run serves the worker until its turn is over (errs.Conflict), its sender fails, or ctx ends.
+func (d *Delivery) run(ctx context.Context) error {
+	changed, unsubscribe := d.hub.subscribe(d.bucketID)
+	defer unsubscribe()
+	if _, err := d.readPage(ctx, 0); err != nil {
+		return err
+	}
+	sending, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var err error
+	if d.sender, err = d.kind.Open(sending, d); err != nil {
+		return err
+	}
+	if d.sender.Close != nil {
+		defer d.sender.Close()
+	}
+	if err := d.configure(); err != nil {
+		return err
+	}
+	if d.sender.Run != nil {
+		d.running.Go(func() {
+			if err := d.sender.Run(sending); err != nil {
+				stop(err)
+			}
+		})
+	}
+	err = d.serve(sending, changed)
+	stop(nil)
+	d.running.Wait()
+	if op := d.progress(); !errs.Is(err, errs.Conflict) && (d.moved(op) || d.asked.Load()) {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWait)
+		defer cancel()
+		_ = d.propose(last, op) // otherwise the next holder repeats some more
+	}
+	d.hub.buffered.Add(-d.bytes)
+	return err
+}
+
+// serve fills the window and records the progress. It goes on while the metadata is unavailable.
+func (d *Delivery) serve(ctx context.Context, changed chan struct{}) error {
+	every := d.hub.cfg.Every
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for due, behind := true, false; ; {
+		if limit := d.pageLimit(); due || behind && limit > 0 {
+			before := d.Bucket().Row.Revision
+			a, err := d.readPage(ctx, limit)
+			if errs.Is(err, errs.Conflict) {
+				return err
+			}
+			if due, behind = false, false; err != nil {
+				d.readAt = time.Time{} // again at the next tick
+			} else {
+				if a.Bucket.Revision != before {
+					if err := d.configure(); err != nil {
+						return err
+					}
+				}
+				d.dispatch(ctx, a.Changes)
+				if behind = d.read < a.Feed.Head; behind && limit > 0 {
+					signal(d.room)
+				}
+			}
+		}
+		room := d.room
+		if !behind {
+			room = nil
+		}
+		select {
+		case <-changed:
+			due = true
+		case <-room:
+		case <-tick.C:
+			proposed, err := d.checkpoint(ctx)
+			if errs.Is(err, errs.Conflict) {
+				return err
+			}
+			due = proposed || time.Since(d.readAt) >= beatEvery*every
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// pageLimit returns how many changes to read next; 0 while the window is too full for a page.
+func (d *Delivery) pageLimit() uint32 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch n := len(d.window); {
+	case d.hub.buffered.Load() >= gatewayAheadBytes:
+		if n <= aheadChangesLow/2 {
+			return uint32(aheadChangesLow - n)
+		}
+	case d.bytes < aheadBytes && n+pageChanges <= aheadChanges:
+		return pageChanges
+	}
+	return 0
+}
+
+// readPage reads the next changes, and takes over what has become of the worker and its bucket.
+func (d *Delivery) readPage(ctx context.Context, limit uint32) (*metapb.ChangesAnswer, error) {
+	known, revision := d.Bucket(), uint64(math.MaxUint64)
+	if known != nil {
+		revision = known.Row.Revision
+	}
+	a, err := d.hub.read(ctx, &metapb.ChangesQuery{BucketId: d.bucketID, Worker: d.name, After: d.read, Limit: limit, Revision: &revision})
+	if err != nil {
+		return nil, err
+	}
+	if a.Worker.GetTurn() != d.turnID || a.Worker.Node == "" {
+		return nil, errs.E("feed.Delivery", errs.Conflict, "turn %d of worker %s is over", d.turnID, d.name)
+	}
+	b := &Bucket{Row: a.Bucket, Documents: a.Documents, Deleted: a.Feed.Deleted != nil}
+	if a.Bucket.Revision == revision {
+		b.Documents = known.Documents
+	}
+	if known == nil || a.Bucket.Revision != revision || b.Deleted != known.Deleted {
+		d.bucket.Store(b)
+	}
+	if was := d.row.Swap(a.Worker); was != nil && a.Worker.LostTotal > was.LostTotal {
+		d.log().Error("changes were dropped before they could be delivered", zap.Uint64("changes", a.Worker.LostTotal-was.LostTotal))
+	}
+	d.readAt, d.read = time.Now(), max(d.read, object.PositionNumber(a.Worker.Position))
+	d.passTo(a.Worker.Position)
+	return a, nil
+}
+
+func (d *Delivery) configure() error {
+	if d.sender.Configure == nil {
+		return nil
+	}
+	err := d.sender.Configure(d.Bucket())
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.retryNow()
+	return err
+}
+
+// dispatch puts changes into the window and into their lanes.
+func (d *Delivery) dispatch(ctx context.Context, changes []*metapb.ChangeRow) {
+	items, bytes := make([]*item, len(changes)), int64(0)
+	for i, c := range changes {
+		items[i] = &item{row: c, size: int64(changeOverhead + proto.Size(c))}
+		d.read, bytes = c.Number, bytes+items[i].size
+	}
+	d.hub.buffered.Add(bytes)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.window, d.bytes = append(d.window, items...), d.bytes+bytes
+	for _, it := range items {
+		d.enqueue(ctx, it)
+	}
+}
+
+// passTo gives up the changes up to a position, to which trimming or an operator has moved the
+// worker.
+func (d *Delivery) passTo(position []byte) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	through := object.PositionNumber(position)
+	if d.position != nil && through <= object.PositionNumber(d.position) {
+		return
+	}
+	for _, it := range d.window {
+		if it.row.Number > through {
+			break
+		}
+		if it.done = true; it.cancel != nil {
+			it.cancel()
+		}
+	}
+	if d.shrink(); through >= object.PositionNumber(d.position) {
+		d.position = position
+	}
+}
+
+// shrink moves the position over the changes that are done. The caller holds mu.
+func (d *Delivery) shrink() {
+	n, bytes := 0, int64(0)
+	for ; n < len(d.window) && d.window[n].done; n++ {
+		bytes += d.window[n].size
+	}
+	if n == 0 {
+		return
+	}
+	last := d.window[n-1].row
+	clear(d.window[:n])
+	d.window, d.bytes, d.position = d.window[n:], d.bytes-bytes, object.FeedPosition(last.Number, last.Stamp)
+	d.hub.buffered.Add(-bytes)
+	signal(d.room)
+}
+
+// progress returns the position and the error that the worker's row should have.
+func (d *Delivery) progress() *metapb.AdvanceWorker {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.window) == 0 && d.read >= d.Worker().Head {
+		d.inherited = nil
+	}
+	op := d.turn.Progress(d.position)
+	if err := cmp.Or(d.oldestFailure(), d.reported, d.inherited); err != nil {
+		worker.SetError(op, err)
+	}
+	return op
+}
+
+func (d *Delivery) moved(op *metapb.AdvanceWorker) bool {
+	return object.PositionNumber(op.Position) > object.PositionNumber(d.Worker().Position)
+}
+
+// checkpoint records the progress if there is any, and otherwise shows now and then that a holder
+// with work is alive.
+func (d *Delivery) checkpoint(ctx context.Context) (proposed bool, err error) {
+	op, row := d.progress(), d.Worker()
+	turned := (op.Error == "") != (row.Error == "")
+	beat := time.Since(d.beatAt) >= beatEvery*d.hub.cfg.Every && d.wantsToStay(row)
+	if !d.moved(op) && !turned && !beat && !d.asked.Load() {
+		return false, nil
+	}
+	if err := d.propose(ctx, op); err != nil {
+		return false, err
+	}
+	switch {
+	case turned && op.Error != "":
+		d.log().Warn("changes cannot be delivered; they will be retried", zap.String("error", op.Error))
+	case turned:
+		d.log().Info("changes are delivered again")
+	}
+	return true, nil
+}
+
+// wantsToStay reports whether the holder has work that it should keep. It keeps what it fails at if
+// another holder would have to repeat deliveries.
+func (d *Delivery) wantsToStay(row *metapb.WorkerRow) bool {
+	if d.kind.HasWork != nil && d.kind.HasWork(row) {
+		return true
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.window) == 0 {
+		return row.Error != ""
+	}
+	first, patience := d.window[0], giveUpAfter*d.hub.cfg.Every
+	return first.err == nil || min(time.Since(first.began), time.Since(d.okAt)) < patience ||
+		slices.ContainsFunc(d.window, func(it *item) bool { return it.delivered })
+}
+
+func (d *Delivery) propose(ctx context.Context, op *metapb.AdvanceWorker) (err error) {
+	asked := d.asked.Swap(false)
+	if d.sender.Checkpoint != nil {
+		err = d.sender.Checkpoint(ctx, op)
+	} else {
+		_, err = d.hub.cfg.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: op}})
+	}
+	if err != nil {
+		d.asked.CompareAndSwap(false, asked)
+		return err
+	}
+	d.turn.Advanced(op)
+	d.beatAt = time.Now()
+	return nil
+}
+
+func (d *Delivery) log() *zap.Logger {
+	return d.hub.cfg.Log.With(zap.String("bucket", d.Bucket().Row.Name), zap.String("worker", d.name))
+}

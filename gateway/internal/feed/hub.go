@@ -1,0 +1,143 @@
+// Package feed reads the change feeds of buckets, for watchers and for the workers that deliver
+// changes to notification and replication targets.
+//
+// A worker's holder reads ahead of its position and sends in lanes: the changes of one key share a
+// lane, and a lane sends one change at a time until the target has taken it. The position stays
+// below the oldest change that is not done, so after a crash the next holder repeats some changes,
+// and skips none (I18).
+package feed
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/gateway/metadata"
+	"minikv/internal/telemetry"
+	"minikv/proto/metapb"
+)
+
+// pollEvery is how often a gateway with readers asks which feeds have changed.
+const pollEvery = 100 * time.Millisecond
+
+// Config of a Hub.
+type Config struct {
+	Meta  metadata.Store
+	Node  string        // names this gateway as the holder of workers
+	Every time.Duration // as in worker.Config; 0: one second
+	Log   *zap.Logger   // may be nil
+}
+
+// Hub tells the readers of one gateway when their feeds change. Safe for concurrent use.
+type Hub struct {
+	cfg      Config
+	buffered atomic.Int64  // bytes that all workers have read ahead
+	first    chan struct{} // has a value after a subscription
+
+	mu      sync.Mutex
+	readers map[string]map[chan struct{}]bool // by bucket id
+	kinds   map[string]*attempts
+}
+
+// attempts counts the deliveries of one kind of worker.
+type attempts struct{ ok, failed atomic.Uint64 }
+
+// NewHub makes a Hub. Its readers hear of changes only while Run runs.
+func NewHub(cfg Config) *Hub {
+	cfg.Every, cfg.Log = cmp.Or(cfg.Every, time.Second), cmp.Or(cfg.Log, zap.NewNop())
+	return &Hub{cfg: cfg, first: make(chan struct{}, 1), readers: map[string]map[chan struct{}]bool{}, kinds: map[string]*attempts{}}
+}
+
+// Run polls until ctx ends. One query serves all readers, and without readers there is none.
+func (h *Hub) Run(ctx context.Context) {
+	for seen := uint64(0); ctx.Err() == nil; {
+		if !h.hasReaders() {
+			select {
+			case <-h.first:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		a, err := h.cfg.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Feeds{Feeds: &metapb.FeedsQuery{ChangedAfter: seen}}})
+		if err == nil { // the metadata client logs outages
+			seen = a.Index
+			h.wake(a.GetFeeds().GetFeeds())
+		}
+		sleep(ctx, min(pollEvery, h.cfg.Every), nil)
+	}
+}
+
+func (h *Hub) hasReaders() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.readers) > 0
+}
+
+func (h *Hub) wake(changed []*metapb.FeedState) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, s := range changed {
+		for reader := range h.readers[string(s.BucketId)] {
+			signal(reader)
+		}
+	}
+}
+
+// subscribe returns a channel that gets a value after the feed of a bucket has changed.
+func (h *Hub) subscribe(bucket []byte) (changed chan struct{}, cancel func()) {
+	id, changed := string(bucket), make(chan struct{}, 1)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.readers[id] == nil {
+		h.readers[id] = map[chan struct{}]bool{}
+	}
+	h.readers[id][changed] = true
+	signal(h.first)
+	return changed, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if delete(h.readers[id], changed); len(h.readers[id]) == 0 {
+			delete(h.readers, id)
+		}
+	}
+}
+
+func (h *Hub) read(ctx context.Context, q *metapb.ChangesQuery) (*metapb.ChangesAnswer, error) {
+	a, err := h.cfg.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Changes{Changes: q}})
+	return a.GetChanges(), err
+}
+
+// Samples returns the metrics of this gateway's deliveries.
+func (h *Hub) Samples() (out []telemetry.Sample) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for kind, n := range h.kinds {
+		out = append(out,
+			telemetry.WorkerDeliveries.Sample(float64(n.ok.Load()), kind, "ok"),
+			telemetry.WorkerDeliveries.Sample(float64(n.failed.Load()), kind, "error"))
+	}
+	return out
+}
+
+// signal puts a value into a channel of capacity 1, unless it has one.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// sleep waits for d, or until ctx ends or early is closed.
+func sleep(ctx context.Context, d time.Duration, early <-chan struct{}) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-early:
+	case <-ctx.Done():
+	}
+}
