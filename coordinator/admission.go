@@ -34,7 +34,7 @@ func admissionOf(c *metapb.Command) admission {
 	switch op := c.Op.(type) {
 	case *metapb.Command_CreateBucket, *metapb.Command_PutObject, *metapb.Command_CopyObject, *metapb.Command_RenameObject,
 		*metapb.Command_CreateUpload, *metapb.Command_PutPart, *metapb.Command_CopyPart, *metapb.Command_CompleteUpload,
-		*metapb.Command_PutDataKey, *metapb.Command_StartRestore, *metapb.Command_PutBack:
+		*metapb.Command_CreatePool, *metapb.Command_PutDataKey, *metapb.Command_StartRestore, *metapb.Command_PutBack:
 		return refused
 
 	case *metapb.Command_DeleteObjects, *metapb.Command_DeleteBucket, *metapb.Command_AbortUpload,
@@ -54,7 +54,7 @@ func admissionOf(c *metapb.Command) admission {
 		*metapb.Command_TickEpoch, *metapb.Command_AcceptClock, *metapb.Command_ClearMissing, *metapb.Command_ReportMissing,
 		*metapb.Command_RegisterVolume, *metapb.Command_SetVolumeState, *metapb.Command_SetVolumeWeight,
 		*metapb.Command_JoinShard, *metapb.Command_FlipShard, *metapb.Command_CancelJoin, *metapb.Command_ReleaseShard,
-		*metapb.Command_SetRebalance, *metapb.Command_SetReplication, *metapb.Command_SetLoadSteps:
+		*metapb.Command_SetRebalance, *metapb.Command_SetReplication, *metapb.Command_SetLoadSteps, *metapb.Command_DropPool:
 		return admitted
 
 	case *metapb.Command_ChangeIdentity, *metapb.Command_SetBucketConfig, *metapb.Command_PutAcl, *metapb.Command_SetRing:

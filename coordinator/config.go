@@ -56,6 +56,10 @@ type Config struct {
 	Pool    Pool
 	Volumes []*metapb.VolumeRow
 
+	// Code is the erasure code of a new cluster's default pool: "K+M" or CodeAuto. Its volumes must
+	// have raised their format. "" and "off" mean replicas.
+	Code string
+
 	// FoundLevel is the format level of a new cluster. 0: the newest that all its nodes know.
 	FoundLevel uint32
 

@@ -48,6 +48,9 @@ func (c *Coordinator) foundIfEmpty(ctx context.Context) error {
 		Volumes: volumes,
 		Shards:  shards,
 	}}}
+	if err := c.foundingPool(cmd.GetCreateCluster()); err != nil {
+		return err
+	}
 	done, err := c.lockLevel(ctx, op)
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -75,7 +76,7 @@ func (t *Topology) Volumes(ctx context.Context) ([]VolumeStatus, error) {
 func (t *Topology) volumeStatuses(l *metapb.Layout, missing map[uint32]uint64) []VolumeStatus {
 	now := t.cfg.Clock.Now()
 	shards, joining, kept := map[uint32]int{}, map[uint32]int{}, map[uint32]int{}
-	for _, s := range l.GetShards() {
+	for _, s := range layout.All(l) {
 		for _, v := range s.Members {
 			shards[v]++
 		}

@@ -56,6 +56,7 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 	c.heard.Volumes.Heard(r, c.cfg.Clock.Now())
 	reply.Differences = register.DifferencesOf(c.heard.Nodes.Differences(c.cfg.Clock.Now()), r.Node)
 	reply.Predecessors, reply.Slow = predecessors(l, r), c.slowVolumes()
+	reply.Away, reply.Full = c.unfit(l)
 	reply.Decided, reply.Held = c.node.Applied(), c.HeldIfShort()
 	if id := r.Info.GetCoordinator(); id != "" && id != c.ID() {
 		reply.Readers = c.heard.Readers.Tell(c.cfg.Clock.Now())
@@ -78,7 +79,7 @@ const nodeVolumesMax = 256
 // itself; else as it is.
 func (c *Coordinator) lately(ctx context.Context, r *coordpb.JoinRequest) (*metapb.Layout, error) {
 	if l := c.heard.Volumes.Layout(); l != nil && !slices.ContainsFunc(r.Volumes, func(v *coordpb.NodeVolume) bool {
-		return !registered(rowOf(l, v.Incarnation), r, v)
+		return !registered(l, r, v)
 	}) {
 		return l, nil
 	}
@@ -89,7 +90,7 @@ func (c *Coordinator) lately(ctx context.Context, r *coordpb.JoinRequest) (*meta
 // volume's number; 0: there is no cluster yet, or it was refused.
 func (c *Coordinator) register(ctx context.Context, l *metapb.Layout, r *coordpb.JoinRequest, v *coordpb.NodeVolume) (uint32, error) {
 	row := rowOf(l, v.Incarnation)
-	if len(l.GetCluster().GetId()) == 0 || registered(row, r, v) {
+	if len(l.GetCluster().GetId()) == 0 || registered(l, r, v) {
 		return row.GetNumber(), nil
 	}
 	if row.GetState() == meta.VolumeRemoved { // as Apply would say, each second
@@ -97,6 +98,7 @@ func (c *Coordinator) register(ctx context.Context, l *metapb.Layout, r *coordpb
 	}
 	res, err := c.propose(ctx, "coordinator.Join", &metapb.Command{Op: &metapb.Command_RegisterVolume{RegisterVolume: &metapb.RegisterVolume{
 		Id: v.Incarnation, Node: r.Node, Zone: r.Zone, Address: v.Address, Capacity: v.DiskTotal, Weight: weightOf(row, v),
+		Format: formatOf(l, v),
 	}}})
 	if err != nil {
 		return 0, err
@@ -113,9 +115,10 @@ func weightOf(row *metapb.VolumeRow, v *coordpb.NodeVolume) *uint64 {
 	return v.Weight
 }
 
-// registered says that a row says what the node says.
-func registered(row *metapb.VolumeRow, r *coordpb.JoinRequest, v *coordpb.NodeVolume) bool {
-	return row != nil && !row.Silent && row.State != meta.VolumeRemoved &&
+// registered says that a volume's row says what the node says.
+func registered(l *metapb.Layout, r *coordpb.JoinRequest, v *coordpb.NodeVolume) bool {
+	row := rowOf(l, v.Incarnation)
+	return row != nil && !row.Silent && row.State != meta.VolumeRemoved && row.Format >= formatOf(l, v) &&
 		row.Node == r.Node && row.Zone == r.Zone && row.Address == v.Address && sameSize(row.Capacity, v.DiskTotal)
 }
 

@@ -153,7 +153,7 @@ func volumesOf(l *metapb.Layout, name string) ([]*metapb.VolumeRow, error) {
 }
 
 // enoughLeft refuses with errs.Conflict when, without the rows, fewer volumes than
-// replicas would take shards.
+// replicas would take shards, or their slots could not move.
 func enoughLeft(op string, l *metapb.Layout, without []*metapb.VolumeRow) error {
 	left := 0
 	for _, row := range l.Volumes {
@@ -164,7 +164,7 @@ func enoughLeft(op string, l *metapb.Layout, without []*metapb.VolumeRow) error 
 	if need := int(l.GetPools()[0].GetReplication()); left < need {
 		return errs.E(op, errs.Conflict, "only %d volumes would be left to hold shards, but blobs have %d replicas: add nodes first", left, need)
 	}
-	return nil
+	return slotsCanLeave(op, l, without)
 }
 
 // AddNode takes the volumes of a node, or one by its number, in again: drained, lost or removed
@@ -220,7 +220,7 @@ func (t *Topology) RemoveNode(ctx context.Context, name string, force bool) (los
 }
 
 // leavesQuorum refuses when a shard of those that go would be left without a quorum of living
-// members.
+// members, or a stripe without k pieces.
 func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) error {
 	for _, s := range l.Shards {
 		others := 0
@@ -233,7 +233,7 @@ func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) error 
 			return errs.E("", errs.Conflict, "shard %d would have %d live replicas; a quorum is %d", s.Shard, others, quorum)
 		}
 	}
-	return nil
+	return t.leavesPieces(l, goes)
 }
 
 // setStates moves the volumes of a node to a state, one entry each, once check has nothing against

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"go.uber.org/zap"
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -32,6 +32,9 @@ func (t *Topology) SetReplication(ctx context.Context, q ReplicationChange) (war
 	i := slices.IndexFunc(l.GetPools(), func(p *metapb.PoolRow) bool { return p.Pool == q.Pool })
 	if i < 0 {
 		return nil, errs.E(op, errs.Invalid, "there is no pool %d", q.Pool)
+	}
+	if q.Pool != 0 {
+		return nil, errs.E(op, errs.Invalid, "pool %d is erasure-coded (%v) and has no replicas; minikv pool add creates one with another code", q.Pool, object.Code(q.Pool))
 	}
 	was := l.Pools[i].Replication
 	if t.cfg.Moves == nil && q.Replication > 1 {
@@ -66,18 +69,10 @@ func (t *Topology) roomFor(l *metapb.Layout, q ReplicationChange) (warnings []st
 	nodes, zones, takes := map[string]bool{}, map[string]bool{}, 0
 	var others []string
 	for _, v := range t.volumeStatuses(l, nil) {
-		why := ""
-		switch row := v.Row; {
-		case row.State == meta.VolumeRemoved:
+		if v.Row.State == meta.VolumeRemoved {
 			continue
-		case row.State != meta.VolumeIn:
-			why = "is " + meta.VolumeStateText(row.State)
-		case !meta.TakesShards(row):
-			why = "has weight 0"
-		case v.Health == Down:
-			why = "is down"
 		}
-		if why != "" {
+		if why := whyNoShards(v); why != "" {
 			others = append(others, fmt.Sprintf("volume %d on %s %s", v.Row.Number, v.Row.Node, why))
 			continue
 		}
@@ -92,11 +87,7 @@ func (t *Topology) roomFor(l *metapb.Layout, q ReplicationChange) (warnings []st
 	n := int(q.Replication)
 	switch {
 	case takes < n:
-		but := ""
-		if len(others) > 0 {
-			but = " (" + strings.Join(others[:min(len(others), 8)], ", ") + ")"
-		}
-		return nil, errs.E("", errs.Conflict, "%d volumes are up and accept shards%s, but %d replicas need as many volumes: add nodes first", takes, but, n)
+		return nil, errs.E("", errs.Conflict, "%d volumes are up and accept shards%s, but %d replicas need as many volumes: add nodes first", takes, inBrackets(others), n)
 	case len(nodes) < n && !q.Crowded:
 		return nil, errs.E("", errs.Conflict, "%d replicas on %d nodes: replicas of a shard would share a node and be lost together; add nodes, or use --force", n, len(nodes))
 	case len(nodes) < n:
@@ -105,6 +96,19 @@ func (t *Topology) roomFor(l *metapb.Layout, q ReplicationChange) (warnings []st
 		warnings = append(warnings, fmt.Sprintf("%d replicas are in %d zones: replicas of a shard share a zone", n, len(zones)))
 	}
 	return warnings, nil
+}
+
+// whyNoShards says why a volume cannot get shards now, or returns "".
+func whyNoShards(v VolumeStatus) string {
+	switch {
+	case v.Row.State != meta.VolumeIn:
+		return "is " + meta.VolumeStateText(v.Row.State)
+	case !meta.TakesShards(v.Row):
+		return "has weight 0"
+	case v.Health == Down:
+		return "is down"
+	}
+	return ""
 }
 
 // SetWeight changes what share of the shards the volumes of a node, or one by its number, are to

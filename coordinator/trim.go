@@ -8,6 +8,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -122,8 +123,8 @@ func (t *trimmer) makeRoom(ctx context.Context, stats *metapb.StatsAnswer) error
 	return t.dropOldest(ctx, drop)
 }
 
-// capacity returns how many bytes of objects the volumes can hold, and the size of this
-// coordinator's disk.
+// capacity returns how many bytes of objects the volumes can hold in the default pool, and the size
+// of this coordinator's disk.
 func (t *trimmer) capacity(ctx context.Context) (size room, err error) {
 	l, err := t.c.layout(ctx)
 	if err != nil {
@@ -137,9 +138,7 @@ func (t *trimmer) capacity(ctx context.Context) (size room, err error) {
 			size.volumes += v.Capacity
 		}
 	}
-	if len(l.Pools) > 0 {
-		size.volumes /= uint64(max(1, l.Pools[0].Replication))
-	}
+	size.volumes = uint64(float64(size.volumes) / layout.Overhead(layout.Pool(l, l.GetCluster().GetDefaultPool())))
 	size.volumes = cmp.Or(size.volumes, size.metadata) // the volume of a single process states none
 	return size, nil
 }

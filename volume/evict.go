@@ -2,6 +2,7 @@ package volume
 
 import (
 	"context"
+	"maps"
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -18,6 +19,11 @@ type Placement struct {
 	// Short means that the disk is short of space. Then younger blobs go too if they are committed:
 	// their write is decided.
 	Short bool
+	// Slots are the slots of erasure-coded pools that belong to other volumes. Pieces of all other
+	// slots stay, also those of unknown pools.
+	Slots map[uint32]object.SlotPlace
+	// Check asks another volume what it has. Without it, all pieces stay.
+	Check func(ctx context.Context, volume uint32, c object.Check) (object.Checked, error)
 }
 
 // Evict forgets the blobs of below the horizon of shards that are not this volume's (invariant 4)
@@ -32,6 +38,7 @@ func (s *Server) Evict(ctx context.Context, p Placement) (int, error) {
 	if err != nil {
 		return 0, errs.Wrap(op, err)
 	}
+	p.Slots = maps.Clone(p.Slots)
 	evicted := 0
 	var after object.BlobID
 	for {
@@ -39,15 +46,30 @@ func (s *Server) Evict(ctx context.Context, p Placement) (int, error) {
 		if err != nil {
 			return evicted, errs.Wrap(op, err)
 		}
-		strays := map[uint32][]object.BlobID{}
-		for i := range page {
-			decided := page[i].Epochs.Cluster < p.Horizon || p.Short && page[i].State == object.BlobCommitted
-			if shard := page[i].ID.Shard(uint32(len(p.Mine))); !p.Mine[shard] && decided {
-				strays[shard] = append(strays[shard], page[i].ID)
+		strays, pieces := map[uint32][]object.BlobID{}, map[uint32][]object.BlobInfo{}
+		for _, b := range page {
+			decided := b.Epochs.Cluster < p.Horizon || p.Short && b.State == object.BlobCommitted
+			shard := b.ID.Shard(uint32(len(p.Mine)))
+			switch place, elsewhere := p.Slots[shard]; {
+			case !decided:
+			case !b.ID.Coded() && !p.Mine[shard]:
+				strays[shard] = append(strays[shard], b.ID)
+			case elsewhere && p.Check != nil:
+				pieces[place.Member] = append(pieces[place.Member], b)
+			}
+		}
+		for member, some := range pieces {
+			for _, b := range heldElsewhere(ctx, &p, member, some) {
+				shard := b.ID.Shard(uint32(len(p.Mine)))
+				strays[shard] = append(strays[shard], b.ID)
 			}
 		}
 		for shard, ids := range strays {
-			_, err := fences[shard].still(p.Epochs[shard], func() error {
+			epoch := p.Slots[shard].Epoch
+			if int(shard) < len(p.Epochs) {
+				epoch = p.Epochs[shard]
+			}
+			_, err := s.fences.at(fences, shard).still(epoch, func() error {
 				n, err := s.Store.Evict(ctx, ids...)
 				evicted += n
 				return err

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 )
 
@@ -16,6 +17,8 @@ import (
 type fences struct {
 	of atomic.Pointer[[]*fence] // by shard; nil: the number of shards is not known yet
 	mu sync.Mutex               // for setting of
+
+	slots sync.Map // *fence by the number of a slot, made when it is first used
 }
 
 type fence struct {
@@ -46,6 +49,21 @@ func (f *fences) size(shards uint32) ([]*fence, error) {
 	return all, nil
 }
 
+// at returns the fence of a shard, given those of pool 0; nil if there is no such shard.
+func (f *fences) at(all []*fence, shard uint32) *fence {
+	if int(shard) < len(all) {
+		return all[shard]
+	}
+	if !layout.ValidSlot(shard) {
+		return nil
+	}
+	x, ok := f.slots.Load(shard)
+	if !ok {
+		x, _ = f.slots.LoadOrStore(shard, &fence{running: map[uint64]int{}})
+	}
+	return x.(*fence)
+}
+
 // begin lets a prepare run unless it is of an older epoch than the shard's; call the
 // result when it has ended.
 func (f *fences) begin(id object.BlobID, epoch uint64) (end func(), err error) {
@@ -54,7 +72,10 @@ func (f *fences) begin(id object.BlobID, epoch uint64) (end func(), err error) {
 		return func() {}, nil
 	}
 	shard := id.Shard(uint32(len(*all)))
-	x := (*all)[shard]
+	x := f.at(*all, shard)
+	if x == nil {
+		return nil, errs.E("volume.Prepare", errs.Invalid, "blob %s belongs to no shard", id)
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if epoch < x.epoch {
@@ -131,8 +152,9 @@ func (s *Server) Fence(ctx context.Context, shard, shards uint32, epoch uint64) 
 	if err != nil {
 		return err
 	}
-	if int(shard) >= len(all) {
+	x := s.fences.at(all, shard)
+	if x == nil {
 		return errs.E(op, errs.Invalid, "shard %d of %d", shard, shards)
 	}
-	return errs.Wrap(op, all[shard].raise(ctx, epoch))
+	return errs.Wrap(op, x.raise(ctx, epoch))
 }

@@ -35,7 +35,8 @@ func whole(n int64) *[]byte {
 
 // Fetch gets the blobs from other volumes, unless what is here of them is good. A bad record here
 // is superseded by the good bytes. The blobs are prepared, not committed: the collector learns that
-// they are alive, or drops them if they no longer are.
+// they are alive, or drops them if they no longer are. A piece of which no copy is found is rebuilt
+// from its siblings.
 func (s *Server) Fetch(ctx context.Context, wants []object.Want, source func(number uint32) (Source, error)) []object.Fetched {
 	out := make([]object.Fetched, len(wants))
 	var g errgroup.Group
@@ -55,6 +56,12 @@ func (s *Server) fetch(ctx context.Context, w *object.Want, source func(number u
 	if w.Length < 1 || w.Length > int64(s.blobMax()) {
 		return object.Fetched{Own: true, Err: errs.E(op, errs.Invalid, "a blob of %d bytes", w.Length)}
 	}
+	if w.DryRun {
+		if _, f.Err = s.rebuild(ctx, w, source, &f); f.Err == nil {
+			f.Outcome = object.FetchHad
+		}
+		return f
+	}
 	buf := whole(w.Length)
 	defer wholes.Put(buf)
 	var v object.Verdict
@@ -73,7 +80,7 @@ func (s *Server) fetch(ctx context.Context, w *object.Want, source func(number u
 			return s.replace(ctx, w, *buf, f)
 		}
 		f.Err = errs.Wrap(op, err)
-		if errs.Is(err, errs.BlobMissing) || errs.Is(err, errs.Corrupt) {
+		if lacks(err) {
 			f.Lacking = append(f.Lacking, number)
 		} else {
 			f.Away = append(f.Away, number)
@@ -82,7 +89,15 @@ func (s *Server) fetch(ctx context.Context, w *object.Want, source func(number u
 			break
 		}
 	}
-	return f
+	if len(w.Siblings) == 0 {
+		return f
+	}
+	piece, err := s.rebuild(ctx, w, source, &f)
+	if err != nil {
+		f.Err = errs.Wrap(op, err)
+		return f
+	}
+	return s.replace(ctx, w, piece, f)
 }
 
 // read fills buf with the whole blob of another volume.
@@ -94,6 +109,9 @@ func (s *Server) read(ctx context.Context, id object.BlobID, buf []byte, number 
 	n, err := from.ReadAt(ctx, id, buf, 0)
 	if err == nil && n != len(buf) {
 		err = errs.E("", errs.Corrupt, "volume %d has %d of the %d bytes of blob %s", number, n, len(buf), id)
+	}
+	if err == nil {
+		err = checkPiece(id, buf)
 	}
 	return err
 }
@@ -130,6 +148,11 @@ func (s *Server) verdict(ctx context.Context, id object.BlobID, buf []byte) (obj
 	}
 	if err == nil {
 		_, err = s.ReadAt(ctx, id, buf, 0)
+	}
+	if err == nil {
+		if err = checkPiece(id, buf); err != nil {
+			s.MarkBad(id, err)
+		}
 	}
 	switch {
 	case err == nil:

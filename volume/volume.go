@@ -19,6 +19,7 @@
 //  3. No answer, no deed: a leader that is not there delays the collector and nothing else.
 //  4. What a move has left behind is forgotten (Evict) on the leader's word that this volume is no replica of its shard, once it is
 //     older than the horizon of that answer (or committed, on a disk that is short of space), and only while the volume has not heard of a later epoch of that shard.
+//     A piece is forgotten only after the member of its slot has answered that it has it good.
 //
 // # Blobs in doubt
 //
@@ -105,6 +106,11 @@ func (s *Server) Shards(n uint32) error {
 func (s *Server) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error) {
 	ctx, span := tracing.Start(ctx, "volume.prepare")
 	defer func() { span.End(err) }()
+	if id.Code().Valid() && s.fences.of.Load() != nil { // in a cluster, this is a piece
+		if err := s.RaiseFormat(); err != nil {
+			return false, err
+		}
+	}
 	end, err := s.fences.begin(id, ep.Shard)
 	if err != nil {
 		return false, err

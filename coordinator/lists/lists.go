@@ -22,6 +22,18 @@ const SourcesMax = 64
 // Read gives up to limit blobs of a volume's list after the given one; fewer mean the end.
 type Read func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error)
 
+// AsSlot makes the list of one slot of a group look like that of another slot. The order stays, as
+// all pieces of a stripe have the same hash. A list of replicated blobs is not changed.
+func AsSlot(as, slot int, read Read) Read {
+	return func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
+		page, err := read(ctx, after.Sibling(slot), limit)
+		for i := range page {
+			page[i].ID = page[i].ID.Sibling(as)
+		}
+		return page, err
+	}
+}
+
 // Blob is one that is listed.
 type Blob struct {
 	ID     object.BlobID

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/register"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -17,6 +19,8 @@ type Placement struct {
 	Mine    []bool
 	Horizon uint64
 	Short   bool
+	Slots   map[uint32]object.SlotPlace
+	Check   func(ctx context.Context, volume uint32, c object.Check) (object.Checked, error) // set by Volume.Evict
 }
 
 // evictEvery is how often a volume looks for what moves have left behind although the layout did
@@ -94,6 +98,19 @@ func placementOf(l *metapb.Layout, lacks []*metapb.MissingCount, number uint32) 
 	for _, x := range lacks {
 		if i := int(x.Shard); i < len(p.Mine) && x.Count > 0 && !p.Mine[i] && slices.Contains(l.Shards[i].Members, x.Volume) {
 			p.Mine[i], kept = true, true
+		}
+	}
+	for _, row := range l.GetSlots() {
+		if slices.Contains(slices.Concat(row.Members, row.Joining, row.Leaving), number) {
+			continue
+		}
+		if p.Slots == nil {
+			p.Slots = map[uint32]object.SlotPlace{}
+		}
+		if away[row.Members[0]] {
+			kept = true
+		} else {
+			p.Slots[row.Shard] = object.SlotPlace{Epoch: row.Epoch, Member: row.Members[0]}
 		}
 	}
 	return p, kept

@@ -2,7 +2,10 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"minikv/internal/crc32c"
 	"minikv/internal/digest"
@@ -14,6 +17,12 @@ import (
 // empty and not the last.
 func (v *view) audit(q *metapb.AuditQuery) (*metapb.AuditAnswer, error) {
 	a := auditor{v: v, sums: q.Sums, left: int(limited(q.Limit, queueLimitDefault, listLimitMax)), r: new(metapb.AuditAnswer)}
+	if len(q.LostRuns) > 0 {
+		a.lost = map[string]bool{}
+		for _, base := range q.LostRuns {
+			a.lost[string(base)] = true
+		}
+	}
 	for _, table := range []byte{tablePast, tableObjects, tableParts, tableVersions} {
 		lower := []byte{table}
 		if len(q.After) > 0 {
@@ -33,10 +42,12 @@ func (v *view) audit(q *metapb.AuditQuery) (*metapb.AuditAnswer, error) {
 }
 
 type auditor struct {
-	v    *view
-	sums bool
-	left int
-	r    *metapb.AuditAnswer
+	v       *view
+	sums    bool
+	lost    map[string]bool   // bases of runs whose objects are to be named
+	buckets map[string]string // names by id, read when the first lost object is found
+	left    int
+	r       *metapb.AuditAnswer
 }
 
 func (a *auditor) row(key, value []byte) (more bool, err error) {
@@ -45,7 +56,7 @@ func (a *auditor) row(key, value []byte) (more bool, err error) {
 	} else {
 		err = a.object(key, value)
 	}
-	if a.left--; a.left == 0 {
+	if a.left--; a.left <= 0 {
 		a.r.Next = bytes.Clone(key)
 	}
 	return a.left > 0, err
@@ -64,13 +75,16 @@ func (a *auditor) object(key, value []byte) error {
 		return err
 	}
 	o := past.Was
+	if a.lost != nil {
+		return a.nameIfLost(key, o)
+	}
 	switch run := object.RunOf(o); {
 	case run != nil:
 		if alive, err := a.run(run.Base); err != nil || !alive {
 			a.dangling(alive, key, "run %x", run.Base)
 			return err
 		}
-		if c := o.Checksum; a.sums && o.Run != nil && // volumes can't sum what was sealed
+		if c := o.Checksum; a.sums && o.Run != nil && !Coded(o.Run) && // volumes can't sum what was sealed or coded
 			digest.Algorithm(c.GetAlgorithm()).IsCRC() && digest.Type(c.GetType()) == digest.FullObject {
 			a.r.Sums = append(a.r.Sums, &metapb.WholeSum{Row: a.name(key), Run: o.Run, Checksum: c})
 		}
@@ -83,6 +97,45 @@ func (a *auditor) object(key, value []byte) error {
 		return err
 	}
 	return nil
+}
+
+// nameIfLost names an object that uses one of the lost runs. Its parts count as rows of the page.
+func (a *auditor) nameIfLost(key []byte, o *metapb.ObjectRow) (err error) {
+	lost := a.lost[string(object.RunOf(o).GetBase())]
+	if len(o.BodyId) > 0 {
+		err = scanTable(a.v.s, tableKey(tableParts, o.BodyId), func(_, value []byte) (bool, error) {
+			a.left--
+			p := new(metapb.PartRow)
+			err := decodeRow(value, p)
+			lost = slices.ContainsFunc(p.Slices, func(s *metapb.Slice) bool { return a.lost[string(object.RunOfSlice(s).GetBase())] })
+			return !lost, err
+		})
+	}
+	if lost && err == nil {
+		var name string
+		name, err = a.nameWithBucket(key)
+		a.r.Lost = append(a.r.Lost, name)
+	}
+	return err
+}
+
+// nameWithBucket is name with the bucket's name in place of its id, if the bucket exists.
+func (a *auditor) nameWithBucket(key []byte) (string, error) {
+	if a.buckets == nil {
+		a.buckets = map[string]string{}
+		err := scanTable(a.v.s, []byte{tableBuckets}, func(_, value []byte) (bool, error) {
+			b := new(metapb.BucketRow)
+			err := decodeRow(value, b)
+			a.buckets[fmt.Sprintf("%x", b.Id)] = b.Name
+			return true, err
+		})
+		if err != nil {
+			return "", err
+		}
+	}
+	name := a.name(key)
+	i := strings.LastIndexByte(name, ' ') + 1
+	return name[:i] + cmp.Or(a.buckets[name[i:]], name[i:]), nil
 }
 
 // inline checks bytes that are in the metadata.

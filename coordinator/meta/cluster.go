@@ -35,6 +35,9 @@ func (t *txn) createCluster(op *metapb.CreateCluster, res *metapb.Result) error 
 	if c.Level >= object.LevelWorkers {
 		c.CreatedLevel = c.Level
 	}
+	if op.CodedPool.GetMakeDefault() {
+		c.DefaultPool = op.CodedPool.Pool
+	}
 	t.startClock(c)
 	for _, v := range op.Volumes {
 		c.LastVolume = max(c.LastVolume, v.Number)
@@ -52,6 +55,15 @@ func (t *txn) createCluster(op *metapb.CreateCluster, res *metapb.Result) error 
 	}
 	for _, s := range op.Shards {
 		if err := t.store(shardKey(op.Pool.Pool, s.Shard), s); err != nil {
+			return err
+		}
+	}
+	if op.CodedPool != nil {
+		volumes := map[uint32]*metapb.VolumeRow{}
+		for _, v := range op.Volumes {
+			volumes[v.Number] = v
+		}
+		if _, err := t.storePool(op.CodedPool, op.Pool.BlobSize, volumes); err != nil {
 			return err
 		}
 	}

@@ -134,9 +134,10 @@ func (t *txn) collectRuns(op *metapb.CollectRuns, res *metapb.Result) error {
 		if found && run.References > 0 {
 			return broken("run %x is queued and alive", row.Run.Base)
 		}
-		if err := t.forgetMissing(row.Run.Base); err != nil {
+		if err := t.forgetMissing(row.Run); err != nil {
 			return err
 		}
+		t.countStripes(run.Run, -1)
 		t.remove(queueKey(k))
 		t.remove(runKey(row.Run.Base))
 		t.stats.queued--

@@ -83,7 +83,7 @@ func Weight(c *metapb.Command) int {
 		return len(op.PutBack.GetItems())
 	case *metapb.Command_TrimHistory:
 		return trimRowsMax
-	case *metapb.Command_CompleteUpload, *metapb.Command_TrimFeed:
+	case *metapb.Command_CompleteUpload, *metapb.Command_TrimFeed, *metapb.Command_CreatePool, *metapb.Command_DropPool:
 		return 128
 	case *metapb.Command_PutPart, *metapb.Command_CopyPart, *metapb.Command_SetBucketConfig:
 		return 16

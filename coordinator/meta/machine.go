@@ -6,6 +6,7 @@ import (
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/proto/metapb"
 )
 
@@ -168,6 +169,7 @@ func (m *Machine) absorb(t *txn) error {
 	m.queued = t.queued
 	m.absorbUsages(t)
 	m.absorbFeeds(t)
+	m.absorbStripes(t.stripes)
 	if t.stats != (counters{}) {
 		m.count(&t.stats)
 	}
@@ -189,7 +191,7 @@ func (m *Machine) absorb(t *txn) error {
 		m.volumes[row.Number] = row
 	}
 	for _, row := range t.shards {
-		m.shards[movePool][row.Shard] = newShard(row)
+		m.shards[layout.PoolOf(row.Shard)][shardIndex(row.Shard)] = newShard(row)
 	}
 	if t.layout {
 		return m.loadLayout(t.b)
@@ -354,6 +356,10 @@ func (m *Machine) runMembership(t *txn, res *metapb.Result) error {
 		return t.setRebalance(op.SetRebalance, res)
 	case *metapb.Command_SetReplication:
 		return t.setReplication(op.SetReplication, res)
+	case *metapb.Command_CreatePool:
+		return t.createPool(op.CreatePool, res)
+	case *metapb.Command_DropPool:
+		return t.dropPool(op.DropPool)
 	case *metapb.Command_SetVolumeWeight:
 		return t.setVolumeWeight(op.SetVolumeWeight, res)
 	case *metapb.Command_SetLoadSteps:

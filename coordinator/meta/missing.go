@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -44,11 +45,11 @@ func (t *txn) dropMissing(blob object.BlobID, volume uint32) error {
 }
 
 func (t *txn) countMissing(blob object.BlobID, volume uint32, by int64) error {
-	pool := t.m.pools[uint32(blob.Pool())]
-	if pool == nil {
+	s := t.m.shardOf(blob)
+	if s == nil {
 		return broken("blob %s is of no pool", blob)
 	}
-	key := missingCountKey(pool.Pool, blob.Shard(pool.Shards), volume)
+	key := missingCountKey(s.number, volume)
 	row := new(metapb.MissingCountRow)
 	if _, err := t.load(key, row); err != nil {
 		return err
@@ -60,9 +61,28 @@ func (t *txn) countMissing(blob object.BlobID, volume uint32, by int64) error {
 	return t.store(key, row)
 }
 
-// forgetMissing removes the missing rows of a run: blob ids begin with its base less the counter.
-func (t *txn) forgetMissing(base []byte) error {
-	return scanTable(t.b, tableKey(tableMissing, base[:idLen-counterLen]), func(k, _ []byte) (bool, error) {
+// forgetMissing removes the missing rows of a run.
+func (t *txn) forgetMissing(run *metapb.Run) error {
+	pools := []uint32{0}
+	for _, g := range run.Ranges {
+		if !slices.Contains(pools, g.Pool) {
+			pools = append(pools, g.Pool)
+		}
+	}
+	for _, pool := range pools {
+		if err := t.forgetMissingIn(byte(pool), run.Base); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forgetMissingIn removes a run's missing rows of one pool. Its ids begin with the pool and the
+// random part of the base.
+func (t *txn) forgetMissingIn(pool byte, base []byte) error {
+	prefix := tableKey(tableMissing, base[:idLen-counterLen])
+	prefix[1] = pool
+	return scanTable(t.b, prefix, func(k, _ []byte) (bool, error) {
 		if len(k) != 1+idLen+numberLen {
 			return false, broken("a malformed key of a missing row")
 		}
@@ -134,11 +154,10 @@ func (t *txn) belongs(x *metapb.MissingRow) (bool, error) {
 	if err != nil {
 		return false, refuse(errs.Invalid, "a row of a blob id of %d bytes", len(x.Blob))
 	}
-	pool := t.m.pools[uint32(id.Pool())]
-	if pool == nil {
+	s := t.m.shardOf(id)
+	if s == nil {
 		return false, nil
 	}
-	s := t.m.shards[pool.Pool][id.Shard(pool.Shards)]
 	if in := s.find(x.Volume); in&s.all == 0 || (x.Reason == MissingLost && in&s.members == 0) { // a joining replica still gets its blobs
 		return false, nil
 	}
@@ -147,20 +166,21 @@ func (t *txn) belongs(x *metapb.MissingRow) (bool, error) {
 	if !found || err != nil || run.References == 0 {
 		return false, err
 	}
-	return slices.ContainsFunc(run.Run.GetRanges(), func(g *metapb.CounterRange) bool { return id.Counter()-g.First < g.Count }), nil
+	_, named := layout.Position(run.Run.GetRanges(), id)
+	return named, nil
 }
 
 // lacks says how many blobs of a shard a replica lacks.
-func (t *txn) lacks(pool, shard, volume uint32) (uint64, error) {
+func (t *txn) lacks(shard, volume uint32) (uint64, error) {
 	row := new(metapb.MissingCountRow)
-	_, err := t.load(missingCountKey(pool, shard, volume), row)
+	_, err := t.load(missingCountKey(shard, volume), row)
 	return row.Count, err
 }
 
 // whole refuses when one of the replicas of a shard lacks a blob.
-func (t *txn) whole(pool, shard uint32, volumes []uint32) error {
+func (t *txn) whole(shard uint32, volumes []uint32) error {
 	for _, v := range volumes {
-		n, err := t.lacks(pool, shard, v)
+		n, err := t.lacks(shard, v)
 		if err != nil {
 			return err
 		}
@@ -171,8 +191,8 @@ func (t *txn) whole(pool, shard uint32, volumes []uint32) error {
 	return nil
 }
 
-func missingCountKey(pool, shard, volume uint32) []byte {
-	return appendNumber(appendNumber(appendNumber([]byte{tableMissingCounts}, pool), shard), volume)
+func missingCountKey(shard, volume uint32) []byte {
+	return appendNumber(appendNumber(appendNumber([]byte{tableMissingCounts}, layout.PoolOf(shard)), shard), volume)
 }
 
 // missingCounts tells which replicas lack blobs: at most one row for each replica of each shard.

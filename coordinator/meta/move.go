@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/proto/metapb"
 )
 
@@ -18,16 +19,13 @@ import (
 //	        an early release, for a volume that is short of space, does not wait for the horizon
 //	cancel  epoch+1: instead of flip; members had a quorum of every write all along
 
-// movePool is the pool whose shards move; there is one.
-const movePool = 0
-
 // shardAt is the shard's row if it is as the caller saw it.
 func (t *txn) shardAt(number uint32, epoch uint64) (*metapb.ShardRow, error) {
-	shards := t.m.shards[movePool]
-	if int(number) >= len(shards) {
+	s := t.m.shard(number)
+	if s == nil || t.m.pools[layout.PoolOf(number)] == nil {
 		return nil, refuse(errs.Invalid, "there is no shard %d", number)
 	}
-	row := shards[number].row
+	row := s.row
 	if row.Epoch != epoch {
 		return nil, refuse(errs.Conflict, "shard %d is at epoch %d, not %d", number, row.Epoch, epoch)
 	}
@@ -37,7 +35,7 @@ func (t *txn) shardAt(number uint32, epoch uint64) (*metapb.ShardRow, error) {
 func (t *txn) storeShard(row *metapb.ShardRow, res *metapb.Result) error {
 	res.Value = &metapb.Result_Shard{Shard: row}
 	t.shards = append(t.shards, row)
-	if err := t.store(shardKey(movePool, row.Shard), row); err != nil {
+	if err := t.store(shardKey(layout.PoolOf(row.Shard), row.Shard), row); err != nil {
 		return err
 	}
 	return t.layoutChanged()
@@ -80,8 +78,11 @@ func (t *txn) checkJoin(row *metapb.ShardRow, op *metapb.JoinShard) error {
 			return refuse(errs.Invalid, "volume %d can't leave shard %d", v, op.Shard)
 		}
 	}
+	if layout.IsSlot(op.Shard) {
+		return t.checkSlotJoin(op)
+	}
 	after := len(row.Members) - len(op.Leaving) + len(op.Joining)
-	if want := t.m.pools[movePool].Replication; !Towards(len(row.Members), after, want) {
+	if want := t.m.pools[layout.PoolOf(op.Shard)].Replication; !Towards(len(row.Members), after, want) {
 		return refuse(errs.Conflict, "shard %d would have %d members instead of %d; the pool is to have %d", op.Shard, after, len(row.Members), want)
 	}
 	return nil
@@ -89,7 +90,8 @@ func (t *txn) checkJoin(row *metapb.ShardRow, op *metapb.JoinShard) error {
 
 // flipShard ends a move. That the joining volumes have all of what the members had is the
 // mover's work before; what was decided since the join and did not reach them is in missing
-// rows, and refuses it.
+// rows, and refuses it. A slot flips in spite of them: its rows name pieces that cannot be rebuilt,
+// which must not keep the others from being protected again. The release still waits for them.
 func (t *txn) flipShard(op *metapb.FlipShard, res *metapb.Result) error {
 	row, err := t.shardAt(op.Shard, op.Epoch)
 	if err != nil {
@@ -99,11 +101,13 @@ func (t *txn) flipShard(op *metapb.FlipShard, res *metapb.Result) error {
 		return refuse(errs.Conflict, "shard %d is not moving", op.Shard)
 	}
 	next := Next(row)
-	if want := t.m.pools[movePool].Replication; !Towards(len(row.Members), len(next), want) {
+	if want := t.m.pools[layout.PoolOf(op.Shard)].Replication; !Towards(len(row.Members), len(next), want) {
 		return refuse(errs.Conflict, "shard %d would have %d members instead of %d; now the pool is to have %d", op.Shard, len(next), len(row.Members), want)
 	}
-	if err := t.whole(movePool, op.Shard, next); err != nil {
-		return err
+	if !layout.IsSlot(op.Shard) {
+		if err := t.whole(op.Shard, next); err != nil {
+			return err
+		}
 	}
 	slices.Sort(next)
 	row.Members, row.Joining = next, nil
@@ -145,7 +149,7 @@ func (t *txn) releaseShard(op *metapb.ReleaseShard, res *metapb.Result) error {
 		if t.m.cluster.Horizon <= row.FlippedEpoch && !op.Early {
 			return refuse(errs.Unavailable, "the horizon is %d and must pass %d", t.m.cluster.Horizon, row.FlippedEpoch)
 		}
-		if err := t.whole(movePool, op.Shard, row.Members); err != nil {
+		if err := t.whole(op.Shard, row.Members); err != nil {
 			return err
 		}
 	}

@@ -18,6 +18,8 @@ func (t *txn) setReplication(op *metapb.SetReplication, res *metapb.Result) erro
 	switch {
 	case old == nil:
 		return refuse(errs.Invalid, "there is no pool %d", op.Pool)
+	case op.Pool != 0:
+		return refuse(errs.Invalid, "pool %d is erasure-coded and has no replicas", op.Pool)
 	case op.Replication < 1 || op.Replication > ReplicationMax:
 		return refuse(errs.Invalid, "a pool has 1 to %d replicas of each blob, not %d", ReplicationMax, op.Replication)
 	case old.Replication != op.From:

@@ -298,13 +298,19 @@ func (v *view) layout() (*metapb.Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = scanTable(v.s, appendNumber([]byte{tableShards}, 0), func(_, b []byte) (bool, error) {
-		s := new(metapb.ShardRow)
-		l.Shards = append(l.Shards, s)
-		return true, decodeRow(b, s)
-	})
-	if err != nil {
-		return nil, err
+	for _, p := range l.Pools {
+		rows := &l.Shards
+		if p.Pool != 0 {
+			rows = &l.Slots
+		}
+		err = scanTable(v.s, appendNumber([]byte{tableShards}, p.Pool), func(_, b []byte) (bool, error) {
+			s := new(metapb.ShardRow)
+			*rows = append(*rows, s)
+			return true, decodeRow(b, s)
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
 	return l, scanTable(v.s, []byte{tableVolumes}, func(_, b []byte) (bool, error) {
 		row := new(metapb.VolumeRow)

@@ -34,8 +34,8 @@ func (h *harness) live(hours int) {
 func (h *harness) above(old *harness, why string) {
 	h.t.Helper()
 	require.Greater(h.t, h.m.cluster.Epoch, old.m.cluster.Epoch, why)
-	for i, s := range h.m.shards[movePool] {
-		require.Greater(h.t, s.epoch, old.m.shards[movePool][i].epoch, why)
+	for i, s := range h.m.shards[0] {
+		require.Greater(h.t, s.epoch, old.m.shards[0][i].epoch, why)
 	}
 	require.Greater(h.t, string(bucketID(h.index, 0)), string(bucketID(old.index, 0xffff)), why)
 }

@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"minikv/internal/layout"
 	"minikv/proto/metapb"
 )
 
@@ -14,6 +15,7 @@ const replicasMax = 64
 type shard struct {
 	row     *metapb.ShardRow // not to be changed
 	number  uint32
+	slot    int // in its group; 0 in pool 0
 	epoch   uint64
 	volumes []uint32 // members, then joining
 	members uint64   // set
@@ -23,6 +25,9 @@ type shard struct {
 
 func newShard(row *metapb.ShardRow) *shard {
 	s := &shard{row: row, number: row.Shard, epoch: row.Epoch}
+	if layout.IsSlot(row.Shard) {
+		s.slot = layout.SlotOf(row.Shard)
+	}
 	for _, v := range row.Members {
 		s.members |= s.bit(v)
 	}

@@ -27,6 +27,7 @@ type txn struct {
 	shards    []*metapb.ShardRow // changed
 	volumes   []*metapb.VolumeRow
 	pools     []*metapb.PoolRow
+	stripes   []stripeChange
 	buckets   []string      // changed names
 	ended     [][idLen]byte // sessions that ended
 	usages    []usageChange
@@ -65,7 +66,7 @@ func (t *txn) begin(b *kv.Batch, index uint64, number uint16, c *metapb.Command)
 	t.queued, t.met, t.by, t.recorded = t.m.queued, 0, c.By, false
 	t.stats, t.cluster, t.layout = counters{}, nil, false
 	t.uncounted.objects, t.uncounted.bytes = 0, 0
-	t.shards, t.volumes, t.pools = nil, nil, nil
+	t.shards, t.volumes, t.pools, t.stripes = nil, nil, nil, t.stripes[:0]
 	t.buckets, t.ended, t.usages = t.buckets[:0], t.ended[:0], t.usages[:0]
 	t.arena, t.pending, t.places = t.arena[:0], t.pending[:0], t.places[:0]
 	t.ahead, t.usageKeys.of = change{}, nil

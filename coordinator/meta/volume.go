@@ -2,11 +2,13 @@ package meta
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -56,7 +58,7 @@ func (t *txn) registerVolume(op *metapb.RegisterVolume, res *metapb.Result) erro
 		c.LastVolume = number + 1
 		row := &metapb.VolumeRow{
 			Number: number + 1, Id: op.Id, Node: op.Node, Zone: op.Zone, Address: op.Address, Capacity: op.Capacity,
-			Weight: op.Weight,
+			Weight: op.Weight, Format: op.Format,
 		}
 		t.raiseLevel(c)
 		res.Value = &metapb.Result_Volume{Volume: row}
@@ -67,6 +69,7 @@ func (t *txn) registerVolume(op *metapb.RegisterVolume, res *metapb.Result) erro
 	}
 	row := proto.CloneOf(old)
 	row.Node, row.Zone, row.Address, row.Capacity = op.Node, op.Zone, op.Address, op.Capacity
+	row.Format = max(row.Format, op.Format)
 	if row.Silent {
 		row.State, row.Silent = VolumeIn, false
 	}
@@ -129,9 +132,15 @@ func (t *txn) setLoadSteps(op *metapb.SetLoadSteps, res *metapb.Result) error {
 // removable refuses to remove a volume that shards count on: any, or with force those without a
 // quorum of other members that are neither out nor removed.
 func (t *txn) removable(number uint32, force bool) error {
-	for _, p := range t.m.pools {
+	for _, pool := range slices.Sorted(maps.Keys(t.m.pools)) {
+		if code, ok := object.CodeOf(pool); ok {
+			if err := t.slotsRemovable(code, number, force); err != nil {
+				return err
+			}
+			continue
+		}
 		holds, short := 0, 0
-		for _, s := range t.m.shards[p.Pool] {
+		for _, s := range t.m.shards[pool] {
 			if !slices.Contains(s.row.Members, number) && !slices.Contains(s.row.Joining, number) {
 				continue
 			}

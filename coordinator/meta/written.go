@@ -51,10 +51,10 @@ func (t *txn) verify(w *metapb.Written, size uint64) error {
 		return err
 	}
 	pool := t.m.pools[uint32(w.Run.Base[0])]
-	if pool == nil {
+	if pool == nil || pool.Pool != 0 { // the ranges name the other pools
 		return refuse(errs.Invalid, "there is no pool %d", w.Run.Base[0])
 	}
-	if err := t.confirmations(w, t.m.shards[pool.Pool]); err != nil {
+	if err := t.confirmations(w); err != nil {
 		return err
 	}
 	return t.countQuorums(w.Run, pool)
@@ -82,14 +82,14 @@ func checkRun(r *metapb.Run) error {
 	return nil
 }
 
-// confirmations gathers who has which blob, ordered by counter.
-func (t *txn) confirmations(w *metapb.Written, shards []*shard) error {
+// confirmations gathers who has which blob, ordered by counter and slot.
+func (t *txn) confirmations(w *metapb.Written) error {
 	t.confirm = t.confirm[:0]
 	for _, sw := range w.Shards {
-		if int(sw.Shard) >= len(shards) {
+		s := t.m.shard(sw.Shard)
+		if s == nil {
 			return refuse(errs.Invalid, "there is no shard %d", sw.Shard)
 		}
-		s := shards[sw.Shard]
 		if s.epoch != sw.Epoch {
 			return refuse(errs.StaleShardEpoch, "shard %d is at epoch %d, the write was placed at %d", s.number, s.epoch, sw.Epoch)
 		}
@@ -103,30 +103,39 @@ func (t *txn) confirmations(w *metapb.Written, shards []*shard) error {
 			}
 		}
 	}
-	slices.SortStableFunc(t.confirm, func(a, b confirmed) int { return cmp.Compare(a.counter, b.counter) })
+	slices.SortStableFunc(t.confirm, func(a, b confirmed) int {
+		return cmp.Or(cmp.Compare(a.counter, b.counter), cmp.Compare(a.shard.slot, b.shard.slot))
+	})
 	return nil
 }
 
-// countQuorums walks the run's blobs beside the confirmations.
+// countQuorums walks the run's blobs beside the confirmations. Each piece of a stripe needs the
+// quorum of its slot, which is its one member (I23).
 func (t *txn) countQuorums(run *metapb.Run, pool *metapb.PoolRow) error {
 	rest := t.confirm
 	for _, g := range run.Ranges {
+		code, coded := object.CodeOf(g.Pool)
+		if g.Pool != 0 && (!coded || g.First+g.Count > object.StripeCountersMax) {
+			return refuse(errs.Invalid, "the run has a malformed range of pool %d", g.Pool)
+		}
 		for n := g.First; n < g.First+g.Count; n++ {
-			blob := object.RunBase(run.Base).Blob(n)
-			var by uint64
-			var s *shard
-			for ; len(rest) > 0 && rest[0].counter == n; rest = rest[1:] {
-				s, by = rest[0].shard, by|rest[0].by
-				if s.number != blob.Shard(pool.Shards) {
-					return refuse(errs.Invalid, "blob %d does not belong to shard %d", n, s.number)
+			for slot := range max(1, code.Pieces()) {
+				blob := object.RunBase(run.Base).Piece(code, n, slot)
+				var by uint64
+				var s *shard
+				for ; len(rest) > 0 && rest[0].counter == n && (!coded || rest[0].shard.slot <= slot); rest = rest[1:] {
+					s, by = rest[0].shard, by|rest[0].by
+					if s.number != blob.Shard(pool.Shards) {
+						return refuse(errs.Invalid, "blob %d does not belong to shard %d", n, s.number)
+					}
 				}
-			}
-			if s == nil || !s.quorum(by) {
-				return refuse(errs.Unavailable, "blob %d was not confirmed by a write quorum", n)
-			}
-			for i, v := range s.volumes {
-				if (s.all&^by)>>i&1 != 0 {
-					t.missing = append(t.missing, missingAt{blob, v})
+				if s == nil || !s.quorum(by) {
+					return refuse(errs.Unavailable, "blob %d was not confirmed by a write quorum", n)
+				}
+				for i, v := range s.volumes {
+					if (s.all&^by)>>i&1 != 0 {
+						t.missing = append(t.missing, missingAt{blob, v})
+					}
 				}
 			}
 		}
@@ -145,6 +154,7 @@ func (t *txn) publishRun(w *metapb.Written) error {
 	}
 	key := runKey(w.Run.Base)
 	t.m.published.note(w.Run.Base)
+	t.countStripes(w.Run, 1)
 	t.wrote(int(w.Run.Length), 0)
 	for _, x := range t.missing {
 		if err := t.addMissing(x.blob, x.volume, MissingUnconfirmed); err != nil {

@@ -11,6 +11,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/register"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -47,7 +48,7 @@ type trigger struct {
 // topologyOf describes what operators change. It leaves out the capacity, which drifts on some file
 // systems.
 func topologyOf(l *metapb.Layout) string {
-	s := fmt.Append(nil, l.Pools[0].Replication)
+	s := fmt.Append(nil, l.Pools[0].Replication, len(l.Slots))
 	for _, v := range l.Volumes {
 		s = fmt.Appendln(s, v.Number, v.State, v.Node, v.Zone, v.Weight != nil, v.GetWeight(), v.LoadSteps)
 	}
@@ -134,7 +135,7 @@ func (m *Mover) adjustShares(ctx context.Context, f *facts) (notes []string, err
 		case overloaded && row.State == meta.VolumeIn:
 			if why := m.keepsShare(f, row); why != "" {
 				notes = append(notes, nameOf(row)+" is overloaded; "+why)
-			} else if age >= stepWindows*policy.LoadWindow && !l.GetRebalance().GetRunning() && !slices.ContainsFunc(l.Shards, meta.Moving) {
+			} else if age >= stepWindows*policy.LoadWindow && !l.GetRebalance().GetRunning() && !slices.ContainsFunc(layout.All(l), meta.Moving) {
 				steps++ // not during moves, which are load themselves
 			}
 		case steps > 0 && quiet && age >= quietWindows*policy.LoadWindow:
@@ -198,7 +199,7 @@ func (m *Mover) facts(l *metapb.Layout) *facts {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	f.sizes, f.missing = m.measured.sizes, m.missing
+	f.sizes, f.pieces, f.missing = m.measured.sizes, m.measured.pieces, m.missing
 	f.measuring = f.sizes == nil && m.cfg.Digests != nil
 	for n, c := range f.volumes {
 		c.fresh, c.slow = m.fresh[n], m.loads[n] != nil && m.loads[n].slow
@@ -216,7 +217,7 @@ func (m *Mover) facts(l *metapb.Layout) *facts {
 // that is due. It waits for a measurement only briefly.
 func (m *Mover) observe(ctx context.Context, l *metapb.Layout, missing counts) {
 	holds := map[uint32]bool{}
-	for _, row := range l.Shards {
+	for _, row := range layout.All(l) {
 		for _, v := range row.Members {
 			holds[v] = true
 		}

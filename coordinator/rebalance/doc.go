@@ -53,6 +53,13 @@
 // three replicas to one would accept a write on one of three, and a shard going from one to three
 // could accept none.
 //
+// # Slots of erasure-coded pools
+//
+// A slot is a shard with one member, and moves like one: its pieces are copied. What the member
+// cannot give, the joining volume rebuilds from k siblings (rebuild.go). The planner moves one slot
+// of a group at a time, gives no volume two, and keeps a zone from getting more than m (slots.go).
+// Rebuilds start before other moves, and the rate limit counts for each volume that receives one.
+//
 // # Invariants
 //
 //	B1  A move flips only when each joining volume has every blob of the shard that is alive or
@@ -73,6 +80,11 @@
 //	B7  A shard gives up replicas without others in their place only while its pool asks for fewer,
 //	    and only to volumes that are in and up, have acknowledged the epoch, and have what B1 asks of
 //	    joining ones.
+//	B8  A slot gets the union of the lists of its group. Unless its member answers and lacks nothing,
+//	    k other slots must answer, or all that were not removed. Since m is at most k, one of them
+//	    lists each stripe that still has k pieces.
+//	B9  A slot flips without a living piece only if that could not be rebuilt although every volume
+//	    that is not out has answered. The piece then has a missing row, which holds up the release.
 //
 // # Why nothing is lost
 //

@@ -3,6 +3,8 @@ package rebalance
 import (
 	"cmp"
 	"slices"
+
+	"minikv/internal/layout"
 )
 
 const (
@@ -46,13 +48,13 @@ func (p *planner) obstacle() (cause string) {
 // optional plans a rebalancing. It empties volumes of weight 0, separates replicas that share a
 // failure domain, and evens out the fill.
 func (p *planner) optional() {
-	for i := range p.members {
-		for p.vacate(uint32(i)) {
+	for _, shard := range p.order {
+		for p.vacate(shard) {
 		}
 	}
 	for {
-		for i := range p.members {
-			for p.separate(uint32(i)) {
+		for _, shard := range p.order {
+			for p.separate(shard) {
 			}
 		}
 		planned := len(p.moves)
@@ -78,6 +80,9 @@ func (p *planner) add(shard uint32, from, to *volume, gap float64) {
 // and writes wait for it.
 func (p *planner) movable(shard uint32, from *volume) bool {
 	members := p.members[shard]
+	if layout.IsSlot(shard) { // it flips in spite of missing rows
+		return !slices.ContainsFunc(members, notIn)
+	}
 	return len(members) == p.replication && !slices.ContainsFunc(members, func(v *volume) bool {
 		return !v.in() || v != from && !v.slow && p.missing[shard][v.row.Number] > 0
 	})
@@ -89,7 +94,7 @@ func (p *planner) vacate(shard uint32) bool {
 		if from.room > 0 || !p.movable(shard, from) {
 			continue
 		}
-		if to := p.target(shard, replaced(p.members[shard], nil, []*volume{from})); to != nil {
+		if to := p.target(shard, replaced(p.members[shard], nil, []*volume{from}), from); to != nil {
 			p.add(shard, from, to, 0)
 			return true
 		}
@@ -103,15 +108,15 @@ func (p *planner) separate(shard uint32) bool {
 	var from, to *volume
 	most := 0
 	for _, source := range members {
-		has := gain(source, members, source)
-		if has == gain(source, nil, nil) || !p.movable(shard, source) {
+		has := p.gainFor(shard, source, members, source)
+		if has == p.gainFor(shard, source, nil, nil) || !p.movable(shard, source) {
 			continue
 		}
-		v := p.target(shard, replaced(members, nil, []*volume{source}))
+		v := p.target(shard, replaced(members, nil, []*volume{source}), source)
 		if v == nil || v.slow {
 			continue
 		}
-		if more := gain(v, members, source) - has; more > most || more == most && from != nil && source.fill(0) > from.fill(0) {
+		if more := p.gainFor(shard, v, members, source) - has; more > most || more == most && from != nil && source.fill(0) > from.fill(0) {
 			from, to, most = source, v, more
 		}
 	}
@@ -146,13 +151,18 @@ func (p *planner) pick(from, to *volume) (shard uint32, ok bool) {
 	if to.slow || to.headroom < 0 || !closer(shardBase) {
 		return 0, false
 	}
-	for _, s := range from.shards {
-		members := p.members[s]
-		if ok && p.busy[s] || !p.accepts(to, s) || !closer(p.weightOf(s)) ||
-			gain(to, members, from) < gain(from, members, from) || !p.movable(s, from) {
-			continue
+	for _, shards := range byExcess(from, to) {
+		for _, s := range shards {
+			members := p.members[s]
+			if ok && p.busy[s] || !p.accepts(to, s) || !closer(p.weightOf(s)) ||
+				p.gainFor(s, to, members, from) < p.gainFor(s, from, members, from) || !p.movable(s, from) || !p.mayReplace(s, from, to) {
+				continue
+			}
+			if shard, ok = s, true; !p.busy[s] {
+				break
+			}
 		}
-		if shard, ok = s, true; !p.busy[s] {
+		if ok {
 			break
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"minikv/coordinator/lists"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/internal/tracing"
 	"minikv/proto/metapb"
@@ -29,14 +30,16 @@ const (
 type job struct {
 	m     *Mover
 	row   *metapb.ShardRow
-	pool  *metapb.PoolRow
-	epoch uint64 // of the cluster, to prepare under
+	pool  *metapb.PoolRow // pool 0
+	slot  *slotMove       // nil for a replicated shard
+	epoch uint64          // of the cluster, to prepare under
 
 	cancel context.CancelFunc
 
 	// Guarded by m.mu.
-	phase string
-	at    position
+	phase    string
+	at       position
+	rebuilds bool // its slot has no member to copy from
 }
 
 // position is how far a move has come. It outlives its job in memory, so that one that
@@ -127,7 +130,7 @@ func (j *job) steady() error {
 }
 
 // fence has the replicas acknowledge the move's epoch (B2). It returns the members that did: enough
-// of them to meet every write quorum.
+// of them to meet every write quorum. A slot can do without its member.
 func (j *job) fence(ctx context.Context) ([]uint32, error) {
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
@@ -155,6 +158,9 @@ func (j *job) fence(ctx context.Context) ([]uint32, error) {
 			worst = failed[i]
 		}
 	}
+	if j.slot != nil {
+		return acknowledged, nil
+	}
 	if need := len(j.row.Members) - meta.Quorum(len(j.row.Members)) + 1; len(acknowledged) < need || len(acknowledged) > lists.SourcesMax {
 		return nil, errs.WrapKind("rebalance.fence", errs.Unavailable, worst)
 	}
@@ -165,7 +171,7 @@ func (j *job) fence(ctx context.Context) ([]uint32, error) {
 // blobs. They may lack the same ones, and then no list names these. Repair brings them once that
 // member is back. A member that lacks nothing lists everything.
 func (j *job) complete(ctx context.Context, sources []uint32) error {
-	if len(sources) == len(j.row.Members) {
+	if len(sources) == len(j.row.Members) || j.slot != nil {
 		return nil
 	}
 	missing, err := j.m.missingCounts(ctx)
@@ -187,11 +193,13 @@ func (j *job) copyAll(ctx context.Context, sources []uint32) error {
 	}
 	union := lists.New(j.at.after, listPage)
 	for _, v := range sources {
-		err := union.Add(ctx, func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
-			return j.listPage(ctx, v, after, limit)
-		})
-		if err != nil {
+		if err := union.Add(ctx, j.reader(v, j.row.Shard)); err != nil {
 			return errs.Wrap("rebalance.list", err)
+		}
+	}
+	if j.slot != nil {
+		if err := j.listSiblings(ctx, union, sources); err != nil {
+			return err
 		}
 	}
 	for {
@@ -238,10 +246,13 @@ func (j *job) passed(batch []lists.Blob) {
 	}
 }
 
-func (j *job) listPage(ctx context.Context, volume uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	return j.m.v.ListShard(ctx, volume, j.row.Shard, j.pool.Shards, after, limit)
+// reader reads what a volume lists of a shard.
+func (j *job) reader(volume, shard uint32) lists.Read {
+	return func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
+		ctx, cancel := context.WithTimeout(ctx, listTimeout)
+		defer cancel()
+		return j.m.v.ListShard(ctx, volume, shard, j.pool.Shards, after, limit)
+	}
 }
 
 // copyBatch has a target get the blobs of a batch that are worth it, also those that it lists
@@ -262,12 +273,18 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 		// would pass the copy first, and the volume would drop it, although it may have confirmed a
 		// write that can still be decided.
 		epochs := object.Epochs{Cluster: max(j.epoch, x.Epoch), Shard: j.row.Epoch}
-		wants = append(wants, object.Want{ID: x.ID, Length: x.Length, Epochs: epochs, From: j.from(x, sources, slow)})
+		want := object.Want{ID: x.ID, Length: x.Length, Epochs: epochs}
+		if j.slot != nil {
+			want.From, want.Siblings = j.copies(x, sources), j.slot.siblings
+		} else {
+			want.From = j.from(x, sources, slow)
+		}
+		wants = append(wants, want)
 	}
 	if len(wants) == 0 {
 		return nil
 	}
-	if err := j.m.pace.Wait(ctx, size, j.m.stopped); err != nil {
+	if err := j.m.paceOf(j, sources).Wait(ctx, size, j.m.stopped); err != nil {
 		return err
 	}
 	fctx, cancel := context.WithTimeout(ctx, fetchTimeout)
@@ -301,9 +318,10 @@ func (j *job) from(x lists.Blob, sources, slow []uint32) []uint32 {
 
 // check takes the outcomes in. A blob that failed and is still alive keeps the move from ending.
 // One that was undecided does not: if it is decided later, the joining volume gets a missing row.
+// Neither does a piece that cannot be rebuilt.
 func (j *job) check(ctx context.Context, batch []lists.Blob, wants []object.Want, got []object.Fetched) error {
 	var failed []lists.Blob
-	var worst error
+	var causes []*object.Fetched
 	copied := int64(0)
 	for i, g := range got {
 		switch {
@@ -311,9 +329,8 @@ func (j *job) check(ctx context.Context, batch []lists.Blob, wants []object.Want
 			copied += wants[i].Length
 		case g.Outcome == object.FetchHad:
 		default:
-			worst = g.Err
 			k := slices.IndexFunc(batch, func(x lists.Blob) bool { return x.ID == wants[i].ID })
-			failed = append(failed, batch[k])
+			failed, causes = append(failed, batch[k]), append(causes, &got[i])
 		}
 	}
 	j.m.copied(copied)
@@ -324,8 +341,18 @@ func (j *job) check(ctx context.Context, batch []lists.Blob, wants []object.Want
 	if err != nil {
 		return err
 	}
-	if slices.Contains(worth, needed) {
-		return errs.WrapKind("rebalance.copy", errs.Unavailable, worst)
+	var hopeless []object.BlobID
+	for i, f := range causes {
+		switch {
+		case worth[i] != needed:
+		case j.slot != nil && j.slot.hopeless(f):
+			hopeless = append(hopeless, failed[i].ID)
+		default:
+			return errs.WrapKind("rebalance.copy", errs.Unavailable, f.Err)
+		}
+	}
+	if len(hopeless) > 0 {
+		return j.giveUp(ctx, hopeless)
 	}
 	return nil
 }
@@ -361,8 +388,7 @@ func (j *job) worth(ctx context.Context, blobs []lists.Blob) ([]value, error) {
 	out := make([]value, len(blobs))
 	for i := range blobs {
 		s := r.States[place[blobs[i].ID.Run()]]
-		counter := blobs[i].ID.Counter()
-		of := slices.ContainsFunc(s.Ranges, func(g *metapb.CounterRange) bool { return counter-g.First < g.Count })
+		_, of := layout.Position(s.Ranges, blobs[i].ID)
 		switch {
 		case s.State == meta.RunAlive && of:
 			out[i] = needed

@@ -13,6 +13,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/proto/coordpb"
@@ -84,7 +85,8 @@ type Mover struct {
 	failed   map[uint32]failedMove
 	progress Progress
 	rate     rate
-	cleared  *metapb.MissingRow // where clearing goes on
+	rebuilds map[uint32]*pace.Pace // by the volume that receives them
+	cleared  *metapb.MissingRow    // where clearing goes on
 	measured measurement
 	loads    loads
 	receipts []receipt
@@ -124,7 +126,7 @@ func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 	cfg.Policy.SlowWindow = cmp.Or(cfg.Policy.SlowWindow, time.Minute)
 	cfg.Policy.LoadWindow = cmp.Or(cfg.Policy.LoadWindow, time.Hour)
 	return &Mover{
-		loads: loads{}, fresh: map[uint32]bool{}, limit: BytesPerSecondDefault,
+		rebuilds: map[uint32]*pace.Pace{}, loads: loads{}, fresh: map[uint32]bool{}, limit: BytesPerSecondDefault,
 		m: m, v: v, cfg: cfg, pace: pace.New(cfg.Clock, BytesPerSecondDefault), wake: make(chan struct{}, 1), jobs: map[uint32]*job{}, failed: map[uint32]failedMove{},
 	}
 }
@@ -198,6 +200,9 @@ func (m *Mover) settings(r *metapb.RebalanceRow) {
 	m.pace.Set(limitOf(r))
 	m.mu.Lock()
 	m.paused, m.limit = r.GetPaused(), limitOf(r)
+	for _, p := range m.rebuilds {
+		p.Set(m.limit)
+	}
 	m.mu.Unlock()
 }
 
@@ -217,12 +222,12 @@ func (m *Mover) endHopeless(ctx context.Context, f *facts) error {
 	for _, v := range l.Volumes {
 		usable[v.Number] = v.State == meta.VolumeIn && !f.volumes[v.Number].down
 	}
-	for _, row := range l.Shards {
+	for _, row := range layout.All(l) {
 		if !meta.Moving(row) {
 			continue
 		}
 		must := (&job{row: row}).targets()
-		wanted := meta.Towards(len(row.Members), len(meta.Next(row)), l.Pools[0].Replication)
+		wanted := meta.Towards(len(row.Members), len(meta.Next(row)), replicationOf(l, row))
 		wanted = wanted && !slices.ContainsFunc(row.Joining, func(v uint32) bool { return f.volumes[v].disk.Short() })
 		if wanted && !slices.ContainsFunc(must, func(v uint32) bool { return !usable[v] }) {
 			continue
@@ -232,7 +237,7 @@ func (m *Mover) endHopeless(ctx context.Context, f *facts) error {
 			return err
 		}
 		m.cfg.Log.Info("a shard move was canceled", zap.Uint32("shard", row.Shard), zap.Uint32s("joining", row.Joining), zap.Uint32s("leaving", row.Leaving))
-		l.Shards[row.Shard] = r.GetShard()
+		layout.Set(l, r.GetShard())
 		m.mu.Lock()
 		if j := m.jobs[row.Shard]; j != nil {
 			j.cancel()
@@ -245,7 +250,7 @@ func (m *Mover) endHopeless(ctx context.Context, f *facts) error {
 // begin goes on with the moves in the layout, and begins planned ones while there is room.
 func (m *Mover) begin(ctx context.Context, f *facts) error {
 	l, moving := f.layout, 0
-	for _, row := range l.Shards {
+	for _, row := range layout.All(l) {
 		if meta.Moving(row) {
 			moving++
 			m.start(ctx, l, row)
@@ -254,6 +259,7 @@ func (m *Mover) begin(ctx context.Context, f *facts) error {
 	spread := l.GetRebalance().GetRunning()
 	p := f.plan(spread)
 	moves := p.ready()
+	slices.SortStableFunc(moves, func(a, b Move) int { return cmp.Compare(b.lost, a.lost) }) // what is least safe goes first
 	m.planned(p, l.GetRebalance())
 	if l.GetRebalance().GetPaused() {
 		return nil
@@ -290,6 +296,9 @@ func (m *Mover) start(ctx context.Context, l *metapb.Layout, row *metapb.ShardRo
 		return
 	}
 	j := &job{m: m, row: row, pool: l.Pools[0], epoch: l.GetCluster().GetEpoch(), at: position{began: now}}
+	if layout.IsSlot(row.Shard) {
+		j.slot = &slotMove{group: slices.Clone(layout.Group(l, row.Shard)), volumes: slices.Clone(l.Volumes)}
+	}
 	if failed.epoch == row.Epoch && !failed.at.began.IsZero() {
 		j.at = failed.at
 	}
@@ -332,6 +341,11 @@ func (m *Mover) startedSince(volume uint32, since time.Time) bool {
 	}
 	at, known := m.cfg.Started(volume)
 	return known && at.After(since)
+}
+
+// replicationOf is how many members a shard is to have.
+func replicationOf(l *metapb.Layout, row *metapb.ShardRow) uint32 {
+	return layout.Pool(l, layout.PoolOf(row.Shard)).GetReplication()
 }
 
 // gone are the volumes that left the shard and keep their blobs.

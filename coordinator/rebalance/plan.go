@@ -6,6 +6,8 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
 	"minikv/coordinator/register"
+	"minikv/internal/layout"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -19,6 +21,7 @@ type Move struct {
 	Bytes   int64 // to copy, as last measured
 	Reason  Reason
 
+	lost  int     // of a rebuild: the members of its shard or group that are out or removed
 	later bool    // another move must finish first
 	gap   float64 // by which share its source is fuller than its target; 0 unless that is why it moves
 }
@@ -64,7 +67,8 @@ func always(uint32) bool { return true }
 type facts struct {
 	layout  *metapb.Layout
 	volumes map[uint32]condition
-	sizes   []int64 // bytes of each shard; nil: none has any
+	sizes   []int64          // bytes of each shard; nil: none has any
+	pieces  map[uint32]int64 // bytes of each slot of a group
 	missing counts
 	// measuring means that the sizes are not known yet. Only required moves are planned.
 	measuring bool
@@ -92,7 +96,7 @@ func (f *facts) size(shard uint32) int64 {
 	if int(shard) < len(f.sizes) {
 		return f.sizes[shard]
 	}
-	return 0
+	return f.pieces[shard]
 }
 
 // plan is all the moves that lead from a layout to its goal, in order.
@@ -121,9 +125,13 @@ func (p *plan) block(bytes int64, cause string) {
 
 // Why moves are blocked.
 const (
-	causeDown      = "a volume is down"
-	causeFew       = "too few volumes accept shards: add a node"
-	causeFull      = "they would fill a disk above 90 %: add a node, or free disk space"
+	causeDown  = "a volume is down"
+	causeFew   = "too few volumes accept shards: add a node"
+	causeFull  = "they would fill a disk above 90 %: add a node, or free disk space"
+	causeSpare = "an erasure-coded pool has no spare disk: add a disk or a node"
+	causeOld   = "the other volumes run an older version, which cannot hold pieces: upgrade them"
+	causeZone  = "a zone or node would hold more pieces of a blob than may be lost: add a disk to the zone or node that lost one, " +
+		"or rebuild anyway with minikv node remove --force"
 	causeMissing   = "replicas must be repaired first"
 	causeMeasuring = "the leader is still measuring the disks and shards"
 )
@@ -153,7 +161,7 @@ func (f *facts) plan(even bool) *plan {
 		}
 	}
 	// The work is not done if there would be moves without the obstacle.
-	ideal := &facts{layout: f.layout, sizes: f.sizes, volumes: map[uint32]condition{}}
+	ideal := &facts{layout: f.layout, sizes: f.sizes, pieces: f.pieces, volumes: map[uint32]condition{}}
 	for n, c := range f.volumes {
 		ideal.volumes[n] = condition{slow: c.slow || c.down && p.byNumber[n].held == 0, disk: c.disk}
 	}
@@ -172,16 +180,19 @@ func (f *facts) plan(even bool) *plan {
 type volume struct {
 	condition
 	row        *metapb.VolumeRow
-	zone, node int      // equal for the volumes of one failure domain
-	room       float64  // its share of the data is in proportion to it; 0: it takes no shards
-	shards     []uint32 // sorted
-	bytes      int64    // of the shards
-	headroom   int64    // bytes that moves may still add
-	held       int      // shards that it is a member of in the layout
+	zone, node int                // equal for the volumes of one failure domain
+	room       float64            // its share of the data is in proportion to it; 0: it takes no shards
+	shards     []uint32           // sorted
+	bytes      int64              // of the shards
+	pools      map[uint32]float64 // weightOf the shards, by pool
+	headroom   int64              // bytes that moves may still add
+	held       int                // shards that it is a member of in the layout
 	heldBytes  int64
 }
 
 func (v *volume) in() bool { return v.row.State == meta.VolumeIn }
+
+func (v *volume) lost() bool { return v.row.State >= meta.VolumeOut }
 
 // roomOf returns a volume's weight, reduced by the space that other files take from it and by its
 // load steps. A weight need not be a number of bytes.
@@ -202,16 +213,18 @@ type planner struct {
 	*facts
 	replication int
 	byNumber    map[uint32]*volume
-	members     [][]*volume // of each shard
-	busy        []bool      // the shard is moving, or has a planned move
-	stalled     bool        // an optional move has to wait, and so do those after it
+	order       []uint32                    // the shards and groups, sorted
+	shares      map[object.Code]map[int]int // see zoneShares
+	members     map[uint32][]*volume        // of each shard
+	busy        map[uint32]bool             // the shard is moving, or has a planned move
+	stalled     bool                        // an optional move has to wait, and so do those after it
 }
 
 func newPlanner(f *facts) *planner {
 	l := f.layout
 	p := &planner{
 		facts: f, replication: int(l.Pools[0].Replication), byNumber: map[uint32]*volume{},
-		members: make([][]*volume, len(l.Shards)), busy: make([]bool, len(l.Shards)),
+		members: make(map[uint32][]*volume, len(l.Shards)), busy: map[uint32]bool{}, shares: map[object.Code]map[int]int{},
 	}
 	zones, nodes := map[string]int{}, map[string]int{}
 	domain := func(known map[string]int, name string, otherwise int) int {
@@ -225,22 +238,27 @@ func newPlanner(f *facts) *planner {
 	}
 	for i, row := range l.Volumes {
 		c := f.volumes[row.Number]
-		v := &volume{condition: c, row: row, room: roomOf(row, c.disk), headroom: c.disk.Headroom() - c.received}
+		v := &volume{condition: c, row: row, room: roomOf(row, c.disk), headroom: c.disk.Headroom() - c.received, pools: map[uint32]float64{}}
 		v.node = domain(nodes, row.Node, -i-1)
 		v.zone = domain(zones, row.Zone, v.node)
 		p.plan.volumes, p.byNumber[row.Number] = append(p.plan.volumes, v), v
 	}
-	for _, row := range l.Shards {
-		p.members[row.Shard] = p.lookup(row.Members)
-		for _, v := range p.members[row.Shard] {
-			v.shards, v.bytes = append(v.shards, row.Shard), v.bytes+f.size(row.Shard)
+	rows := layout.All(l)
+	for _, row := range rows {
+		shard := layout.GroupOf(row.Shard)
+		if shard == row.Shard {
+			p.order = append(p.order, shard)
+		}
+		for _, v := range p.lookup(row.Members) {
+			p.members[shard] = append(p.members[shard], v)
+			p.give(v, shard)
 			v.held, v.heldBytes = v.held+1, v.bytes
 		}
 	}
-	for _, row := range l.Shards {
+	for _, row := range rows {
 		if meta.Moving(row) {
 			leaving := slices.DeleteFunc(p.lookup(row.Leaving), func(v *volume) bool { return !slices.Contains(row.Members, v.row.Number) })
-			p.running = append(p.running, p.apply(row.Shard, p.lookup(row.Joining), leaving))
+			p.running = append(p.running, p.apply(layout.GroupOf(row.Shard), p.lookup(row.Joining), leaving))
 		}
 	}
 	return p
@@ -255,21 +273,39 @@ func (p *planner) lookup(numbers []uint32) (out []*volume) {
 	return out
 }
 
+func (p *planner) give(v *volume, shard uint32) {
+	i, _ := slices.BinarySearch(v.shards, shard)
+	v.shards, v.bytes = slices.Insert(v.shards, i, shard), v.bytes+p.size(shard)
+	v.pools[layout.PoolOf(shard)] += p.weightOf(shard)
+}
+
 // apply simulates a move. A source gets no headroom back, because it deletes its blobs later.
 func (p *planner) apply(shard uint32, joining, leaving []*volume) Move {
-	size, next := p.size(shard), replaced(p.members[shard], joining, leaving)
+	members, number := p.members[shard], shard
+	size, next := p.size(shard), replaced(members, joining, leaving)
+	if layout.IsSlot(shard) {
+		slot := slices.Index(members, leaving[0])
+		number, next = shard+uint32(slot), slices.Clone(members)
+		next[slot] = joining[0]
+	}
 	m := Move{
-		Shard: shard, Epoch: p.layout.Shards[shard].Epoch, Bytes: size * int64(len(joining)), later: p.busy[shard],
-		Reason: p.reasonOf(p.members[shard], next, joining, leaving),
+		Shard: number, Epoch: layout.Shard(p.layout, number).Epoch, Bytes: size * int64(len(joining)), later: p.busy[shard],
+		Reason: p.reasonOf(shard, joining, leaving),
+	}
+	for _, v := range members {
+		if v.lost() && m.Reason.Kind == ReasonRebuild {
+			m.lost++
+		}
 	}
 	for _, v := range joining {
-		i, _ := slices.BinarySearch(v.shards, shard)
-		v.shards, v.bytes, v.headroom = slices.Insert(v.shards, i, shard), v.bytes+size, v.headroom-size
+		p.give(v, shard)
+		v.headroom -= size
 		m.Joining = append(m.Joining, v.row.Number)
 	}
 	for _, v := range leaving {
 		i, _ := slices.BinarySearch(v.shards, shard)
 		v.shards, v.bytes = slices.Delete(v.shards, i, i+1), v.bytes-size
+		v.pools[layout.PoolOf(shard)] -= p.weightOf(shard)
 		m.Leaving = append(m.Leaving, v.row.Number)
 	}
 	p.members[shard], p.busy[shard] = next, true
@@ -282,7 +318,8 @@ func replaced(members, joining, leaving []*volume) []*volume {
 
 // accepts reports whether a volume can get a replica of a shard now.
 func (p *planner) accepts(v *volume, shard uint32) bool {
-	return v.room > 0 && !v.down && !v.unreported && v.headroom >= p.size(shard) && !slices.Contains(p.members[shard], v)
+	return v.room > 0 && !v.down && !v.unreported && v.headroom >= p.size(shard) && !slices.Contains(p.members[shard], v) &&
+		(!layout.IsSlot(shard) || v.takesSlots())
 }
 
 // diversity ranks a set of replicas by its number of zones, and then by its number of nodes.

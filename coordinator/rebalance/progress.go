@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"minikv/coordinator/meta"
+	"minikv/internal/layout"
 	"minikv/proto/metapb"
 )
 
@@ -131,7 +132,7 @@ func (m *Mover) measure(p Progress) Progress {
 		moved := p.Moved - p.idleMoved
 		p.Percent = 100 * float64(moved) / float64(moved+left)
 	}
-	if speed := min(cmp.Or(p.BytesPerSecond, float64(m.limit)), float64(m.limit)); !p.Paused && p.Planned+p.Moving > 0 {
+	if speed := min(cmp.Or(p.BytesPerSecond, float64(m.limit)), m.rateMax()); !p.Paused && p.Planned+p.Moving > 0 {
 		p.ETA = max(time.Second, timeFor(p.RemainingBytes, speed))
 	}
 	return p
@@ -192,8 +193,8 @@ func (m *Mover) healthy(l *metapb.Layout, missing counts) {
 		good[v.Number] = v.State < meta.VolumeOut && m.cfg.Up(v.Number)
 	}
 	n := 0
-	for _, row := range l.Shards {
-		if len(row.Members) < int(l.Pools[0].Replication) || slices.ContainsFunc(row.Members, func(v uint32) bool { return !good[v] || missing[row.Shard][v] > 0 }) {
+	for _, row := range layout.All(l) {
+		if len(row.Members) < int(replicationOf(l, row)) || slices.ContainsFunc(row.Members, func(v uint32) bool { return !good[v] || missing[row.Shard][v] > 0 }) {
 			n++
 		}
 	}

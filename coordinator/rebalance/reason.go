@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"minikv/coordinator/meta"
+	"minikv/internal/layout"
 	"minikv/proto/metapb"
 )
 
@@ -31,11 +32,12 @@ func (r Reason) required() bool {
 }
 
 // reasonOf derives the reason from the volumes, so that a new leader can name it too.
-func (p *planner) reasonOf(members, next, joining, leaving []*volume) Reason {
+func (p *planner) reasonOf(shard uint32, joining, leaving []*volume) Reason {
 	if len(joining) != 1 || len(leaving) != 1 {
 		return Reason{ReasonReplication, fmt.Sprintf("the replication factor is %d", p.replication)}
 	}
 	from, to := leaving[0], joining[0]
+	apart := p.gainFor(shard, to, p.members[shard], from) > p.gainFor(shard, from, p.members[shard], from)
 	switch source := nameOf(from.row); {
 	case from.row.State == meta.VolumeDraining:
 		return Reason{ReasonDrain, source + " is draining"}
@@ -43,7 +45,9 @@ func (p *planner) reasonOf(members, next, joining, leaving []*volume) Reason {
 		return Reason{ReasonRebuild, source + " is " + meta.VolumeStateText(from.row.State)}
 	case from.room == 0:
 		return Reason{ReasonWeight, source + " has weight 0"}
-	case diversity(next) > diversity(members):
+	case apart && layout.IsSlot(shard):
+		return Reason{ReasonFailureDomain, "too many pieces share a zone or node"}
+	case apart:
 		return Reason{ReasonFailureDomain, "replicas share a zone or node"}
 	case to.fresh || to.held == 0:
 		return Reason{ReasonNewVolume, nameOf(to.row) + " is new"}

@@ -6,6 +6,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -36,7 +37,7 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 	for _, v := range l.Volumes {
 		removed[v.Number] = v.State == meta.VolumeRemoved
 	}
-	for _, row := range l.Shards {
+	for _, row := range layout.All(l) {
 		volumes := gone(row)
 		if len(volumes) == 0 || meta.Moving(row) {
 			continue
@@ -78,8 +79,8 @@ func keptNotes(f *facts) (notes []string) {
 
 // stranger says that a volume is no replica of a shard.
 func stranger(l *metapb.Layout, shard, volume uint32) bool {
-	row := l.Shards[shard]
-	return !slices.Contains(row.Members, volume) && !slices.Contains(row.Joining, volume)
+	row := layout.Shard(l, shard)
+	return row != nil && !slices.Contains(row.Members, volume) && !slices.Contains(row.Joining, volume)
 }
 
 // ofStrangers are the missing rows of volumes that are no replicas.
@@ -100,7 +101,7 @@ func (m *Mover) clearStrangers(ctx context.Context, l *metapb.Layout, missing co
 	some := false
 	for shard, volumes := range missing {
 		for v := range volumes {
-			some = some || int(shard) < len(l.Shards) && stranger(l, shard, v)
+			some = some || stranger(l, shard, v)
 		}
 	}
 	if !some {

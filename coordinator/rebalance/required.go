@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"minikv/coordinator/placement"
+	"minikv/internal/layout"
 )
 
 // required plans the moves that need no rebalancing to be running: they give each shard the number
 // of replicas that its pool asks for, on volumes that are in.
 func (p *planner) required() {
-	for i := range p.members {
-		shard := uint32(i)
+	for _, shard := range p.order {
 		for {
 			joining, leaving := p.resize(shard)
 			if len(joining)+len(leaving) == 0 {
@@ -22,7 +22,7 @@ func (p *planner) required() {
 			}
 			p.moves = append(p.moves, p.apply(shard, joining, leaving))
 		}
-		if members := p.members[shard]; !p.busy[shard] && (len(members) != p.replication || slices.ContainsFunc(members, notIn)) {
+		if members := p.members[shard]; !p.busy[shard] && (len(members) != p.width(shard) || slices.ContainsFunc(members, notIn)) {
 			p.block(p.size(shard), p.causeOf(shard))
 		}
 	}
@@ -32,17 +32,26 @@ func notIn(v *volume) bool { return !v.in() }
 
 // causeOf explains why a shard has no move although it needs one.
 func (p *planner) causeOf(shard uint32) string {
-	if len(p.members[shard]) > p.replication {
+	if len(p.members[shard]) > p.width(shard) {
 		return causeDown
 	}
-	cause := causeFew
+	cause, slot := causeFew, layout.IsSlot(shard)
+	if slot {
+		cause = causeSpare
+	}
 	for _, v := range p.plan.volumes {
 		switch {
 		case v.room == 0 || slices.Contains(p.members[shard], v):
+		case slot && !slices.ContainsFunc(p.members[shard], func(from *volume) bool { return !from.in() && p.mayReplace(shard, from, v) }):
+			if cause == causeSpare {
+				cause = causeZone
+			}
 		case v.down:
 			return causeDown
 		case v.unreported:
 			return causeMeasuring
+		case slot && !v.takesSlots():
+			cause = causeOld
 		default:
 			cause = causeFull
 		}
@@ -57,12 +66,12 @@ func (p *planner) staying(shard uint32) []*volume {
 
 // resize gives a shard the number of members that its pool asks for, as far as there are volumes.
 func (p *planner) resize(shard uint32) (joining, leaving []*volume) {
-	lacks := p.replication - len(p.members[shard])
+	lacks := p.width(shard) - len(p.members[shard])
 	if lacks < 0 {
 		return p.lower(shard)
 	}
 	for range lacks {
-		if v := p.target(shard, append(p.staying(shard), joining...)); v != nil {
+		if v := p.target(shard, append(p.staying(shard), joining...), nil); v != nil {
 			joining = append(joining, v)
 		}
 	}
@@ -99,11 +108,14 @@ func (p *planner) lower(shard uint32) (joining, leaving []*volume) {
 
 // replace moves a replica off a volume that is not in.
 func (p *planner) replace(shard uint32) (joining, leaving []*volume) {
+	if layout.IsSlot(shard) {
+		return p.replaceSlot(shard)
+	}
 	i := slices.IndexFunc(p.members[shard], notIn)
 	if i < 0 {
 		return nil, nil
 	}
-	v := p.target(shard, p.staying(shard))
+	v := p.target(shard, p.staying(shard), p.members[shard][i])
 	if v == nil {
 		return nil, nil
 	}
@@ -112,8 +124,9 @@ func (p *planner) replace(shard uint32) (joining, leaving []*volume) {
 
 // target chooses the volume for one more replica beside those that stay: in a failure domain of its
 // own, then not slow, then the emptiest. It returns nil if no volume accepts the shard. Staying
-// volumes count for failure domains whether they are up or not.
-func (p *planner) target(shard uint32, stay []*volume) (best *volume) {
+// volumes count for failure domains whether they are up or not. from is the member that it replaces,
+// if any.
+func (p *planner) target(shard uint32, stay []*volume, from *volume) (best *volume) {
 	slow := func(v *volume) int {
 		if v.slow {
 			return 1
@@ -122,11 +135,11 @@ func (p *planner) target(shard uint32, stay []*volume) (best *volume) {
 	}
 	extra := p.weightOf(shard)
 	for _, v := range p.plan.volumes {
-		if !p.accepts(v, shard) || slices.Contains(stay, v) {
+		if !p.accepts(v, shard) || slices.Contains(stay, v) || !p.mayReplace(shard, from, v) {
 			continue
 		}
 		if best == nil || cmp.Or(
-			cmp.Compare(gain(best, stay, nil), gain(v, stay, nil)),
+			cmp.Compare(p.gainFor(shard, best, stay, nil), p.gainFor(shard, v, stay, nil)),
 			cmp.Compare(slow(v), slow(best)),
 			cmp.Compare(v.fill(extra), best.fill(extra)),
 		) < 0 {

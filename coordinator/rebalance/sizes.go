@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/meta"
+	"minikv/internal/layout"
 	"minikv/proto/metapb"
 )
 
@@ -21,10 +22,11 @@ const (
 // measurement is the size of each shard. Volumes read their whole index for it, so it is repeated
 // only when they have changed.
 type measurement struct {
-	sizes []int64 // nil: not measured
-	at    time.Duration
-	total usage         // of the volumes at that time; zero if a volume did not answer
-	done  chan struct{} // not nil while a measurement runs; closed at its end
+	sizes  []int64          // nil: not measured
+	pieces map[uint32]int64 // see facts
+	at     time.Duration
+	total  usage         // of the volumes at that time; zero if a volume did not answer
+	done   chan struct{} // not nil while a measurement runs; closed at its end
 }
 
 type usage struct{ bytes, blobs uint64 }
@@ -50,7 +52,7 @@ func canMove(l *metapb.Layout) bool {
 			in++
 		}
 	}
-	return slices.ContainsFunc(l.Shards, func(row *metapb.ShardRow) bool { return len(row.Members) < in }) ||
+	return len(l.Slots) > 0 || slices.ContainsFunc(l.Shards, func(row *metapb.ShardRow) bool { return len(row.Members) < in }) ||
 		slices.ContainsFunc(l.Volumes, func(row *metapb.VolumeRow) bool {
 			return row.State == meta.VolumeDraining || row.State == meta.VolumeOut
 		})
@@ -74,24 +76,24 @@ func (m *Mover) measureIfDue(l *metapb.Layout, minAge time.Duration) (run func(c
 	s.done = finished
 	return func(ctx context.Context) {
 		defer close(finished)
-		sizes, all := m.measureShards(ctx, l)
+		sizes, pieces, all := m.measureShards(ctx, l)
 		if !all {
 			total = usage{}
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if s.done = nil; ctx.Err() == nil {
-			*s = measurement{sizes: sizes, at: m.cfg.Clock.Elapsed(), total: total}
+			*s = measurement{sizes: sizes, pieces: pieces, at: m.cfg.Clock.Elapsed(), total: total}
 		}
 	}, finished
 }
 
 // measureShards takes the size of a shard from its largest member. Shards of which no member
 // answered get the mean of the others. all is false if a volume that is up did not answer.
-func (m *Mover) measureShards(ctx context.Context, l *metapb.Layout) (sizes []int64, all bool) {
+func (m *Mover) measureShards(ctx context.Context, l *metapb.Layout) (sizes []int64, pieces map[uint32]int64, all bool) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
-	sizes, all = slices.Repeat([]int64{-1}, len(l.Shards)), true
+	sizes, pieces, all = slices.Repeat([]int64{-1}, len(l.Shards)), map[uint32]int64{}, true
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, row := range l.Volumes {
@@ -102,12 +104,18 @@ func (m *Mover) measureShards(ctx context.Context, l *metapb.Layout) (sizes []in
 			digests, err := m.cfg.Digests(ctx, row, uint32(len(sizes)))
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil || len(digests) != len(sizes) {
+			if err != nil || len(digests) < len(sizes) {
 				m.cfg.Log.Debug("cannot measure the shards of a volume", zap.Uint32("volume", row.Number), zap.Error(err))
 				all = false
 				return
 			}
-			for i, d := range digests {
+			for _, d := range digests[len(sizes):] { // all slots of a group are of one size
+				if slices.Contains(layout.Shard(l, d.Shard).GetMembers(), row.Number) {
+					group := layout.GroupOf(d.Shard)
+					pieces[group] = max(pieces[group], int64(min(d.Bytes, 1<<46)))
+				}
+			}
+			for i, d := range digests[:len(sizes)] {
 				if slices.Contains(l.Shards[i].Members, row.Number) {
 					sizes[i] = max(sizes[i], int64(min(d.Bytes, 1<<46)))
 				}
@@ -126,5 +134,5 @@ func (m *Mover) measureShards(ctx context.Context, l *metapb.Layout) (sizes []in
 			sizes[i] = sum / max(known, 1)
 		}
 	}
-	return sizes, all
+	return sizes, pieces, all
 }

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"minikv/coordinator/lists"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -207,7 +209,7 @@ func (c *Comparer) Round(ctx context.Context) error {
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	if !slices.ContainsFunc(t.Shards, func(s *metapb.ShardRow) bool { return len(s.Members) > 1 }) {
+	if len(t.Slots) == 0 && !slices.ContainsFunc(t.Shards, func(s *metapb.ShardRow) bool { return len(s.Members) > 1 }) {
 		return nil
 	}
 	differ := t.differing(c.digests(ctx, t), nil)
@@ -247,31 +249,64 @@ func (c *Comparer) digests(ctx context.Context, t *topology) map[uint32][]object
 		call, cancel := context.WithTimeout(ctx, checkMax)
 		all, err := c.Volumes.Digests(call, row, t.Pools[0].Shards)
 		cancel()
-		if err == nil && len(all) == len(t.Shards) {
+		if err == nil && len(all) >= len(t.Shards) {
 			digests[row.Number] = all
 		}
 	}
 	return digests
 }
 
-// differing are the shards, of those given (nil: all), whose members that answered do not hold the
-// same. Shards that move are left out.
+// holder is a member of a shard.
+type holder struct{ shard, volume uint32 }
+
+// holders are the members of a shard, or those of all slots of a group, which must hold the same
+// blobs. There are none while one of them moves.
+func (t *topology) holders(shard uint32) (out []holder) {
+	rows := []*metapb.ShardRow{layout.Shard(t.Layout, shard)}
+	if layout.IsSlot(shard) {
+		rows = layout.Group(t.Layout, shard)
+	}
+	for _, row := range rows {
+		if len(row.Joining) > 0 {
+			return nil
+		}
+		for _, v := range row.Members {
+			out = append(out, holder{row.Shard, v})
+		}
+	}
+	return out
+}
+
+// digestOf finds a shard among the digests of a volume.
+func digestOf(all []object.ShardDigest, shards int, shard uint32) *object.ShardDigest {
+	if !layout.IsSlot(shard) {
+		return &all[shard]
+	}
+	slots := all[shards:]
+	if i, found := slices.BinarySearchFunc(slots, shard, func(d object.ShardDigest, n uint32) int { return cmp.Compare(d.Shard, n) }); found {
+		return &slots[i]
+	}
+	return &object.ShardDigest{}
+}
+
+// differing are the shards and groups, of those given (nil: all), whose members that answered do not
+// hold the same. A group has the number of its first slot.
 func (t *topology) differing(digests map[uint32][]object.ShardDigest, of []uint32) []uint32 {
 	var out []uint32
-	for i, s := range t.Shards {
-		if len(s.Joining) > 0 || (of != nil && !slices.Contains(of, uint32(i))) {
+	for _, s := range layout.All(t.Layout) {
+		if s.Shard != layout.GroupOf(s.Shard) || (of != nil && !slices.Contains(of, s.Shard)) {
 			continue
 		}
 		var first *object.ShardDigest
-		for _, v := range s.Members {
-			all := digests[v]
+		for _, h := range t.holders(s.Shard) {
+			all := digests[h.volume]
 			if all == nil {
 				continue
 			}
-			d := all[i]
-			d.Shard = uint32(i)
+			d := *digestOf(all, len(t.Shards), h.shard)
+			d.Shard = s.Shard
 			if first != nil && *first != d {
-				out = append(out, uint32(i))
+				out = append(out, s.Shard)
 				break
 			}
 			first = &d
@@ -283,20 +318,20 @@ func (t *topology) differing(digests map[uint32][]object.ShardDigest, of []uint3
 // lists goes through the lists of a shard's members side by side; what one has and another lacks,
 // and is alive, is missing there.
 func (c *Comparer) lists(ctx context.Context, t *topology, shard uint32) error {
-	var members []*metapb.VolumeRow
+	var members []holder
 	all := lists.New(object.BlobID{}, listPage)
-	for _, v := range t.Shards[shard].Members {
-		at := t.volumes[v]
+	for _, h := range t.holders(shard) {
+		at := t.volumes[h.volume]
 		if at == nil {
 			continue
 		}
-		err := all.Add(ctx, func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
+		err := all.Add(ctx, lists.AsSlot(0, layout.SlotOf(h.shard), func(ctx context.Context, after object.BlobID, limit int) ([]object.BlobInfo, error) {
 			call, cancel := context.WithTimeout(ctx, checkMax)
 			defer cancel()
-			return c.Volumes.ListShard(call, at, shard, t.Pools[0].Shards, after, limit)
-		})
+			return c.Volumes.ListShard(call, at, h.shard, t.Pools[0].Shards, after, limit)
+		}))
 		if err == nil {
-			members = append(members, at)
+			members = append(members, h)
 		}
 	}
 	var suspects []Finding
@@ -308,9 +343,9 @@ func (c *Comparer) lists(ctx context.Context, t *topology, shard uint32) error {
 		if !some {
 			break
 		}
-		for i, at := range members {
+		for i, h := range members {
 			if b.From>>i&1 == 0 {
-				suspects = append(suspects, Finding{b.ID, at.Number, object.Missing})
+				suspects = append(suspects, Finding{b.ID.Sibling(layout.SlotOf(h.shard)), h.volume, object.Missing})
 			}
 		}
 		if len(suspects) >= clearMax {

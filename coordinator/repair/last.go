@@ -1,8 +1,10 @@
 package repair
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,13 +15,16 @@ import (
 )
 
 // Last are living blobs that some volumes have and no other member of their shards has good, as far
-// as missing rows tell.
+// as missing rows tell, and stripes that would keep fewer than k good pieces.
 type Last struct {
 	Count int64
 	Some  []object.BlobID // the first, at most lastNamed
 }
 
 const lastNamed = 5
+
+// runPrefixLen is the length of the pool and the run in an id. The rows of a stripe share them.
+const runPrefixLen = 13
 
 func (l *Last) String() string {
 	names := make([]string, len(l.Some))
@@ -43,13 +48,17 @@ func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint
 		return last, err
 	}
 	var suspects []object.BlobID
-	var blob []byte // whose rows are being read
-	var lacking []uint32
+	var run []byte // pool and run whose rows are being read
+	lacking := map[object.BlobID][]uint32{}
 	flush := func(all bool) error {
-		if id, err := object.BlobIDFrom(blob); err == nil && t.lastOn(id, lacking, without) {
-			suspects = append(suspects, id)
+		judged := map[object.BlobID]bool{}
+		for _, id := range slices.SortedFunc(maps.Keys(lacking), func(a, b object.BlobID) int { return bytes.Compare(a[:], b[:]) }) {
+			if first := id.Sibling(0); !judged[first] && t.needs(first, lacking, without) {
+				suspects = append(suspects, first)
+			}
+			judged[id.Sibling(0)] = true
 		}
-		lacking = lacking[:0]
+		clear(lacking)
 		if len(suspects) < clearMax && !all {
 			return nil
 		}
@@ -71,13 +80,17 @@ func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint
 			return last, err
 		}
 		for _, row := range a.GetMissing().GetRows() {
-			if string(row.Blob) != string(blob) {
+			id, err := object.BlobIDFrom(row.Blob)
+			if err != nil {
+				return last, err
+			}
+			if prefix := id[:runPrefixLen]; !bytes.Equal(prefix, run) {
 				if err := flush(false); err != nil {
 					return last, err
 				}
-				blob = row.Blob
+				run = prefix
 			}
-			lacking = append(lacking, row.Volume)
+			lacking[id] = append(lacking[id], row.Volume)
 		}
 		if q.After = a.GetMissing().GetNext(); q.After == nil {
 			return last, flush(true)
@@ -85,16 +98,22 @@ func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint
 	}
 }
 
-// lastOn says that some of the volumes without may have the blob, and no other member
-// that is not out has it.
-func (t *topology) lastOn(id object.BlobID, lacking []uint32, without func(uint32) bool) bool {
-	row := t.shard(id)
-	has := false
-	for _, v := range slices.Concat(row.Members, row.Joining, row.Leaving) {
-		has = has || without(v) && !slices.Contains(lacking, v)
+// needs reports whether a blob, or the stripe of a piece, may be readable with the volumes and is
+// not without them. Members that are out do not count.
+func (t *topology) needs(id object.BlobID, lacking map[object.BlobID][]uint32, without func(uint32) bool) bool {
+	left, going := 0, 0
+	for slot := range max(1, id.Code().Pieces()) {
+		row, lacks := t.shard(id.Sibling(slot)), lacking[id.Sibling(slot)]
+		stays := func(v uint32) bool {
+			at := t.volumes[v]
+			return !without(v) && at != nil && at.State < meta.VolumeOut && !slices.Contains(lacks, v)
+		}
+		goes := func(v uint32) bool { return without(v) && !slices.Contains(lacks, v) }
+		if slices.ContainsFunc(row.Members, stays) {
+			left++
+		} else if slices.ContainsFunc(slices.Concat(row.Members, row.Joining, row.Leaving), goes) {
+			going++
+		}
 	}
-	return has && !slices.ContainsFunc(row.Members, func(v uint32) bool {
-		at := t.volumes[v]
-		return !without(v) && at != nil && at.State < meta.VolumeOut && !slices.Contains(lacking, v)
-	})
+	return going > 0 && left < max(1, id.Code().Data())
 }

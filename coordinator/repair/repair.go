@@ -8,7 +8,9 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
+	"minikv/internal/stripe"
 	"minikv/proto/metapb"
 )
 
@@ -51,8 +53,12 @@ func readTopology(ctx context.Context, m upkeep.Metadata) (*topology, error) {
 	return t, nil
 }
 
+// shard is the row of a blob's shard. It is empty for a piece of an unknown pool.
 func (t *topology) shard(id object.BlobID) *metapb.ShardRow {
-	return t.Shards[id.Shard(t.Pools[0].Shards)]
+	if row := layout.Of(t.Layout, id); row != nil {
+		return row
+	}
+	return &metapb.ShardRow{}
 }
 
 // sources are the replicas that may have a blob, but one; where to begin depends on the blob, so
@@ -131,18 +137,12 @@ func lives(ctx context.Context, m upkeep.Metadata, ids []object.BlobID) ([]life,
 // lifeOf finds a blob in its living run: all blobs are as long as the run's blobs are, but the
 // last.
 func lifeOf(id object.BlobID, s *metapb.RunState) life {
-	at := uint64(0)
-	for _, g := range s.Ranges {
-		if n := id.Counter() - g.First; n < g.Count {
-			from := (at + uint64(n)) * uint64(s.BlobSize)
-			if from >= s.Length {
-				return life{}
-			}
-			return life{alive: true, length: int64(min(uint64(s.BlobSize), s.Length-from))}
-		}
-		at += uint64(g.Count)
+	before, named := layout.Position(s.Ranges, id)
+	from := before * uint64(s.BlobSize)
+	if !named || from >= s.Length {
+		return life{}
 	}
-	return life{}
+	return life{alive: true, length: int64(stripe.StoredLen(id.Code(), int(min(uint64(s.BlobSize), s.Length-from))))}
 }
 
 // Report proposes missing rows for suspects, those alive and on replicas of their shard, and

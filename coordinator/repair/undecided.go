@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -47,7 +48,7 @@ func (c *Comparer) leaveOut(ctx context.Context, t *topology, at *metapb.VolumeR
 		var ids []object.BlobID
 		var lengths []int64
 		for i := range page {
-			if of[page[i].ID.Shard(t.Pools[0].Shards)] {
+			if of[layout.GroupOf(page[i].ID.Shard(t.Pools[0].Shards))] {
 				ids, lengths = append(ids, page[i].ID), append(lengths, page[i].Length)
 			}
 		}
@@ -58,7 +59,7 @@ func (c *Comparer) leaveOut(ctx context.Context, t *topology, at *metapb.VolumeR
 			}
 			for i, id := range ids {
 				if !known[i].alive {
-					digests[id.Shard(t.Pools[0].Shards)].Remove(id, lengths[i])
+					digestOf(digests, len(t.Shards), id.Shard(t.Pools[0].Shards)).Remove(id.Sibling(0), lengths[i])
 				}
 			}
 		}

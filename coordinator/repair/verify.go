@@ -8,6 +8,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/proto/metapb"
@@ -29,7 +30,7 @@ type VerifyOptions struct {
 
 // Problem is one thing that a verification found.
 type Problem struct {
-	Kind   string // "missing", "damaged", "of another length", "dangling", "checksum"
+	Kind   string // "missing", "damaged", "of another length", "dangling", "checksum", "lost"
 	Blob   string // of a replica
 	Volume uint32 // of a replica
 	Text   string // of others
@@ -137,7 +138,7 @@ func (v *Verifier) sum(ctx context.Context, s *metapb.WholeSum) error {
 	if err != nil {
 		return v.wrongSum(s, err.Error())
 	}
-	for id, length := range blobsOf(s.Run) {
+	for id, length := range layout.Stored(s.Run) {
 		if err := v.pace.Wait(ctx, int64(length), nil); err != nil {
 			return err
 		}
@@ -183,13 +184,19 @@ func (v *Verifier) blobSum(ctx context.Context, t *topology, id object.BlobID, l
 // replicas walks.
 func (v *Verifier) replicas(ctx context.Context) error {
 	w := &Walker{Metadata: v.Metadata, Volumes: v.Volumes, Clock: v.Clock, Rate: v.o.Rate}
+	if v.o.Deep {
+		w.stripe = v.paritySampler()
+	}
 	read := v.did.Bytes
 	_, err := w.Walk(ctx, Scope{Deep: v.o.Deep}, func(bad []Finding) error { return v.found(ctx, bad) }, func(did Walked) error {
 		v.did.Walked = did
 		v.did.Bytes += read
 		return v.progress(v.did)
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return v.nameLost(ctx, w.lostRuns)
 }
 
 func (v *Verifier) found(ctx context.Context, bad []Finding) error {

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/proto/metapb"
@@ -21,6 +23,8 @@ const (
 	deepBytes = 16 << 20 // in one deep question
 	deepBlobs = 1024
 	checkMax  = time.Minute
+
+	lostRunsMax = 10000 // whose objects a verification names
 )
 
 // Scope says what a walk looks at.
@@ -46,7 +50,7 @@ type Walked struct {
 	Bytes       int64 // of replicas that were read
 	Unchecked   int64 // replicas on volumes that did not answer
 	Bad         int64 // findings
-	Lost        int64 // blobs of which no replica was good, of those with all replicas checked
+	Lost        int64 // blobs without a good replica, or with too few good pieces; unchecked ones count as good
 }
 
 // Walker compares the runs that are alive with what their volumes have, page by page.
@@ -56,6 +60,10 @@ type Walker struct {
 	Clock    Clock
 	Rate     int64 // bytes per second of a deep walk; 0 or less: no limit
 
+	// stripe, if set, is called with the first piece of each stripe.
+	stripe func(ctx context.Context, t *topology, id object.BlobID, length uint32) error
+
+	lostRuns [][]byte // bases of runs with a lost stripe, at most lostRunsMax
 	scope    Scope
 	pace     *pace.Pace
 	found    func([]Finding) error
@@ -115,8 +123,15 @@ func (w *Walker) page(ctx context.Context, runs []*metapb.Run) error {
 	by := map[uint32]*expected{}
 	for _, r := range runs {
 		w.did.Runs++
-		for id, length := range blobsOf(r) {
-			w.did.Blobs++
+		for id, length := range layout.Stored(r) {
+			if id.Slot() == 0 {
+				w.did.Blobs++
+			}
+			if id.Coded() && id.Slot() == 0 && w.stripe != nil {
+				if err := w.stripe(ctx, t, id, length); err != nil {
+					return err
+				}
+			}
 			for _, v := range t.shard(id).Members {
 				if t.volumes[v] == nil || (w.scope.Volume != 0 && v != w.scope.Volume) {
 					continue
@@ -132,25 +147,6 @@ func (w *Walker) page(ctx context.Context, runs []*metapb.Run) error {
 		return err
 	}
 	return w.judge(ctx, by)
-}
-
-// blobsOf are the blobs of a run and their lengths.
-func blobsOf(r *metapb.Run) func(yield func(object.BlobID, uint32) bool) {
-	return func(yield func(object.BlobID, uint32) bool) {
-		base, err := object.BlobIDFrom(r.Base)
-		if err != nil {
-			return
-		}
-		blob, left := object.StoredRun(r)
-		for _, g := range r.Ranges {
-			for i := range g.Count {
-				n := min(left, uint64(blob))
-				if left -= n; n == 0 || !yield(base.Run().Blob(g.First+i), uint32(n)) {
-					return
-				}
-			}
-		}
-	}
 }
 
 // ask has each volume check its part.
@@ -232,7 +228,13 @@ func (w *Walker) judge(ctx context.Context, by map[uint32]*expected) error {
 		return err
 	}
 	w.did.Bad += int64(len(bad))
-	w.did.Lost += lostOf(bad, by)
+	for _, id := range lostOf(bad, by) {
+		w.did.Lost++
+		base := id.Run()
+		if id.Coded() && len(w.lostRuns) < lostRunsMax && !slices.ContainsFunc(w.lostRuns, func(b []byte) bool { return bytes.Equal(b, base[:]) }) {
+			w.lostRuns = append(w.lostRuns, base[:])
+		}
+	}
 	return w.found(bad)
 }
 
@@ -259,25 +261,26 @@ func confirm(ctx context.Context, m upkeep.Metadata, suspects []Finding) ([]Find
 	return bad, nil
 }
 
-// lostOf counts blobs among the findings that no volume answered to have.
-func lostOf(bad []Finding, by map[uint32]*expected) (n int64) {
-	good := map[object.BlobID]bool{}
+// lostOf returns the blobs among the findings that no volume may have, and the first pieces of the
+// stripes of which fewer than k may be left.
+func lostOf(bad []Finding, by map[uint32]*expected) (lost []object.BlobID) {
+	good := map[object.BlobID]int{}
 	for _, f := range bad {
-		good[f.Blob] = false
+		good[f.Blob.Sibling(0)] = 0
 	}
 	for _, e := range by {
 		for i, id := range e.ids {
-			if _, suspect := good[id]; suspect && (i >= len(e.verdicts) || e.verdicts[i] == object.Good) {
-				good[id] = true
+			if _, suspect := good[id.Sibling(0)]; suspect && (i >= len(e.verdicts) || e.verdicts[i] == object.Good) {
+				good[id.Sibling(0)]++
 			}
 		}
 	}
-	for _, g := range good {
-		if !g {
-			n++
+	for id, n := range good {
+		if n < max(1, id.Code().Data()) {
+			lost = append(lost, id)
 		}
 	}
-	return n
+	return lost
 }
 
 // ReportFindings makes missing rows of findings, and gives how many were new.

@@ -47,14 +47,15 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 			continue
 		}
 		from := t.sources(ids[i], r.Volume, q.usable)
-		if !q.ready(r) || (len(from) == 0 && len(t.sources(ids[i], r.Volume, anyVolume)) > 0) {
+		siblings, enough, waiting := t.siblings(ids[i], q.usable)
+		if !q.ready(r) || len(from) == 0 && !enough && (waiting || len(t.sources(ids[i], r.Volume, anyVolume)) > 0) {
 			continue
 		}
 		if q.tried(r) {
 			from = append(from, t.strangers(ids[i], r.Volume, q.usable, int(q.cfg.Clock.Now().Unix()/int64(stuckWait/time.Second)))...)
 		}
 		jobs[r.Volume] = append(jobs[r.Volume], job{r, object.Want{
-			ID: ids[i], Length: known[i].length, From: from, Epochs: object.Epochs{Cluster: t.Cluster.Epoch, Shard: shard.Epoch},
+			ID: ids[i], Length: known[i].length, From: from, Siblings: siblings, Epochs: object.Epochs{Cluster: t.Cluster.Epoch, Shard: shard.Epoch},
 		}})
 	}
 	return t, jobs, dead, nil
@@ -101,9 +102,10 @@ func nextBatch(jobs []job) (n int, bytes int64, sources []uint32) {
 	used := map[uint32]bool{}
 	for n < len(jobs) && n < batchBlobs && (n == 0 || bytes+jobs[n].want.Length <= batchBytes) {
 		w := &jobs[n].want
-		w.From = w.From[:min(len(w.From), object.FetchSourcesMax)]
+		w.From = w.From[:min(len(w.From), object.FetchSourcesMax-len(w.Siblings))]
+		asked := slices.DeleteFunc(slices.Concat(w.From, w.Siblings), func(v uint32) bool { return v == 0 })
 		more := 0
-		for _, v := range w.From {
+		for _, v := range asked {
 			if !used[v] {
 				more++
 			}
@@ -111,7 +113,7 @@ func nextBatch(jobs []job) (n int, bytes int64, sources []uint32) {
 		if len(sources)+more > object.FetchSourcesMax {
 			break
 		}
-		for _, v := range w.From {
+		for _, v := range asked {
 			if !used[v] {
 				used[v] = true
 				sources = append(sources, v)
@@ -178,6 +180,12 @@ func (q *Queue) settle(ctx context.Context, to *metapb.VolumeRow, jobs []job, go
 		for _, v := range g.Lacking {
 			answered[v] = true
 			bad = append(bad, &metapb.MissingRow{Blob: j.row.Blob, Volume: v, Reason: meta.MissingLost})
+		}
+		for _, slot := range g.LackingSlots {
+			if int(slot) < len(j.want.Siblings) {
+				id := j.want.ID.Sibling(int(slot))
+				bad = append(bad, &metapb.MissingRow{Blob: id[:], Volume: j.want.Siblings[slot], Reason: meta.MissingLost})
+			}
 		}
 		for _, v := range g.Away {
 			if !answered[v] {

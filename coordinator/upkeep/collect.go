@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -43,7 +44,7 @@ func Collect(ctx context.Context, m Metadata, v Volumes, upTo uint64, from *Plac
 	const op = "upkeep.Collect"
 	c := collector{m: m, v: v, down: map[uint32]bool{}}
 	var err error
-	if c.layout, err = layout(ctx, m); err != nil {
+	if c.layout, err = readLayout(ctx, m); err != nil {
 		return c.did, errs.Wrap(op, err)
 	}
 	for range stepEntriesMax {
@@ -129,9 +130,15 @@ func (c *collector) release(ctx context.Context, e *metapb.QueueEntry) error {
 func (c *collector) deleteRuns(ctx context.Context, runs []*metapb.QueueEntry) error {
 	byVolume := map[uint32][]object.BlobID{}
 	replicas := make([][]uint32, len(runs)) // volumes that hold something of a run
+	unknown := make([]bool, len(runs))      // it uses a pool that is newer than the layout
 	for i, e := range runs {
-		for id := range blobs(e.Row.Run) {
-			for _, volume := range c.replicas(id) {
+		for id := range layout.Stored(e.Row.Run) {
+			s := layout.Of(c.layout, id)
+			if s == nil {
+				unknown[i] = true
+				break
+			}
+			for _, volume := range slices.Concat(s.Members, s.Joining, s.Leaving) {
 				byVolume[volume] = append(byVolume[volume], id)
 				if !slices.Contains(replicas[i], volume) {
 					replicas[i] = append(replicas[i], volume)
@@ -145,7 +152,7 @@ func (c *collector) deleteRuns(ctx context.Context, runs []*metapb.QueueEntry) e
 	c.flush(ctx, byVolume)
 	var gone [][]byte
 	for i, e := range runs {
-		if slices.ContainsFunc(replicas[i], func(v uint32) bool { return c.down[v] }) {
+		if unknown[i] || slices.ContainsFunc(replicas[i], func(v uint32) bool { return c.down[v] }) {
 			c.did.Waited++
 			continue
 		}
@@ -183,30 +190,6 @@ func (c *collector) flush(ctx context.Context, byVolume map[uint32][]object.Blob
 			c.down[volume] = true
 			if c.failed == nil {
 				c.failed = err
-			}
-		}
-	}
-}
-
-// replicas are the volumes that may hold the blob.
-func (c *collector) replicas(id object.BlobID) []uint32 {
-	shards := c.layout.Shards
-	s := shards[id.Shard(uint32(len(shards)))]
-	return slices.Concat(s.Members, s.Joining, s.Leaving)
-}
-
-func blobs(r *metapb.Run) func(yield func(object.BlobID) bool) {
-	return func(yield func(object.BlobID) bool) {
-		id, err := object.BlobIDFrom(r.GetBase())
-		if err != nil {
-			return
-		}
-		base := id.Run()
-		for _, g := range r.GetRanges() {
-			for i := range g.Count {
-				if !yield(base.Blob(g.First + i)) {
-					return
-				}
 			}
 		}
 	}

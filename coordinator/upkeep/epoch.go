@@ -33,7 +33,7 @@ func Propose(ctx context.Context, m Metadata, op string, c *metapb.Command) (*me
 	return r, nil
 }
 
-func layout(ctx context.Context, m Metadata) (*metapb.Layout, error) {
+func readLayout(ctx context.Context, m Metadata) (*metapb.Layout, error) {
 	a, err := m.Read(ctx, &metapb.Query{Q: &metapb.Query_Layout{Layout: &metapb.LayoutQuery{}}})
 	if err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func TickEpoch(ctx context.Context, m Metadata, lag uint64, lasted time.Duration
 // trusted time moves by lasted and does not catch up with the clock.
 func Tick(ctx context.Context, m Metadata, lag uint64, lasted time.Duration, believed bool) (*metapb.ClusterRow, error) {
 	const op = "upkeep.TickEpoch"
-	l, err := layout(ctx, m)
+	l, err := readLayout(ctx, m)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}

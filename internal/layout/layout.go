@@ -14,17 +14,17 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Groups is the number of groups of an erasure-coded pool.
-const Groups = 256
-
-// Number returns the shard number of a slot.
-func Number(pool uint32, group, slot int) uint32 { return pool<<16 | uint32(group)<<8 | uint32(slot) }
-
 // PoolOf returns the pool of a shard.
 func PoolOf(shard uint32) uint32 { return shard >> 16 }
 
 // IsSlot reports whether a shard belongs to an erasure-coded pool.
 func IsSlot(shard uint32) bool { return PoolOf(shard) != 0 }
+
+// ValidSlot reports whether a number is that of a slot of some erasure code.
+func ValidSlot(shard uint32) bool {
+	code, ok := object.CodeOf(PoolOf(shard))
+	return ok && SlotOf(shard) < code.Pieces()
+}
 
 // SlotOf returns the position of a slot in its group.
 func SlotOf(shard uint32) int { return int(shard & 0xff) }
@@ -84,7 +84,7 @@ func search(l *metapb.Layout, shard uint32) int {
 
 // Of returns the row of the shard of a blob or piece, or nil.
 func Of(l *metapb.Layout, id object.BlobID) *metapb.ShardRow {
-	if len(l.GetShards()) == 0 || id.Pool() != 0 && Pool(l, uint32(id.Pool())) == nil {
+	if len(l.GetShards()) == 0 {
 		return nil
 	}
 	return Shard(l, id.Shard(uint32(len(l.Shards))))
@@ -99,7 +99,7 @@ func Group(l *metapb.Layout, shard uint32) []*metapb.ShardRow {
 // GroupsOf returns the groups of an erasure-coded pool.
 func GroupsOf(l *metapb.Layout, pool uint32) iter.Seq[[]*metapb.ShardRow] {
 	slots := l.GetSlots()[search(l, pool<<16):search(l, (pool+1)<<16)]
-	return slices.Chunk(slots, max(1, len(slots)/Groups))
+	return slices.Chunk(slots, max(1, len(slots)/object.Groups))
 }
 
 // All returns the shards of all pools, sorted by number.

@@ -59,7 +59,7 @@ func (s *volumeServer) fetch(ctx context.Context, m *volumepb.FetchRequest) (*vo
 	}
 	reply := &volumepb.FetchReply{}
 	for i := range got {
-		r := &volumepb.FetchResult{Outcome: uint32(got[i].Outcome), Own: got[i].Own, Lacking: got[i].Lacking, Away: got[i].Away}
+		r := &volumepb.FetchResult{Outcome: uint32(got[i].Outcome), Own: got[i].Own, Lacking: got[i].Lacking, Away: got[i].Away, LackingSlots: got[i].LackingSlots}
 		if err := got[i].Err; err != nil {
 			r.Kind, r.Message = uint32(errs.KindOf(err)), clip(err.Error())
 		}
@@ -80,6 +80,7 @@ func unpackFetch(m *volumepb.FetchRequest) ([]object.Want, []VolumeAt, error) {
 			return nil, nil, err
 		}
 		wants[i] = object.Want{ID: id, Length: int64(b.Length), Epochs: object.Epochs{Cluster: b.ClusterEpoch, Shard: b.ShardEpoch}, From: b.From}
+		wants[i].Siblings, wants[i].DryRun = b.Siblings, b.DryRun
 		total += int64(b.Length)
 	}
 	if total > object.CareBytesMax {
@@ -103,6 +104,7 @@ func (c *VolumeClient) Fetch(ctx context.Context, wants []object.Want, sources [
 		w := &wants[i]
 		req.Blobs = append(req.Blobs, &volumepb.FetchBlob{
 			Id: w.ID[:], Length: uint32(w.Length), ClusterEpoch: w.Epochs.Cluster, ShardEpoch: w.Epochs.Shard, From: w.From,
+			Siblings: w.Siblings, DryRun: w.DryRun,
 		})
 	}
 	for i := range sources {
@@ -118,7 +120,7 @@ func (c *VolumeClient) Fetch(ctx context.Context, wants []object.Want, sources [
 	}
 	out := make([]object.Fetched, len(wants))
 	for i, r := range reply.Results {
-		out[i] = object.Fetched{Outcome: object.FetchOutcome(r.Outcome), Own: r.Own, Lacking: r.Lacking, Away: r.Away}
+		out[i] = object.Fetched{Outcome: object.FetchOutcome(r.Outcome), Own: r.Own, Lacking: r.Lacking, Away: r.Away, LackingSlots: r.LackingSlots}
 		if out[i].Outcome != object.FetchCopied && out[i].Outcome != object.FetchHad {
 			out[i].Outcome = object.FetchFailed
 			out[i].Err = errs.E(opOf(methodFetch)+" "+c.peer.addr, errs.Kind(r.Kind), "%s", r.Message)
@@ -194,14 +196,14 @@ func (s *volumeServer) digests(ctx context.Context, m *volumepb.DigestsRequest) 
 	return reply, nil
 }
 
-// Digests tells what the volume holds of each of so many shards.
+// Digests tells what the volume holds of each of so many shards, and then of slots.
 func (c *VolumeClient) Digests(ctx context.Context, shards uint32) ([]object.ShardDigest, error) {
 	var reply volumepb.DigestsReply
 	if _, err := c.peer.unary(c.ref.outgoing(ctx), methodDigests, &volumepb.DigestsRequest{Shards: shards}, &reply); err != nil {
 		return nil, err
 	}
 	all, err := object.ParseShardDigests(reply.Packed)
-	if err == nil && len(all) != int(shards) {
+	if err == nil && len(all) < int(shards) {
 		err = errs.E("", errs.Other, "%d digests of %d shards", len(all), shards)
 	}
 	return all, errs.Wrap(opOf(methodDigests), err)

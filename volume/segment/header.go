@@ -8,10 +8,12 @@ import (
 	"strings"
 
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/volume/record"
 )
 
-// FormatVersion is the version of volumes that this program writes, and the highest it reads.
+// FormatVersion is the version of a volume's files that this program writes, and the highest it
+// reads. Only the file VOLUME has a version 2, for volumes that may hold pieces.
 //
 //	version | since | what changed
 //	1       | 0.1   | first
@@ -37,9 +39,12 @@ const (
 )
 
 // PutPreamble writes the preamble of this version to b.
-func PutPreamble(b []byte, magic string) {
+func PutPreamble(b []byte, magic string) { PutPreambleOf(b, magic, FormatVersion) }
+
+// PutPreambleOf writes the preamble of a version to b.
+func PutPreambleOf(b []byte, magic string, version uint16) {
 	copy(b, magic)
-	binary.LittleEndian.PutUint16(b[8:], FormatVersion)
+	binary.LittleEndian.PutUint16(b[8:], version)
 	binary.LittleEndian.PutUint16(b[10:], 0)
 	binary.LittleEndian.PutUint32(b[12:], record.CRC(b[:12]))
 }
@@ -55,8 +60,12 @@ func CheckPreamble(b []byte, magic, name string) error {
 	if string(b[:8]) != magic {
 		return errs.E(op, errs.Corrupt, "%s begins with %q, not %q", name, b[:8], magic)
 	}
-	if v := binary.LittleEndian.Uint16(b[8:]); v != FormatVersion {
-		return errs.E(op, errs.Unsupported, "%s has format version %d; this minikv reads version %d: use a newer minikv", name, v, FormatVersion)
+	newest := uint16(FormatVersion)
+	if magic == MagicVolume {
+		newest = object.VolumeFormatPieces
+	}
+	if v := binary.LittleEndian.Uint16(b[8:]); v < FormatVersion || v > newest {
+		return errs.E(op, errs.Unsupported, "%s has format version %d; this minikv reads version %d: use a newer minikv", name, v, newest)
 	}
 	return nil
 }

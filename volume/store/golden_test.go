@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"flag"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -145,7 +146,11 @@ func TestNewerFormatIsRefused(t *testing.T) {
 		must(t, err)
 		b := make([]byte, segment.PreambleLen)
 		segment.PutPreamble(b, magic)
-		binary.LittleEndian.PutUint16(b[8:], segment.FormatVersion+1)
+		newest := uint16(segment.FormatVersion)
+		if name == volumeName {
+			newest = object.VolumeFormatPieces
+		}
+		binary.LittleEndian.PutUint16(b[8:], newest+1)
 		binary.LittleEndian.PutUint32(b[12:], record.CRC(b[:12]))
 		_, err = f.WriteAt(b, 0)
 		must(t, err)
@@ -154,7 +159,7 @@ func TestNewerFormatIsRefused(t *testing.T) {
 		for range 2 {
 			_, err = Open("/v", goldenOptions(mem))
 			wantKind(t, err, errs.Unsupported)
-			if !strings.Contains(err.Error(), name+" has format version 2; this minikv reads version 1: use a newer minikv") {
+			if !strings.Contains(err.Error(), fmt.Sprintf("%s has format version %d; this minikv reads version %d: use a newer minikv", name, newest+1, newest)) {
 				t.Fatal(err)
 			}
 		}

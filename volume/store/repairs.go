@@ -93,3 +93,11 @@ func (st *Store) Repairs() []Bad {
 	}
 	return living
 }
+
+// MarkBad puts a blob on the list of repairs although its record has good checksums, because the
+// caller found its content to be wrong.
+func (st *Store) MarkBad(id object.BlobID, cause error) {
+	if e, ok, err := st.index.Get(id); err == nil && ok && e.State() < index.Dropped {
+		st.noteBad(&e, cause)
+	}
+}

@@ -1,7 +1,12 @@
 package store
 
 import (
+	"maps"
+	"math"
+	"slices"
+
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/volume/index"
 )
@@ -20,8 +25,9 @@ type ShardDigest = object.ShardDigest
 const filterWrong = 0.01
 
 // ShardDigests is what this volume holds of each of so many shards, in their order, also of those
-// it holds nothing of. It reads the whole index. Errors: errs.Invalid, errs.Unavailable when the
-// index cannot be read or the volume is closed.
+// it holds nothing of. The slots of which it holds pieces follow, sorted. A piece counts under the id
+// of slot 0, so all slots of a group have equal sums. It reads the whole index. Errors:
+// errs.Invalid, errs.Unavailable when the index cannot be read or the volume is closed.
 func (st *Store) ShardDigests(shards int) ([]ShardDigest, error) {
 	const op = "store.ShardDigests"
 	if err := checkShard(0, shards); err != nil {
@@ -31,12 +37,24 @@ func (st *Store) ShardDigests(shards int) ([]ShardDigest, error) {
 	for i := range all {
 		all[i].Shard = uint32(i)
 	}
+	slots := map[uint32]*ShardDigest{}
 	err := st.scanLiving(object.BlobID{}, func(e *index.Entry) bool {
-		all[e.ID.Shard(uint32(shards))].Add(e.ID, int64(e.Length()))
+		shard := st.shardOf(e.ID, shards)
+		if int(shard) < shards {
+			all[shard].Add(e.ID, int64(e.Length()))
+			return true
+		}
+		if slots[shard] == nil {
+			slots[shard] = &ShardDigest{Shard: shard}
+		}
+		slots[shard].Add(e.ID.Sibling(0), int64(e.Length()))
 		return true
 	})
 	if err != nil {
 		return nil, errs.Wrap(op, err)
+	}
+	for _, shard := range slices.Sorted(maps.Keys(slots)) {
+		all = append(all, *slots[shard])
 	}
 	return all, nil
 }
@@ -86,11 +104,11 @@ func (st *Store) listShard(op string, shard, shards int, after object.BlobID, li
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	return st.list(op, after, limit, func(e *index.Entry) bool { return e.ID.Shard(uint32(shards)) == uint32(shard) && want(e) })
+	return st.list(op, after, limit, func(e *index.Entry) bool { return st.shardOf(e.ID, shards) == uint32(shard) && want(e) })
 }
 
 func checkShard(shard, shards int) error {
-	if shards < 1 || shards > object.ShardsMax || shard < 0 || shard >= shards {
+	if shards < 1 || shards > object.ShardsMax || shard < 0 || shard >= shards && !layout.ValidSlot(uint32(min(shard, math.MaxInt32))) {
 		return errs.E("", errs.Invalid, "shard %d of %d; there are 1 to %d", shard, shards, object.ShardsMax)
 	}
 	return nil
@@ -99,7 +117,7 @@ func checkShard(shard, shards int) error {
 // scanShard is scanLiving of one shard.
 func (st *Store) scanShard(shard, shards int, after object.BlobID, visit func(*index.Entry) bool) error {
 	return st.scanLiving(after, func(e *index.Entry) bool {
-		return e.ID.Shard(uint32(shards)) != uint32(shard) || visit(e)
+		return st.shardOf(e.ID, shards) != uint32(shard) || visit(e)
 	})
 }
 

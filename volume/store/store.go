@@ -46,6 +46,9 @@ type Store struct {
 	lock io.Closer
 	id   identity
 
+	format  atomic.Uint32 // version of the file VOLUME
+	raising sync.Mutex    // held to rewrite it
+
 	index   *index.Index
 	flights flights
 	small   *log

@@ -26,6 +26,7 @@ type identity struct {
 // when it is damaged, from what the segments that could be opened say.
 func (st *Store) openIdentity(files []*segment.File, strays []string) (identity, error) {
 	o, name := &st.o, st.o.FS.PathJoin(st.dir, volumeName)
+	st.format.Store(segment.FormatVersion)
 	b, err := vfs.ReadFile(o.FS, name, 4096)
 	switch {
 	case vfs.IsNotExist(err) && len(files)+len(strays) == 0:
@@ -36,6 +37,9 @@ func (st *Store) openIdentity(files []*segment.File, strays []string) (identity,
 		return identity{}, errs.WrapKind("", errs.Unavailable, err)
 	}
 	id, err := decodeIdentity(b, name)
+	if err == nil {
+		st.format.Store(uint32(binary.LittleEndian.Uint16(b[8:])))
+	}
 	if !errs.Is(err, errs.Corrupt) {
 		return id, err
 	}
@@ -44,7 +48,7 @@ func (st *Store) openIdentity(files []*segment.File, strays []string) (identity,
 		return identity{}, err
 	}
 	o.Logf("%v; rebuilding it from the headers of %d segments", err, len(files))
-	return id, writeIdentity(o, name, id)
+	return id, writeIdentity(o, name, id, segment.FormatVersion)
 }
 
 // agreedIdentity is what all of the segments say; false if they differ or there are none.
@@ -71,12 +75,12 @@ func decodeIdentity(b []byte, name string) (identity, error) {
 
 func makeIdentity(o *Options, name string) (identity, error) {
 	id := identity{newUUID(o), newUUID(o)}
-	return id, writeIdentity(o, name, id)
+	return id, writeIdentity(o, name, id, segment.FormatVersion)
 }
 
-func writeIdentity(o *Options, name string, id identity) error {
+func writeIdentity(o *Options, name string, id identity, version uint16) error {
 	b := make([]byte, volumeLen)
-	segment.PutPreamble(b, segment.MagicVolume)
+	segment.PutPreambleOf(b, segment.MagicVolume, version)
 	copy(b[16:], id.Volume[:])
 	copy(b[32:], id.Incarnation[:])
 	binary.LittleEndian.PutUint32(b[48:], record.CRC(b[:48]))

@@ -109,7 +109,7 @@ func (r runs) RunStates(ctx context.Context, bases []object.RunBase) ([]object.R
 			return nil, 0, err
 		}
 		for _, c := range s.Ranges {
-			out[i].Ranges = append(out[i].Ranges, object.CounterRange{First: c.First, Count: c.Count})
+			out[i].Ranges = append(out[i].Ranges, object.CounterRange{First: c.First, Count: c.Count, Pool: uint8(c.Pool)})
 		}
 	}
 	return out, a.Horizon, nil

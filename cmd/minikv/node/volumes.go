@@ -192,7 +192,7 @@ func (v *volumes) Fetch(ctx context.Context, number uint32, wants []object.Want)
 func sourcesOf(l *metapb.Layout, wants []object.Want) (out []rpc.VolumeAt) {
 	var numbers []uint32
 	for i := range wants {
-		for _, n := range wants[i].From {
+		for _, n := range slices.Concat(wants[i].From, wants[i].Siblings) {
 			if !slices.Contains(numbers, n) {
 				numbers = append(numbers, n)
 			}
@@ -273,12 +273,17 @@ func (v ownVolume) Told() *coordpb.NodeVolume {
 	return &coordpb.NodeVolume{
 		DiskTotal: disk.TotalBytes, DiskUsed: disk.UsedBytes, Reserve: new(v.here.Reserve(disk.TotalBytes)),
 		Incarnation: id[:], Number: v.number.Load(), Address: v.address, DiskFree: disk.AvailBytes, Used: uint64(st.SegmentBytes),
-		Blobs: uint64(st.Blobs), Full: st.Full, Weight: v.cfg.VolumeWeight,
+		Blobs: uint64(st.Blobs), Full: st.Full, Weight: v.cfg.VolumeWeight, Format: v.here.Format(),
 	}
 }
 
 // TakePart lets the volume serve under its number, and settle what it does not know.
 func (v ownVolume) TakePart(number uint32) {
+	if v.Known().GetCluster().GetLevel() >= object.LevelPools {
+		if err := v.here.RaiseFormat(); err != nil {
+			v.log.Debug("the volume cannot accept erasure-coded pieces yet", zap.Error(err))
+		}
+	}
 	if v.number.Swap(number) == number {
 		return
 	}
@@ -293,5 +298,12 @@ func (v ownVolume) TakePart(number uint32) {
 }
 
 func (v ownVolume) Evict(ctx context.Context, p member.Placement) (int, error) {
+	p.Check = func(ctx context.Context, number uint32, c object.Check) (object.Checked, error) {
+		row := volumeRow(v.Known(), number)
+		if row == nil {
+			return object.Checked{}, errs.E("node.Evict", errs.Unavailable, "there is no volume %d", number)
+		}
+		return v.care().Check(ctx, row, c)
+	}
 	return v.here.Evict(ctx, volume.Placement(p))
 }

@@ -1,0 +1,238 @@
+package meta
+
+import (
+	"cmp"
+	"slices"
+
+	"minikv/internal/errs"
+	"minikv/internal/layout"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// createPool adds an erasure-coded pool. For one that exists, it can only make it the default.
+func (t *txn) createPool(op *metapb.CreatePool, res *metapb.Result) error {
+	row := t.m.pools[op.Pool]
+	switch {
+	case row == nil && len(t.m.pools) > object.CodedPoolsMax:
+		return refuse(errs.LimitExceeded, "a store has at most %d erasure-coded pools", object.CodedPoolsMax)
+	case row == nil:
+		var err error
+		if row, err = t.storePool(op, t.m.pools[0].GetBlobSize(), t.m.volumes); err != nil {
+			return err
+		}
+	case op.Pool == 0 || !op.MakeDefault:
+		return refuse(errs.Conflict, "the pool %v exists already", object.Code(op.Pool))
+	}
+	if op.MakeDefault {
+		t.clusterNow().DefaultPool = op.Pool
+	}
+	res.Value = &metapb.Result_Pool{Pool: row}
+	t.raiseLevel(t.clusterNow())
+	return t.layoutChanged()
+}
+
+// storePool writes the rows of a new pool and its slots.
+func (t *txn) storePool(op *metapb.CreatePool, blobSize uint32, volumes map[uint32]*metapb.VolumeRow) (*metapb.PoolRow, error) {
+	code, ok := object.CodeOf(op.Pool)
+	if !ok || len(op.Members) != object.Groups*code.Pieces() {
+		return nil, refuse(errs.Invalid, "pool %d with %d slots is no erasure-coded pool", op.Pool, len(op.Members))
+	}
+	dropped := t.m.shards[op.Pool]
+	for i, v := range op.Members {
+		group, slot := i/code.Pieces(), i%code.Pieces()
+		if slices.Contains(op.Members[i-slot:i], v) {
+			return nil, refuse(errs.Invalid, "volume %d has two slots of group %d", v, group)
+		}
+		if !TakesSlots(volumes[v]) {
+			return nil, refuse(errs.Conflict, "volume %d does not accept slots", v)
+		}
+		// Volumes may know epochs of this slot that a restore has made the metadata forget. The
+		// cluster's epoch is then above them.
+		row := &metapb.ShardRow{Shard: code.Shard(uint32(group), slot), Epoch: t.clusterNow().Epoch, Members: []uint32{v}}
+		if i < len(dropped) {
+			row.Epoch = max(row.Epoch, dropped[i].epoch+1)
+		}
+		if err := t.store(shardKey(op.Pool, row.Shard), row); err != nil {
+			return nil, err
+		}
+	}
+	row := &metapb.PoolRow{Pool: op.Pool, Shards: object.Groups, Replication: 1, BlobSize: blobSize}
+	t.layout = true
+	return row, t.store(poolKey(op.Pool), row)
+}
+
+// TakesSlots reports whether slots may be placed on the volume. An older program would delete their
+// pieces, and refuses a volume of this format.
+func TakesSlots(v *metapb.VolumeRow) bool {
+	return v != nil && TakesShards(v) && v.Format >= object.VolumeFormatPieces
+}
+
+// dropPool removes an erasure-coded pool without stripes. Writes to it that are on their way are
+// refused, and the collector drops their pieces.
+func (t *txn) dropPool(op *metapb.DropPool) error {
+	code, ok := object.CodeOf(op.Pool)
+	if !ok || t.m.pools[op.Pool] == nil {
+		return refuse(errs.Invalid, "there is no erasure-coded pool %d", op.Pool)
+	}
+	if n := StatsOfPool(&t.m.stats, op.Pool).GetStripes(); n > 0 {
+		return refuse(errs.Conflict, "the pool %v still holds %d blobs", code, n)
+	}
+	for _, s := range t.m.shards[op.Pool] {
+		if err := t.store(shardKey(op.Pool, s.number), &metapb.ShardRow{Shard: s.number, Epoch: s.epoch + 1}); err != nil {
+			return err
+		}
+	}
+	t.remove(poolKey(op.Pool))
+	if c := t.clusterNow(); c.DefaultPool == op.Pool {
+		c.DefaultPool = 0
+	}
+	t.layout = true
+	return t.layoutChanged()
+}
+
+// group returns the slots of the group of a slot that exists.
+func (m *Machine) group(number uint32) []*shard {
+	code, group, _ := object.SplitShard(number)
+	return m.shards[uint32(code)][int(group)*code.Pieces():][:code.Pieces()]
+}
+
+// shard finds a shard of any pool by its number. The slots of a dropped pool have no members.
+func (m *Machine) shard(number uint32) *shard {
+	all, i := m.shards[layout.PoolOf(number)], shardIndex(number)
+	if i >= len(all) || all[i].number != number {
+		return nil
+	}
+	return all[i]
+}
+
+// shardIndex is the position of a shard among those of its pool.
+func shardIndex(number uint32) int {
+	if !layout.IsSlot(number) {
+		return int(number)
+	}
+	code, group, slot := object.SplitShard(number)
+	return int(group)*code.Pieces() + slot
+}
+
+// shardOf finds the shard of a blob or piece, or nil.
+func (m *Machine) shardOf(id object.BlobID) *shard {
+	pool := m.pools[uint32(id.Pool())]
+	if pool == nil {
+		return nil
+	}
+	return m.shard(id.Shard(pool.Shards))
+}
+
+// checkSlotJoin keeps the pieces of a stripe apart (I23): no volume gets two slots of a group, and a
+// move between zones follows ZoneTakes.
+func (t *txn) checkSlotJoin(op *metapb.JoinShard) error {
+	if len(op.Joining) != 1 || len(op.Leaving) != 1 {
+		return refuse(errs.Invalid, "a slot moves from one volume to one other")
+	}
+	from, to := t.m.volumes[op.Leaving[0]], t.m.volumes[op.Joining[0]]
+	if to.Format < object.VolumeFormatPieces {
+		return refuse(errs.Conflict, "volume %d does not accept slots", to.Number)
+	}
+	source, target := 0, 0
+	for _, s := range t.m.group(op.Shard) {
+		if s.find(to.Number) != 0 {
+			return refuse(errs.Conflict, "volume %d has another slot of the group of shard %d", to.Number, op.Shard)
+		}
+		if layout.SameZone(t.m.volumes[s.volumes[0]], from) {
+			source++
+		}
+		if slices.ContainsFunc(s.volumes, func(v uint32) bool { return layout.SameZone(t.m.volumes[v], to) }) {
+			target++
+		}
+	}
+	code := object.Code(layout.PoolOf(op.Shard))
+	if !layout.SameZone(from, to) && from.State != VolumeRemoved && !ZoneTakes(code, source, target) {
+		return refuse(errs.Conflict, "the zone of volume %d has %d slots of the group of shard %d already", to.Number, target, op.Shard)
+	}
+	return nil
+}
+
+// ZoneTakes reports whether a zone with target slots of a group may take one from another zone,
+// which has source of them. Afterwards the group must survive the loss of the zone, or be spread
+// more evenly than before. Only the slots of a volume that an operator has removed are exempt.
+func ZoneTakes(code object.Code, source, target int) bool {
+	return target < code.Parity() || target+1 < source
+}
+
+// slotsRemovable is removable for an erasure-coded pool: with force, each group of the volume must
+// keep k slots on other volumes that are neither out nor removed.
+func (t *txn) slotsRemovable(code object.Code, number uint32, force bool) error {
+	holds, short := 0, 0
+	for group := range slices.Chunk(t.m.shards[uint32(code)], code.Pieces()) {
+		has, others := false, 0
+		for _, s := range group {
+			has = has || s.find(number) != 0
+			if v := s.volumes[0]; v != number && t.m.volumes[v].GetState() < VolumeOut {
+				others++
+			}
+		}
+		if has {
+			if holds++; others < code.Data() {
+				short++
+			}
+		}
+	}
+	switch {
+	case holds > 0 && !force:
+		return refuse(errs.Conflict, "volume %d still has %d slots of the pool %v: drain it first, or force it", number, holds, code)
+	case short > 0:
+		return refuse(errs.Conflict, "without volume %d, %d groups of the pool %v would have fewer than %d pieces", number, short, code, code.Data())
+	}
+	return nil
+}
+
+// stripeChange is what a command adds to the statistics of a pool.
+type stripeChange struct {
+	pool           uint32
+	stripes, bytes int64
+}
+
+// countStripes counts the stripes of a run whose row is written (by = 1) or removed (by = -1).
+func (t *txn) countStripes(run *metapb.Run, by int64) {
+	if !Coded(run) {
+		return
+	}
+	blob, left := object.StoredRun(run)
+	for _, g := range run.Ranges {
+		n := min(left, uint64(g.Count)*uint64(blob))
+		if left -= n; g.Pool != 0 {
+			t.stripes = append(t.stripes, stripeChange{g.Pool, by * int64(g.Count), by * int64(n)})
+		}
+	}
+}
+
+// Coded reports whether a run has stripes.
+func Coded(run *metapb.Run) bool {
+	return slices.ContainsFunc(run.GetRanges(), func(g *metapb.CounterRange) bool { return g.Pool != 0 })
+}
+
+func (m *Machine) absorbStripes(changes []stripeChange) {
+	for _, c := range changes {
+		pools := m.stats.Pools
+		i, found := slices.BinarySearchFunc(pools, c.pool, func(p *metapb.PoolStats, n uint32) int { return cmp.Compare(p.Pool, n) })
+		if !found {
+			pools = slices.Insert(pools, i, &metapb.PoolStats{Pool: c.pool})
+		}
+		p := pools[i]
+		if p.Stripes, p.Bytes = uint64(int64(p.Stripes)+c.stripes), uint64(int64(p.Bytes)+c.bytes); p.Stripes == 0 {
+			pools = slices.Delete(pools, i, i+1)
+		}
+		m.stats.Pools, m.counted = pools, true
+	}
+}
+
+// StatsOfPool returns what an erasure-coded pool holds, or nil if that is nothing.
+func StatsOfPool(s *metapb.StatsAnswer, pool uint32) *metapb.PoolStats {
+	for _, p := range s.GetPools() {
+		if p.Pool == pool {
+			return p
+		}
+	}
+	return nil
+}

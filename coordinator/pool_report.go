@@ -1,0 +1,81 @@
+package coordinator
+
+import (
+	"context"
+	"math"
+
+	"minikv/coordinator/meta"
+	"minikv/coordinator/register"
+	"minikv/internal/errs"
+	"minikv/internal/layout"
+	"minikv/proto/metapb"
+)
+
+// PoolReport is the state of a pool as the leader sees it.
+type PoolReport struct {
+	Row     *metapb.PoolRow
+	Stats   *metapb.PoolStats // nil for replicas and for an empty pool
+	Whole   layout.Survival   // with every volume up and complete
+	Present layout.Health
+	Usable  uint64 // bytes of data that still fit; all pools share the free space
+}
+
+// Pools reports on all pools of the returned layout, in its order. errs.NotLeader.
+func (c *Coordinator) Pools(ctx context.Context) (*metapb.Layout, []PoolReport, error) {
+	const op = "coordinator.Pools"
+	l, err := c.layout(ctx)
+	if err != nil {
+		return nil, nil, errs.Wrap(op, err)
+	}
+	a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_MissingCounts{MissingCounts: &metapb.MissingCountsQuery{}}})
+	if err != nil {
+		return nil, nil, errs.Wrap(op, err)
+	}
+	return l, c.poolReports(l, a), nil
+}
+
+// CodedPools is Pools of the erasure-coded ones without waiting, for metrics. It returns nil unless
+// this coordinator leads.
+func (c *Coordinator) CodedPools() []PoolReport {
+	l := c.heard.Volumes.Layout()
+	if len(l.GetSlots()) == 0 || c.mover.Load() == nil {
+		return nil
+	}
+	a, err := c.node.Glance(&metapb.Query{Q: &metapb.Query_MissingCounts{MissingCounts: &metapb.MissingCountsQuery{}}})
+	if err != nil {
+		return nil
+	}
+	return c.poolReports(l, a)[1:]
+}
+
+func (c *Coordinator) poolReports(l *metapb.Layout, missing *metapb.Answer) (out []PoolReport) {
+	lacking, up, free := map[uint32]bool{}, map[uint32]bool{}, map[uint32]int64{}
+	for _, n := range missing.GetMissingCounts().GetCounts() {
+		lacking[n.Shard] = true
+	}
+	for _, v := range c.volumeStatuses(l, nil) {
+		number := v.Row.Number
+		up[number] = v.Health == Up && v.Row.State != meta.VolumeRemoved
+		if d := register.DiskOf(v.Last); d.Full {
+			free[number] = 0
+		} else if d.Size > 0 && up[number] {
+			free[number] = d.Free - d.Reserve
+		} else if v.Row.Address == "" { // it shares the coordinator's disk
+			if bytes, total, err := c.cfg.Space(); err == nil {
+				free[number] = int64(min(bytes-min(bytes, c.cfg.MinFree(total)), math.MaxInt64))
+			}
+		}
+	}
+	stats := c.Counts()
+	for _, p := range l.GetPools() {
+		out = append(out, PoolReport{
+			Row: p, Stats: meta.StatsOfPool(stats, p.Pool), Whole: layout.HealthOf(l, p.Pool, nil, nil).Survival,
+			Present: layout.HealthOf(l, p.Pool, func(v uint32) bool { return up[v] }, func(shard uint32) bool { return lacking[shard] }),
+			Usable: layout.Usable(l, p.Pool, func(v uint32) (int64, bool) {
+				bytes, known := free[v]
+				return bytes, known
+			}),
+		})
+	}
+	return out
+}

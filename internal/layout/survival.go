@@ -1,0 +1,141 @@
+package layout
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// domain identifies a zone or a node.
+type domain struct {
+	zone, node string
+	volume     uint32
+}
+
+// nodeOf makes a volume without a node a node of its own.
+func nodeOf(v *metapb.VolumeRow) domain {
+	if v.GetNode() == "" {
+		return domain{volume: v.GetNumber()}
+	}
+	return domain{node: v.Node}
+}
+
+// zoneOf makes a node without a zone a zone of its own.
+func zoneOf(v *metapb.VolumeRow) domain {
+	if v.GetZone() == "" {
+		return nodeOf(v)
+	}
+	return domain{zone: v.Zone}
+}
+
+// SameZone reports whether two volumes fail together with a zone.
+func SameZone(a, b *metapb.VolumeRow) bool { return zoneOf(a) == zoneOf(b) }
+
+// Survival is how many volumes, or nodes, or zones can fail, whichever they are, before some data
+// of a pool is unreadable. The numbers are negative if some is unreadable already.
+type Survival struct{ Volumes, Nodes, Zones int }
+
+// Min returns what survives in both.
+func (s Survival) Min(o Survival) Survival {
+	return Survival{min(s.Volumes, o.Volumes), min(s.Nodes, o.Nodes), min(s.Zones, o.Zones)}
+}
+
+// Health is the state of a pool's groups. The shards of pool 0 count as groups.
+type Health struct {
+	Survival
+	Degraded   int // groups with a member that is unavailable or lacks blobs
+	Unreadable int // groups with too few available members
+}
+
+// HealthOf examines a pool. available says whether a volume serves reads, and lacks whether a
+// member of a shard is known to lack blobs. nil means that all are available, or complete.
+func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool, lacks func(shard uint32) bool) Health {
+	rows := map[uint32]*metapb.VolumeRow{}
+	for _, v := range l.GetVolumes() {
+		rows[v.Number] = v
+	}
+	groups, need := slices.Chunk(l.GetShards(), 1), 1
+	if pool != 0 {
+		groups, need = GroupsOf(l, pool), object.Code(pool).Data()
+	}
+	h := Health{Survival: Survival{math.MaxInt, math.MaxInt, math.MaxInt}}
+	nodes, zones := map[domain]int{}, map[domain]int{}
+	for group := range groups {
+		clear(nodes)
+		clear(zones)
+		spare, away, incomplete := -need, false, false
+		for _, row := range group {
+			incomplete = incomplete || lacks != nil && lacks(row.Shard)
+			for _, v := range row.Members {
+				if available != nil && !available(v) {
+					away = true
+					continue
+				}
+				spare++
+				nodes[nodeOf(rows[v])]++
+				zones[zoneOf(rows[v])]++
+			}
+		}
+		if away || incomplete {
+			h.Degraded++
+		}
+		if spare < 0 {
+			h.Unreadable++
+		} else if incomplete && spare > 0 { // the counts do not say whether members lack the same blobs
+			spare--
+		}
+		h.Survival = h.Min(Survival{spare, tolerated(nodes, spare), tolerated(zones, spare)})
+	}
+	return h
+}
+
+// tolerated returns how many of the largest domains hold no more than spare members.
+func tolerated(members map[domain]int, spare int) (n int) {
+	if spare < 0 {
+		return -1
+	}
+	for _, count := range slices.Backward(slices.Sorted(maps.Values(members))) {
+		if spare -= count; spare < 0 {
+			break
+		}
+		n++
+	}
+	return n
+}
+
+// Usable estimates how many bytes of data fit into a pool before its first volume is full, with the
+// shards where they are. free returns the space that a volume has for data, if that is known.
+func Usable(l *metapb.Layout, pool uint32, free func(volume uint32) (int64, bool)) uint64 {
+	held, whole := map[uint32]int{}, len(l.GetShards())
+	if pool != 0 {
+		whole = object.Groups * object.Code(pool).Data()
+	}
+	for _, row := range All(l) {
+		if PoolOf(row.Shard) == pool {
+			for _, v := range row.Members {
+				held[v]++
+			}
+		}
+	}
+	usable := math.Inf(1)
+	for v, shards := range held {
+		if bytes, known := free(v); known {
+			usable = min(usable, float64(max(0, bytes))*float64(whole)/float64(shards))
+		}
+	}
+	if usable > math.MaxInt64 {
+		return 0
+	}
+	return uint64(usable)
+}
+
+// Overhead is the raw bytes that a pool takes for each byte of data.
+func Overhead(p *metapb.PoolRow) float64 {
+	if code, ok := object.CodeOf(p.GetPool()); ok {
+		return float64(code.Pieces()) / float64(code.Data())
+	}
+	return float64(max(1, p.GetReplication()))
+}

@@ -1,0 +1,113 @@
+package volume
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/stripe"
+)
+
+// siblingTimeout bounds the read of one sibling, so that a volume that hangs leaves time for others.
+const siblingTimeout = 15 * time.Second
+
+// checkPiece verifies a whole piece against the checksums that its writer put into it (I24). It
+// accepts every replicated blob. Errors: errs.Corrupt.
+func checkPiece(id object.BlobID, data []byte) error {
+	if !id.Code().Valid() {
+		return nil
+	}
+	shape, err := stripe.OfPiece(id.Code(), len(data))
+	if err != nil {
+		return errs.WrapKind("", errs.Corrupt, err)
+	}
+	return shape.Check(id.Slot(), data)
+}
+
+// rebuild computes a piece from k siblings, verified against the writer's checksums (I24). It notes
+// in f which siblings it could not read.
+func (s *Server) rebuild(ctx context.Context, w *object.Want, source func(uint32) (Source, error), f *object.Fetched) ([]byte, error) {
+	code := w.ID.Code()
+	shape, err := stripe.OfPiece(code, int(w.Length))
+	if err != nil || len(w.Siblings) != code.Pieces() {
+		return nil, errs.E("", errs.Invalid, "%s with %d bytes and %d siblings is no piece", w.ID, w.Length, len(w.Siblings))
+	}
+	var slots []int // in an order that depends on the stripe, so that load spreads
+	for i := range w.Siblings {
+		if slot := (i + int(w.ID.Hash()>>40)) % len(w.Siblings); slot != w.ID.Slot() && w.Siblings[slot] != 0 {
+			slots = append(slots, slot)
+		}
+	}
+	pieces, failed, have := make([][]byte, code.Pieces()), make([]error, code.Pieces()), 0
+	err = errs.E("", errs.BlobMissing, "fewer than %d siblings of piece %s are available", code.Data(), w.ID)
+	for len(slots) > 0 && ctx.Err() == nil {
+		batch := slots[:min(len(slots), max(1, code.Data()-have))]
+		slots = slots[len(batch):]
+		var wg sync.WaitGroup
+		for _, slot := range batch {
+			buf := whole(w.Length)
+			defer wholes.Put(buf)
+			wg.Go(func() {
+				call, cancel := context.WithTimeout(ctx, siblingTimeout)
+				defer cancel()
+				if failed[slot] = s.read(call, w.ID.Sibling(slot), *buf, w.Siblings[slot], source); failed[slot] == nil {
+					pieces[slot] = *buf
+				}
+			})
+		}
+		wg.Wait()
+		for _, slot := range batch {
+			switch {
+			case failed[slot] == nil:
+				have++
+			case lacks(failed[slot]):
+				f.LackingSlots = append(f.LackingSlots, uint32(slot))
+			default:
+				f.Away = append(f.Away, w.Siblings[slot])
+			}
+		}
+		if have >= code.Data() {
+			var piece []byte
+			if piece, err = shape.Rebuild(w.ID.Slot(), pieces); err == nil {
+				return piece, nil
+			}
+		}
+	}
+	if ctx.Err() != nil { // some were not asked
+		f.Own = true
+		return nil, ctx.Err()
+	}
+	return nil, err
+}
+
+// lacks reports whether a source has answered that it has no good copy.
+func lacks(err error) bool { return errs.Is(err, errs.BlobMissing) || errs.Is(err, errs.Corrupt) }
+
+// heldElsewhere returns those of a slot's pieces that its member has good. Any other may be the only
+// copy, for example after the restore of an older layout.
+func heldElsewhere(ctx context.Context, p *Placement, member uint32, pieces []object.BlobInfo) []object.BlobInfo {
+	var q object.Check
+	for _, b := range pieces {
+		q.IDs, q.Lengths = append(q.IDs, b.ID), append(q.Lengths, uint32(b.Length))
+	}
+	call, cancel := context.WithTimeout(ctx, siblingTimeout)
+	defer cancel()
+	got, err := p.Check(call, member, q)
+	if err != nil || len(got.Verdicts) != len(pieces) {
+		for shard, place := range p.Slots { // not asked again in this round
+			if place.Member == member {
+				delete(p.Slots, shard)
+			}
+		}
+		return nil
+	}
+	var held []object.BlobInfo
+	for i, b := range pieces {
+		if got.Verdicts[i] == object.Good {
+			held = append(held, b)
+		}
+	}
+	return held
+}
