@@ -63,10 +63,19 @@ func codeFor(text string, rows []*metapb.VolumeRow) (object.Code, error) {
 	return code, err
 }
 
+// SuggestCode returns the erasure code that suits the volumes of a layout, or 0 for replicas.
+func SuggestCode(l *metapb.Layout) object.Code {
+	code, _ := codeFor(CodeAuto, takers(l.GetVolumes()))
+	return code
+}
+
+func takers(rows []*metapb.VolumeRow) []*metapb.VolumeRow {
+	return slices.DeleteFunc(slices.Clone(rows), func(row *metapb.VolumeRow) bool { return !meta.TakesShards(row) })
+}
+
 // foundingPool adds the pool of Config.Code to a new cluster.
 func (c *Coordinator) foundingPool(op *metapb.CreateCluster) error {
-	takers := slices.DeleteFunc(slices.Clone(op.Volumes), func(row *metapb.VolumeRow) bool { return !meta.TakesShards(row) })
-	code, err := codeFor(c.cfg.Code, takers)
+	code, err := codeFor(c.cfg.Code, takers(op.Volumes))
 	if err != nil || code == 0 {
 		return err
 	}

@@ -156,13 +156,13 @@ func SteadyAt(replication uint32) func(p ops.Pool) bool {
 	}
 }
 
-// PoolOf asks for the pool.
+// PoolOf asks for the replicated pool.
 func PoolOf(n *Node) (ops.Pool, error) {
 	var a ops.PoolListAnswer
 	if err := n.Operate("pool/list", ops.None{}, &a); err != nil {
 		return ops.Pool{}, err
 	}
-	if len(a.Pools) != 1 {
+	if len(a.Pools) == 0 {
 		return ops.Pool{}, fmt.Errorf("%+v", a)
 	}
 	return a.Pools[0], nil

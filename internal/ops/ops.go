@@ -62,7 +62,7 @@ func (s Spec) Repeatable() bool { return s.Kind == Ask }
 var all = []Spec{
 	Status.Spec,
 	NodeList.Spec, NodeAdd.Spec, NodeDrain.Spec, NodeRemove.Spec, NodeWeight.Spec,
-	PoolList.Spec, PoolSetReplication.Spec,
+	PoolList.Spec, PoolSetReplication.Spec, PoolAdd.Spec, PoolRemove.Spec,
 	RebalanceStart.Spec, RebalancePause.Spec, RebalanceResume.Spec, RebalanceLimit.Spec, RebalanceStatus.Spec, RebalancePlan.Spec,
 	RaftList.Spec, RaftAdd.Spec, RaftRemove.Spec, RaftTransfer.Spec,
 	Verify.Spec, VerifyContents.Spec, Repair.Spec, Compact.Spec,

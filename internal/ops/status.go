@@ -35,6 +35,8 @@ type StatusAnswer struct {
 	Replicas  uint32 `json:"replication"`       // replication factor
 	BlobBytes uint32 `json:"blob_size"`         // maximum size of a blob
 
+	Pools []StatusPool `json:"pools,omitempty"` // erasure-coded pools
+
 	ExpiryPaused     bool `json:"expiry_paused,omitempty"`     // whether expiration is paused after a restore
 	CollectionPaused bool `json:"collection_paused,omitempty"` // whether unreferenced blobs are kept after a restore
 

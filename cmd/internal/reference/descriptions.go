@@ -13,7 +13,9 @@ var storeOperations = map[string]string{
 	"node/remove": "Permanently removes a node's volumes and coordinator. It is refused while the volumes hold " +
 		"shards, unless `force` is set.",
 	"node/set-weight":      "Sets the weight that determines a node's share of the shards. It moves no data.",
-	"pool/list":            "Lists the pools and the replication state of their shards.",
+	"pool/list":            "Lists the pools, what each survives, and how much usable space is left.",
+	"pool/add":             "Creates an erasure-coded pool. Existing objects stay as they are.",
+	"pool/remove":          "Removes an erasure-coded pool that holds no data.",
 	"pool/set-replication": "Changes the replication factor. The shards are adjusted in the background.",
 	"rebalance/start":      "Starts evening out the volumes, without waiting for automatic rebalancing.",
 	"rebalance/pause":      "Pauses all shard moves, including those off drained and lost volumes.",

@@ -4,23 +4,28 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
+	"minikv/internal/errs"
 	"minikv/internal/ops"
 )
 
 func newPool(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "pool", Short: "Show and change the replication factor",
-		Long: "A pool is a set of shards with one replication factor. A store has a single pool, number " +
-			"0. These commands require root credentials; admin:ServerInfo allows those that change nothing.",
+		Use: "pool", Short: "Show and change the replication factor and the erasure-coded pools",
+		Long: "A pool is a set of shards that protect data in one way. Pool 0 stores replicas. An " +
+			"erasure-coded pool stores each large blob as K data pieces and M parity pieces, of which any K " +
+			"suffice. These commands require root credentials; admin:ServerInfo allows those that change nothing.",
 		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	list := &cobra.Command{
-		Use: "list", Short: "List pools and the replication state of their shards", Args: noArgs,
-		Long: "List pools and the replication state of their shards. The columns include:\n\n" +
+		Use: "list", Short: "List pools, what they survive, and their usable space", Args: noArgs,
+		Long: "List the pools. For each, it says which failures its objects survive, at present and when all " +
+			"disks are up, and estimates how much more data fits. All pools share the free space.\n\n" +
+			"The columns of the replicated pool include:\n\n" +
 			"  MEMBERS   smallest and largest number of replicas that a shard has\n" +
 			"  TOO-FEW   shards with fewer replicas than REPLICATION\n" +
 			"  TOO-MANY  shards with more replicas than REPLICATION\n" +
@@ -62,7 +67,57 @@ func newPool(e *env) *cobra.Command {
 		}
 		return a, err
 	})
-	c.AddCommand(list, set)
+	c.AddCommand(list, newPoolAdd(e), newPoolRemove(e), set)
+	return c
+}
+
+func newPoolAdd(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "add [K+M]", Short: "Create an erasure-coded pool",
+		Example: "  minikv pool add --default\n  minikv pool add 4+2",
+		Long: "Create a pool that stores each large blob as K data pieces and M parity pieces on K+M disks. " +
+			"It survives the loss of any M disks, and takes (K+M)/K times the size of the data. K is at " +
+			"least 2, M is 1 to 4 and at most K, and K+M is at most 16. Without a code, the command " +
+			"chooses one that suits the disks, nodes and zones.\n\n" +
+			"New objects use the pool with --default, or after minikv storage set. Existing objects stay " +
+			"as they are. The command raises the store's format level, so older versions can no longer open it.",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return usagef("%s takes at most one code, such as 4+2; see %[1]s --help", cmd.CommandPath())
+			}
+			return nil
+		},
+	}
+	q := ops.PoolAddRequest{Code: "auto"}
+	c.Flags().BoolVar(&q.Default, "default", false, "store the new objects of all buckets that name no pool in this one")
+	c.Flags().BoolVar(&q.Yes, "yes", false, "confirm a pool that survives only one disk, or not the loss of a node or zone")
+	poolRun(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.PoolListAnswer, error) {
+		if len(args) > 0 {
+			q.Code = args[0]
+		}
+		if err := q.Check(); err != nil {
+			return nil, usagef("%s", errs.Message(err))
+		}
+		return ops.Call(ctx, cl, ops.PoolAdd, &q, nil)
+	})
+	return c
+}
+
+func newPoolRemove(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "remove K+M", Short: "Remove an erasure-coded pool that holds no data", Args: oneArg("code, such as 4+2"),
+		Example: "  minikv pool remove 4+2",
+		Long: "Remove an erasure-coded pool. The command is refused while the pool holds data, including " +
+			"deleted objects that soft delete or garbage collection has not released yet. Buckets that name " +
+			"the pool use the store's default afterwards. If it was the default, that becomes replicas.",
+	}
+	poolRun(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.PoolListAnswer, error) {
+		q := ops.PoolRemoveRequest{Code: args[0]}
+		if err := q.Check(); err != nil {
+			return nil, usagef("%s", errs.Message(err))
+		}
+		return ops.Call(ctx, cl, ops.PoolRemove, &q, nil)
+	})
 	return c
 }
 
@@ -77,8 +132,14 @@ func poolRun(e *env, c *cobra.Command, do func(ctx context.Context, cl *client.C
 }
 
 func printPools(e *env, a *ops.PoolListAnswer) error {
-	var rows [][]string
+	var rows, coded [][]string
 	for _, p := range a.Pools {
+		if p.Pool != 0 {
+			coded = append(coded, []string{
+				p.Code, number(p.Shards), number(p.Stripes), bytesText(p.Bytes), fmt.Sprint(p.Degraded), fmt.Sprint(p.Moving), fmt.Sprint(p.Kept),
+			})
+			continue
+		}
 		members := fmt.Sprint(p.MembersMin)
 		if p.MembersMax != p.MembersMin {
 			members += "-" + fmt.Sprint(p.MembersMax)
@@ -88,5 +149,36 @@ func printPools(e *env, a *ops.PoolListAnswer) error {
 			fmt.Sprint(p.TooMany), fmt.Sprint(p.Moving), fmt.Sprint(p.Kept),
 		})
 	}
-	return table(e.out, "POOL REPLICATION SHARDS BLOBSIZE STATE MEMBERS TOO-FEW TOO-MANY MOVING KEPT", rows)
+	err := table(e.out, "POOL REPLICATION SHARDS BLOBSIZE STATE MEMBERS TOO-FEW TOO-MANY MOVING KEPT", rows)
+	if err == nil && len(coded) > 0 {
+		fmt.Fprintln(e.out)
+		err = table(e.out, "CODE GROUPS BLOBS DATA DEGRADED MOVING KEPT", coded)
+	}
+	for _, p := range a.Pools {
+		if p.Code == "" { // from an older server
+			continue
+		}
+		fmt.Fprintf(e.out, "\n%s%s: %.3g raw bytes for each byte of data; about %s of usable space is left\n",
+			p.Code, defaultMark(p.Default), p.Overhead, bytesText(p.UsableBytes))
+		if p.Present == p.Whole {
+			fmt.Fprintf(e.out, "  %s\n", p.Whole.Text)
+		} else {
+			fmt.Fprintf(e.out, "  at present: %s\n  when whole: %s\n", p.Present.Text, p.Whole.Text)
+		}
+	}
+	notes := a.Notes
+	if a.Suggested != "" && len(coded) == 0 {
+		notes = append(notes, fmt.Sprintf("The erasure code %s suits these disks; minikv pool add --default creates its pool.", a.Suggested))
+	}
+	if len(notes) > 0 {
+		fmt.Fprintf(e.out, "\n%s\n", strings.Join(notes, "\n"))
+	}
+	return err
+}
+
+func defaultMark(is bool) string {
+	if is {
+		return " (default)"
+	}
+	return ""
 }

@@ -63,6 +63,9 @@ func printStatus(e *env, st *ops.StatusAnswer) error {
 	fmt.Fprintf(w, "cluster  %s, minikv %s, fsync %s, format level %d\n", orDash(st.Cluster), st.Version, st.Fsync, st.Level)
 	fmt.Fprintf(w, "leader   %s, term %d, epoch %d, horizon %d\n", orDash(st.Leader), st.Term, st.Epoch, st.Horizon)
 	fmt.Fprintf(w, "shards   %d, %d replicas each, blobs of up to %s\n", st.Shards, st.Replicas, bytesText(uint64(st.BlobBytes)))
+	for _, p := range st.Pools {
+		fmt.Fprintf(w, "pool     %s%s, %s in %d erasure-coded blobs\n", p.Code, defaultMark(p.Default), bytesText(p.Bytes), p.Stripes)
+	}
 	if n := st.Counts; n != nil {
 		fmt.Fprintf(w, "objects  %d in %d buckets, %s%s; %d uploads%s, %d under-replicated, %d to be deleted%s, %d sessions\n",
 			n.Objects, n.Buckets, bytesText(n.Bytes), inlineText(n), n.Uploads, uploadsText(n, time.Now()), n.UnderReplicated, n.Queued, queuedText(n), n.Sessions)

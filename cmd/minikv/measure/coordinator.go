@@ -10,6 +10,7 @@ import (
 	"minikv/cmd/minikv/operate"
 	"minikv/coordinator"
 	"minikv/internal/config"
+	"minikv/internal/object"
 	"minikv/internal/telemetry"
 	"minikv/proto/metapb"
 )
@@ -54,7 +55,20 @@ func Coordinator(c *coordinator.Coordinator) []telemetry.Sample {
 
 // Cluster are the numbers of nodes, volumes and moves; empty where another coordinator leads.
 func Cluster(c *coordinator.Coordinator) []telemetry.Sample {
-	return append(moveSamples(c), nodeSamples(c)...)
+	return slices.Concat(moveSamples(c), nodeSamples(c), poolSamples(c))
+}
+
+func poolSamples(c *coordinator.Coordinator) (out []telemetry.Sample) {
+	for _, p := range c.CodedPools() {
+		code := object.Code(p.Row.Pool).String()
+		out = append(out,
+			telemetry.PoolStripes.Sample(float64(p.Stats.GetStripes()), code),
+			telemetry.PoolBytes.Sample(float64(p.Stats.GetBytes()), code),
+			telemetry.PoolUsableBytes.Sample(float64(p.Usable), code),
+			telemetry.PoolDegradedGroups.Sample(float64(p.Present.Degraded), code),
+			telemetry.PoolToleratedFailures.Sample(float64(p.Present.Volumes), code))
+	}
+	return out
 }
 
 // nodeSamples count the nodes that the leader hears, by role, and tell of settings in which nodes

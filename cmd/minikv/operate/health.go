@@ -38,6 +38,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgeClocks(a, worse)
 	judgeVolumes(a, worse)
 	judgeShards(a, l, worse)
+	judgePools(a, l, worse)
 	judgeRoom(a, worse)
 	judgeWorkers(a, worse)
 	if a.Counts != nil && a.Counts.UnderReplicated > 0 {

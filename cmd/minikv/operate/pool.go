@@ -2,10 +2,14 @@ package operate
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"minikv/coordinator"
+	"minikv/coordinator/consensus"
 	"minikv/coordinator/meta"
+	"minikv/internal/layout"
+	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )
@@ -29,19 +33,76 @@ func poolOps(coord *coordinator.Coordinator) []ops.Handler {
 			}
 			return a, err
 		}),
+		ops.PoolAdd.Handle(func(ctx context.Context, q *ops.PoolAddRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
+			code, warnings, err := coord.AddPool(ctx, coordinator.PoolRequest{Code: q.Code, Default: q.Default, Confirmed: q.Yes})
+			if err != nil {
+				return nil, err
+			}
+			a, err := poolList(ctx, coord)
+			if err != nil {
+				return nil, err
+			}
+			if a.Warnings = warnings; !slices.ContainsFunc(a.Pools, func(p ops.Pool) bool { return p.Pool == uint32(code) && p.Default }) {
+				a.Warnings = append(a.Warnings, fmt.Sprintf("to store new objects in the pool, run minikv storage set [BUCKET] --code %v", code))
+			}
+			return a, nil
+		}),
+		ops.PoolRemove.Handle(func(ctx context.Context, q *ops.PoolRemoveRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
+			if err := coord.RemovePool(ctx, q.Code); err != nil {
+				return nil, err
+			}
+			return poolList(ctx, coord)
+		}),
 	}
 }
 
 func poolList(ctx context.Context, coord *coordinator.Coordinator) (*ops.PoolListAnswer, error) {
-	l, err := coord.Layout(ctx)
+	l, reports, err := coord.Pools(ctx)
 	if err != nil {
 		return nil, err
 	}
 	a := &ops.PoolListAnswer{Pools: []ops.Pool{}}
-	for _, p := range l.GetPools() {
-		a.Pools = append(a.Pools, poolOf(p, l.GetShards()))
+	if code := coordinator.SuggestCode(l); code != 0 {
+		a.Suggested = code.String()
+	}
+	survival := func(s layout.Survival) ops.PoolSurvival {
+		return ops.PoolSurvival{Disks: s.Volumes, Nodes: s.Nodes, Zones: s.Zones, Text: survivalText(s, l)}
+	}
+	for _, r := range reports {
+		code, replicas := object.Code(r.Row.Pool), &reports[0]
+		x := poolOf(r.Row, slices.DeleteFunc(slices.Clone(layout.All(l)), func(s *metapb.ShardRow) bool { return layout.PoolOf(s.Shard) != r.Row.Pool }))
+		x.Code, x.Default, x.Overhead = code.String(), l.GetCluster().GetDefaultPool() == r.Row.Pool, layout.Overhead(r.Row)
+		x.Stripes, x.Bytes, x.UsableBytes, x.Degraded = r.Stats.GetStripes(), r.Stats.GetBytes(), r.Usable, r.Present.Degraded
+		// The end of a large object may be a small blob, which is replicated.
+		x.Whole, x.Present = survival(r.Whole.Min(replicas.Whole)), survival(r.Present.Min(replicas.Present.Survival))
+		a.Pools = append(a.Pools, x)
+		if r.Whole.Min(replicas.Whole) != r.Whole {
+			a.Notes = append(a.Notes, fmt.Sprintf("The code %v alone %s, but small blobs and the ends of large objects have only %s; "+
+				"minikv pool set-replication changes that.", code, survivalText(r.Whole, l), counted(int(replicas.Row.Replication), "replica")))
+		}
+		if code != 0 && !hasSpare(l, code) {
+			a.Notes = append(a.Notes, fmt.Sprintf("The pool %v has no spare disk: it is rebuilt only after a lost disk is replaced, "+
+				"and new objects are stored as replicas while a disk is away.", code))
+		}
+	}
+	if note := coordinatorNote(coord, l); note != "" {
+		a.Notes = append(a.Notes, note)
 	}
 	return a, nil
+}
+
+// coordinatorNote says how many coordinators a store of several nodes can lose.
+func coordinatorNote(coord *coordinator.Coordinator, l *metapb.Layout) string {
+	members, err := coord.Members()
+	voters := len(slices.DeleteFunc(members, func(m consensus.Member) bool { return !m.Voter }))
+	switch {
+	case err != nil:
+	case voters > 1:
+		return fmt.Sprintf("The store stops serving when %d of its %d coordinators are lost, whatever its pools survive.", voters-voters/2, voters)
+	case slices.ContainsFunc(l.GetVolumes(), func(v *metapb.VolumeRow) bool { return v.Node != l.Volumes[0].Node }):
+		return "The store stops serving when its only coordinator is lost, whatever its pools survive."
+	}
+	return ""
 }
 
 // poolOf counts how far a pool's shards are.

@@ -13,6 +13,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/buildinfo"
 	"minikv/internal/config"
+	"minikv/internal/layout"
 	"minikv/internal/ops"
 	"minikv/internal/rpc"
 	"minikv/proto/coordpb"
@@ -61,6 +62,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 	wg.Go(func() {
 		if s, err := v.Stats(ctx); err == nil {
 			a.Counts, a.Lifecycle, a.ExpiryPaused = statusCounts(s), statusLifecycle(s.Walk), meta.ExpiryPaused(s)
+			a.Pools = statusPools(layout, s)
 			a.FailingWorkers, a.SoftDelete = statusWorkers(s.Failing), statusSoftDelete(layout.GetCluster(), s)
 		}
 	})
@@ -185,7 +187,7 @@ func nodeAt(cfg *config.Config, addr string) string {
 
 func statusVolumes(ctx context.Context, v View, l *metapb.Layout) []ops.StatusVolume {
 	shards := map[uint32]uint32{}
-	for _, s := range l.GetShards() {
+	for _, s := range layout.All(l) {
 		for _, m := range s.Members {
 			shards[m]++
 		}
