@@ -108,3 +108,11 @@ func (f linuxFile) Map(length int64) ([]byte, func() error, error) {
 
 // readSingly has the kernel read no pages around one that is needed.
 func readSingly(mapped []byte) { _ = unix.Madvise(mapped, unix.MADV_RANDOM) } // without it they come, too
+
+// ReadCached is preadv2(2) with RWF_NOWAIT.
+func (f linuxFile) ReadCached(p []byte, off int64) (n int) {
+	if c, err := f.SyscallConn(); err == nil { // which keeps the descriptor open
+		_ = c.Control(func(fd uintptr) { n, _ = unix.Preadv2(int(fd), [][]byte{p}, off, unix.RWF_NOWAIT) })
+	}
+	return max(n, 0)
+}

@@ -1,0 +1,235 @@
+package disks
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"syscall"
+
+	"minikv/internal/vfs"
+)
+
+// MetadataDir is the coordinator's directory, on each disk that has a copy and in the Mirror.
+const MetadataDir = "coordinator"
+
+// ballastName is a file of the coordinator that only holds space. Its content is not copied.
+const ballastName = "BALLAST"
+
+// isTable reports whether a file is one of Pebble's tables, which never change once complete.
+func isTable(name string) bool { return path.Ext(name) == ".sst" }
+
+// tree is a directory with everything below it.
+type tree struct {
+	fs   vfs.FS
+	root string
+}
+
+func (t tree) path(name string) string { return t.fs.PathJoin(t.root, name) }
+
+// list returns all files and directories by their relative names. The root is ".". What is removed
+// meanwhile is left out.
+func (t tree) list() (map[string]vfs.FileInfo, error) {
+	all := map[string]vfs.FileInfo{}
+	var walk func(name string) error
+	walk = func(name string) error {
+		info, err := t.fs.Stat(t.path(name))
+		var children []string
+		if err == nil && info.IsDir() {
+			children, err = t.fs.List(t.path(name))
+		}
+		if vfs.IsNotExist(err) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		all[name] = info
+		for _, child := range children {
+			if err := walk(path.Join(name, child)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return all, walk(".")
+}
+
+// sameShape reports whether two trees have the same names and file sizes.
+func sameShape(a, b tree) bool {
+	x, errA := a.list()
+	y, errB := b.list()
+	return errA == nil && errB == nil && maps.EqualFunc(x, y, func(p, q vfs.FileInfo) bool {
+		return p.IsDir() == q.IsDir() && (p.IsDir() || p.Size() == q.Size())
+	})
+}
+
+// sync makes all of the tree durable.
+func (t tree) sync() error {
+	all, err := t.list()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if err != nil {
+			break
+		}
+		if all[name].IsDir() {
+			err = vfs.SyncDir(t.fs, t.path(name))
+			continue
+		}
+		var f vfs.File
+		if f, err = vfs.OpenFile(t.fs, t.path(name), os.O_RDWR, 0); err == nil {
+			err = errors.Join(f.Sync(), f.Close())
+		}
+	}
+	return err
+}
+
+// sourceError is a failure of the tree that is copied from.
+type sourceError struct{ error }
+
+func (e sourceError) Unwrap() error { return e.error }
+
+// inode identifies a table that has several names: snapshots are hard links.
+type inode struct {
+	base               string
+	number             uint64
+	size, modifiedNano int64
+}
+
+// copier makes one tree equal to another, in as many passes as its caller likes.
+type copier struct {
+	from, to tree
+	// former is an earlier current copy on the target's disk, whose tables are linked. Its fs is nil
+	// if there is none.
+	former tree
+	copied map[string]bool
+	inodes map[inode]string
+	buf    []byte
+}
+
+func newCopier(from, to tree) *copier {
+	return &copier{from: from, to: to, copied: map[string]bool{}, inodes: map[inode]string{}, buf: make([]byte, 1<<20)}
+}
+
+// pass copies the files that no earlier pass has copied, and those at or below the changed names.
+// The target is durable afterwards.
+func (c *copier) pass(ctx context.Context, changed map[string]bool) error {
+	for name := range c.copied {
+		for p := path.Join(MetadataDir, name); p != "."; p = path.Dir(p) {
+			if changed[p] {
+				delete(c.copied, name)
+			}
+		}
+	}
+	want, err := c.from.list()
+	if err == nil && want["."] == nil {
+		err = &os.PathError{Op: "copy", Path: c.from.root, Err: syscall.ENOENT}
+	}
+	if err != nil {
+		return sourceError{err}
+	}
+	have, err := c.to.list()
+	if err != nil {
+		return err
+	}
+	for name, info := range have {
+		if w := want[name]; w == nil || w.IsDir() != info.IsDir() || !w.IsDir() && !c.copied[name] {
+			delete(c.copied, name)
+			if err := c.to.fs.RemoveAll(c.to.path(name)); err != nil {
+				return err
+			}
+		}
+	}
+	maps.DeleteFunc(c.inodes, func(_ inode, name string) bool { return !c.copied[name] })
+	names := slices.Sorted(maps.Keys(want))
+	for _, name := range names {
+		switch info := want[name]; {
+		case info.IsDir():
+			err = c.to.fs.MkdirAll(c.to.path(name), 0o700)
+		case !c.copied[name]:
+			err = c.file(ctx, name, info)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, name := range names {
+		if want[name].IsDir() {
+			if err := vfs.SyncDir(c.to.fs, c.to.path(name)); err != nil {
+				return err
+			}
+		}
+	}
+	return vfs.SyncDir(c.to.fs, c.to.fs.PathDir(c.to.root))
+}
+
+func (c *copier) file(ctx context.Context, name string, info vfs.FileInfo) error {
+	var id inode
+	if st, ok := info.Sys().(*syscall.Stat_t); ok && isTable(name) {
+		id = inode{path.Base(name), st.Ino, info.Size(), info.ModTime().UnixNano()}
+	}
+	if same := c.existing(name, info, id); same == "" || c.to.fs.Link(same, c.to.path(name)) != nil {
+		src, err := c.from.fs.Open(c.from.path(name))
+		if vfs.IsNotExist(err) { // removed since it was listed
+			return nil
+		} else if err != nil {
+			return sourceError{err}
+		}
+		defer src.Close()
+		dst, err := vfs.OpenFile(c.to.fs, c.to.path(name), os.O_RDWR|os.O_CREATE|os.O_EXCL, info.Mode().Perm()|0o600)
+		if err != nil {
+			return err
+		}
+		if name == ballastName {
+			err = vfs.Preallocate(dst, info.Size())
+		} else {
+			err = c.content(ctx, src, dst)
+		}
+		if err == nil {
+			err = dst.Sync()
+		}
+		if err = errors.Join(err, dst.Close()); err != nil {
+			return err
+		}
+	}
+	if c.copied[name] = true; id.base != "" {
+		c.inodes[id] = name
+	}
+	return nil
+}
+
+// existing returns the path of an equal file on the target's disk, or "". A table that Pebble uses
+// was synced on all current copies, so its name and size identify it there.
+func (c *copier) existing(name string, info vfs.FileInfo, id inode) string {
+	if other, ok := c.inodes[id]; ok {
+		return c.to.path(other)
+	}
+	if c.former.fs != nil && (isTable(name) || name == ballastName) {
+		if old, err := c.former.fs.Stat(c.former.path(name)); err == nil && old.Size() == info.Size() {
+			return c.former.path(name)
+		}
+	}
+	return ""
+}
+
+// syncEvery bounds the unsynced bytes of a copy, so that no sync outlasts the disk's timeout.
+const syncEvery = 32 << 20
+
+func (c *copier) content(ctx context.Context, src, dst vfs.File) error {
+	for off := int64(0); ctx.Err() == nil; {
+		n, readErr := src.ReadAt(c.buf, off)
+		if readErr != nil && readErr != io.EOF {
+			return sourceError{readErr}
+		}
+		if _, err := dst.WriteAt(c.buf[:n], off); err != nil || readErr == io.EOF {
+			return err
+		}
+		if off += int64(n); off%syncEvery == 0 {
+			if err := dst.SyncData(); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,355 @@
+package disks
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"minikv/internal/errs"
+	"minikv/internal/vfs"
+)
+
+// SingleError is the error of Open if one of the directories holds a store with one disk, and no
+// other belongs to a store.
+type SingleError struct {
+	Path   string
+	Unused []Status // the other directories
+}
+
+func (e *SingleError) Error() string { return e.Path + " holds a store with one disk" }
+
+// lostEpochs is added to the epoch by a start that an operator has forced, so that its records
+// outrank those of a lost disk that comes back.
+const lostEpochs = 1 << 20
+
+// Open opens the disks at the absolute paths, and those that their record names. If all directories
+// are empty, it formats them.
+func Open(paths []string, opt Options) (*Set, error) {
+	s := newSet(paths, opt)
+	found := s.inspectAll(paths)
+	err := s.openFound(found)
+	if err == nil {
+		err = s.distributeFiles()
+	}
+	if err == nil {
+		err = s.settleSound()
+	}
+	if err != nil {
+		_ = s.Close() // without a mirror it writes nothing
+		return nil, err
+	}
+	return s, nil
+}
+
+// inspectAll reads directories in parallel, since each may take the timeout.
+func (s *Set) inspectAll(paths []string) []*Disk {
+	found := make([]*Disk, len(paths))
+	var wg sync.WaitGroup
+	for i, path := range paths {
+		wg.Go(func() { found[i] = s.opt.inspect(path) })
+	}
+	wg.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range found {
+		s.visited[d.Path] = d
+	}
+	return found
+}
+
+// newest returns the disk with the highest record, or nil.
+func newest(found []*Disk) (best *Disk) {
+	for _, d := range found {
+		if r := d.label.Record; d.problem == nil && r != nil && (best == nil || r.Generation.compare(best.label.Record.Generation) > 0) {
+			best = d
+		}
+	}
+	return best
+}
+
+func (s *Set) openFound(found []*Disk) error {
+	for _, d := range found {
+		if errs.Is(d.problem, errs.Unsupported) {
+			return errs.E("", errs.Unsupported, "%s: %s", d.Path, errs.Plain(d.problem))
+		}
+	}
+	found = s.withRecorded(found)
+	best := newest(found)
+	if best == nil || best.label.Record.Forming {
+		return s.form(found)
+	}
+	store := best.label.Record.Store
+	for i, d := range found {
+		if r := d.label.Record; d.single() || r != nil && r.Store != store && !r.Forming {
+			return twoStores(best, d)
+		}
+		if j := slices.IndexFunc(found[:i], func(o *Disk) bool { return o.ID == d.ID }); j >= 0 && d.ID != "" {
+			return errs.E("", errs.Invalid, "%s and %s are the same disk, %s, or copies of it: remove one of them from --data", found[j].Path, d.Path, d.ID)
+		}
+	}
+	for _, d := range found {
+		if r := d.label.Record; d.problem == nil && (r != nil && r.Store == store || best.label.Record.entry(d.ID) != nil) {
+			if d.problem = d.takeLock(); errs.Is(d.problem, errs.Conflict) {
+				return d.problem
+			}
+		}
+	}
+	if best = newest(found); best == nil {
+		return errs.E("", errs.Unavailable, "none of the disks can be used: %s: %v", found[0].Path, found[0].describe(store))
+	}
+	return s.resume(best, found)
+}
+
+func twoStores(a, b *Disk) error {
+	return errs.E("", errs.Invalid, "%s and %s belong to different stores, and nothing was changed: remove the wrong one from --data, "+
+		"or mount the right disk there", a.Path, b.Path)
+}
+
+// withRecorded adds the disks that the settings do not name, from where they were last seen.
+func (s *Set) withRecorded(found []*Disk) []*Disk {
+	has := func(id string) bool { return slices.ContainsFunc(found, func(d *Disk) bool { return d.ID == id }) }
+	for best := newest(found); best != nil; best = newest(found) {
+		r := best.label.Record
+		var paths []string
+		for _, e := range r.Disks {
+			if !has(e.ID) && s.visited[e.Path] == nil && !slices.Contains(paths, e.Path) {
+				paths = append(paths, e.Path)
+			}
+		}
+		if len(paths) == 0 {
+			break
+		}
+		for _, d := range s.inspectAll(paths) {
+			if d.problem == nil && r.entry(d.ID) != nil && !has(d.ID) {
+				found = append(found, d)
+			} else {
+				s.reject(d, d.describe(r.Store))
+			}
+		}
+	}
+	return found
+}
+
+// reject closes a directory that is not used, and remembers why.
+func (s *Set) reject(d *Disk, cause error) {
+	d.close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unused[d.Path] = cause
+}
+
+func checkPath(path string) error {
+	if quoted, _ := json.Marshal(path); len(quoted) > pathLenMax || !utf8.ValidString(path) {
+		return errs.E("", errs.Invalid, "the path %q cannot be a disk; allowed: UTF-8 of at most %d bytes", path, pathLenMax-2)
+	}
+	return nil
+}
+
+// checkSeparate refuses a directory on the file system of another disk.
+func (s *Set) checkSeparate(d *Disk, others []*Disk) error {
+	dev, known := d.device()
+	for _, o := range others {
+		if inside := strings.HasPrefix(d.Path, o.Path+"/") || strings.HasPrefix(o.Path, d.Path+"/"); inside {
+			return errs.E("", errs.Invalid, "one of %s and %s is inside the other; allowed: separate directories", o.Path, d.Path)
+		}
+		if other, ok := o.device(); known && ok && dev == other && !s.opt.Shared {
+			return errs.E("", errs.Invalid, "%s and %s are on the same file system, so they would fail together. Check that the disks are mounted; "+
+				"for a test, start the server with --disks.shared", o.Path, d.Path)
+		}
+	}
+	return nil
+}
+
+// form is the first start. It also repeats one that was interrupted.
+func (s *Set) form(found []*Disk) error {
+	if err := s.findSingle(found); err != nil {
+		return err
+	}
+	if len(found) == 1 {
+		return errs.E("", errs.Corrupt, "%s is one of several disks, but has no usable %s file: name the other disks with --data too", found[0].Path, RecordName)
+	}
+	if len(found) > DisksMax {
+		return errs.E("", errs.Invalid, "%d data directories; allowed: at most %d", len(found), DisksMax)
+	}
+	if s.opt.CheckNew != nil {
+		if err := s.opt.CheckNew(len(found)); err != nil {
+			return err
+		}
+	}
+	for i, d := range found {
+		if !d.blank() && !(s.opt.Shared && vfs.IsNotExist(d.problem)) {
+			return errs.E("", errs.Invalid, "%s: %v. No directory has a usable %s file, and a new store needs an existing, empty directory on each disk",
+				d.Path, d.describe(""), RecordName)
+		}
+		if err := errors.Join(checkPath(d.Path), s.checkSeparate(d, found[:i])); err != nil {
+			return err
+		}
+	}
+	r := &Record{Store: newID(16), Forming: true}
+	for _, d := range found {
+		if d.problem != nil {
+			if d.problem = vfs.MkdirAll(d.FS, d.Path, 0o700); d.problem != nil {
+				return d.problem
+			}
+		}
+		if err := d.takeLock(); err != nil {
+			return err
+		}
+		r.Disks = append(r.Disks, Entry{ID: newID(4), Path: d.Path, Sound: true})
+	}
+	for i, d := range found {
+		if err := d.initialize(&s.opt, r.Disks[i].ID, r); err != nil {
+			return err
+		}
+		s.open[d.ID] = d
+	}
+	r = r.clone()
+	r.Forming, r.Generation = false, Generation{Epoch: 1}
+	for _, d := range found {
+		if err := d.write(r, 0); err != nil {
+			return err
+		}
+	}
+	s.record.Store(r)
+	return nil
+}
+
+// findSingle returns a *SingleError if there is a store with one disk among the directories.
+func (s *Set) findSingle(found []*Disk) error {
+	i := slices.IndexFunc(found, (*Disk).single)
+	if i < 0 {
+		return nil
+	}
+	single := &SingleError{Path: found[i].Path}
+	for j, d := range found {
+		if j != i && d.single() {
+			return twoStores(found[i], d)
+		} else if j != i {
+			single.Unused = append(single.Unused, Status{Entry: Entry{Path: d.Path}, Cause: d.describe(""), Listed: true})
+		}
+	}
+	return single
+}
+
+// resume begins a new epoch with the highest record (K2, K3).
+func (s *Set) resume(best *Disk, found []*Disk) error {
+	next := best.label.Record.clone()
+	s.record.Store(best.label.Record)
+	var counted []*Disk
+	epoch := next.Generation.Epoch
+	for _, d := range found {
+		e, own := next.entry(d.ID), d.label.Record
+		switch {
+		case d.problem != nil || e == nil:
+			s.reject(d, d.describe(next.Store))
+			continue
+		case e.Lost:
+			if own != nil && own.entry(best.ID) != nil && own.entry(best.ID).Lost && own.Generation.compare(e.Synced) > 0 {
+				return errs.E("", errs.Conflict, "%s and %s were each started without the other (disks.lost), so their metadata differs: "+
+					"unmount the one that you want to give up", best.Path, d.Path)
+			}
+			s.reject(d, errDeclaredLost)
+			continue
+		case own == nil || own.Generation.compare(e.Synced) < 0:
+			s.opt.Logf("%s on %s is damaged or was put back from an older copy: the metadata on this disk is not used", RecordName, d.Path)
+			e.Current = false
+		case e.Sound:
+			counted = append(counted, d)
+		}
+		e.Path, s.open[d.ID] = d.Path, d
+		epoch = max(epoch, d.label.Reserved)
+	}
+	if s.declareLost(next) {
+		epoch += lostEpochs
+	}
+	voters := next.sound()
+	need := len(voters)/2 + 1
+	if len(counted) < need {
+		return s.tooFew(len(counted), voters)
+	}
+	next.Generation = Generation{Epoch: epoch + 1}
+	if !writeAll(counted, voters, need, true, func(d *Disk) error { return d.write(nil, epoch+1) }) ||
+		!writeAll(s.InUse(), voters, need, true, func(d *Disk) error { return errors.Join(d.write(next, epoch+1), d.mark(&s.opt)) }) {
+		return s.tooFew(len(s.InUse()), voters)
+	}
+	s.record.Store(next)
+	return nil
+}
+
+var errDeclaredLost = errors.New("it was declared lost (disks.lost)")
+
+// declareLost marks the absent disks that the operator has named, and reports whether any of them
+// was sound.
+func (s *Set) declareLost(r *Record) (forced bool) {
+	for _, name := range s.opt.Lost {
+		used := false
+		for i := range r.Disks {
+			e := &r.Disks[i]
+			if d := s.open[e.ID]; (name == e.ID || name == e.Path) && !e.Lost && (d == nil || d.label.Record == nil) {
+				forced, used = forced || e.Sound, true
+				e.Lost, e.Sound, e.Current = d == nil, false, false
+				s.opt.Logf("continuing without disk %s at %s (disks.lost); writes that only the lost disks had are gone", e.ID, e.Path)
+			}
+		}
+		if !used {
+			s.opt.Logf("disks.lost: %q is not a missing disk of this store and is ignored; remove the setting", name)
+		}
+	}
+	return forced
+}
+
+func (s *Set) tooFew(have int, voters []string) error {
+	var absent, texts []string
+	for _, st := range s.Status() {
+		if d := s.open[st.ID]; slices.Contains(voters, st.ID) && (!st.InUse || d.label.Record == nil) {
+			absent = append(absent, st.ID)
+			texts = append(texts, fmt.Sprintf("disk %s at %s (%v)", st.ID, st.Path, cmp.Or(st.Cause, errors.New(RecordName+" is damaged"))))
+		}
+	}
+	if len(absent) == 0 {
+		return errs.E("", errs.Corrupt, "only %d of %d disks are up to date; the others were put back from older copies. Unmount those and start again",
+			have, len(voters))
+	}
+	return errs.E("", errs.Unavailable, "only %d of %d disks are available, but more than half are needed to be sure that the metadata is current. "+
+		"Missing: %s. Mount them and start again. If they are permanently lost, start once with --disks.lost %s",
+		have, len(voters), strings.Join(texts, ", "), strings.Join(absent, ","))
+}
+
+// settleSound makes the disks in use the sound ones, one in each record.
+func (s *Set) settleSound() error {
+	for _, sound := range []bool{true, false} {
+		for _, st := range s.Status() {
+			if st.ID == "" || st.InUse != sound {
+				continue
+			}
+			if !sound {
+				s.opt.Logf("disk %s at %s is not used: %v", st.ID, st.Path, st.Cause)
+			}
+			if err := s.update(st.ID, func(e *Entry) { e.Sound = sound }); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Adopt makes the directory of a store with one disk, which the caller has locked and goes on using,
+// the first disk of a Set. Other disks can then be added for the next start.
+func Adopt(path, volume string, metadata bool, opt Options) (*Set, error) {
+	s := newSet([]string{path}, opt)
+	d := s.inspectAll(s.listed)[0]
+	r := &Record{Store: newID(16), Generation: Generation{Epoch: 1}, Metadata: metadata, Disks: []Entry{
+		{ID: newID(4), Path: path, Volume: volume, Sound: true, Current: metadata},
+	}}
+	s.record.Store(r)
+	s.open[r.Disks[0].ID], s.adopting = d, true
+	if err := errors.Join(d.problem, checkPath(path)); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}

@@ -1,0 +1,140 @@
+package disks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"minikv/internal/vfs"
+)
+
+// openPasses is how often a new copy catches up before changes have to wait for it.
+const openPasses = 2
+
+// renew makes a new current copy on a disk, while the mirror is in use.
+func (m *Mirror) renew(ctx context.Context, d *Disk) error {
+	source := m.current()[0]
+	c := newCopier(source.disk.tree(MetadataDir), d.tree(MetadataDir))
+	defer m.takeTouched(nil)
+	var err error
+	for i := 0; i < openPasses && err == nil; i++ {
+		err = c.pass(ctx, m.takeTouched(map[string]bool{}))
+	}
+	if err == nil {
+		err = m.finishRenewal(ctx, c, source, &replica{disk: d})
+	}
+	if errors.As(err, new(sourceError)) {
+		_ = m.drop(source, err) // the last copy stays
+	}
+	return err
+}
+
+// takeTouched returns the names that have changed, and collects further ones in next.
+func (m *Mirror) takeTouched(next map[string]bool) map[string]bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	touched := m.touched
+	m.touched = next
+	return touched
+}
+
+// finishRenewal copies the rest while changes wait, for no longer than a slow copy may delay them.
+func (m *Mirror) finishRenewal(ctx context.Context, c *copier, source, r *replica) error {
+	m.gate.Lock()
+	defer m.gate.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, max(m.lag, time.Second))
+	defer cancel()
+	changed := m.takeTouched(nil)
+	done := make(chan outcome[map[*mirrorFile]vfs.File])
+	r.disk.mirrorCalls.Add(1)
+	go func() {
+		defer r.disk.mirrorCalls.Add(-1)
+		var o outcome[map[*mirrorFile]vfs.File]
+		if o.err = c.pass(ctx, changed); o.err == nil {
+			o.value, o.err = m.reopenFiles(r)
+		}
+		select {
+		case done <- o:
+		case <-ctx.Done():
+			closeAll(o.value)
+		}
+	}()
+	select {
+	case o := <-done:
+		defer closeAll(o.value) // those that were not attached
+		if o.err != nil {
+			return o.err
+		}
+		return m.attach(source, r, o.value)
+	case <-ctx.Done():
+		return fmt.Errorf("the copy did not catch up in time: %w", ctx.Err())
+	}
+}
+
+// closeAll closes files in the background.
+func closeAll(files map[*mirrorFile]vfs.File) {
+	for _, f := range files {
+		go f.Close()
+	}
+}
+
+// reopenFiles opens all open files on a new copy.
+func (m *Mirror) reopenFiles(r *replica) (map[*mirrorFile]vfs.File, error) {
+	names := map[*mirrorFile]string{}
+	m.mu.Lock()
+	for f := range m.files {
+		if f.name != "" {
+			names[f] = f.name
+		}
+	}
+	m.mu.Unlock()
+	opened := map[*mirrorFile]vfs.File{}
+	for f, name := range names {
+		file, err := f.reopen(r.disk.FS, r.name(name))
+		if err != nil {
+			return opened, err
+		}
+		opened[f] = file
+	}
+	return opened, nil
+}
+
+// attach makes a complete copy current, and removes the files that it uses from opened.
+func (m *Mirror) attach(source, r *replica, opened map[*mirrorFile]vfs.File) error {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	if source.dropped.Load() {
+		return errors.New("the copy that was being read has been dropped")
+	}
+	if err := m.setCopies(append(slices.Clone(m.current()), r)); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(opened, func(f *mirrorFile, file vfs.File) bool {
+		_, open := m.files[f]
+		if open {
+			f.handles = append(slices.Clone(f.handles), handle{r, file})
+		}
+		return open
+	})
+	return nil
+}
+
+// close refuses further changes, and reports whether the copies are equal and durable.
+func (m *Mirror) close() (clean bool) {
+	m.gate.Lock()
+	defer m.gate.Unlock()
+	copies := m.current()
+	out := each(m, copies, func(i int) (struct{}, error) { return struct{}{}, copies[i].disk.tree(MetadataDir).sync() }, nil)
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	clean = m.broken == nil && !m.diverged && !slices.ContainsFunc(out, func(o outcome[struct{}]) bool { return o.err != nil })
+	m.broken = errClosed
+	return clean
+}

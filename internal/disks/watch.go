@@ -1,0 +1,313 @@
+package disks
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"minikv/internal/errs"
+	"minikv/internal/pace"
+)
+
+// retryMax bounds the wait before a failed disk is opened again.
+const retryMax = 6 * time.Hour
+
+// Watch probes the disks, opens those that come back and replaces dropped copies, until Close. If
+// Mirror was called, the coordinator must have opened it.
+func (s *Set) Watch() error {
+	if s.start != nil {
+		if !s.Record().Metadata {
+			if err := s.commit(func(r *Record) { r.Metadata = true }); err != nil {
+				return err
+			}
+		}
+		for _, d := range s.InUse() {
+			if err := d.finishReplacement(); err != nil {
+				d.FS.Fail(err)
+			}
+		}
+		s.start = nil
+		s.mu.Lock()
+		for _, st := range s.states {
+			st.renewAt = time.Time{}
+		}
+		s.mu.Unlock()
+		for s.improveCopies() { // before the first write is acknowledged
+		}
+		s.wg.Go(s.keepCopies)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.watching = true
+	for _, d := range s.open {
+		s.wg.Go(func() { s.watchDisk(d) })
+	}
+	s.wg.Go(func() {
+		for pace.Sleep(s.ctx, s.opt.probeEvery()) == nil {
+			s.lookForDisks()
+		}
+	})
+	return nil
+}
+
+// watchDisk probes a disk until it fails.
+func (s *Set) watchDisk(d *Disk) {
+	t := time.NewTicker(s.opt.probeEvery())
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+			if err := d.probe(); err != nil {
+				d.FS.Fail(err)
+			}
+		case <-d.FS.failed:
+			s.retire(d)
+			return
+		case <-s.ctx.Done():
+			return
+		}
+	}
+}
+
+// dropCopy drops the copy on a disk, if it has one.
+func (s *Set) dropCopy(d *Disk, cause error) error {
+	if m := s.mirror.Load(); m != nil {
+		for _, r := range m.current() {
+			if r.disk == d {
+				return m.drop(r, cause)
+			}
+		}
+	}
+	return nil
+}
+
+// retire takes a failed disk out of the record. The wait before it is tried again doubles with each
+// failure within a day.
+func (s *Set) retire(d *Disk) {
+	cause := d.FS.err.Cause
+	if cause == errClosed {
+		return
+	}
+	s.opt.Logf("disk %s at %s is out of use: %v", d.ID, d.Path, cause)
+	if err := s.dropCopy(d, d.FS.err); err != nil {
+		s.opt.Fatal(errs.E("", errs.Unavailable, "no current copy of the metadata is left in use: %v", err))
+		return
+	}
+	_ = s.update(d.ID, func(e *Entry) { e.Sound = false }) // a failure is fatal
+	now := time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.open, d.ID)
+	st := s.stateOf(d.ID)
+	st.failures++
+	if st.cause = cause; cause != errUnmounted {
+		st.recent = append(slices.DeleteFunc(st.recent, func(t time.Time) bool { return now.Sub(t) > 24*time.Hour }), now)
+		st.retryAt = now.Add(min(s.opt.Timeout<<min(len(st.recent), 16), retryMax))
+	}
+}
+
+// free reports whether a path can be inspected: no disk is open there, and no call to it hangs.
+func (s *Set) free(path string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := s.visited[path]
+	return d == nil || s.open[d.ID] != d && d.FS.idle()
+}
+
+// lookForDisks opens the absent disks that have come back, at any known path.
+func (s *Set) lookForDisks() {
+	var paths []string
+	all := s.Status()
+	for _, st := range all {
+		s.mu.Lock()
+		due := !time.Now().Before(s.stateOf(st.ID).retryAt)
+		s.mu.Unlock()
+		if !st.InUse && due && !slices.Contains(paths, st.Path) {
+			paths = append(paths, st.Path)
+		}
+	}
+	for _, path := range paths {
+		s.joining.Lock()
+		if s.ctx.Err() == nil && s.free(path) {
+			d := s.inspectAll([]string{path})[0]
+			if err := s.rejoin(d, false); err != nil {
+				s.reject(d, err)
+			}
+		}
+		s.joining.Unlock()
+	}
+}
+
+// rejoin takes a disk of the record into use again. asked says that an operator wants it. joining
+// is held.
+func (s *Set) rejoin(d *Disk, asked bool) error {
+	r := s.Record()
+	e := r.entry(d.ID)
+	s.mu.Lock()
+	busy, st := s.open[d.ID] != nil, s.stateOf(d.ID)
+	if (d.ID == "" || e == nil) && d.problem == nil { // what failed at this path is gone
+		for _, gone := range r.Disks {
+			if gone.Path == d.Path {
+				s.stateOf(gone.ID).cause = nil
+			}
+		}
+	}
+	early := time.Now().Before(st.retryAt)
+	for _, last := range s.visited { // it may have hung at another path
+		busy = busy || last != d && last.ID == d.ID && !last.FS.idle()
+	}
+	s.mu.Unlock()
+	switch {
+	case d.problem != nil || e == nil:
+		return d.describe(r.Store)
+	case busy:
+		return errors.New("the same disk is in use at another path")
+	case e.Lost && !asked:
+		return errDeclaredLost
+	case early && !asked:
+		return errors.New("it has failed recently")
+	}
+	if err := d.takeLock(); err != nil {
+		return err
+	}
+	if err := errors.Join(d.probe(), d.write(r, 0), d.mark(&s.opt)); err != nil {
+		return err
+	}
+	s.opt.Logf("disk %s at %s is in use again", d.ID, d.Path)
+	return s.use(d)
+}
+
+// use starts using a disk of the record. joining is held.
+func (s *Set) use(d *Disk) error {
+	if err := s.copyFilesTo(d); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	if s.ctx.Err() != nil {
+		s.mu.Unlock()
+		return errClosed
+	}
+	s.open[d.ID] = d
+	delete(s.unused, d.Path)
+	st := s.stateOf(d.ID)
+	st.cause, st.renewAt, st.retryAt = nil, time.Time{}, time.Time{}
+	watching := s.watching
+	if watching {
+		s.wg.Add(1)
+	}
+	s.mu.Unlock()
+	// Without Watch, the disk is for the next start, which makes it sound.
+	err := s.commitTo(!watching, func(r *Record) {
+		e := r.entry(d.ID)
+		e.Path, e.Lost, e.Sound = d.Path, false, watching
+	})
+	if watching {
+		go func() {
+			defer s.wg.Done()
+			s.watchDisk(d)
+		}()
+	}
+	s.wakeUp()
+	return err
+}
+
+// Add formats an empty directory and takes it into use, or opens a disk of the store again at once.
+// replaces is kept in the new disk's entry. It returns the id of the disk.
+func (s *Set) Add(path string, replaces uint32) (string, error) {
+	s.joining.Lock()
+	defer s.joining.Unlock()
+	for _, d := range s.InUse() {
+		if d.Path == path {
+			return "", errs.E("", errs.Conflict, "%s is already a disk of this store", path)
+		}
+	}
+	if err := cmp.Or(s.ctx.Err(), checkPath(path)); err != nil {
+		return "", err
+	}
+	if !s.free(path) {
+		return "", errs.E("", errs.Unavailable, "an operation on %s has not returned yet: try again, or mount the new disk at another path", path)
+	}
+	d := s.inspectAll([]string{path})[0]
+	var err error
+	switch r := s.Record(); {
+	case r.entry(d.ID) == nil:
+		err = s.format(d, replaces)
+	case replaces != 0:
+		err = errs.E("", errs.Conflict, "%s is already a disk of this store, so it cannot replace one: mount an empty disk there", path)
+	default:
+		if err = s.rejoin(d, true); err != nil {
+			err = errs.E("", errs.Conflict, "%s cannot be used: %v", path, err)
+		}
+	}
+	if err != nil {
+		d.close()
+		return "", err
+	}
+	return d.ID, nil
+}
+
+func (s *Set) format(d *Disk, replaces uint32) error {
+	r := s.Record()
+	if own := d.label.Record; !d.blank() || d.single() || own != nil && own.Store != r.Store {
+		return errs.E("", errs.Invalid, "%s cannot be added, and was not changed: %v. Mount an empty disk there", d.Path, d.describe(r.Store))
+	}
+	if len(r.Disks) >= DisksMax {
+		return errs.E("", errs.LimitExceeded, "this process has %d disks, which is the maximum: remove one first", DisksMax)
+	}
+	if err := s.checkSeparate(d, s.InUse()); err != nil {
+		return err
+	}
+	if err := d.takeLock(); err != nil {
+		return errs.E("", errs.Invalid, "%s cannot be added: %s", d.Path, errs.Plain(err))
+	}
+	if s.adopting {
+		own := s.InUse()[0]
+		if err := own.initialize(&s.opt, r.Disks[0].ID, r); err != nil {
+			return err
+		}
+		s.adopting = false
+	}
+	if err := s.distributeFiles(); err != nil {
+		return err
+	}
+	e := Entry{ID: newID(4), Path: d.Path, Added: true, Replaces: replaces}
+	if err := d.initialize(&s.opt, e.ID, r); err != nil {
+		return err
+	}
+	if err := s.commit(func(r *Record) { r.Disks = append(r.Disks, e) }); err != nil {
+		return err
+	}
+	s.opt.Logf("disk %s at %s was added", d.ID, d.Path)
+	return s.use(d)
+}
+
+// Remove takes a disk out of the record for good. Its directory is left as it is.
+func (s *Set) Remove(id string) error {
+	s.joining.Lock()
+	defer s.joining.Unlock()
+	e := s.Record().entry(id)
+	if e == nil {
+		return nil
+	}
+	s.mu.Lock()
+	d := s.open[id]
+	s.stateOf(id).renewAt = time.Now().Add(retryMax)
+	s.mu.Unlock()
+	if d != nil {
+		if len(s.InUse()) == 1 && d.FS.Err() == nil {
+			return errs.E("", errs.Conflict, "%s is the last disk of this process: add another one first", e.Path)
+		}
+		if err := s.dropCopy(d, errors.New("the disk is being removed")); err != nil {
+			return errs.E("", errs.Conflict, "%s has the only current copy of the metadata: wait until minikv disk list shows another one", e.Path)
+		}
+	}
+	err := s.commitTo(true, func(r *Record) { r.Disks = slices.DeleteFunc(r.Disks, func(e Entry) bool { return e.ID == id }) })
+	if err == nil && d != nil {
+		s.mu.Lock()
+		delete(s.open, id)
+		s.mu.Unlock()
+		s.reject(d, d.describe(s.Record().Store))
+	}
+	return err
+}
