@@ -66,6 +66,8 @@ type Config struct {
 	// FoundWith, if not 0, is how many volumes must have joined before a new cluster is founded with
 	// them; Volumes is not used.
 	FoundWith int
+	// FoundWithNodes is how many different nodes those volumes must be on.
+	FoundWithNodes int
 
 	EpochInterval time.Duration // 0: 1 h
 	HorizonLag    uint64        // epochs; 0: 48

@@ -85,6 +85,10 @@ func (c *Coordinator) foundingVolumes() ([]*metapb.VolumeRow, []*metapb.ShardRow
 	if len(rows) < max(c.cfg.FoundWith, int(c.cfg.Pool.Replication)) {
 		return nil, nil, errs.E("coordinator.found", errs.Unavailable, "%d of %d volumes needed to initialize the cluster have joined%s", len(rows), max(c.cfg.FoundWith, int(c.cfg.Pool.Replication)), ofNodes(rows))
 	}
+	if nodes := len(slices.CompactFunc(slices.Clone(rows), func(a, b *metapb.VolumeRow) bool { return a.Node == b.Node })); nodes < c.cfg.FoundWithNodes {
+		return nil, nil, errs.E("coordinator.found", errs.Unavailable, "the volumes of %d of %d nodes needed to initialize the cluster have joined%s; "+
+			"set cluster-volumes to begin with fewer nodes", nodes, c.cfg.FoundWithNodes, ofNodes(rows))
+	}
 	if err := c.blobsOfNobody(); err != nil {
 		return nil, nil, err
 	}

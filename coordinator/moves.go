@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -128,7 +129,8 @@ func (t *Topology) Rebalance(ctx context.Context, change *metapb.SetRebalance) (
 	return l.GetRebalance(), m.ProgressOf(l), nil
 }
 
-// volumesOf finds volumes by the name of their node, or one by its number.
+// volumesOf finds volumes by the name of their node, or one by its number. "#" before a number
+// rules out a node of that name.
 func volumesOf(l *metapb.Layout, name string) ([]*metapb.VolumeRow, error) {
 	var out []*metapb.VolumeRow
 	for _, row := range l.GetVolumes() {
@@ -136,7 +138,7 @@ func volumesOf(l *metapb.Layout, name string) ([]*metapb.VolumeRow, error) {
 			out = append(out, row)
 		}
 	}
-	if n, err := strconv.ParseUint(name, 10, 32); err == nil && len(out) == 0 {
+	if n, err := strconv.ParseUint(strings.TrimPrefix(name, "#"), 10, 32); err == nil && len(out) == 0 {
 		for _, row := range l.GetVolumes() {
 			if uint64(row.Number) == n {
 				out = append(out, row)

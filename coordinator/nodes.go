@@ -97,7 +97,8 @@ func predecessors(l *metapb.Layout, r *coordpb.JoinRequest) (numbers []uint32) {
 	}
 	for _, row := range l.GetVolumes() {
 		if row.Node == r.Node && row.State != meta.VolumeRemoved &&
-			!slices.ContainsFunc(r.Volumes, func(v *coordpb.NodeVolume) bool { return bytes.Equal(v.Incarnation, row.Id) }) {
+			!slices.ContainsFunc(r.Volumes, func(v *coordpb.NodeVolume) bool { return bytes.Equal(v.Incarnation, row.Id) }) &&
+			!slices.ContainsFunc(r.Info.GetDisks(), func(d *coordpb.NodeDisk) bool { return bytes.Equal(d.Volume, row.Id) }) {
 			numbers = append(numbers, row.Number)
 		}
 	}

@@ -49,8 +49,8 @@ func (n *Node) joinRequest() *coordpb.JoinRequest {
 	if n.Group != nil && !n.Group.Formed() {
 		r.Incarnation, r.RaftAddress, r.Voter = n.Group.ID(), raftnet.JoinAddresses(n.at.RPCAddress, n.at.RaftAddress), true
 	}
-	if n.Volume != nil {
-		r.Volumes = []*coordpb.NodeVolume{n.Volume.Told()}
+	for _, v := range n.volumes() {
+		r.Volumes = append(r.Volumes, v.Told())
 	}
 	return r
 }
@@ -75,11 +75,11 @@ func (n *Node) heard(ctx context.Context, r *coordpb.JoinReply) error {
 	if l := n.Layout.Known(); l != nil && (l.GetCluster().GetLayoutIndex() < r.LayoutIndex || isAnother(l, r.Cluster)) {
 		err = n.Layout.Refresh(ctx)
 	}
-	if n.Volume != nil {
-		id := n.Volume.ID()
+	for _, own := range n.volumes() {
+		id := own.ID()
 		for _, v := range r.Volumes {
 			if v.Number != 0 && bytes.Equal(v.Incarnation, id[:]) {
-				n.Volume.TakePart(v.Number)
+				own.TakePart(v.Number)
 			}
 		}
 	}

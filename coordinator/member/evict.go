@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -30,18 +31,39 @@ const (
 	evictAgain = 5 * time.Minute
 )
 
-// evict has this node's volume forget what moves have left behind, when the layout has changed.
-func (n *Node) evict() {
+// evictAll runs evict for each volume that the node has or gets.
+func (n *Node) evictAll() {
+	if n.Volumes == nil {
+		if n.Volume != nil {
+			n.evict(n.Volume)
+		}
+		return
+	}
+	running := map[Volume]bool{}
+	for more := true; more; more = n.pause(n.ctx, announceEvery) {
+		now := n.volumes()
+		maps.DeleteFunc(running, func(v Volume, _ bool) bool { return !slices.Contains(now, v) })
+		for _, v := range now {
+			if !running[v] {
+				running[v] = true
+				n.wg.Go(func() { n.evict(v) })
+			}
+		}
+	}
+}
+
+// evict has a volume forget what moves have left behind, when the layout has changed.
+func (n *Node) evict(v Volume) {
 	var clean, horizon uint64 // the layout by which nothing was left to be forgotten
 	var next time.Time
 	var wasShort bool
-	for n.pause(n.ctx, n.cfg.CollectInterval) {
-		number := n.Volume.Number()
+	for n.pause(n.ctx, n.cfg.CollectInterval) && (n.Volumes == nil || slices.Contains(n.Volumes(), v)) {
+		number := v.Number()
 		now := n.Layout.Known().GetCluster()
 		if number == 0 || now.GetKeep() {
 			continue
 		}
-		short := register.DiskOf(n.Volume.Told()).Short()
+		short := register.DiskOf(v.Told()).Short()
 		if now.GetLayoutIndex() == clean && now.GetHorizon() <= horizon && time.Now().Before(next) && (wasShort || !short) {
 			continue
 		}
@@ -55,7 +77,7 @@ func (n *Node) evict() {
 		}
 		p, kept := placementOf(l, lacks.GetMissingCounts().GetCounts(), number)
 		p.Short = short && !l.GetCluster().GetKeep()
-		forgotten, err := n.Volume.Evict(n.ctx, p)
+		forgotten, err := v.Evict(n.ctx, p)
 		switch {
 		case err != nil && n.ctx.Err() == nil:
 			n.log.Warn("cannot delete replicas of moved shards", zap.Error(err))

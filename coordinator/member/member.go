@@ -58,12 +58,26 @@ type Parts struct {
 	Group  Group  // nil: the node has no coordinator
 	Volume Volume // nil: the node has no volume
 	Leader *Leader
-	Others Others
+	Others Others // nil: the process is alone
 	Layout Layout
 	Status func() *coordpb.StatusReply // of Group, as others are told
 	Info   func() *coordpb.NodeInfo    // what the node tells of itself
 	Heard  func(*coordpb.JoinReply)    // gets each answer of the leader
 	Fatal  func(error)                 // ends the process
+
+	// Volumes, if not nil, returns the node's current volumes, in place of Volume. Equal values are
+	// the same open volume.
+	Volumes func() []Volume
+}
+
+func (p *Parts) volumes() []Volume {
+	switch {
+	case p.Volumes != nil:
+		return p.Volumes()
+	case p.Volume != nil:
+		return []Volume{p.Volume}
+	}
+	return nil
 }
 
 // Node is this one among the others.
@@ -105,9 +119,7 @@ func (n *Node) Enter(ctx context.Context) error {
 	}
 	n.wg.Go(n.announce)
 	n.wg.Go(n.watchPeers)
-	if n.Volume != nil {
-		n.wg.Go(n.evict)
-	}
+	n.wg.Go(n.evictAll)
 	lacking, enough := context.WithCancel(ctx)
 	defer enough()
 	n.wg.Go(func() { n.watchLacks(lacking) })
@@ -116,14 +128,14 @@ func (n *Node) Enter(ctx context.Context) error {
 		return err
 	}
 	enough()
-	if was := layout.GetCluster().GetFsync(); was != n.cfg.Fsync {
+	if was := layout.GetCluster().GetFsync(); was != n.cfg.Fsync && n.Others != nil {
 		return errs.E("fsync", errs.Invalid, "%q; the cluster was created with %q, which is the only value allowed", n.cfg.Fsync, was)
 	}
-	if n.Volume != nil {
-		id := n.Volume.ID()
+	for _, v := range n.volumes() {
+		id := v.ID()
 		for _, row := range layout.GetVolumes() {
 			if bytes.Equal(row.Id, id[:]) && row.State != meta.VolumeRemoved {
-				n.Volume.TakePart(row.Number)
+				v.TakePart(row.Number)
 			}
 		}
 	}

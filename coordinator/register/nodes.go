@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"minikv/internal/errs"
 	"minikv/proto/coordpb"
 )
@@ -52,6 +54,12 @@ type heardNode struct {
 	clock         nodeClock
 }
 
+// Bounds of the disks in a heartbeat: their number, and the bytes of each, most of them its path.
+const (
+	infoDisksMax = 256
+	infoDiskMax  = 8 << 10
+)
+
 // Check refuses what is too large to be kept.
 func Check(r *coordpb.JoinRequest) error {
 	const op = "coordinator.Join"
@@ -63,6 +71,11 @@ func Check(r *coordpb.JoinRequest) error {
 	}
 	if len(i.GetRoles()) > infoRolesMax || len(i.GetSettings()) > infoSettingsMax || len(i.GetId()) > 16 || len(i.GetStart()) > 16 {
 		return errs.E(op, errs.Invalid, "the heartbeat of node %s is too large", r.Node)
+	}
+	for n, d := range i.GetDisks() {
+		if n >= infoDisksMax || proto.Size(d) > infoDiskMax {
+			return errs.E(op, errs.Invalid, "the disks in the heartbeat of node %s are too many or too large", r.Node)
+		}
 	}
 	for _, s := range i.GetSettings() {
 		if len(s.Setting) > infoTextMax || len(s.Mac) > 32 {

@@ -24,6 +24,7 @@ type Cluster struct {
 	t       testing.TB
 	peers   string // as each node has it in cluster
 	args    []string
+	disks   int // of each node
 }
 
 // ClusterStatus is what a test looks at of /admin/status.
@@ -96,7 +97,7 @@ func startCluster(c *Cluster, first string, size int, order []int) *Cluster {
 
 func (c *Cluster) add(data string, more ...string) *Node {
 	n := newNode(c.t, Options{
-		Data: data, Release: c.release,
+		Data: data, Release: c.release, Disks: c.disks,
 		Env: map[string]string{"MINIKV_CLUSTER_SECRET": ClusterSecret},
 		Args: slices.Concat([]string{
 			"--node", fmt.Sprintf("n%d", len(c.Nodes)+1), "--cluster", c.peers, "--ballast.size", "1MiB", "--shutdown-timeout", "30s",
@@ -125,7 +126,7 @@ func newNode(t testing.TB, opts Options) *Node {
 		n.Data = filepath.Join(t.TempDir(), "data")
 	}
 	s3, rest := freePort(t), freePort(t)
-	n.args = append([]string{"serve", "--data", n.Data, "--s3", s3, "--rest", rest}, opts.Args...)
+	n.args = slices.Concat([]string{"serve", "--data", n.Data, "--s3", s3, "--rest", rest}, n.diskFlags(), opts.Args)
 	n.S3, n.REST = "http://"+s3, "http://"+rest
 	t.Cleanup(func() {
 		n.Kill()

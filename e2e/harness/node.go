@@ -36,6 +36,8 @@ type Options struct {
 	Env  map[string]string // further environment
 	TLS  bool              // S3 and REST over TLS with a certificate made for the test
 	Data string            // data directory; empty: a temporary one
+	// Disks, if more than 1, is the number of data directories. They share a file system.
+	Disks int
 	// Faults runs the binary of the fault suite: see SetClock and SetDisk.
 	Faults bool
 	// Release runs the last release: see SetRelease.
@@ -52,6 +54,7 @@ type Node struct {
 	Name     string // in a cluster
 	S3, REST string // URLs
 	Data     string
+	Disks    []string       // with Options.Disks, all data directories; Data is the first
 	CA       *x509.CertPool // with TLS
 
 	t    testing.TB
@@ -81,7 +84,7 @@ func Start(t testing.TB, opts Options) *Node {
 		n.Data = filepath.Join(t.TempDir(), "data")
 	}
 	s3, rest := freePort(t), freePort(t)
-	n.args = append([]string{"serve", "--data", n.Data, "--s3", s3, "--rest", rest}, opts.Args...)
+	n.args = slices.Concat([]string{"serve", "--data", n.Data, "--s3", s3, "--rest", rest}, n.diskFlags(), opts.Args)
 	scheme := "http"
 	if opts.TLS {
 		scheme = "https"

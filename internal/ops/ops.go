@@ -61,6 +61,7 @@ func (s Spec) Repeatable() bool { return s.Kind == Ask }
 // all are the operations, by topic.
 var all = []Spec{
 	Status.Spec,
+	DiskList.Spec, DiskAdd.Spec, DiskDrain.Spec, DiskRemove.Spec,
 	NodeList.Spec, NodeAdd.Spec, NodeDrain.Spec, NodeRemove.Spec, NodeWeight.Spec,
 	PoolList.Spec, PoolSetReplication.Spec, PoolAdd.Spec, PoolRemove.Spec,
 	RebalanceStart.Spec, RebalancePause.Spec, RebalanceResume.Spec, RebalanceLimit.Spec, RebalanceStatus.Spec, RebalancePlan.Spec,

@@ -51,6 +51,8 @@ type StatusAnswer struct {
 	Volumes      []StatusVolume      `json:"volumes"`             // all volumes
 	Nodes        []StatusNode        `json:"nodes"`               // all nodes
 
+	Disks []Disk `json:"disks,omitempty"` // the disks of all nodes; absent if there is no leader
+
 	Rebalance *RebalanceAnswer `json:"rebalance,omitempty"` // shard moves; absent for a single process, or if there is no leader
 
 	SoftDelete *StatusSoftDelete `json:"soft_delete,omitempty"` // what soft delete keeps; absent if there is no leader
@@ -200,6 +202,8 @@ type StatusNode struct {
 
 	Certificates []StatusCertificate `json:"certificates,omitempty"` // its TLS certificates
 	Keyring      string              `json:"keyring,omitempty"`      // why its gateway cannot decrypt stored access keys; absent if it can
+
+	MetadataCopiesWanted int `json:"metadata_copies_wanted,omitempty"` // how many of its disks should have the metadata; absent with one disk
 }
 
 // StatusCertificate is a file of a node whose certificate ends one day.

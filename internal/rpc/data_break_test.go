@@ -70,7 +70,7 @@ func counted(p *Pool) func() int {
 // call fails, none tells that the peer is dead, and it is not asked again for each.
 func TestAPeerThatTakesNoMore(t *testing.T) {
 	v := newMemVolume()
-	vs := &volumeServer{volumes: []LocalVolume{v.local()}, budget: semaphore.NewWeighted(receiveBudget)}
+	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(receiveBudget)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { s.register(&volumeDesc, vs) })
 	p := newPool(t, node(t, nil, "g1", gateway))
 	dials := counted(p)
@@ -137,7 +137,7 @@ func TestAPeerOfBefore(t *testing.T) {
 // TestAFrozenSenderHoldsNoBudget for as long as its calls may take: the room is for those who send.
 func TestAFrozenSenderHoldsNoBudget(t *testing.T) {
 	v := newMemVolume()
-	vs := &volumeServer{volumes: []LocalVolume{v.local()}, budget: semaphore.NewWeighted(BlobMax)}
+	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) {
 		s.data.progress = 100 * time.Millisecond
 		s.data.serve(vs)

@@ -77,7 +77,7 @@ func FuzzDataServer(f *testing.F) {
 			binary.LittleEndian.PutUint32(b[92:], checksum(b[:92]))
 		}
 		v := newMemVolume()
-		vs := &volumeServer{volumes: []LocalVolume{v.local()}, budget: semaphore.NewWeighted(BlobMax)}
+		vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
 		d := newDataServer(zap.NewNop(), NewRefusals(zap.NewNop()))
 		defer d.kill()
 		conn := &answering{heard: heard{in: bytes.NewReader(b)}}

@@ -76,7 +76,7 @@ func TestLargeBlobsGoOverOneConnection(t *testing.T) {
 // TestTheBudgetOfDataComesBack is TestTheBudgetComesBack for data connections.
 func TestTheBudgetOfDataComesBack(t *testing.T) {
 	v := newMemVolume()
-	vs := &volumeServer{volumes: []LocalVolume{v.local()}, budget: semaphore.NewWeighted(BlobMax)}
+	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) {
 		s.register(&volumeDesc, vs)
 		s.data.serve(vs)
@@ -354,7 +354,7 @@ func TestDataConnectionsEndWithGRPCs(t *testing.T) {
 // handed the connection over.
 func TestAnIdleDataConnectionIsClosed(t *testing.T) {
 	v := newMemVolume()
-	vs := &volumeServer{volumes: []LocalVolume{v.local()}, budget: semaphore.NewWeighted(BlobMax)}
+	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) {
 		s.data.idle = time.Millisecond
 		s.data.serve(vs)

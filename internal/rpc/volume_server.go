@@ -26,13 +26,22 @@ const receiveBudget = 256 << 20
 
 // RegisterVolumes serves the volumes.
 func RegisterVolumes(s *Server, volumes ...LocalVolume) {
+	RegisterChangingVolumes(s, fixedVolumes(volumes...))
+}
+
+func fixedVolumes(volumes ...LocalVolume) func() []LocalVolume {
+	return func() []LocalVolume { return volumes }
+}
+
+// RegisterChangingVolumes serves the volumes that the function returns at the time of each call.
+func RegisterChangingVolumes(s *Server, volumes func() []LocalVolume) {
 	v := &volumeServer{volumes: volumes, budget: semaphore.NewWeighted(receiveBudget)}
 	s.register(&volumeDesc, v)
 	s.data.serve(v)
 }
 
 type volumeServer struct {
-	volumes []LocalVolume
+	volumes func() []LocalVolume
 	budget  *semaphore.Weighted
 }
 
@@ -72,10 +81,11 @@ func (s *volumeServer) meant(ctx context.Context) (*LocalVolume, error) {
 // find gives the volume that is meant. One that is not here is Unavailable, never "no such blob".
 func (s *volumeServer) find(ref VolumeRef) (*LocalVolume, error) {
 	const op = "rpc.Volume"
-	for i := range s.volumes {
-		v := &s.volumes[i]
+	volumes := s.volumes()
+	for i := range volumes {
+		v := &volumes[i]
 		if v.is(ref) {
-			if ref == (VolumeRef{}) && len(s.volumes) > 1 {
+			if ref == (VolumeRef{}) && len(volumes) > 1 {
 				return nil, errs.E(op, errs.Invalid, "this node has several volumes: specify one")
 			}
 			return v, nil

@@ -241,7 +241,7 @@ func TestManyAtOnce(t *testing.T) {
 // TestTheBudgetComesBack: prepares that fail, at any point, give back what they took of the memory
 // for blobs on their way.
 func TestTheBudgetComesBack(t *testing.T) {
-	vs := &volumeServer{volumes: []LocalVolume{newMemVolume().local()}, budget: semaphore.NewWeighted(BlobMax)}
+	vs := &volumeServer{volumes: fixedVolumes(newMemVolume().local()), budget: semaphore.NewWeighted(BlobMax)}
 	v := newMemVolume()
 	vs.volumes[0].Volume = v
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { s.register(&volumeDesc, vs) })

@@ -7,9 +7,13 @@ package main
 var storeOperations = map[string]string{
 	"status": "Returns the health of the store and the state of its nodes, coordinators and volumes. It also " +
 		"works while there is no leader.",
-	"node/list":  "Lists the nodes and their volumes.",
-	"node/add":   "Returns a drained, lost or removed node to service.",
-	"node/drain": "Starts moving all shards off a node.",
+	"node/list":   "Lists the nodes and their volumes.",
+	"node/add":    "Returns a drained, lost or removed node to service.",
+	"disk/list":   "Lists the disks of all nodes, with advice for those that need attention.",
+	"disk/add":    "Formats an empty directory on a node and starts using it, or uses a failed disk again.",
+	"disk/drain":  "Starts moving all data off a disk. It is refused without a spare disk.",
+	"disk/remove": "Permanently removes a disk that holds no data. The disk is not erased.",
+	"node/drain":  "Starts moving all shards off a node.",
 	"node/remove": "Permanently removes a node's volumes and coordinator. It is refused while the volumes hold " +
 		"shards, unless `force` is set.",
 	"node/set-weight":      "Sets the weight that determines a node's share of the shards. It moves no data.",

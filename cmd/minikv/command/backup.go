@@ -8,12 +8,14 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/datadir"
 	"minikv/coordinator"
 	"minikv/coordinator/backup"
+	"minikv/internal/disks"
 	"minikv/internal/ops"
 	"minikv/internal/vfs"
 )
@@ -125,9 +127,10 @@ func backupTo(name string, fetch func(io.Writer) error) (h backup.Header, size u
 
 func newRestore(e *env) *cobra.Command {
 	var (
-		data, from string
-		yes        bool
-		lost       []uint
+		to   restoreTarget
+		from string
+		yes  bool
+		lost []uint
 	)
 	c := &cobra.Command{
 		Use: "restore FILE", Short: "Restore metadata from a backup or a surviving coordinator",
@@ -156,22 +159,28 @@ func newRestore(e *env) *cobra.Command {
 		}
 		return oneArg("file")(cmd, args)
 	}
-	c.Flags().StringVar(&data, "data", "", "data directory to restore into")
+	c.Flags().StringArrayVar(&to.paths, "data", nil, "data directory to restore into; repeat it for the disks of a store that has several")
+	c.Flags().StringSliceVar(&to.lostDisks, "disks.lost", nil, "ids or paths of permanently lost disks, as for minikv serve")
 	c.Flags().StringVar(&from, "from-coordinator", "", "restore from the coordinator in this data directory of a stopped node")
 	c.Flags().String("config", "", "configuration file of the node that will serve the store (MINIKV_CONFIG); its secrets are "+
 		"tried first to unlock the key ring")
 	c.Flags().BoolVar(&yes, "yes", false, "with --from-coordinator, proceed even if data may be lost")
 	c.Flags().UintSliceVar(&lost, "lost-volumes", nil, "comma-separated numbers of permanently lost volumes to continue without")
 	typeFlags(c, "path", "data", "from-coordinator", "config")
+	typeFlags(c, "list", "disks.lost")
 	c.Flags().BoolVar(&e.json, "json", false, "print JSON")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if data == "" {
+		if len(to.paths) == 0 || slices.Contains(to.paths, "") {
 			return usagef("--data: name the data directory to restore into")
 		}
+		data := to.paths[0]
+		to.warn = e.err
 		keys := &outerKeys{data: data, flags: cmd.Flags()}
-		defer giveToOwner(e, data)
+		for _, path := range to.paths {
+			defer giveToOwner(e, path)
+		}
 		if from != "" {
-			return restoreSurvivor(cmd.Context(), e, from, data, yes, volumeNumbers(lost), keys)
+			return restoreSurvivor(cmd.Context(), e, from, to, yes, volumeNumbers(lost), keys)
 		}
 		in, size, err := openInput(cmd.Context(), e, args[0])
 		if err != nil {
@@ -185,7 +194,7 @@ func newRestore(e *env) *cobra.Command {
 		if err := keys.tell(cmd.Context(), e, line, h); err != nil {
 			return err
 		}
-		r, err := restoreInto(data, whole, volumeNumbers(lost))
+		r, err := restoreInto(to, whole, volumeNumbers(lost))
 		if err != nil {
 			return err
 		}
@@ -238,8 +247,20 @@ func volumeNumbers(all []uint) (numbers []uint32) {
 	return numbers
 }
 
-func restoreInto(data string, in io.Reader, lost []uint32) (*coordinator.Restored, error) {
-	dir, err := datadir.OpenToRestore(vfs.OS(), data)
+// restoreTarget is the data directory, or the disks, that a restore writes to.
+type restoreTarget struct {
+	paths, lostDisks []string
+	warn             io.Writer
+}
+
+func (t restoreTarget) options() disks.Options {
+	return disks.Options{FS: vfs.OS(), Lost: t.lostDisks, Logf: func(format string, args ...any) {
+		fmt.Fprintln(t.warn, "minikv:", fmt.Sprintf(format, args...))
+	}}
+}
+
+func restoreInto(to restoreTarget, in io.Reader, lost []uint32) (*coordinator.Restored, error) {
+	dir, err := datadir.OpenDisksToRestore(to.paths, to.options())
 	if err != nil {
 		return nil, err
 	}
@@ -247,7 +268,7 @@ func restoreInto(data string, in io.Reader, lost []uint32) (*coordinator.Restore
 	if rerr := dir.Restored(err); err == nil {
 		err = rerr
 	} else {
-		err = fmt.Errorf("%w (%s must not be served until a restore succeeds)", err, data)
+		err = fmt.Errorf("%w (%s must not be served until a restore succeeds)", err, to.paths[0])
 	}
 	return r, errors.Join(err, dir.Close())
 }

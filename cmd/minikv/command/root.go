@@ -106,6 +106,7 @@ func newRoot(e *env) *cobra.Command {
 		newBuckets(e), newFind(e), newZip(e), newPresign(e), newSelfCan(e),
 		newStatus(e), newHealthcheck(e),
 		newNode(e),
+		newDisk(e),
 		newPool(e),
 		newRebalance(e),
 		newRaft(e),

@@ -22,7 +22,7 @@ type survivor struct {
 
 // openSurvivor finds the coordinator's folder in path, which may be it, and takes its data
 // directory.
-func openSurvivor(path string) (s survivor, err error) {
+func openSurvivor(path string, to restoreTarget) (s survivor, err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return s, err
 	}
@@ -38,7 +38,16 @@ func openSurvivor(path string) (s survivor, err error) {
 		s.folder = filepath.Join(root, "coordinator")
 	}
 	if exists(filepath.Join(root, "minikv.json")) {
-		s.dir, err = datadir.Open(vfs.OS(), root)
+		paths := []string{root}
+		for _, other := range to.paths { // whose paths may have changed
+			if abs, err := filepath.Abs(other); err == nil && abs != root && len(to.paths) > 1 && datadir.OneOfSeveral(vfs.OS(), root) {
+				paths = append(paths, abs)
+			}
+		}
+		if s.dir, err = datadir.OpenDisks(paths, to.options()); err == nil && s.dir.Disks != nil {
+			s.dir.UseCurrentCopy()
+			s.folder = s.dir.Coordinator()
+		}
 	}
 	return s, err
 }
@@ -57,8 +66,9 @@ func (s survivor) close() error {
 
 // restoreSurvivor says what a stopped coordinator has and, with yes, makes the
 // coordinator of data of it.
-func restoreSurvivor(ctx context.Context, e *env, from, data string, yes bool, lost []uint32, keys *outerKeys) (err error) {
-	s, err := openSurvivor(from)
+func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget, yes bool, lost []uint32, keys *outerKeys) (err error) {
+	data := to.paths[0]
+	s, err := openSurvivor(from, to)
 	if err != nil {
 		return err
 	}
@@ -102,8 +112,8 @@ is left too, look at it in the same way, and take the one of the highest term, a
 	line := e.progress()
 	defer line.End()
 	in := until{ctx, line.Reader(r, "restoring", -1)}
-	if s.dir == nil || s.dir.Path != abs {
-		restored, err := restoreInto(data, in, lost)
+	if s.dir == nil || !s.dir.Includes(abs) {
+		restored, err := restoreInto(to, in, lost)
 		if err != nil {
 			return err
 		}

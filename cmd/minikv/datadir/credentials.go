@@ -27,15 +27,20 @@ func (d *Dir) CredentialsFile() string { return filepath.Join(d.Path, credential
 
 // Credentials reads the stored root credentials, or makes and stores random ones; made says which.
 func (d *Dir) Credentials() (c Credentials, made bool, err error) {
-	name := d.CredentialsFile()
-	c, err = readCredentials(d.fs, name)
+	if d.Disks == nil {
+		c, err = readCredentials(d.fs, d.CredentialsFile())
+	} else if b, readErr := d.read(credentialsName); readErr != nil {
+		err = readErr
+	} else {
+		err = json.Unmarshal(saved.Text(b), &c) // the set has checked it
+	}
 	if err == nil || !vfs.IsNotExist(err) {
 		return c, false, errs.Wrap("datadir.Credentials", err)
 	}
 	c = Credentials{AccessKey: "MK" + random(18, keyAlphabet), SecretKey: randomSecret()}
 	b, err := json.MarshalIndent(c, "", "  ")
 	if err == nil {
-		err = vfs.AtomicWriteFile(d.fs, name, append(b, '\n'), 0o600)
+		err = d.write(credentialsName, append(b, '\n'))
 	}
 	return c, true, errs.Wrap("datadir.Credentials", err)
 }

@@ -12,6 +12,7 @@
 //	DATA/jobs.json          records of its background jobs
 //	DATA/coordinator/       Raft log, snapshots, metadata
 //	DATA/volume-1/          blobs
+//	DATA/DISKS, DISK-ID     with several disks: see package disks
 //
 //	D1 Nothing below DATA is touched before the lock is held and the format is known.
 //	D2 A directory of a newer format is refused, with both versions; it is never changed.
@@ -33,11 +34,12 @@ import (
 	"time"
 
 	"minikv/internal/buildinfo"
+	"minikv/internal/disks"
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
 )
 
-// Format is the version of the layout above.
+// Format is the version of the layout above with one disk. With several, it is disks.Format.
 const Format = 1
 
 const (
@@ -63,15 +65,25 @@ type Dir struct {
 	lock  io.Closer
 
 	beside []string // names that Claim found harmless
+
+	Disks  *disks.Set     // nil: the store has one disk. Otherwise Path is that of one of them
+	Unused []disks.Status // with one disk, the further directories of the settings
+
+	disk        *disks.Disk // at Path
+	diskOptions disks.Options
 }
 
 // Open makes the directory if need be, takes its lock and checks its format. A second process is
 // refused with errs.Conflict and told who holds it; a newer format with errs.Unsupported.
-func Open(fs vfs.FS, path string) (*Dir, error) { return openDir(fs, path, false, nil) }
+func Open(fs vfs.FS, path string) (*Dir, error) {
+	return OpenDisks([]string{path}, disks.Options{FS: fs})
+}
 
 // OpenToRestore is Open for a directory that a coordinator is to be restored into. errs.Conflict:
 // there is one. The directory is refused by Open from then on, until Restored.
-func OpenToRestore(fs vfs.FS, path string) (*Dir, error) { return openDir(fs, path, true, nil) }
+func OpenToRestore(fs vfs.FS, path string) (*Dir, error) {
+	return OpenDisksToRestore([]string{path}, disks.Options{FS: fs})
+}
 
 func openDir(fs vfs.FS, path string, restore bool, beside []string) (*Dir, error) {
 	const op = "datadir.Open"
@@ -114,7 +126,12 @@ func (d *Dir) HistoryFile() string { return filepath.Join(d.Path, "history.bin")
 func (d *Dir) JobsFile() string { return filepath.Join(d.Path, "jobs.json") }
 
 // HasCoordinator says whether there is anything in the folder of the coordinator.
-func (d *Dir) HasCoordinator() (bool, error) { return d.has(d.Coordinator()) }
+func (d *Dir) HasCoordinator() (bool, error) {
+	if d.Disks != nil {
+		return len(d.Disks.Copies()) > 0 && d.Disks.Record().Metadata, nil
+	}
+	return d.has(d.Coordinator())
+}
 
 // HasVolume says whether there is anything in the folder of a volume.
 func (d *Dir) HasVolume(number uint32) (bool, error) { return d.has(d.Volume(number)) }
@@ -159,6 +176,9 @@ func (d *Dir) Restored(failed error) error {
 	if failed != nil {
 		return errs.Wrap(op, vfs.AtomicWriteFile(d.fs, name, []byte(failed.Error()+"\n"), 0o600))
 	}
+	if err := d.useRestored(); err != nil {
+		return errs.Wrap(op, err)
+	}
 	return errs.Wrap(op, d.remove(name))
 }
 
@@ -177,6 +197,9 @@ func (d *Dir) ReplaceCoordinator(restored string) (old string, err error) {
 	}
 	name := filepath.Join(d.Path, restoringName)
 	if err := vfs.AtomicWriteFile(d.fs, name, []byte("the old coordinator is in "+old+"\n"), 0o600); err != nil {
+		return "", errs.Wrap(op, err)
+	}
+	if err := d.useRestored(); err != nil {
 		return "", errs.Wrap(op, err)
 	}
 	if err := d.fs.Rename(d.Coordinator(), old); err != nil {
@@ -224,22 +247,43 @@ func (d *Dir) checkRestore(begin bool) error {
 }
 
 func (d *Dir) checkFormat(restore bool) error {
-	name := filepath.Join(d.Path, markerName)
-	b, err := vfs.ReadFile(d.fs, name, smallFileMax)
+	switch format, err := readMarker(d.fs, d.Path); {
+	case err != nil:
+		return err
+	case format == 0:
+		return d.create(restore)
+	case format != Format:
+		return errs.E("", errs.Conflict, "%s has just become one of several disks: try again", d.Path)
+	}
+	return d.checkRestore(restore)
+}
+
+// readMarker returns the format of a directory, or 0 if it has no marker.
+func readMarker(fs vfs.FS, dir string) (int, error) {
+	name := filepath.Join(dir, markerName)
+	b, err := vfs.ReadFile(fs, name, smallFileMax)
 	if vfs.IsNotExist(err) {
-		return d.create(name, restore)
+		return 0, nil
 	}
 	if err != nil {
-		return err
+		return 0, err
 	}
 	var m Marker
 	if err := json.Unmarshal(b, &m); err != nil || m.Format < 1 {
-		return errs.E("", errs.Corrupt, "%s is damaged: restore it, or move the directory away", name)
+		return 0, errs.E("", errs.Corrupt, "%s is damaged: restore it, or move the directory away", name)
 	}
-	if m.Format > Format {
-		return errs.E("", errs.Unsupported, "%s has format %d; this minikv (%s) reads formats up to %d: use a newer minikv", d.Path, m.Format, version(), Format)
+	if m.Format > disks.Format {
+		return 0, errs.E("", errs.Unsupported, "%s has format %d; this minikv (%s) reads formats up to %d: use a newer minikv", dir, m.Format, version(), disks.Format)
 	}
-	return d.checkRestore(restore)
+	return m.Format, nil
+}
+
+func writeMarker(fs vfs.FS, dir string, format int) error {
+	b, err := json.MarshalIndent(Marker{format, "minikv " + version(), time.Now().UTC().Truncate(time.Second)}, "", "  ")
+	if err != nil {
+		return err
+	}
+	return vfs.AtomicWriteFile(fs, filepath.Join(dir, markerName), append(b, '\n'), 0o600)
 }
 
 // before are names that may be there before the marker is: LOCK.held is a lock where files have
@@ -268,19 +312,15 @@ func isVolume(name string) bool {
 	return ok && err == nil
 }
 
-func (d *Dir) create(name string, restore bool) error {
+func (d *Dir) create(restore bool) error {
 	if err := d.foreign(restore); err != nil {
 		return err
 	}
 	if err := d.checkRestore(restore); err != nil {
 		return err
 	}
-	b, err := json.MarshalIndent(Marker{Format, "minikv " + version(), time.Now().UTC().Truncate(time.Second)}, "", "  ")
-	if err != nil {
-		return err
-	}
 	d.Fresh = true
-	return vfs.AtomicWriteFile(d.fs, name, append(b, '\n'), 0o600)
+	return writeMarker(d.fs, d.Path, Format)
 }
 
 func version() string {

@@ -13,7 +13,7 @@ import (
 // helps if it is damaged.
 func (d *Dir) readHex(op, name string, size int, remedy string) ([]byte, error) {
 	path := filepath.Join(d.Path, name)
-	text, err := vfs.ReadFile(d.fs, path, smallFileMax)
+	text, err := d.read(name)
 	if vfs.IsNotExist(err) {
 		return nil, nil
 	}
@@ -28,5 +28,5 @@ func (d *Dir) readHex(op, name string, size int, remedy string) ([]byte, error) 
 }
 
 func (d *Dir) writeHex(name string, b []byte) error {
-	return vfs.AtomicWriteFile(d.fs, filepath.Join(d.Path, name), []byte(hex.EncodeToString(b)+"\n"), 0o600)
+	return d.write(name, []byte(hex.EncodeToString(b)+"\n"))
 }

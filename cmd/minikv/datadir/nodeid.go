@@ -16,11 +16,15 @@ const (
 // one name, are noticed.
 func (d *Dir) NodeID() ([]byte, error) {
 	const op = "datadir.NodeID"
-	id, err := d.readHex(op, nodeIDName, nodeIDBytes, "remove it to generate a new node ID")
+	id, err := d.storedNodeID()
 	if id != nil || err != nil {
 		return id, err
 	}
 	id = make([]byte, nodeIDBytes)
 	rand.Read(id) // never fails
 	return id, errs.Wrap(op, d.writeHex(nodeIDName, id))
+}
+
+func (d *Dir) storedNodeID() ([]byte, error) {
+	return d.readHex("datadir.NodeID", nodeIDName, nodeIDBytes, "remove it to generate a new node ID")
 }

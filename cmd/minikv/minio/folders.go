@@ -29,6 +29,9 @@ const lookEvery = time.Second
 
 // claim makes the data folder ready, and gives the buckets that its folders ask for.
 func (p *plan) claim() ([]string, error) {
+	if p.disks != nil {
+		return nil, p.claimDisks()
+	}
 	entries, err := os.ReadDir(p.data)
 	if os.IsNotExist(err) {
 		return nil, nil
@@ -37,8 +40,7 @@ func (p *plan) claim() ([]string, error) {
 		return nil, fmt.Errorf("%w: uid %d needs read and write permission on the directory", err, os.Getuid())
 	}
 	if exists(filepath.Join(p.data, systemFolder)) {
-		return nil, fmt.Errorf("%s holds the data of a MinIO server, which minikv cannot read. Nothing was changed. Run the old server next to "+
-			"this one, give this one an empty directory, and migrate with: minikv import --from http://OLD-SERVER:9000 (docs/guides/migrate-from-minio.md)", p.data)
+		return nil, errMinIOData(p.data)
 	}
 	buckets, others := wishes(p.data)
 	if exists(filepath.Join(p.data, "minikv.json")) || len(entries) == 0 {
@@ -54,6 +56,11 @@ func (p *plan) claim() ([]string, error) {
 		}
 	}
 	return buckets, datadir.Claim(vfs.OS(), p.data, beside)
+}
+
+func errMinIOData(path string) error {
+	return fmt.Errorf("%s holds the data of a MinIO server, which minikv cannot read. Nothing was changed. Run the old server next to "+
+		"this one, give this one an empty directory, and migrate with: minikv import --from http://OLD-SERVER:9000 (docs/guides/migrate-from-minio.md)", path)
 }
 
 // wishes are the empty folders that no part of minikv has made, and those of them that no bucket
@@ -81,6 +88,9 @@ func wishes(data string) (buckets, others []string) {
 
 // grant makes buckets of folders, those that come later, too, until the context ends.
 func (p *plan) grant(ctx context.Context) {
+	if p.disks != nil || datadir.OneOfSeveral(vfs.OS(), p.data) { // any of which may hang or be unmounted
+		return
+	}
 	done := map[string]bool{} // folders that can't be removed, as mounted ones
 	t := time.NewTicker(lookEvery)
 	defer t.Stop()

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// folder finds the one data folder among what MinIO's server was given: folders, URLs of folders on
-// servers, and rows of either.
+// folder finds the first data folder, and any further disks, among what MinIO's server was given:
+// folders, URLs of folders on servers, and rows of either.
 func (p *plan) folder(args []string) (string, error) {
 	if len(args) == 0 {
 		args = strings.Fields(p.vars["MINIO_VOLUMES"])
@@ -34,17 +34,17 @@ func (p *plan) folder(args []string) (string, error) {
 	if len(paths) == 1 {
 		return paths[0], nil
 	}
-	if !sameDisk(paths) && !exists(filepath.Join(paths[0], "minikv.json")) {
-		return "", usagef("minio server: %d directories are on different disks, but a minikv process has one data directory. Pass only one; "+
-			"to use several disks, combine them (LVM, RAID, ZFS) or run one node per disk (docs/guides/cluster.md)", len(paths))
+	if p.severalDisks(paths) {
+		p.disks = paths
+	} else {
+		p.note("only %s is used: these %d directories are on the same disk. If they should be separate disks, stop the server and mount them", paths[0], len(paths))
 	}
-	p.note("only %s is used: a minikv process has one data directory, and these %d are on the same disk", paths[0], len(paths))
 	return paths[0], nil
 }
 
 func manyNodes(given string) error {
 	return usagef("minio server: %s names several servers, but a minikv cluster is configured with --node, --cluster and "+
-		"MINIKV_CLUSTER_SECRET (docs/guides/cluster.md). On Kubernetes, use its Helm chart. For a single server, pass one directory", given)
+		"MINIKV_CLUSTER_SECRET (docs/guides/cluster.md). On Kubernetes, use its Helm chart. For a single server, pass its directories", given)
 }
 
 // row is MinIO's notation for names that are counted: {1...4}, {01...12} and {a...f}, also with two

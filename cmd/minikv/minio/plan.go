@@ -17,6 +17,7 @@ import (
 type plan struct {
 	vars     env.Vars
 	data     string            // folder
+	disks    []string          // all folders, if there are several disks
 	certs    string            // folder of the certificate; empty: no TLS
 	settings map[string]string // of minikv, as variables
 	file     map[string]string // the same in minikv's configuration file
@@ -118,6 +119,9 @@ func newPlan(args, environ []string) (*plan, error) {
 	}
 	configs, _ := fs.GetStringArray("config") // it is defined above
 	if err := p.root(append(configs, vars["MINIO_CONFIG"])); err != nil {
+		return nil, err
+	}
+	if err := p.translateParity(); err != nil {
 		return nil, err
 	}
 	p.translate()

@@ -26,7 +26,7 @@ import (
 var errHelp = errors.New("help")
 
 func help(fs *pflag.FlagSet) error {
-	fmt.Printf("minikv in the place of MinIO's server.\n\nUsage:\n  minio server [flags] FOLDER\n\nFlags:\n%s\n"+
+	fmt.Printf("minikv in the place of MinIO's server.\n\nUsage:\n  minio server [flags] FOLDER...\n\nFlags:\n%s\n"+
 		"Variables of MinIO such as MINIO_ROOT_USER are read, and all settings of minikv (minikv serve --help).\n", fs.FlagUsages())
 	return errHelp
 }
@@ -137,5 +137,9 @@ func (p *plan) run() int {
 	var beside sync.WaitGroup
 	beside.Go(func() { p.announce(ctx); p.grant(ctx) })
 	defer func() { cancel(); beside.Wait() }()
-	return command.Main([]string{"serve", "--data", p.data})
+	args := []string{"serve", "--data", p.data}
+	for i := 1; i < len(p.disks); i++ {
+		args = append(args, "--data", p.disks[i])
+	}
+	return command.Main(args)
 }

@@ -27,6 +27,7 @@ type about struct {
 	s3, rest string // host:port, as listened on; empty: none
 	certs    *certificates
 	monitor  *monitor.Monitor
+	disks    *ownDisks
 
 	users atomic.Pointer[[]iam.User] // root first
 	ring  atomic.Pointer[keyring.Ring]
@@ -48,12 +49,14 @@ func (a *about) info(roles []string) *coordpb.NodeInfo {
 	if ring := a.ring.Load(); ring != nil {
 		trouble = ring.Trouble()
 	}
-	return &coordpb.NodeInfo{
+	info := &coordpb.NodeInfo{
 		Ring: trouble,
 		Id:   a.id, Roles: roles, Version: a.version, UptimeMs: time.Since(a.started).Milliseconds(), S3: a.s3, Rest: a.rest,
 		Certificates: a.certs.wire(),
 		Start:        a.start, ClockMs: time.Now().UnixMilli(),
 	}
+	a.disks.describe(info)
+	return info
 }
 
 // shared are the settings that must be the same on all nodes of a role, as fingerprints: gateways

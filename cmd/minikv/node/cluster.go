@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/internal/certs"
 	"minikv/internal/config"
+	"minikv/internal/disks"
 	"minikv/internal/errs"
 	"minikv/internal/metaclient"
 	"minikv/internal/object"
@@ -25,24 +27,29 @@ import (
 	"minikv/internal/rpc/raftnet"
 	"minikv/internal/rpc/secure"
 	"minikv/internal/telemetry"
+	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
 )
 
 // cluster is this process as one node of several. It wires the roles that the node has, and the
 // calls to those of others; package member has its life among them.
 type cluster struct {
-	*volumes // its own is nil without the role
-	cfg      *config.Config
-	log      *zap.Logger
+	*volumes
+	cfg       *config.Config
+	log       *zap.Logger
+	volumeLog *zap.Logger
+	set       *disks.Set // nil: the node has one disk
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
+	tasks  sync.WaitGroup // that end with ctx
 
 	security *secure.Config
 	ports    *member.Ports
 	pool     *rpc.Pool
 	server   *rpc.Server
 	serving  chan error
+	served   atomic.Pointer[[]rpc.LocalVolume] // the open volumes, for server
 	remote   *rpc.CoordinatorClient
 	leader   *member.Leader
 	coord    *coordinator.Coordinator // nil: not here
@@ -51,7 +58,7 @@ type cluster struct {
 	relay    *rpc.Relay
 	bad      atomic.Uint64
 	front    front
-	report   *reporting
+	report   *metaclient.Reports
 
 	about    *about
 	awaiting member.Waiting
@@ -63,11 +70,16 @@ var (
 	_ metaclient.Coordinator = (*member.Leader)(nil)
 )
 
+func newCluster(cfg *config.Config, dir *datadir.Dir, log *zap.Logger, self *about) *cluster {
+	c := &cluster{cfg: cfg, log: log.Named("cluster"), volumeLog: log.Named("volume"), set: dir.Disks, about: self}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
 // openCluster starts the node's roles; enter makes it one of the cluster. begun gets the cluster at
 // once, to be asked what it waits for.
 func openCluster(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log *zap.Logger, fatal func(error), calls *telemetry.Calls, self *about, begun func(*cluster)) (c *cluster, err error) {
-	c = &cluster{cfg: cfg, log: log.Named("cluster"), about: self}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c = newCluster(cfg, dir, log, self)
 	c.peers, c.relay = &peers{c: c}, rpc.NewRelay(c.ctx)
 	begun(c)
 	defer func() {
@@ -97,13 +109,10 @@ func openCluster(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log 
 	c.leader = member.NewLeader(c.remote)
 	c.volumes = &volumes{cfg: cfg, log: c.log, leader: c.leader, pool: c.pool, address: c.ports.RPCAddress, clients: map[uint32]volumeAt{}}
 	c.member = member.New(cfg, c.ports, member.Parts{
-		Leader: c.leader, Others: c.remote, Layout: c.volumes, Status: c.coordinatorReply, Info: c.nodeInfo, Heard: c.heard, Fatal: fatal,
+		Leader: c.leader, Others: c.remote, Layout: c.volumes, Volumes: c.members, Status: c.coordinatorReply, Info: c.nodeInfo, Heard: c.heard, Fatal: fatal,
 	}, &c.awaiting, c.log)
-	if cfg.Has(config.RoleVolume) {
-		if c.here, err = openVolume(cfg, dir.Volume(volumeNumber), log.Named("volume")); err != nil {
-			return c, err
-		}
-		c.member.Volume = ownVolume{c.volumes}
+	if err = c.openVolumes(dir); err != nil {
+		return c, err
 	}
 	if cfg.Has(config.RoleCoordinator) {
 		if err = c.openCoordinator(ctx, dir, log, fatal); err != nil {
@@ -113,11 +122,42 @@ func openCluster(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log 
 		c.leader.Own(c.coord)
 		c.remote.SendTerm(c.coord.CurrentTerm)
 	}
+	if err = c.watchDisks(); err != nil {
+		return c, err
+	}
 	if err = c.serve(fatal); err != nil {
 		return c, err
 	}
-	c.report = newReporting(c.leader, c.here, c.number.Load, log.Named("reports"))
+	c.report = metaclient.NewReports(c.leader, log.Named("reports"))
 	return c, nil
+}
+
+func (c *cluster) openVolumes(dir *datadir.Dir) error {
+	switch {
+	case !c.cfg.Has(config.RoleVolume):
+		return nil
+	case c.set != nil:
+		return c.openDisks()
+	}
+	v, err := openVolume(c.cfg, vfs.OS(), dir.Volume(volumeNumber), c.volumeLog)
+	if err == nil {
+		c.addVolume(v)
+		c.about.disks.single(v, c.cfg.Has(config.RoleCoordinator))
+	}
+	return err
+}
+
+// watchDisks follows the failures of several disks and their changes, until Close.
+func (c *cluster) watchDisks() error {
+	if c.set == nil {
+		return nil
+	}
+	err := c.set.Watch()
+	if err == nil && c.cfg.Has(config.RoleVolume) {
+		c.tasks.Go(c.followDisks)
+		c.tasks.Go(c.settleDisks)
+	}
+	return err
 }
 
 func (c *cluster) secure() error {
@@ -166,26 +206,58 @@ func joined(list []string) (s string) {
 	return s
 }
 
-func (c *cluster) openCoordinator(ctx context.Context, dir *datadir.Dir, log *zap.Logger, fatal func(error)) (err error) {
+// coordinatorConfig is that of a coordinator that moves shards and watches volumes.
+func (c *cluster) coordinatorConfig(dir *datadir.Dir, log *zap.Logger, fatal func(error)) coordinator.Config {
 	cc := baseCoordinatorConfig(c.cfg, dir, log, fatal)
-	cc.Pool.Replication = uint32(c.cfg.Replication)
-	cc.FoundWith = c.cfg.ClusterVolumes
-	if cc.FoundWith == 0 {
-		cc.FoundWith = max(c.cfg.Replication, len(c.cfg.Cluster))
-	}
 	cc.DownAfter, cc.OutAfter = c.cfg.DownAfter, c.cfg.OutAfter
 	cc.Blobs, cc.Moves, cc.Care, cc.RepairRate, cc.CompareEvery = c.volumes, c.volumes, c.care(), orNone(c.cfg.RepairRate), c.cfg.CompareInterval
 	cc.Spread, cc.Probe = c.cfg.RebalanceAuto, c.VolumeStats
 	cc.Balance = rebalance.Policy{
 		Delay: c.cfg.RebalanceDelay, SlowWindow: c.cfg.RebalanceSlowWindow, LoadWindow: c.cfg.RebalanceLoadWindow, Load: c.cfg.RebalanceLoad,
 	}
+	return cc
+}
+
+func (c *cluster) openCoordinator(ctx context.Context, dir *datadir.Dir, log *zap.Logger, fatal func(error)) (err error) {
+	cc := c.coordinatorConfig(dir, log, fatal)
+	cc.Pool.Replication = uint32(c.cfg.Replication)
+	cc.FoundWith = c.cfg.ClusterVolumes
+	if cc.FoundWith == 0 {
+		cc.FoundWith = max(c.cfg.Replication, len(c.cfg.Cluster))
+		cc.FoundWithNodes = cc.FoundWith
+	}
 	cc.LevelOf, cc.StatusOf = c.member.LevelOf, c.member.StatusOf
 	cc.Raft.Transport = raftnet.Opener(c.ports.Raft, raftnet.Config{
 		Security: c.security, Advertise: raftnet.JoinAddresses(c.ports.RPCAddress, c.ports.RaftAddress), Log: log.Named("raft"),
 	})
 	cc.Raft.Confirmer = raftnet.Confirmer{Client: c.remote, Address: raftnet.RPCAddress}
+	if c.set != nil {
+		return c.openMirrored(ctx, cc)
+	}
 	c.coord, err = coordinator.Open(ctx, cc)
 	return err
+}
+
+func (c *cluster) operatorParts() operate.Parts {
+	name, _ := c.Self()
+	p := operate.Parts{
+		Config: c.cfg, View: c, Volumes: c.care(), Coordinator: c.coord, Jobs: c.about.monitor.Jobs,
+		Disks: allDisks{own: c.about.disks, name: name, others: c.peers},
+	}
+	if !c.alone() {
+		p.Remote = c.remote
+	}
+	return p
+}
+
+// setVolumes replaces the open volumes of this node. One goroutine at a time calls it.
+func (c *cluster) setVolumes(all []*volumePart) {
+	served := make([]rpc.LocalVolume, len(all))
+	for i, v := range all {
+		served[i] = rpc.LocalVolume{Volume: v.Server, Care: &careHere{v, c.care()}, Number: v.number.Load, Incarnation: v.incarnation(), Stats: v.statsReply}
+	}
+	c.local.Store(&all)
+	c.served.Store(&served)
 }
 
 // serve answers other nodes.
@@ -193,8 +265,8 @@ func (c *cluster) serve(fatal func(error)) (err error) {
 	if c.server, err = rpc.NewServer(rpc.ServerConfig{Security: c.security, Log: c.log}); err != nil {
 		return err
 	}
-	c.operator = operate.New(operate.Parts{Config: c.cfg, View: c, Volumes: c.care(), Coordinator: c.coord, Remote: c.remote, Jobs: c.about.monitor.Jobs})
-	self := rpc.LocalNode{Name: c.cfg.Node, Handler: c.about.monitor.Answer}
+	c.operator = operate.New(c.operatorParts())
+	self := rpc.LocalNode{Name: c.cfg.Node, Handler: c.about.disks.answering(c.about.monitor.Answer)}
 	if c.coord != nil {
 		self.Relay = c.relay
 		rpc.RegisterCoordinator(c.server, rpc.LocalCoordinator{
@@ -203,10 +275,8 @@ func (c *cluster) serve(fatal func(error)) (err error) {
 		})
 	}
 	rpc.RegisterNode(c.server, self)
-	if c.here != nil {
-		rpc.RegisterVolumes(c.server, rpc.LocalVolume{
-			Volume: c.here.Server, Care: c.careHere(), Number: c.number.Load, Incarnation: c.here.incarnation(), Stats: c.here.statsReply,
-		})
+	if c.cfg.Has(config.RoleVolume) {
+		rpc.RegisterChangingVolumes(c.server, func() []rpc.LocalVolume { return *c.served.Load() })
 	}
 	c.serving = make(chan error, 1)
 	go func() {
@@ -224,7 +294,11 @@ func (c *cluster) enter(ctx context.Context) error {
 	if err := c.member.Enter(ctx); err != nil || !c.cfg.Has(config.RoleGateway) {
 		return err
 	}
-	m, err := metaclient.New(ctx, c.leader, metaclient.Config{Log: c.log.Named("meta"), RenewEvery: c.cfg.EpochInterval / 2, MajorityUp: c.remote.MajorityUp})
+	mc := metaclient.Config{Log: c.log.Named("meta"), RenewEvery: c.cfg.EpochInterval / 2}
+	if !c.alone() {
+		mc.MajorityUp = c.remote.MajorityUp
+	}
+	m, err := metaclient.New(ctx, c.leader, mc)
 	if err == nil {
 		c.meta.Store(m)
 	}
@@ -245,7 +319,7 @@ func (c *cluster) heard(r *coordpb.JoinReply) {
 // nodeInfo is what this node tells of itself.
 func (c *cluster) nodeInfo() *coordpb.NodeInfo {
 	i := c.about.info(c.cfg.Roles)
-	if c.cfg.ClusterSecretOld == "" { // else those of other nodes may be made with the other secret
+	if c.cfg.ClusterSecretOld == "" && !c.alone() { // else those of other nodes may be made with the other secret
 		i.Settings = c.about.shared(c.cfg, c.security.Secret, c.layout.Load() != nil)
 	}
 	if c.coord != nil {
@@ -269,6 +343,7 @@ func (c *cluster) Close() error {
 		return nil
 	}
 	c.member.Stop()
+	c.tasks.Wait()
 	if c.report != nil {
 		c.report.Close()
 	}
@@ -276,15 +351,11 @@ func (c *cluster) Close() error {
 	if m := c.meta.Load(); m != nil {
 		all = append(all, errs.Wrap("metaclient", m.Close()))
 	}
-	led := c.leader.IsHere()
-	if c.coord != nil {
-		if err := c.coord.StepDown(); err != nil {
-			c.log.Warn("cannot transfer leadership", zap.Error(err))
-		}
+	if !c.alone() {
+		c.leave()
 	}
-	c.member.Leave(led) // whoever leads by now hears it
-	if c.here != nil {
-		c.here.Stop()
+	for _, v := range c.own() {
+		v.Stop()
 	}
 	if c.server != nil {
 		all = append(all, errs.Wrap("rpc", c.server.Stop(context.Background())))
@@ -295,12 +366,28 @@ func (c *cluster) Close() error {
 	if c.coord != nil {
 		all = append(all, errs.Wrap("coordinator", c.coord.Close()))
 	}
-	all = append(all, errs.Wrap("rpc", c.pool.Close()))
-	c.ports.Close() // their servers have, as a rule
-	if c.here != nil {
-		all = append(all, errs.Wrap("volume", c.here.Close()))
+	if c.pool != nil {
+		all = append(all, errs.Wrap("rpc", c.pool.Close()))
 	}
-	return errors.Join(all...)
+	c.ports.Close() // their servers have, as a rule
+	closed := make([]error, len(c.own()))
+	var wg sync.WaitGroup
+	for i, v := range c.own() {
+		wg.Go(func() { closed[i] = errs.Wrap("volume", v.Close()) })
+	}
+	wg.Wait()
+	return errors.Join(append(all, closed...)...)
+}
+
+// leave hands leadership over, and tells whoever leads then that this node ends.
+func (c *cluster) leave() {
+	led := c.leader.IsHere()
+	if c.coord != nil {
+		if err := c.coord.StepDown(); err != nil {
+			c.log.Warn("cannot transfer leadership", zap.Error(err))
+		}
+	}
+	c.member.Leave(led)
 }
 
 func (c *cluster) operations() ops.Caller { return c.operator }

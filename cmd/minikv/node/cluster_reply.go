@@ -1,8 +1,10 @@
 package node
 
 import (
+	"cmp"
 	"encoding/hex"
 
+	"minikv/cmd/minikv/operate"
 	"minikv/coordinator/consensus"
 	"minikv/coordinator/meta"
 	"minikv/internal/buildinfo"
@@ -16,14 +18,19 @@ func (c *cluster) coordinatorReply() *coordpb.StatusReply {
 	st := c.coord.Status()
 	version, _ := buildinfo.Get()
 	r := &coordpb.StatusReply{
-		Node: c.cfg.Node, Incarnation: st.ID, State: st.State, Ready: c.coord.Leads() == nil, Formed: c.coord.Formed(), Term: st.Term,
+		Node: cmp.Or(c.cfg.Node, operate.Alone), Incarnation: st.ID, State: st.State, Ready: c.coord.Leads() == nil, Formed: c.coord.Formed(), Term: st.Term,
 		Leader: st.Leader, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, LastIndex: st.LastIndex,
 		SnapshotIndex: st.SnapshotIndex, StorageFull: st.StorageFull, Version: version,
 		Cluster: hex.EncodeToString(c.coord.ClusterID()), RaftAddress: c.ports.RaftAddress, Waiting: st.Waiting,
 		ProposalsQueued: st.Queued, ProposalsInFlight: st.InFlight, ProposalsUnknown: st.Unknown,
 		Level: meta.Level, Digests: digestsReply(st.Digests), SpaceLacking: st.Lacking, Held: c.coord.Held(), KeptFrom: st.KeptFrom,
-		LostEntries: st.LostEntries, ClockWarning: st.ClockWarning, Relays: true, Relayed: c.relay.Gateways(),
+		LostEntries: st.LostEntries, ClockWarning: st.ClockWarning,
 	}
+	if c.alone() {
+		r.Servers = []*coordpb.Server{{Incarnation: st.ID, Voter: true}}
+		return r
+	}
+	r.Relays, r.Relayed = true, c.relay.Gateways()
 	if !r.Formed {
 		r.Servers = []*coordpb.Server{{Incarnation: st.ID, Address: c.ports.RPCAddress, RaftAddress: c.ports.RaftAddress}}
 		return r

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"minikv/cmd/minikv/measure"
+	"minikv/cmd/minikv/operate"
 	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/telemetry"
@@ -70,12 +72,12 @@ func (c *cluster) status(ctx context.Context) (map[string]any, error) {
 		return nil, errs.Wrap("status", err)
 	}
 	out := map[string]any{
-		"node": c.cfg.Node, "roles": c.cfg.Roles, "counts": countsStatus(counts), "volumes": c.volumesStatus(ctx),
+		"node": cmp.Or(c.cfg.Node, operate.Alone), "roles": c.cfg.Roles, "counts": countsStatus(counts), "volumes": c.volumesStatus(ctx),
 		"under_replicated": counts.GetMissing(),
 	}
 	coordinators := map[string]any{}
 	var best uint64
-	for _, s := range c.member.Coordinators(ctx) {
+	for _, s := range c.Coordinators(ctx) {
 		coordinators[s.Node] = map[string]any{
 			"state": s.State, "term": s.Term, "applied_index": s.AppliedIndex, "last_index": s.LastIndex,
 			"snapshot_index": s.SnapshotIndex, "storage_full": s.StorageFull, "incarnation": s.Incarnation,
@@ -86,6 +88,9 @@ func (c *cluster) status(ctx context.Context) (map[string]any, error) {
 		}
 	}
 	out["coordinators"] = coordinators
+	if c.alone() { // as with one disk
+		out["coordinator"] = coordinatorStatus(c.coord.Status(), c.Known())
+	}
 	return out, nil
 }
 
@@ -116,10 +121,16 @@ func (c *cluster) volumesStatus(ctx context.Context) map[string]any {
 }
 
 func (c *cluster) Coordinators(ctx context.Context) []*coordpb.StatusReply {
+	if c.alone() {
+		return []*coordpb.StatusReply{c.coordinatorReply()}
+	}
 	return c.member.Coordinators(ctx)
 }
 
 func (c *cluster) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
+	if c.alone() { // which need not wait for its own heartbeat
+		return &coordpb.NodesReply{Nodes: []*coordpb.KnownNode{{Node: operate.Alone, Zone: c.cfg.Zone, Info: c.nodeInfo()}}}, nil
+	}
 	return c.leader.Nodes(ctx)
 }
 
@@ -140,13 +151,15 @@ func (c *cluster) samples() []telemetry.Sample {
 	if c.coord != nil {
 		out = append(append(out, measure.Coordinator(c.coord)...), measure.Cluster(c.coord)...)
 	}
-	if c.here != nil {
-		out = append(out, measure.Volume(c.here.Server, c.number.Load())...)
+	for _, v := range c.own() {
+		if number := v.number.Load(); number != 0 || c.set == nil { // several would have the same label
+			out = append(out, measure.Volume(v.Server, number)...)
+		}
 	}
 	return out
 }
 
-func (c *cluster) Self() (string, []string) { return c.cfg.Node, c.cfg.Roles }
+func (c *cluster) Self() (string, []string) { return cmp.Or(c.cfg.Node, operate.Alone), c.cfg.Roles }
 
 func (c *cluster) CurrentLayout(ctx context.Context) *metapb.Layout {
 	if l, err := c.leader.Layout(ctx); err == nil {

@@ -57,6 +57,9 @@ func (c *cluster) serves(o *objects.Objects) { c.front.objects.Store(o) }
 func (c *cluster) held() *coordpb.Held { return c.front.room.Load() }
 
 func (c *cluster) slow(volume uint32) bool {
+	if v := c.here(volume); v != nil && v.disk != nil && v.disk.FS.Stalled() {
+		return true
+	}
 	slow := c.front.slow.Load()
 	return slow != nil && slices.Contains(*slow, volume)
 }

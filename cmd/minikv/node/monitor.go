@@ -10,16 +10,16 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/monitor"
 	"minikv/internal/ops"
-	"minikv/internal/vfs"
 )
 
 // openMonitor opens what the node records about itself.
 func (n *Node) openMonitor() {
 	name := cmp.Or(n.cfg.Node, operate.Alone)
+	fs, history, jobs := n.dir.Records()
 	n.monitor = &monitor.Monitor{
 		Node: name, Log: n.logLines, Requests: monitor.NewRequests(name),
-		History:  monitor.OpenHistory(vfs.OS(), n.dir.HistoryFile(), n.log.Named("history")),
-		Jobs:     monitor.OpenJobs(name, vfs.OS(), n.dir.JobsFile(), n.log.Named("jobs")),
+		History:  monitor.OpenHistory(fs, history, n.log.Named("history")),
+		Jobs:     monitor.OpenJobs(name, fs, jobs, n.log.Named("jobs")),
 		Settings: func() []ops.SettingInfo { return n.settings(name) },
 	}
 }
@@ -28,31 +28,37 @@ func (n *Node) openMonitor() {
 func (n *Node) startMonitor(next ops.Caller) ops.Caller {
 	var others monitor.Cluster
 	var coord *coordinator.Coordinator
-	var volume *volumePart
+	var volumes func() []*volumePart
 	switch s := n.storage.(type) {
 	case *storage:
-		coord, volume = s.coord, s.volume
+		coord, volumes = s.coord, s.own
 	case *cluster:
-		coord, volume, others = s.coord, s.here, s.peers
-		n.background("the list of nodes", s.peers.maintain)
+		if coord, volumes = s.coord, s.own; !s.alone() {
+			others = s.peers
+			n.background("the list of nodes", s.peers.maintain)
+		}
 	}
 	n.background("the metrics history", func(ctx context.Context) {
 		n.monitor.History.Record(ctx, n.monitor.Requests, func(set func(monitor.Gauge, uint64)) {
 			if n.s3L != nil {
 				set(monitor.Gateway, 1)
 			}
-			measureRoles(coord, volume, set)
+			measureRoles(coord, volumes(), set)
 		})
 	})
 	return n.monitor.Operations(others, next)
 }
 
-// measureRoles reports the gauges of a coordinator and a volume, either of which may be nil.
-func measureRoles(coord *coordinator.Coordinator, volume *volumePart, set func(monitor.Gauge, uint64)) {
-	if volume != nil {
-		st := volume.Stats()
-		set(monitor.UsedBytes, uint64(st.SegmentBytes))
-		set(monitor.FreeBytes, uint64(st.FreeBytes))
+// measureRoles reports the gauges of a coordinator, which may be nil, and of the volumes.
+func measureRoles(coord *coordinator.Coordinator, volumes []*volumePart, set func(monitor.Gauge, uint64)) {
+	var used, free int64
+	for _, v := range volumes {
+		st := v.Stats()
+		used, free = used+st.SegmentBytes, free+st.FreeBytes
+	}
+	if len(volumes) > 0 {
+		set(monitor.UsedBytes, uint64(used))
+		set(monitor.FreeBytes, uint64(free))
 	}
 	if coord == nil {
 		return

@@ -33,7 +33,6 @@ import (
 	"minikv/internal/monitor"
 	"minikv/internal/telemetry"
 	"minikv/internal/tracing/otlp"
-	"minikv/internal/vfs"
 )
 
 // Options of a Node beyond its configuration.
@@ -57,6 +56,7 @@ type Node struct {
 	rates *rates.Limits
 	level zap.AtomicLevel
 	dir   *datadir.Dir
+	disks *ownDisks
 	plan  *setup.Plan // of what there should be
 	users []iam.User  // root first, as the node started
 	made  bool        // root's credentials were made by this process
@@ -172,10 +172,9 @@ func (n *Node) prepare() (err error) {
 	if writesLogs(n.cfg) {
 		process.SpareProcessor()
 	}
-	if n.dir, err = datadir.Open(vfs.OS(), n.cfg.Data); err != nil {
+	if err := n.openDataDirectories(); err != nil {
 		return err
 	}
-	n.onClose("the data directory", n.dir.Close)
 	if err := n.staysCoordinator(); err != nil {
 		return err
 	}
@@ -219,6 +218,9 @@ func (n *Node) serve(ctx context.Context) error {
 	var failed error
 	select {
 	case <-ctx.Done():
+		if n.dir.Disks != nil {
+			n.dir.Disks.Stopping()
+		}
 		n.manager.Stopping("waiting for requests to finish", n.shutdownMax()+3*lastLogMax)
 		failed = n.retire()
 		n.log.Info("shutting down", zap.Duration("within", n.cfg.ShutdownTimeout))

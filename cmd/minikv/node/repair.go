@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"math"
@@ -19,11 +20,10 @@ var (
 	_ volume.Source  = (*rpc.VolumeClient)(nil)
 )
 
-// careHere is what the volume of this process does for its blobs. pool reaches other nodes;
-// nil: there are none.
+// careHere is what a volume of this process does for its blobs.
 type careHere struct {
 	*volumePart
-	pool *rpc.Pool
+	others care
 }
 
 // Fetch gets blobs from other volumes.
@@ -39,33 +39,36 @@ func (v *careHere) Fetch(ctx context.Context, wants []object.Want, sources []rpc
 }
 
 func (v *careHere) source(at *rpc.VolumeAt) (volume.Source, error) {
-	if at.Incarnation == v.ID() {
-		return v.Server, nil
+	if own := withID(v.others.own(), at.Incarnation[:]); own != nil {
+		return own.Server, nil
 	}
-	if v.pool == nil {
-		return nil, errs.E("node.Fetch", errs.Unavailable, "there are no other nodes")
+	if v.others.pool == nil {
+		return nil, errs.E("node.Fetch", errs.Unavailable, "the disk of volume %d is not in use", at.Number)
 	}
-	other, err := rpc.NewVolumeClient(v.pool, at.Address, at.Node, rpc.VolumeRef{Number: at.Number, Incarnation: hex.EncodeToString(at.Incarnation[:])})
+	other, err := rpc.NewVolumeClient(v.others.pool, at.Address, at.Node, rpc.VolumeRef{Number: at.Number, Incarnation: hex.EncodeToString(at.Incarnation[:])})
 	if err != nil {
 		return nil, err
 	}
 	return other, nil
 }
 
-// care reaches volumes for the leader: the one here, if any, in process, all others over RPC.
+// care reaches volumes for the leader: those here in process, all others over RPC.
 type care struct {
-	here *careHere
-	pool *rpc.Pool
+	own  func() []*volumePart
+	pool *rpc.Pool // nil: there are no other nodes
 }
 
-func (v *volumes) careHere() *careHere {
-	if v.here == nil {
-		return nil
+func (v *volumes) care() care { return care{v.own, v.pool} }
+
+// withID returns the volume with an id, or nil.
+func withID(all []*volumePart, id []byte) *volumePart {
+	for _, v := range all {
+		if own := v.ID(); bytes.Equal(own[:], id) && !v.failed() {
+			return v
+		}
 	}
-	return &careHere{v.here, v.pool}
+	return nil
 }
-
-func (v *volumes) care() care { return care{v.careHere(), v.pool} }
 
 // at finds a volume by its row.
 func (c care) at(row *metapb.VolumeRow) (rpc.Care, error) {
@@ -73,8 +76,8 @@ func (c care) at(row *metapb.VolumeRow) (rpc.Care, error) {
 	if err != nil {
 		return nil, errs.Wrap("node.care", err)
 	}
-	if c.here != nil && c.here.ID() == id {
-		return c.here, nil
+	if v := withID(c.own(), id[:]); v != nil {
+		return &careHere{v, c}, nil
 	}
 	if c.pool == nil {
 		return nil, errs.E("node.care", errs.Unavailable, "volume %d is not on this node", row.Number)

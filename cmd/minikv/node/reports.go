@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"crypto/rand"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -29,38 +28,16 @@ const (
 	reportCall   = 10 * time.Second
 )
 
-// reporting tells the leader what this node finds wrong with replicas: what its gateway meets, and
-// what its volume finds in itself.
-type reporting struct {
-	*metaclient.Reports
-	stop context.CancelFunc
-	wg   sync.WaitGroup
-}
-
-// newReporting makes one; Close it. v is the volume here, whose number is 0 until it
-// is known; nil: none.
-func newReporting(to metaclient.Reporter, v *volumePart, number func() uint32, log *zap.Logger) *reporting {
-	ctx, cancel := context.WithCancel(context.Background())
-	r := &reporting{Reports: metaclient.NewReports(to, log), stop: cancel}
-	if v != nil {
-		own := &ownReports{v: v, number: number, to: to, log: log, opened: time.Now(), boot: make([]byte, 16), told: map[object.BlobID]time.Time{}}
-		rand.Read(own.boot)
-		r.wg.Go(func() { own.run(ctx) })
-	}
-	return r
-}
-
-// Close ends its goroutines.
-func (r *reporting) Close() {
-	r.stop()
-	r.wg.Wait()
-	r.Reports.Close()
+// reportVolume tells the leader what a volume finds wrong in itself, until ctx ends.
+func reportVolume(ctx context.Context, to metaclient.Reporter, v *volumePart, log *zap.Logger) {
+	own := &ownReports{v: v, to: to, log: log, opened: time.Now(), boot: make([]byte, 16), told: map[object.BlobID]time.Time{}}
+	rand.Read(own.boot)
+	own.run(ctx)
 }
 
 // ownReports are those of the volume here about itself.
 type ownReports struct {
 	v      *volumePart
-	number func() uint32
 	to     metaclient.Reporter
 	log    *zap.Logger
 	opened time.Time
@@ -74,7 +51,7 @@ func (o *ownReports) run(ctx context.Context) {
 	t := time.NewTicker(reportEvery)
 	defer t.Stop()
 	for {
-		if number := o.number(); number != 0 {
+		if number := o.v.number.Load(); number != 0 && !o.v.failed() {
 			if err := o.report(ctx, number); err != nil && ctx.Err() == nil {
 				o.log.Debug("cannot report damaged blobs to the leader", zap.Error(err))
 			}

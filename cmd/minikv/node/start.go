@@ -18,7 +18,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	self.monitor = n.monitor
+	self.monitor, self.disks = n.monitor, n.disks
 	n.accounts = gateway.NewAccounts(n.users, n.cfg.Former.Owners)
 	n.background("reloading", func(ctx context.Context) { n.reloads(ctx, self) })
 	opt := n.gatewayOptions()
@@ -75,7 +75,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 	store := n.storage
 	n.onClose("the store", store.Close)
 	n.onClose("the jobs", n.monitor.Jobs.Close) // also if the gateway fails to open
-	for _, samples := range []func() []telemetry.Sample{store.samples, n.certs.samples, n.audit.Samples, n.rates.Samples, n.spans.Samples, n.listenerSamples} {
+	for _, samples := range []func() []telemetry.Sample{store.samples, n.disks.samples, n.certs.samples, n.audit.Samples, n.rates.Samples, n.spans.Samples, n.listenerSamples} {
 		if err := registry.Register(&telemetry.Gauges{Samples: samples}); err != nil {
 			return gateway.Backend{}, err
 		}
@@ -124,6 +124,11 @@ func (n *Node) describe() (*about, error) {
 }
 
 func (n *Node) openBackend(ctx context.Context, registry metricsRegistry, self *about) error {
+	if !n.cfg.Clustered() && n.dir.Disks != nil {
+		s, err := openAlone(ctx, n.cfg, n.dir, n.log, n.opt.Exit, self)
+		n.storage = s
+		return err
+	}
 	if !n.cfg.Clustered() {
 		s, err := openStorage(ctx, n.cfg, n.dir, n.log, n.opt.Exit, self)
 		n.storage = s

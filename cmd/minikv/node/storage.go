@@ -54,15 +54,16 @@ type backend interface {
 
 // storage is coordinator and volume in this process.
 type storage struct {
-	coord  *coordinator.Coordinator
-	volume *volumePart
-	meta   *metaclient.Client
-	log    *zap.Logger
-	cfg    *config.Config
-	bad    atomic.Uint64
-	report *reporting
-	about  *about
-	front  front
+	coord       *coordinator.Coordinator
+	volume      *volumePart
+	meta        *metaclient.Client
+	log         *zap.Logger
+	cfg         *config.Config
+	bad         atomic.Uint64
+	report      *metaclient.Reports
+	stopReports func()
+	about       *about
+	front       front
 }
 
 // startTimeout bounds the wait for the coordinator, which may have a log to replay.
@@ -80,7 +81,7 @@ func openStorage(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log 
 	if err != nil {
 		return s, err
 	}
-	if s.volume, err = openVolume(cfg, dir.Volume(volumeNumber), log.Named("volume")); err != nil {
+	if s.volume, err = openVolume(cfg, vfs.OS(), dir.Volume(volumeNumber), log.Named("volume")); err != nil {
 		return s, err
 	}
 	if err = s.volume.checkMetadata(dir, old); err != nil {
@@ -111,11 +112,16 @@ func openStorage(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log 
 		log.Warn("cannot write the FOUNDED marker", zap.Error(err))
 	}
 	s.volume.Start(runs{s.coord})
-	s.report = newReporting(s.coord, s.volume, func() uint32 { return volumeNumber }, log.Named("reports"))
-	s.checkPolicy(cfg)
-	s.checkFixed(cfg)
+	s.volume.number.Store(volumeNumber)
+	s.report = metaclient.NewReports(s.coord, log.Named("reports"))
+	s.stopReports = along(func(ctx context.Context) { reportVolume(ctx, s.coord, s.volume, log.Named("reports")) })
+	self.disks.single(s.volume, true)
+	checkPolicy(log, cfg, s.meta.Layout())
+	checkFixed(log, cfg, s.meta.Layout())
 	return s, nil
 }
+
+func (s *storage) own() []*volumePart { return []*volumePart{s.volume} }
 
 // lonely refuses a coordinator that needs others, which a process alone never hears.
 func lonely(c *coordinator.Coordinator, data string) error {
@@ -139,7 +145,7 @@ func lonely(c *coordinator.Coordinator, data string) error {
 func coordinatorConfig(cfg *config.Config, dir *datadir.Dir, v *volumePart, log *zap.Logger, fatal func(error)) coordinator.Config {
 	c := baseCoordinatorConfig(cfg, dir, log, fatal)
 	c.Pool.Replication, c.Volumes, c.Blobs = 1, []*metapb.VolumeRow{v.row()}, v
-	c.Care = care{here: &careHere{volumePart: v}}
+	c.Care = care{own: func() []*volumePart { return []*volumePart{v} }}
 	return c
 }
 
@@ -170,21 +176,25 @@ func orNone[T ~int64](v T) T {
 
 // checkPolicy tells when the running policy is not the one the store was founded with. A single
 // process may change it.
-func (s *storage) checkPolicy(cfg *config.Config) {
-	if was := s.meta.Layout().GetCluster().GetFsync(); was != cfg.Fsync {
-		s.log.Warn("the fsync policy differs from the one this store was created with", zap.String("was", was), zap.String("now", cfg.Fsync))
+func checkPolicy(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
+	if was := l.GetCluster().GetFsync(); was != cfg.Fsync {
+		log.Warn("the fsync policy differs from the one this store was created with", zap.String("was", was), zap.String("now", cfg.Fsync))
 	}
 	if cfg.Fsync != "always" {
-		s.log.Warn("acknowledged writes can be lost when the power fails", zap.String("fsync", cfg.Fsync))
+		log.Warn("acknowledged writes can be lost when the power fails", zap.String("fsync", cfg.Fsync))
 	}
 }
 
 // checkFixed tells of settings that were fixed when the store was made and are others now.
 // Defaults ask for nothing.
-func (s *storage) checkFixed(cfg *config.Config) {
-	pools := s.meta.Layout().GetPools()
+func checkFixed(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
+	pools := l.GetPools()
 	if len(pools) == 0 {
 		return
+	}
+	if code, used := cfg.Disks.Code, object.Code(l.GetCluster().GetDefaultPool()); code != config.CodeAuto &&
+		(code == config.CodeOff && used != 0 || code != config.CodeOff && code != used.String()) {
+		log.Warn("ignoring a setting that applies only to a new store; see minikv pool list and minikv pool add", zap.String("setting", "code"), zap.String("asked", code))
 	}
 	usual := config.Default()
 	for _, f := range []struct {
@@ -195,7 +205,7 @@ func (s *storage) checkFixed(cfg *config.Config) {
 		{"blob.size", cfg.BlobSize, usual.BlobSize, int64(pools[0].GetBlobSize())},
 	} {
 		if f.asked != f.used && f.asked != f.usual {
-			s.log.Warn("ignoring a setting that was fixed when the store was created", zap.String("setting", f.key), zap.Int64("asked", f.asked), zap.Int64("used", f.used))
+			log.Warn("ignoring a setting that was fixed when the store was created", zap.String("setting", f.key), zap.Int64("asked", f.asked), zap.Int64("used", f.used))
 		}
 	}
 }
@@ -209,6 +219,7 @@ func (s *storage) Volume(number uint32) (objects.Volume, bool) {
 func (s *storage) Close() error {
 	var all []error
 	if s.report != nil {
+		s.stopReports()
 		s.report.Close()
 	}
 	if s.meta != nil {
@@ -240,7 +251,7 @@ func (s *storage) slow(uint32) bool { return false }
 func (s *storage) held() *coordpb.Held { return s.coord.HeldIfShort() }
 
 func (s *storage) operations() ops.Caller {
-	return operate.New(operate.Parts{Config: s.cfg, View: s, Volumes: care{here: &careHere{volumePart: s.volume}}, Coordinator: s.coord, Jobs: s.about.monitor.Jobs})
+	return operate.New(operate.Parts{Config: s.cfg, View: s, Volumes: care{own: s.own}, Disks: allDisks{own: s.about.disks, name: operate.Alone}, Coordinator: s.coord, Jobs: s.about.monitor.Jobs})
 }
 
 // ready says whether metadata can be read and decided.

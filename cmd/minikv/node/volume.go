@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"context"
+	"sync/atomic"
 
 	"go.uber.org/zap"
 
@@ -11,8 +12,10 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/gateway/objects"
 	"minikv/internal/config"
+	"minikv/internal/disks"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 	"minikv/volume"
 	"minikv/volume/store"
@@ -24,13 +27,20 @@ var (
 	_ volume.Runs    = runs{}
 )
 
-// volumePart is the volume of this process.
+// volumePart is a volume of this process.
 type volumePart struct {
 	*volume.Server
-	dir string
+	fs     vfs.FS
+	dir    string
+	number atomic.Uint32 // 0: not known yet
+
+	disk        *disks.Disk // nil: the process has one disk
+	usage       atomic.Pointer[vfs.DiskUsage]
+	measuring   atomic.Bool
+	stopReports context.CancelFunc
 }
 
-func openVolume(cfg *config.Config, dir string, log *zap.Logger) (*volumePart, error) {
+func openVolume(cfg *config.Config, fs vfs.FS, dir string, log *zap.Logger) (*volumePart, error) {
 	process.WarnDescriptors(dir, process.Descriptors(), log)
 	policy, err := store.ParsePolicy(cfg.Fsync)
 	if err != nil {
@@ -38,15 +48,50 @@ func openVolume(cfg *config.Config, dir string, log *zap.Logger) (*volumePart, e
 	}
 	srv, err := volume.Open(dir, volume.Config{
 		Store: store.Options{
-			Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: orNone(cfg.Ballast),
-			Logf: log.Sugar().Warnf,
+			FS: fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: orNone(cfg.Ballast),
+			Logf: func(format string, args ...any) {
+				if g, ok := fs.(*disks.Guard); !ok || g.Err() == nil { // else the disk's failure says it all
+					log.Sugar().Warnf(format, args...)
+				}
+			},
 		},
 		CollectEvery: cfg.CollectInterval,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &volumePart{srv, dir}, nil
+	v := &volumePart{Server: srv, fs: fs, dir: dir}
+	v.measure()
+	return v, nil
+}
+
+// failed reports whether the volume's disk is out of use. The volume then takes everything on it for
+// damaged, so nobody asks it any more.
+func (v *volumePart) failed() bool { return v.disk != nil && v.disk.FS.Err() != nil }
+
+// measure reads the size of the file system. Without a size, every volume weighs the same.
+func (v *volumePart) measure() {
+	u, err := v.fs.GetDiskUsage(v.dir)
+	if err != nil {
+		u = vfs.DiskUsage{AvailBytes: uint64(v.Stats().FreeBytes)}
+	}
+	if err == nil || v.disk == nil { // a disk that fails keeps its size
+		v.usage.Store(&u)
+	}
+}
+
+// diskUsage returns the size of the file system. With several disks it is that of the previous call,
+// so that one that hangs does not delay the heartbeat of the others.
+func (v *volumePart) diskUsage() vfs.DiskUsage {
+	if v.disk == nil {
+		v.measure()
+	} else if v.measuring.CompareAndSwap(false, true) {
+		go func() {
+			defer v.measuring.Store(false)
+			v.measure()
+		}()
+	}
+	return *v.usage.Load()
 }
 
 // row is what a new cluster learns of the volume.

@@ -19,23 +19,21 @@ import (
 	"minikv/internal/metaclient"
 	"minikv/internal/object"
 	"minikv/internal/rpc"
-	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 	"minikv/proto/volumepb"
 	"minikv/volume"
 )
 
-// volumes are those of the cluster, found by the newest layout that this node has read: the one
-// here is called in process, the others over RPC.
+// volumes are those of the cluster, found by the newest layout that this node has read: those
+// here are called in process, the others over RPC.
 type volumes struct {
 	cfg     *config.Config
 	log     *zap.Logger
 	leader  *member.Leader
-	pool    *rpc.Pool
-	address string      // of this node
-	here    *volumePart // nil: none
-	number  atomic.Uint32
+	pool    *rpc.Pool                     // nil: the process is alone
+	address string                        // of this node
+	local   atomic.Pointer[[]*volumePart] // the open ones of this node
 	layout  atomic.Pointer[metapb.Layout]
 	meta    atomic.Pointer[metaclient.Client] // of this node's gateway, which reads the layout, too; nil: none
 
@@ -106,8 +104,30 @@ func volumeRow(l *metapb.Layout, number uint32) *metapb.VolumeRow {
 	return nil
 }
 
-func (v *volumes) isHere(number uint32) bool {
-	return v.here != nil && number != 0 && number == v.number.Load()
+// own returns the open volumes of this node.
+func (v *volumes) own() []*volumePart {
+	if all := v.local.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// here returns the open volume of this node that has a number, or nil.
+func (v *volumes) here(number uint32) *volumePart {
+	for _, own := range v.own() {
+		if number != 0 && own.number.Load() == number && !own.failed() {
+			return own
+		}
+	}
+	return nil
+}
+
+// members returns them for package member.
+func (v *volumes) members() (all []member.Volume) {
+	for _, own := range v.own() {
+		all = append(all, ownVolume{v, own})
+	}
+	return all
 }
 
 // client is that of another node's volume.
@@ -122,6 +142,9 @@ func (v *volumes) client(number uint32) (*rpc.VolumeClient, error) {
 	if row == nil {
 		return nil, errs.E(op, errs.Unavailable, "there is no volume %d", number)
 	}
+	if v.pool == nil {
+		return nil, errs.E(op, errs.Unavailable, "the disk of volume %d is not in use", number)
+	}
 	c, err := rpc.NewVolumeClient(v.pool, row.Address, row.Node, rpc.VolumeRef{Number: number, Incarnation: hex.EncodeToString(row.Id)})
 	if err != nil {
 		return nil, errs.Wrap(op, err)
@@ -132,8 +155,8 @@ func (v *volumes) client(number uint32) (*rpc.VolumeClient, error) {
 
 // Volume finds a volume by its number.
 func (v *volumes) Volume(number uint32) (objects.Volume, bool) {
-	if v.isHere(number) {
-		return v.here, true
+	if own := v.here(number); own != nil {
+		return own, true
 	}
 	c, err := v.client(number)
 	return c, err == nil
@@ -141,8 +164,8 @@ func (v *volumes) Volume(number uint32) (objects.Volume, bool) {
 
 // Delete drops blobs that the coordinator has let go.
 func (v *volumes) Delete(ctx context.Context, number uint32, ids ...object.BlobID) error {
-	if v.isHere(number) {
-		return v.here.Server.Delete(ctx, ids...)
+	if own := v.here(number); own != nil {
+		return own.Server.Delete(ctx, ids...)
 	}
 	c, err := v.client(number)
 	if err != nil {
@@ -153,8 +176,8 @@ func (v *volumes) Delete(ctx context.Context, number uint32, ids ...object.BlobI
 
 // Fence has a volume refuse prepares of the shard by older epochs.
 func (v *volumes) Fence(ctx context.Context, number, shard, shards uint32, epoch uint64) error {
-	if v.isHere(number) {
-		return v.here.Fence(ctx, shard, shards, epoch)
+	if own := v.here(number); own != nil {
+		return own.Fence(ctx, shard, shards, epoch)
 	}
 	c, err := v.client(number)
 	if err != nil {
@@ -165,8 +188,8 @@ func (v *volumes) Fence(ctx context.Context, number, shard, shards uint32, epoch
 
 // ListShard lists a page of what a volume has of a shard.
 func (v *volumes) ListShard(ctx context.Context, number, shard, shards uint32, after object.BlobID, limit int) ([]object.BlobInfo, error) {
-	if v.isHere(number) {
-		return v.here.ListShard(int(shard), int(shards), after, limit)
+	if own := v.here(number); own != nil {
+		return own.ListShard(int(shard), int(shards), after, limit)
 	}
 	c, err := v.client(number)
 	if err != nil {
@@ -178,8 +201,8 @@ func (v *volumes) ListShard(ctx context.Context, number, shard, shards uint32, a
 // Fetch has a volume get blobs from others.
 func (v *volumes) Fetch(ctx context.Context, number uint32, wants []object.Want) ([]object.Fetched, error) {
 	sources := sourcesOf(v.Known(), wants)
-	if v.isHere(number) {
-		return v.careHere().Fetch(ctx, wants, sources)
+	if own := v.here(number); own != nil {
+		return (&careHere{own, v.care()}).Fetch(ctx, wants, sources)
 	}
 	c, err := v.client(number)
 	if err != nil {
@@ -207,8 +230,8 @@ func sourcesOf(l *metapb.Layout, wants []object.Want) (out []rpc.VolumeAt) {
 }
 
 func (v *volumes) VolumeStats(ctx context.Context, number uint32) (*volumepb.StatsReply, error) {
-	if v.isHere(number) {
-		return v.here.statsReply(), nil
+	if own := v.here(number); own != nil {
+		return own.statsReply(), nil
 	}
 	c, err := v.client(number)
 	if err != nil {
@@ -217,13 +240,11 @@ func (v *volumes) VolumeStats(ctx context.Context, number uint32) (*volumepb.Sta
 	return c.Stats(ctx)
 }
 
-// distance is 0 for the volume of this process, 1 on this machine, 2 in this zone, else 3. Gateways
+// distance is 0 for a volume of this process, 1 on this machine, 2 in this zone, else 3. Gateways
 // read from the nearest.
 func (v *volumes) distance(row *metapb.VolumeRow) int {
-	if v.here != nil {
-		if id := v.here.ID(); bytes.Equal(row.Id, id[:]) {
-			return 0
-		}
+	if withID(v.own(), row.Id) != nil {
+		return 0
 	}
 	host, _, _ := net.SplitHostPort(row.Address)
 	own, _, _ := net.SplitHostPort(v.address)
@@ -254,47 +275,47 @@ func isOwnAddress(host string) bool {
 	return false
 }
 
-// ownVolume is the volume of this node as the cluster's member.
-type ownVolume struct{ *volumes }
+// ownVolume is a volume of this node as the cluster's member.
+type ownVolume struct {
+	*volumes
+	part *volumePart
+}
 
 var _ member.Volume = ownVolume{}
 
-func (v ownVolume) ID() object.BlobID { return v.here.ID() }
+func (v ownVolume) ID() object.BlobID { return v.part.ID() }
 
-func (v ownVolume) Number() uint32 { return v.number.Load() }
+func (v ownVolume) Number() uint32 { return v.part.number.Load() }
 
 // Told is the volume as the leader is told.
 func (v ownVolume) Told() *coordpb.NodeVolume {
-	id, st := v.here.ID(), v.here.Stats()
-	disk, err := vfs.OS().GetDiskUsage(v.here.dir)
-	if err != nil { // without a size, every volume weighs the same
-		disk.AvailBytes = uint64(st.FreeBytes)
-	}
+	id, st := v.part.ID(), v.part.Stats()
+	disk := v.part.diskUsage()
 	return &coordpb.NodeVolume{
-		DiskTotal: disk.TotalBytes, DiskUsed: disk.UsedBytes, Reserve: new(v.here.Reserve(disk.TotalBytes)),
-		Incarnation: id[:], Number: v.number.Load(), Address: v.address, DiskFree: disk.AvailBytes, Used: uint64(st.SegmentBytes),
-		Blobs: uint64(st.Blobs), Full: st.Full, Weight: v.cfg.VolumeWeight, Format: v.here.Format(),
+		DiskTotal: disk.TotalBytes, DiskUsed: disk.UsedBytes, Reserve: new(v.part.Reserve(disk.TotalBytes)),
+		Incarnation: id[:], Number: v.part.number.Load(), Address: v.address, DiskFree: disk.AvailBytes, Used: uint64(st.SegmentBytes),
+		Blobs: uint64(st.Blobs), Full: st.Full, Weight: v.cfg.VolumeWeight, Format: v.part.Format(),
 	}
 }
 
 // TakePart lets the volume serve under its number, and settle what it does not know.
 func (v ownVolume) TakePart(number uint32) {
 	if v.Known().GetCluster().GetLevel() >= object.LevelPools {
-		if err := v.here.RaiseFormat(); err != nil {
+		if err := v.part.RaiseFormat(); err != nil {
 			v.log.Debug("the volume cannot accept erasure-coded pieces yet", zap.Error(err))
 		}
 	}
-	if v.number.Swap(number) == number {
+	if v.part.number.Swap(number) == number {
 		return
 	}
 	if p := v.Known().GetPools(); len(p) > 0 {
-		if err := v.here.Shards(p[0].Shards); err != nil {
+		if err := v.part.Shards(p[0].Shards); err != nil {
 			v.log.Error("the volume cannot serve requests", zap.Error(err))
 			return
 		}
 	}
-	v.log.Info("the volume has joined the cluster", zap.Uint32("volume", number), zap.String("id", v.here.incarnation()))
-	v.here.Start(runs{v.leader})
+	v.log.Info("the volume has joined the cluster", zap.Uint32("volume", number), zap.String("id", v.part.incarnation()))
+	v.part.Start(runs{v.leader})
 }
 
 func (v ownVolume) Evict(ctx context.Context, p member.Placement) (int, error) {
@@ -305,5 +326,5 @@ func (v ownVolume) Evict(ctx context.Context, p member.Placement) (int, error) {
 		}
 		return v.care().Check(ctx, row, c)
 	}
-	return v.here.Evict(ctx, volume.Placement(p))
+	return v.part.Evict(ctx, volume.Placement(p))
 }

@@ -36,6 +36,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgeNodes(a, worse)
 	judgeCopies(a, worse)
 	judgeClocks(a, worse)
+	judgeDisks(a, worse)
 	judgeVolumes(a, worse)
 	judgeShards(a, l, worse)
 	judgePools(a, l, worse)
@@ -167,6 +168,7 @@ func successor(a *ops.StatusAnswer, of *ops.StatusVolume) (number uint32) {
 func judgeVolumes(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
 	for _, v := range a.Volumes {
 		switch {
+		case reportedByDisk(a, v.Number):
 		case !v.Up && successor(a, &v) > 0 && v.Shards == 0 && a.Counts != nil && a.Counts.UnderReplicated == 0: // nobody needs it any more
 		case !v.Up && successor(a, &v) > 0:
 			worse(ops.Degraded, "volume %d is gone: %s restarted with a different data directory, which has volume %d. Its data is copied from other "+

@@ -108,6 +108,9 @@ func (n nodeOperator) list(ctx context.Context) (*ops.NodeListAnswer, error) {
 		a.Volumes = append(a.Volumes, x)
 	}
 	noteSuccessors(a.Volumes)
+	if known, err := n.view.Nodes(ctx); err == nil {
+		noteDisks(a.Volumes, describeDisks(known, n.view.CurrentLayout(ctx), nil))
+	}
 	return a, nil
 }
 

@@ -26,6 +26,7 @@ type Parts struct {
 	Config      *config.Config
 	View        View
 	Volumes     Volumes
+	Disks       Disks
 	Jobs        *monitor.Jobs
 	Coordinator *coordinator.Coordinator // of this process; nil: none
 	// Remote has the leader do what this process can't; nil: this process is alone.
@@ -52,6 +53,7 @@ func New(p Parts) *Operator {
 		o.remote, group.statusOf = p.Remote, p.Remote.StatusOf
 	}
 	all := statusOps(p.View, p.Config, o.moves)
+	all = append(all, diskOps(p.View, p.Disks, o)...)
 	if p.Coordinator != nil {
 		all = slices.Concat(all, nodeOps(p.Coordinator, p.View), poolOps(p.Coordinator), repairOps(p.Coordinator, p.Volumes),
 			group.handlers(), backupOps(p.Coordinator), clockOps(p.Coordinator), formatOps(p.Coordinator))

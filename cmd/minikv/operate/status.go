@@ -99,6 +99,9 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 	}
 	a.Differences = statusDifferences(known)
 	a.Copies = statusCopies(known)
+	if known != nil {
+		a.Disks = describeDisks(known, layout, a.Volumes)
+	}
 	a.InDoubt = statusInDoubt(a, replies, known)
 	a.Waiting = v.Waiting()
 	for _, r := range replies {

@@ -1,0 +1,204 @@
+package datadir
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/internal/disks"
+	"minikv/internal/errs"
+	"minikv/internal/vfs"
+)
+
+// OpenDisks is Open for a process that may have several disks. opt needs only FS and what the
+// settings say. If the store has one disk, Disks of the result is nil.
+func OpenDisks(paths []string, opt disks.Options) (*Dir, error) { return openDisks(paths, opt, false) }
+
+// OpenDisksToRestore is OpenToRestore for the disks of a store. The restore goes to the first one.
+func OpenDisksToRestore(paths []string, opt disks.Options) (*Dir, error) {
+	return openDisks(paths, opt, true)
+}
+
+func withLayout(opt disks.Options) disks.Options {
+	opt.MarkerName, opt.ReadMarker = markerName, readMarker
+	opt.WriteMarker = func(fs vfs.FS, dir string) error { return writeMarker(fs, dir, disks.Format) }
+	opt.Files = map[string]func(vfs.FS, string) error{
+		credentialsName: func(fs vfs.FS, dir string) error {
+			_, err := readCredentials(fs, filepath.Join(dir, credentialsName))
+			return err
+		},
+		ringKeyName: func(fs vfs.FS, dir string) error {
+			_, err := ReadRingKey(fs, dir)
+			return err
+		},
+		nodeIDName: func(fs vfs.FS, dir string) error {
+			_, err := (&Dir{Path: dir, fs: fs}).storedNodeID()
+			return err
+		},
+	}
+	if opt.Timeout == 0 {
+		opt.Timeout = 30 * time.Second
+	}
+	if opt.Logf == nil {
+		opt.Logf = func(string, ...any) {}
+	}
+	if opt.Fatal == nil {
+		opt.Fatal = func(error) {} // the call that found it fails
+	}
+	return opt
+}
+
+// OneOfSeveral reports whether a directory is one of several disks.
+func OneOfSeveral(fs vfs.FS, path string) bool {
+	if format, _ := readMarker(fs, path); format == disks.Format {
+		return true
+	}
+	names, _ := fs.List(path) // opening it reports the error
+	return slices.Contains(names, disks.RecordName) && slices.Contains(names, markerName)
+}
+
+func openDisks(paths []string, opt disks.Options, restore bool) (*Dir, error) {
+	const op = "datadir.Open"
+	opt = withLayout(opt)
+	if len(paths) == 1 && !OneOfSeveral(opt.FS, paths[0]) {
+		return openSingle(paths[0], opt, restore, nil)
+	}
+	abs := make([]string, len(paths))
+	for i, path := range paths {
+		var err error
+		if abs[i], err = filepath.Abs(path); err != nil {
+			return nil, errs.WrapKind(op, errs.Invalid, err)
+		}
+		if slices.Contains(abs[:i], abs[i]) {
+			return nil, errs.E(op, errs.Invalid, "%s is listed twice; allowed: each directory once", abs[i])
+		}
+	}
+	if restore {
+		opt.CheckNew = func(int) error {
+			return errs.E("", errs.Invalid, "none of the directories is a disk of a store: name the disks that hold its objects, or one empty directory")
+		}
+	}
+	set, err := disks.Open(abs, opt)
+	if single, ok := errors.AsType[*disks.SingleError](err); ok {
+		return openSingle(single.Path, opt, restore, single.Unused)
+	}
+	if err != nil {
+		return nil, errs.Wrap(op, err)
+	}
+	d := &Dir{Disks: set, lock: set, Fresh: set.Record().Generation.Epoch == 1}
+	d.prefer(set.InUse(), abs[0])
+	if err := d.checkRestores(restore); err != nil {
+		return nil, errs.Wrap(op, errors.Join(err, set.Close()))
+	}
+	return d, nil
+}
+
+func openSingle(path string, opt disks.Options, restore bool, unused []disks.Status) (*Dir, error) {
+	if _, err := opt.FS.Stat(filepath.Join(path, markerName)); vfs.IsNotExist(err) && opt.CheckNew != nil {
+		if err := opt.CheckNew(1); err != nil {
+			return nil, err
+		}
+	}
+	d, err := openDir(opt.FS, path, restore, nil)
+	if err == nil {
+		d.Unused, d.diskOptions = unused, opt
+	}
+	return d, err
+}
+
+// prefer makes Path that of one of the disks: the given one, or else the first.
+func (d *Dir) prefer(among []*disks.Disk, path string) {
+	d.disk = among[max(0, slices.IndexFunc(among, func(x *disks.Disk) bool { return x.Path == path }))]
+	d.Path, d.fs = d.disk.Path, d.disk.FS
+}
+
+// UseCurrentCopy makes Coordinator a current copy of the metadata, if the disks have one.
+func (d *Dir) UseCurrentCopy() {
+	if d.Disks == nil {
+		return
+	}
+	if current := d.Disks.Copies(); len(current) > 0 {
+		d.prefer(current, d.Path)
+	}
+}
+
+// Includes reports whether an absolute path is the directory, or one of its disks.
+func (d *Dir) Includes(path string) bool {
+	return path == d.Path || d.Disks != nil && slices.ContainsFunc(d.Disks.InUse(), func(x *disks.Disk) bool { return x.Path == path })
+}
+
+// checkRestores is checkRestore for all disks.
+func (d *Dir) checkRestores(begin bool) error {
+	var there []string
+	for _, disk := range d.Disks.InUse() {
+		one := &Dir{Path: disk.Path, fs: disk.FS}
+		if _, err := disk.FS.Stat(one.Coordinator()); err == nil {
+			there = append(there, one.Coordinator())
+		}
+		if _, err := disk.FS.Stat(filepath.Join(disk.Path, restoringName)); err == nil && !begin {
+			if err := one.checkRestore(false); err != nil {
+				return err
+			}
+		}
+	}
+	switch {
+	case !begin:
+		return nil
+	case len(there) > 0:
+		return errs.E("", errs.Conflict, "the disks still have metadata: move %s away before you restore a backup", strings.Join(there, ", "))
+	}
+	return d.checkRestore(true)
+}
+
+// useRestored makes the coordinator in Path the only current copy.
+func (d *Dir) useRestored() error {
+	if d.Disks == nil {
+		return nil
+	}
+	return d.Disks.UseOnly(d.disk)
+}
+
+// Grow returns a set whose first disk is this directory, to which others can be added for the next
+// start. volume is the id of its volume. The caller closes the set.
+func (d *Dir) Grow(volume string) (*disks.Set, error) {
+	metadata, err := d.HasCoordinator()
+	if err != nil {
+		return nil, err
+	}
+	return disks.Adopt(d.Path, volume, metadata, d.diskOptions)
+}
+
+// VolumeOn is the directory of the volume on one of several disks.
+func VolumeOn(disk *disks.Disk) string { return (&Dir{Path: disk.Path}).Volume(1) }
+
+// Records returns the file system and the names of the node's metrics history and job records.
+func (d *Dir) Records() (fs vfs.FS, history, jobs string) {
+	if d.Disks == nil {
+		return d.fs, d.HistoryFile(), d.JobsFile()
+	}
+	return d.Disks.AnyDisk(), filepath.Base(d.HistoryFile()), filepath.Base(d.JobsFile())
+}
+
+// read reads a file that every disk has.
+func (d *Dir) read(name string) ([]byte, error) {
+	if d.Disks == nil {
+		return vfs.ReadFile(d.fs, filepath.Join(d.Path, name), smallFileMax)
+	}
+	b, err := d.Disks.ReadFile(name)
+	if b != nil {
+		return b, nil // even if a disk lacks it: it may be in use
+	}
+	return nil, cmp.Or(err, os.ErrNotExist)
+}
+
+// write writes a secret file to every disk.
+func (d *Dir) write(name string, content []byte) error {
+	if d.Disks == nil {
+		return vfs.AtomicWriteFile(d.fs, filepath.Join(d.Path, name), content, 0o600)
+	}
+	return d.Disks.WriteFile(name, content)
+}

@@ -1,0 +1,72 @@
+package minio
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"minikv/cmd/minikv/datadir"
+	"minikv/internal/config"
+	"minikv/internal/vfs"
+)
+
+const parityVariable = "MINIO_STORAGE_CLASS_STANDARD"
+
+// severalDisks reports whether all folders are to be used. Those on one file system are only if
+// they already are the disks of a store, or if disks.shared allows it.
+func (p *plan) severalDisks(paths []string) bool {
+	shared := p.vars.On("MINIKV_DISKS_SHARED") || strings.EqualFold(p.file["MINIKV_DISKS_SHARED"], "true")
+	return shared || !sameDisk(paths) || slices.ContainsFunc(paths, func(path string) bool { return datadir.OneOfSeveral(vfs.OS(), path) })
+}
+
+// claimDisks refuses MinIO's own data. Before the first start, it creates folders such as
+// /mnt/disk1/minio, if each will be on its own file system.
+func (p *plan) claimDisks() error {
+	create := true
+	for i, path := range p.disks {
+		if exists(filepath.Join(path, systemFolder)) {
+			return errMinIOData(path)
+		}
+		create = create && !exists(filepath.Join(path, "minikv.json")) && exists(filepath.Dir(path)) &&
+			!slices.ContainsFunc(p.disks[:i], func(other string) bool { return sameDisk([]string{other, path}) })
+	}
+	for _, path := range p.disks {
+		if create {
+			if err := os.MkdirAll(path, 0o700); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// translateParity turns EC:m into the erasure code of a new store. As with minikv's own suggestion,
+// one disk stays spare if there are enough, and a code has at most 6 data pieces.
+func (p *plan) translateParity() error {
+	value := p.vars[parityVariable]
+	if value == "" {
+		return nil
+	}
+	digits, ok := strings.CutPrefix(value, "EC:")
+	m, err := strconv.Atoi(digits)
+	n := len(p.disks)
+	k := max(2, m, min(n-m-1, 6))
+	switch code := fmt.Sprintf("%d+%d", k, m); {
+	case n < 2:
+		p.note("%s has no effect with one disk", parityVariable)
+	case !ok || err != nil || m < 0 || m > n/2:
+		return usagef("%s: %q is not allowed; allowed with %d disks: EC:0 to EC:%d", parityVariable, value, n, n/2)
+	case m > 4:
+		p.note("%s: minikv has at most 4 parity pieces, so a new store gets EC:4", parityVariable)
+		p.byDefault("MINIKV_CODE", fmt.Sprintf("%d+4", max(4, min(n-5, 6))))
+	case m == 0 || k+m > n:
+		p.note("%s: minikv has no such erasure code for %d disks, so a new store keeps replicas", parityVariable, n)
+		p.byDefault("MINIKV_CODE", config.CodeOff)
+	default:
+		p.byDefault("MINIKV_CODE", code)
+	}
+	return nil
+}

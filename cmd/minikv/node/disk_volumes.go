@@ -1,0 +1,246 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/cmd/minikv/datadir"
+	"minikv/coordinator"
+	"minikv/coordinator/meta"
+	"minikv/internal/disks"
+	"minikv/internal/errs"
+	"minikv/internal/pace"
+	"minikv/internal/vfs"
+	"minikv/proto/metapb"
+)
+
+// disksEvery is the time between two comparisons of the volumes with the disks.
+const disksEvery = 250 * time.Millisecond
+
+// openDisk opens the volume of a disk. If that fails, the disk is taken out of use.
+func (c *cluster) openDisk(d *disks.Disk) (v *volumePart, err error) {
+	defer func() {
+		if err != nil {
+			d.FS.Fail(err)
+		}
+	}()
+	dir, recorded := datadir.VolumeOn(d), c.set.VolumeOf(d.ID)
+	if names, _ := d.FS.List(dir); recorded != "" && len(names) == 0 { // a new volume would hide the loss
+		return nil, cmp.Or(d.FS.Err(), fmt.Errorf("%s is missing or empty", dir))
+	}
+	if v, err = openVolume(c.cfg, d.FS, dir, c.volumeLog.With(zap.String("disk", d.Path))); err != nil {
+		return nil, err
+	}
+	v.disk = d
+	if recorded != "" && recorded != v.incarnation() {
+		err = fmt.Errorf("%s is volume %s, but this disk had volume %s", dir, v.incarnation(), recorded)
+	} else {
+		err = errors.Join(v.RaiseFormat(), c.set.SetVolume(d.ID, v.incarnation()))
+	}
+	if err != nil {
+		return nil, errors.Join(err, v.Close())
+	}
+	return v, nil
+}
+
+// openDisks opens the volumes of all disks at once. It fails only for what no disk can cause.
+func (c *cluster) openDisks() error {
+	c.setVolumes(nil)
+	all := c.set.InUse()
+	opened, failures := make([]*volumePart, len(all)), make([]error, len(all))
+	var wg sync.WaitGroup
+	for i, d := range all {
+		wg.Go(func() { opened[i], failures[i] = c.openDisk(d) })
+	}
+	wg.Wait()
+	for _, v := range opened {
+		if v != nil {
+			c.addVolume(v)
+		}
+	}
+	if c.set.Record().Metadata || !c.alone() && len(c.own()) > 0 { // else it is a new store, which needs all
+		failures = slices.DeleteFunc(failures, func(err error) bool { return !errs.Is(err, errs.Unsupported) })
+	}
+	return errors.Join(failures...)
+}
+
+// addVolume starts serving a volume.
+func (c *cluster) addVolume(v *volumePart) {
+	ctx, cancel := context.WithCancel(c.ctx)
+	v.stopReports = cancel
+	c.tasks.Go(func() { reportVolume(ctx, c.leader, v, c.log.Named("reports")) })
+	c.setVolumes(append(slices.Clone(c.own()), v))
+}
+
+// followDisks closes the volumes of disks that fail, and opens those of disks that come, until the
+// node closes.
+func (c *cluster) followDisks() {
+	type opening struct {
+		disk   *disks.Disk
+		volume *volumePart // nil: it has failed
+	}
+	opened := make(chan opening, 1)
+	busy := map[*disks.Disk]bool{}
+	t := time.NewTicker(disksEvery)
+	defer t.Stop()
+	for {
+		select {
+		case o := <-opened:
+			if delete(busy, o.disk); o.volume != nil {
+				c.addVolume(o.volume)
+			}
+		case <-t.C:
+		case <-c.ctx.Done():
+			for range busy {
+				if o := <-opened; o.volume != nil {
+					c.addVolume(o.volume) // for Close
+				}
+			}
+			return
+		}
+		c.dropFailedVolumes()
+		for _, d := range c.set.InUse() {
+			if !busy[d] && !slices.ContainsFunc(c.own(), func(v *volumePart) bool { return v.disk == d }) {
+				busy[d] = true
+				go func() {
+					v, _ := c.openDisk(d) // the set logs the failure
+					opened <- opening{d, v}
+				}()
+			}
+		}
+	}
+}
+
+func (c *cluster) dropFailedVolumes() {
+	for _, v := range c.own() {
+		if v.failed() {
+			c.setVolumes(slices.DeleteFunc(slices.Clone(c.own()), func(x *volumePart) bool { return x == v }))
+			v.stopReports()
+			c.tasks.Go(func() { _ = v.Close() }) // it can write nothing
+		}
+	}
+}
+
+// settleDisks keeps the disks in step with the layout, until the node closes.
+func (c *cluster) settleDisks() {
+	for pace.Sleep(c.ctx, disksEvery) == nil {
+		l := c.Known()
+		for _, v := range c.own() {
+			if row := volumeRow(l, v.number.Load()); row != nil {
+				c.set.SetRank(v.disk.ID, rankOf(row, v))
+			}
+		}
+		for _, e := range c.set.Record().Disks {
+			if e.Added && rowWithID(l, e.Volume) != nil {
+				if err := c.settleAdded(l, e); err != nil && c.ctx.Err() == nil {
+					c.log.Warn("cannot finish adding a disk", zap.String("disk", e.Path), zap.Error(err))
+					_ = pace.Sleep(c.ctx, c.cfg.Disks.Timeout) // the loop sees the end
+				}
+			}
+		}
+	}
+}
+
+func rankOf(row *metapb.VolumeRow, v *volumePart) disks.Rank {
+	switch {
+	case row.State != meta.VolumeIn || v.Stats().Full:
+		return disks.Avoided
+	case !meta.TakesShards(row):
+		return disks.Preferred
+	}
+	return disks.Normal
+}
+
+func rowWithID(l *metapb.Layout, id string) *metapb.VolumeRow {
+	for _, row := range l.GetVolumes() {
+		if hex.EncodeToString(row.Id) == id {
+			return row
+		}
+	}
+	return nil
+}
+
+// settleAdded does what follows from a new disk: the disk that it replaces is released once the
+// leader has removed its volume, and a store that lacked disks gets another replica.
+func (c *cluster) settleAdded(l *metapb.Layout, e disks.Entry) error {
+	if old := volumeRow(l, e.Replaces); old != nil {
+		if old.State != meta.VolumeRemoved {
+			return nil
+		}
+		for _, o := range c.set.Record().Disks {
+			if o.Volume == hex.EncodeToString(old.Id) {
+				if err := c.set.Remove(o.ID); err != nil {
+					return err
+				}
+			}
+		}
+	} else if c.alone() {
+		if err := c.addReplica(l); err != nil {
+			return err
+		}
+	}
+	return c.set.Settle(e.ID)
+}
+
+// addReplica raises the replication of a single process by one, if it had no more replicas only
+// because it had no more disks.
+func (c *cluster) addReplica(l *metapb.Layout) error {
+	settled := 0
+	for _, e := range c.set.Record().Disks {
+		if row := rowWithID(l, e.Volume); !e.Added && row != nil && meta.TakesShards(row) {
+			settled++
+		}
+	}
+	if have := int(l.Pools[0].Replication); have != settled || have >= c.cfg.Replication {
+		return nil
+	}
+	if _, err := c.coord.SetReplication(c.ctx, coordinator.ReplicationChange{Replication: uint32(settled + 1), Crowded: true}); err != nil {
+		return err
+	}
+	return c.Refresh(c.ctx)
+}
+
+// Copies of the metadata. A node of a cluster needs fewer, because other nodes have it too.
+const (
+	copiesAlone   = 3
+	copiesCluster = 2
+)
+
+// openMirrored opens the coordinator on the copies of its directory. If the copy that it reads is
+// damaged, it goes on to the next one.
+func (c *cluster) openMirrored(ctx context.Context, cc coordinator.Config) (err error) {
+	copies, fatal := copiesAlone, cc.Fatal
+	if !c.alone() {
+		copies, cc.Raft.AppendHangMax = copiesCluster, 15*time.Second // a copy that hangs is dropped before that
+	}
+	cc.Dir, cc.Fatal = disks.MetadataDir, func(err error) {
+		if damaged(err) {
+			c.set.Distrust(err)
+		}
+		fatal(err)
+	}
+	for {
+		if cc.FS, err = c.set.Mirror(copies, !c.alone()); err != nil {
+			return err
+		}
+		if c.coord, err = coordinator.Open(ctx, cc); err == nil || !damaged(err) || !c.set.Reject(err) {
+			return err
+		}
+	}
+}
+
+// damaged reports whether the coordinator has found its files damaged or incomplete. Pebble's
+// reports arrive as text.
+func damaged(err error) bool {
+	text := strings.ToLower(err.Error())
+	return errs.Is(err, errs.Corrupt) || vfs.IsNotExist(err) || strings.Contains(text, "corrupt") || strings.Contains(text, "checksum")
+}

@@ -1,0 +1,166 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+)
+
+// Disks changes the disks of any node.
+type Disks interface {
+	AddDisk(ctx context.Context, node, path string, replaces uint32) error
+	RemoveDisk(ctx context.Context, node, id string) error
+}
+
+// diskSettleMax is how long an answer waits for the heartbeats that show a change.
+const diskSettleMax = 15 * time.Second
+
+type diskOperator struct {
+	view   View
+	disks  Disks
+	leader ops.Caller
+}
+
+func diskOps(v View, disks Disks, leader ops.Caller) []ops.Handler {
+	d := diskOperator{v, disks, leader}
+	return []ops.Handler{
+		ops.DiskList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.DiskListAnswer, error) {
+			return d.list(ctx)
+		}),
+		ops.DiskAdd.Handle(d.add), ops.DiskDrain.Handle(d.drain), ops.DiskRemove.Handle(d.remove),
+	}
+}
+
+func (d diskOperator) list(ctx context.Context) (*ops.DiskListAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*statusMax)
+	defer cancel()
+	known, err := d.view.Nodes(ctx)
+	if err != nil {
+		return nil, errs.Wrap(ops.DiskList.Name, err)
+	}
+	layout := d.view.CurrentLayout(ctx)
+	short, stop := context.WithTimeout(ctx, 2*statusMax)
+	defer stop()
+	return &ops.DiskListAnswer{Disks: describeDisks(known, layout, statusVolumes(short, d.view, layout))}, nil
+}
+
+// listWhen lists the disks once done says so, or after diskSettleMax.
+func (d diskOperator) listWhen(ctx context.Context, done func([]ops.Disk) bool) (*ops.DiskListAnswer, error) {
+	for began := time.Now(); ; {
+		a, err := d.list(ctx)
+		if err != nil || done(a.Disks) || time.Since(began) > diskSettleMax || pace.Sleep(ctx, 2*operateEvery) != nil {
+			return a, err
+		}
+	}
+}
+
+// find returns the disk with a number or an id.
+func (d diskOperator) find(ctx context.Context, op, name string) (ops.Disk, error) {
+	a, err := d.list(ctx)
+	if err != nil {
+		return ops.Disk{}, err
+	}
+	for _, disk := range a.Disks {
+		if disk.ID == name || disk.Number != 0 && strconv.Itoa(int(disk.Number)) == name {
+			return disk, nil
+		}
+	}
+	return ops.Disk{}, errs.E(op, errs.Invalid, "there is no disk %q; allowed: a number or an ID from minikv disk list", name)
+}
+
+func volumeName(disk ops.Disk) string { return fmt.Sprintf("#%d", disk.Number) }
+
+func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Progress) (*ops.DiskListAnswer, error) {
+	op, dir := ops.DiskAdd.Name, path.Clean(r.Path)
+	node := r.Node
+	if r.Replace != 0 {
+		old, err := d.find(ctx, op, strconv.Itoa(int(r.Replace)))
+		switch {
+		case err != nil:
+			return nil, err
+		case node != "" && node != old.Node:
+			return nil, errs.E(op, errs.Invalid, "disk %d is on node %s, not on %s: add the new disk without --replace, and drain the old one", old.Number, old.Node, node)
+		case old.ReplacedBy != 0:
+			return nil, errs.E(op, errs.Conflict, "disk %d is already being replaced by disk %d", old.Number, old.ReplacedBy)
+		}
+		node = old.Node
+	}
+	if node == "" {
+		node, _ = d.view.Self()
+	}
+	if err := d.disks.AddDisk(ctx, node, dir, r.Replace); err != nil {
+		return nil, errs.Wrap(op, err)
+	}
+	return d.listWhen(ctx, func(all []ops.Disk) bool {
+		return slices.ContainsFunc(all, func(x ops.Disk) bool {
+			return x.Node == node && x.Path == dir && (x.Health == ops.DiskPending || x.Health == ops.DiskUp && x.Number != 0)
+		}) && !slices.ContainsFunc(all, func(x ops.Disk) bool { // until its data is on the move
+			return x.Number == r.Replace && x.ReplacedBy != 0 && x.State == meta.VolumeStateText(meta.VolumeIn)
+		})
+	})
+}
+
+func (d diskOperator) drain(ctx context.Context, r *ops.DiskRequest, _ ops.Progress) (*ops.DiskListAnswer, error) {
+	op := ops.DiskDrain.Name
+	disk, err := d.find(ctx, op, r.Disk)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Force:
+		return nil, errs.E(op, errs.Invalid, "force is only for %s", ops.DiskRemove.Name)
+	case disk.Number == 0 || disk.State == meta.VolumeStateText(meta.VolumeRemoved):
+		return nil, errs.E(op, errs.Conflict, "disk %s holds no data: remove it with minikv disk remove %[1]s", r.Disk)
+	}
+	_, err = ops.Call(ctx, d.leader, ops.NodeDrain, &ops.NodeRequest{Node: volumeName(disk)}, nil)
+	if errs.Is(err, errs.Conflict) {
+		why, _, _ := strings.Cut(errs.Message(err), ": add ")
+		return nil, errs.E(op, errs.Conflict, "draining disk %d needs a spare disk: %s. Add one first with minikv disk add PATH", disk.Number, why)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d.list(ctx)
+}
+
+func (d diskOperator) remove(ctx context.Context, r *ops.DiskRequest, _ ops.Progress) (*ops.DiskListAnswer, error) {
+	op := ops.DiskRemove.Name
+	disk, err := d.find(ctx, op, r.Disk)
+	if err != nil {
+		return nil, err
+	}
+	if disk.Shards > 0 && !r.Force {
+		how := fmt.Sprintf("run minikv disk drain %d --wait first", disk.Number)
+		if disk.Health != ops.DiskUp || disk.State != meta.VolumeStateText(meta.VolumeIn) {
+			how = disk.Advice
+		}
+		return nil, errs.E(op, errs.Conflict, "disk %d still holds %d shards: %s", disk.Number, disk.Shards, how)
+	}
+	removed := new(ops.NodeListAnswer)
+	if disk.Number != 0 && disk.State != meta.VolumeStateText(meta.VolumeRemoved) {
+		if removed, err = ops.Call(ctx, d.leader, ops.NodeRemove, &ops.NodeRequest{Node: volumeName(disk), Force: r.Force}, nil); err != nil {
+			return nil, err
+		}
+	}
+	if disk.ID != "" {
+		if err := d.disks.RemoveDisk(ctx, disk.Node, disk.ID); err != nil {
+			return nil, errs.E(op, errs.KindOf(err), "the store no longer uses the volume of disk %s, but node %s has not released the disk: %s. Repeat the command",
+				r.Disk, disk.Node, errs.Message(err))
+		}
+	}
+	a, err := d.listWhen(ctx, func(all []ops.Disk) bool {
+		return disk.ID == "" || !slices.ContainsFunc(all, func(x ops.Disk) bool { return x.ID == disk.ID })
+	})
+	if err == nil {
+		a.Lost = removed.Lost
+	}
+	return a, err
+}

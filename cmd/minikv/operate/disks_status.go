@@ -1,0 +1,168 @@
+package operate
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/ops"
+	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
+)
+
+// describeDisks joins what the nodes report of their disks with the volumes of the layout.
+func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.StatusVolume) []ops.Disk {
+	shards := map[uint32]uint32{}
+	for _, s := range slices.Concat(l.GetShards(), l.GetSlots()) {
+		for _, number := range s.Members {
+			shards[number]++
+		}
+	}
+	all := []ops.Disk{}
+	add := func(d ops.Disk, row *metapb.VolumeRow) {
+		if row != nil {
+			d.Number, d.State, d.Shards, d.Capacity = row.Number, meta.VolumeStateText(row.State), shards[row.Number], row.Capacity
+		}
+		if i := slices.IndexFunc(volumes, func(v ops.StatusVolume) bool { return v.Number == d.Number }); i >= 0 {
+			v := &volumes[i]
+			d.Capacity, d.Used, d.Free, d.Full = v.Capacity, v.Used, v.Free, v.Full
+			if d.Health == "" && v.Up {
+				d.Health = ops.DiskUp
+			}
+		}
+		d.Health = cmp.Or(d.Health, ops.DiskUnreachable)
+		all = append(all, d)
+	}
+	replacedBy := map[uint32]uint32{}
+	for _, k := range known.GetNodes() {
+		for _, d := range k.Info.GetDisks() {
+			var row *metapb.VolumeRow
+			if i := slices.IndexFunc(l.GetVolumes(), func(v *metapb.VolumeRow) bool { return bytes.Equal(v.Id, d.Volume) }); i >= 0 {
+				row = l.Volumes[i]
+			}
+			disk := ops.Disk{ID: d.Id, Node: k.Node, Path: d.Path, Health: d.State, Cause: d.Cause, Metadata: d.Metadata, Unlisted: d.Unlisted}
+			if k.SilentMs >= NodeUp.Milliseconds() {
+				disk.Health = ""
+			}
+			if add(disk, row); d.Replaces != 0 && d.State == ops.DiskUp {
+				replacedBy[d.Replaces] = row.GetNumber()
+			}
+		}
+	}
+	for _, row := range l.GetVolumes() {
+		if (row.State != meta.VolumeRemoved || shards[row.Number] > 0) && !slices.ContainsFunc(all, func(d ops.Disk) bool { return d.Number == row.Number }) {
+			add(ops.Disk{Node: cmp.Or(row.Node, Alone)}, row)
+		}
+	}
+	for i := range all {
+		all[i].ReplacedBy = replacedBy[all[i].Number]
+		all[i].Advice = diskAdvice(&all[i])
+	}
+	slices.SortStableFunc(all, func(a, b ops.Disk) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Number-1, b.Number-1)) // those without a number last
+	})
+	return all
+}
+
+// shellWord quotes a path for a command that people paste.
+func shellWord(s string) string {
+	if !strings.ContainsFunc(s, func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/._-+:,@", r)
+	}) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// diskAdvice says what is going on with a disk and what to do; nothing if all is well.
+func diskAdvice(d *ops.Disk) string {
+	handle, place, add := cmp.Or(d.ID, d.Path), d.Path, "minikv disk add "+shellWord(d.Path)
+	if d.Number != 0 {
+		handle = strconv.Itoa(int(d.Number))
+	}
+	if d.Node != Alone {
+		place, add = strings.TrimSpace(d.Path+" on "+d.Node), add+" --node "+d.Node
+	}
+	name := fmt.Sprintf("disk %s (%s)", handle, place)
+	trouble := fmt.Sprintf("%s is missing: %s", name, d.Cause)
+	if d.Health == ops.DiskFailed {
+		trouble = fmt.Sprintf("%s has failed: %s", name, d.Cause)
+	}
+	broken, in := d.Health == ops.DiskFailed || d.Health == ops.DiskMissing, d.State == meta.VolumeStateText(meta.VolumeIn)
+	switch {
+	case d.Health == ops.DiskUnreachable:
+		return name + " is unreachable: start its node"
+	case d.Health == ops.DiskUnused:
+		return fmt.Sprintf("%s is not used: %s. Remove it from the settings, or mount an empty disk there and run %s", place, d.Cause, add)
+	case d.Health == ops.DiskPending:
+		return fmt.Sprintf("%s is used from the next start: restart the server, with --data for each of its disks", place)
+	case d.ReplacedBy != 0 && d.Shards > 0:
+		return fmt.Sprintf("%s is being replaced by disk %d, with %d shards to go: wait, or see minikv rebalance status", name, d.ReplacedBy, d.Shards)
+	case d.ReplacedBy != 0:
+		return fmt.Sprintf("%s was replaced by disk %d, and is removed as soon as no blob needs repair from it", name, d.ReplacedBy)
+	case broken && d.Shards == 0:
+		return fmt.Sprintf("%s. It holds no data: remove it with minikv disk remove %s", trouble, handle)
+	case broken && !in:
+		return fmt.Sprintf("%s. Its data is being rebuilt on other disks, with %d shards to go. To replace it, mount an empty disk and run %s --replace %d",
+			trouble, d.Shards, add, d.Number)
+	case d.Health == ops.DiskFailed:
+		return fmt.Sprintf("%s. If it is repaired, run %s; to replace it, mount an empty disk and run %[2]s --replace %d", trouble, add, d.Number)
+	case broken:
+		return fmt.Sprintf("%s. Mount it again; to replace it, mount an empty disk and run %s --replace %d", trouble, add, d.Number)
+	case d.Number != 0 && !in && d.Shards == 0:
+		return fmt.Sprintf("%s is empty: remove it with minikv disk remove %s", name, handle)
+	case d.Number != 0 && !in:
+		return fmt.Sprintf("%s is being drained, with %d shards to go: wait, or see minikv rebalance status", name, d.Shards)
+	case d.Full:
+		return name + " is full and accepts no new objects: free space on it, delete objects, or add a disk with minikv disk add PATH"
+	case d.Unlisted:
+		return fmt.Sprintf("%s is not in the server's settings, and is found only while another disk is: add --data %s", name, shellWord(d.Path))
+	}
+	return ""
+}
+
+// reportedByDisk reports whether judgeDisks explains the state of a volume.
+func reportedByDisk(a *ops.StatusAnswer, volume uint32) bool {
+	return slices.ContainsFunc(a.Disks, func(d ops.Disk) bool { return d.Number == volume && d.ID != "" && d.Health != ops.DiskUnreachable })
+}
+
+// noteDisks explains the volumes whose disk is broken, while their node goes on with its others.
+func noteDisks(volumes []ops.NodeVolume, disks []ops.Disk) {
+	for i := range volumes {
+		for _, d := range disks {
+			if v := &volumes[i]; d.Number == v.Volume && d.ID != "" && v.Note != "" {
+				v.Note = d.Advice
+			}
+		}
+	}
+}
+
+// judgeDisks reports on the disks of nodes that have several.
+func judgeDisks(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+	for _, d := range a.Disks {
+		switch {
+		case d.Advice == "" || d.Health == ops.DiskUnreachable || d.ID == "" && d.Health == ops.DiskUp: // see judgeVolumes
+		case d.Health == ops.DiskFailed || d.Health == ops.DiskMissing || d.Full:
+			worse(ops.Degraded, "%s", d.Advice)
+		default:
+			a.Notes = append(a.Notes, d.Advice)
+		}
+	}
+	for _, n := range a.Nodes {
+		copies := 0
+		for _, d := range a.Disks {
+			if d.Node == n.Node && d.Metadata {
+				copies++
+			}
+		}
+		if n.Up && copies < n.MetadataCopiesWanted {
+			worse(ops.Degraded, "the metadata of %s is on %d disks instead of %d: another copy is made as soon as a disk has space for it",
+				n.Node, copies, n.MetadataCopiesWanted)
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package ops
+
+import (
+	"path"
+	"time"
+
+	"minikv/internal/errs"
+)
+
+// diskTimeout leaves room for a disk that hangs until disks.timeout.
+const diskTimeout = 3 * time.Minute
+
+// The disks of all nodes.
+var (
+	DiskList   = newOp[None, DiskListAnswer](Spec{Name: "disk/list", Kind: Ask, Place: Here, Right: RightServerInfo})
+	DiskAdd    = newOp[DiskAddRequest, DiskListAnswer](Spec{Name: "disk/add", Kind: Do, Place: Here, Timeout: diskTimeout})
+	DiskDrain  = newOp[DiskRequest, DiskListAnswer](Spec{Name: "disk/drain", Kind: Do, Place: Here})
+	DiskRemove = newOp[DiskRequest, DiskListAnswer](Spec{Name: "disk/remove", Kind: Do, Place: Here, Timeout: diskTimeout})
+)
+
+// DiskAddRequest names a directory on a node.
+type DiskAddRequest struct {
+	Path    string `json:"path"`              // absolute path of an empty directory, or of a disk to use again
+	Node    string `json:"node,omitempty"`    // node that has it; by default that of the replaced disk, or else the node that is asked
+	Replace uint32 `json:"replace,omitempty"` // number of a disk that is removed once its data has been rebuilt or moved
+}
+
+// Check refuses a request without an absolute path.
+func (r *DiskAddRequest) Check() error {
+	if !path.IsAbs(r.Path) {
+		return errs.E(DiskAdd.Name, errs.Invalid, "path is %q; allowed: an absolute path on the server", r.Path)
+	}
+	return nil
+}
+
+// DiskRequest names a disk.
+type DiskRequest struct {
+	Disk  string `json:"disk"`            // its number, or its ID
+	Force bool   `json:"force,omitempty"` // for disk/remove: remove it even if it holds shards
+}
+
+// Check refuses a request without a disk.
+func (r *DiskRequest) Check() error {
+	if r.Disk == "" {
+		return errs.E("disk", errs.Invalid, "disk is missing")
+	}
+	return nil
+}
+
+// DiskListAnswer is every disk of every node.
+type DiskListAnswer struct {
+	Disks []Disk     `json:"disks"`          // sorted by node and number
+	Lost  *LostBlobs `json:"lost,omitempty"` // after a forced removal, the blobs that only that disk had
+}
+
+// Health of a disk.
+const (
+	DiskUp          = "up"
+	DiskFailed      = "failed"      // it returned errors, or hung
+	DiskMissing     = "missing"     // it is not mounted
+	DiskUnreachable = "unreachable" // its node does not answer
+	DiskPending     = "pending"     // it is used from the next start
+	DiskUnused      = "unused"      // a directory in the settings that is not a disk of the store
+)
+
+// Disk is a data directory of a node.
+type Disk struct {
+	Number     uint32 `json:"number"`                // number of its volume; 0 if it has none yet
+	ID         string `json:"id,omitempty"`          // ID for disks.lost; absent on a node with one disk
+	Node       string `json:"node"`                  // node name
+	Path       string `json:"path"`                  // directory on the node; empty if the node has not reported it
+	Health     string `json:"health"`                // up, failed, missing, unreachable, pending (used from the next start) or unused
+	Cause      string `json:"cause,omitempty"`       // why it is not up
+	State      string `json:"state,omitempty"`       // of its volume: in, draining, out or removed
+	Full       bool   `json:"full"`                  // whether it rejects new objects for lack of space
+	Metadata   bool   `json:"metadata"`              // whether it has a current copy of the metadata
+	Shards     uint32 `json:"shards"`                // shards and slots of coded pools that it holds
+	Capacity   uint64 `json:"capacity"`              // size of the file system in bytes
+	Used       uint64 `json:"used"`                  // bytes of segment files
+	Free       uint64 `json:"free"`                  // free bytes of the file system
+	ReplacedBy uint32 `json:"replaced_by,omitempty"` // number of the disk that is taking its place
+	Unlisted   bool   `json:"unlisted,omitempty"`    // whether the node's settings lack its path
+	Advice     string `json:"advice,omitempty"`      // what is going on and what to do, as a sentence
+}
