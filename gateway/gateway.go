@@ -19,6 +19,7 @@ import (
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/console"
 	"minikv/gateway/internal/feed"
+	"minikv/gateway/internal/watch"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
@@ -49,6 +50,8 @@ type Gateway struct {
 	console *console.Server // nil if it is off
 	issuers *oidc.Verifier
 	feed    *feed.Hub
+
+	s3Watches, restWatches *watch.Port // nil without the gateway role
 
 	operations ops.Caller // of the admin API; may be nil
 
@@ -115,7 +118,7 @@ func (g *Gateway) open(ctx context.Context) error {
 	g.provision(ctx)
 	g.rest.Open(rest.Backend{
 		Store: g.restStore(), Bucket: object.Bucket(restBucket), Ready: backend.Ready, Status: backend.Status,
-		Identities: g.Identities, Objects: g.Objects, AccessLog: g.AccessLogs,
+		Identities: g.Identities, Objects: g.Objects, AccessLog: g.AccessLogs, Watches: g.restWatches,
 	})
 	return g.serveS3(restBucket, backend.Ready)
 }
@@ -158,6 +161,10 @@ func (g *Gateway) Drain() {
 func (g *Gateway) Shutdown(ctx context.Context) error {
 	if g.opt.Requests != nil {
 		g.opt.Requests.EndStreams()
+	}
+	if g.s3Watches != nil {
+		g.s3Watches.End()
+		g.restWatches.End()
 	}
 	var ports errgroup.Group
 	if g.s3 != nil {

@@ -77,7 +77,7 @@ func TestMinIOClients(t *testing.T) {
 	a = f.expect(501, "NotImplemented", "GET", "/minio/admin/v3/info", nil)
 	require.Contains(t, a.err(t).Message, "empty region")
 	f.expect(200, "", "PUT", "/minio", nil)
-	f.expect(501, "NotImplemented", "GET", "/minio?events=s3:ObjectRemoved:*&events=s3:ObjectCreated:*&ping=10&prefix=&suffix=", nil)
+	f.expect(501, "NotImplemented", "GET", "/?events=s3:ObjectRemoved:*&events=s3:ObjectCreated:*&ping=10&prefix=&suffix=", nil)
 	f.expect(200, "", "PUT", "/minio/admin/v3/info", nil) // a key like any other, unless it is signed for no region
 
 	r := f.request("GET", "/minio/admin/v3/top/locks", nil)

@@ -7,8 +7,10 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/gateway/accesslog"
+	"minikv/gateway/door"
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/feed"
+	"minikv/gateway/internal/watch"
 	"minikv/gateway/internal/worker"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
@@ -34,6 +36,8 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	})
 	g.openObjects(meta, backend)
 	g.feed = feed.NewHub(feed.Config{Meta: meta, Node: opt.Node, Every: opt.WorkerInterval, Log: g.log.Named("feed")})
+	g.s3Watches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.S3))
+	g.restWatches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.REST))
 
 	g.AccessLogs = accesslog.New(accesslog.Config{Objects: g.Objects, Accounts: directory, Every: opt.LogInterval, Log: g.log.Named("access-logs")})
 	g.onClose(g.AccessLogs.Close)
@@ -109,6 +113,7 @@ func (g *Gateway) warnAboutKeys() {
 func (g *Gateway) samples() []telemetry.Sample {
 	m := g.Objects.Memory()
 	return append(append(g.AccessLogs.Samples(), g.feed.Samples()...),
+		watch.Sample(g.s3Watches, g.restWatches),
 		telemetry.GatewayBodyBytes.Sample(float64(m.Writes), "in"),
 		telemetry.GatewayBodyBytes.Sample(float64(m.Reads), "out"),
 		telemetry.GatewayBodiesStalled.Sample(float64(m.Stalled)),

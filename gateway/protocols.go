@@ -14,7 +14,7 @@ func (s *Server) protocols(cfg Config, port s3port.Config) []s3port.Protocol {
 	s3 := s3api.New(port, s3api.Config{
 		AnyRegion: cfg.Region == "", Websites: normalizeDomains(cfg.Websites), RESTBucket: cfg.Bound,
 		Encrypts: cfg.Encrypts, CustomerKeysPlain: cfg.CustomerKeysPlain, DefaultMaster: cfg.DefaultMaster,
-		ConsoleURL: cfg.consoleURL,
+		ConsoleURL: cfg.consoleURL, Watches: cfg.watches,
 	})
 	s.api = s3.Protocol()
 	return []s3port.Protocol{

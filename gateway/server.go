@@ -22,6 +22,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/s3port"
+	"minikv/gateway/internal/watch"
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
 	"minikv/internal/monitor"
@@ -74,6 +75,7 @@ type Config struct {
 	// Set by Open, for live streams.
 	requests   *monitor.Requests
 	operations ops.Caller
+	watches    *watch.Port
 }
 
 // Server is the S3 port alone, over parts that the caller has built. Most programs want Open, which

@@ -66,7 +66,7 @@ func (s *scratch) buildCanonical(r *Request, t *toSign) (missing string) {
 	if t.presigned {
 		skip = paramSignature
 	}
-	b, s.order = r.Query.appendCanonical(b, skip, s.order)
+	b, s.order = r.Query.appendSorted(b, skip, s.order, !r.RepeatedUnsorted)
 	b = append(b, '\n')
 	for _, name := range t.signed {
 		values, ok := r.headerValues(name, &s.one)

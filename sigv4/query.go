@@ -113,6 +113,11 @@ func (q Query) Values() url.Values {
 // appendCanonical appends the canonical query string: strictly encoded, sorted by encoded name,
 // then encoded value, the parameter named skip left out. order is scratch, returned for reuse.
 func (q Query) appendCanonical(dst []byte, skip string, order []int) ([]byte, []int) {
+	return q.appendSorted(dst, skip, order, true)
+}
+
+// appendSorted is appendCanonical. Without byValue, the values of one name keep their order.
+func (q Query) appendSorted(dst []byte, skip string, order []int, byValue bool) ([]byte, []int) {
 	order = order[:0]
 	for i := range q {
 		if skip == "" || q[i].Name != skip {
@@ -120,6 +125,9 @@ func (q Query) appendCanonical(dst []byte, skip string, order []int) ([]byte, []
 		}
 	}
 	slices.SortFunc(order, func(a, b int) int {
+		if !byValue {
+			return cmp.Or(strings.Compare(q[a].encName, q[b].encName), a-b)
+		}
 		return cmp.Or(strings.Compare(q[a].encName, q[b].encName), strings.Compare(q[a].encValue, q[b].encValue))
 	})
 	for n, i := range order {

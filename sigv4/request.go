@@ -33,6 +33,10 @@ type Request struct {
 	// Options.Keys. nil: nothing.
 	Key *Key
 
+	// RepeatedUnsorted says that the values of a repeated query parameter were signed in the order in
+	// which they were sent, as minio-go does, and not in the sorted order.
+	RepeatedUnsorted bool
+
 	rawPath       string
 	canonicalPath string
 }

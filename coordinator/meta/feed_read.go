@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -126,6 +127,15 @@ func (v *view) describeLag(w *metapb.WorkerRow) error {
 	w.Bucket, w.Head = f.Bucket, f.Head
 	w.OldestMs, err = v.timeAfter(w.BucketId, f, object.PositionNumber(w.Position))
 	return err
+}
+
+// WorkerLag returns how many changes a bucket's worker in an answer is behind, and the age of the
+// oldest of them.
+func WorkerLag(w *metapb.WorkerRow, now time.Time) (changes uint64, age time.Duration) {
+	if w.OldestMs == 0 {
+		return 0, 0
+	}
+	return w.Head - object.PositionNumber(w.Position), max(0, now.Sub(time.UnixMilli(w.OldestMs)).Truncate(time.Millisecond))
 }
 
 // describeWorkers adds to the counters the size of the feeds, and the workers that most need

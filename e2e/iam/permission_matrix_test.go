@@ -162,6 +162,7 @@ var restPermissions = map[string]answers{
 	"POST /admin/v1/objects/find": signed("200"),
 	"POST /admin/v1/objects/zip":  signed("200"),
 	"GET /range":                  signed("200"),
+	"GET /watch":                  signed("200"),
 	"POST /batch":                 signed("200"),
 	"GET /kv/{key}":               signed("200"),
 	"HEAD /kv/{key}":              signed("200"),
@@ -177,6 +178,7 @@ var restPermissions = map[string]answers{
 // so that the refusal of one does not hide that another is done.
 var restVariants = map[string][]string{
 	"GET /range":                  {"?include_values=true", "?versions=true"},
+	"GET /watch":                  {"?follow=false"},
 	"POST /admin/v1/objects/find": {`{"bucket":"bkt"}`},
 	"POST /admin/v1/objects/zip":  {`{"bucket":"bkt","keys":["k"]}`, `{"bucket":"bkt","prefixes":[""]}`},
 	"POST /batch": {

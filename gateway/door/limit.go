@@ -34,6 +34,14 @@ type Limits struct {
 // are closed.
 func Limit(l net.Listener, limits Limits) net.Listener { return newLimitListener(l, limits) }
 
+// Capacity returns Limits.Total of a listener that Limit has made, and 0 for any other.
+func Capacity(l net.Listener) int {
+	if limited, ok := l.(*limitListener); ok {
+		return limited.limits.Total
+	}
+	return 0
+}
+
 type spareKey struct{}
 
 // Spare says that a request came on a spare connection: only questions after health and metrics

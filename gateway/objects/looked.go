@@ -18,6 +18,8 @@ type looked struct {
 	acl     *iam.ACL
 	decides bool              // its tags or owner were asked for, so that the answer holds for these only
 	fetched *metapb.ObjectRow // the row whose tags were read from the origin
+
+	tagsUnknown bool // a decision that depends on them is a refusal
 }
 
 func lookedAt(row *metapb.ObjectRow) *looked {
@@ -81,8 +83,8 @@ func (f *asked) tag(name string) []string {
 	if f.object == nil {
 		f.object = new(looked)
 	}
-	if !f.object.read {
-		if f.bucket.objects == nil {
+	if !f.object.read || f.object.tagsUnknown {
+		if f.bucket.objects == nil || f.object.tagsUnknown {
 			f.failed = errs.E("objects.Ask", errs.AccessDenied, "the tags of the object are not known")
 			return nil
 		}

@@ -46,6 +46,7 @@ var routes = []Route{
 	{"/admin/v1/objects/zip", post, "zip", iam.GetObject, zipObjects},
 	{"/admin/v1/{operation}", nil, "admin", "", operate},
 	{"/range", get, "range", iam.ListBucket, rangeKeys},
+	{"/watch", get, "watch", iam.ListBucket, watchChanges},
 	{"/batch", post, "batch", "", batch},
 	{profilesPath, []string{http.MethodGet, http.MethodPost}, "pprof", "", profiles},
 	{kvPath, get, "get", iam.GetObject, withKey("/kv/", getObject)},

@@ -22,6 +22,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/request"
+	"minikv/gateway/internal/watch"
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
 	"minikv/internal/errs"
@@ -97,6 +98,7 @@ type Config struct {
 
 	accessLog *accesslog.Log // nil: nobody wants lines; see Backend
 	region    string         // in access logs, if it is not Region
+	watches   *watch.Port    // nil: none; see Backend
 
 	Log         *zap.Logger       // nil: silent
 	Audit       *audit.Log        // nil: none
@@ -170,13 +172,14 @@ type Backend struct {
 	Identities *identity.Directory                    // for the IAM, STS and KMS routes; may be nil
 	Objects    *objects.Objects                       // for find and zip, which name their bucket; may be nil
 	AccessLog  *accesslog.Log                         // may be nil
+	Watches    *watch.Port                            // for /watch; only gateway.Open can make one
 }
 
 // Open makes a server that was created without a Store answer all requests. It may be serving
 // already. Call it once.
 func (s *Server) Open(b Backend) {
 	s.cfg.Store, s.cfg.Bucket, s.cfg.Ready, s.cfg.Status = b.Store, b.Bucket, b.Ready, b.Status
-	s.cfg.accessLog = b.AccessLog
+	s.cfg.accessLog, s.cfg.watches = b.AccessLog, b.Watches
 	s.identities.Store(b.Identities)
 	s.objects.Store(b.Objects)
 	s.started.Store(true)

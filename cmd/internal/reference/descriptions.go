@@ -51,7 +51,12 @@ var storeOperations = map[string]string{
 	"undo/purge":      "Erases what soft delete keeps, except for snapshots. This cannot be undone.",
 	"snapshot/add":    "Creates a named snapshot of a bucket.",
 	"snapshot/remove": "Removes a snapshot of a bucket.",
-	"format/raise":    "Raises the metadata to the newest format level. This cannot be undone.",
+
+	"worker/list":        "Returns the notification and replication workers of buckets, with their lag, errors and losses.",
+	"worker/skip":        "Gives up the oldest change that a failing worker has not delivered, or all of them.",
+	"worker/acknowledge": "Acknowledges that changes were lost, so that they no longer degrade the store.",
+
+	"format/raise": "Raises the metadata to the newest format level. This cannot be undone.",
 	"origin/list": "Lists the buckets that have an origin: a bucket on another S3 server whose objects they serve " +
 		"until those are copied.",
 	"origin/set":    "Sets the origin of a bucket, and creates the bucket if it does not exist.",

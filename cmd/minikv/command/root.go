@@ -114,6 +114,7 @@ func newRoot(e *env) *cobra.Command {
 		newBackup(e),
 		newRestore(e), newResume(e), newClock(e),
 		newUndo(e), newUndelete(e), newSnapshot(e), newDiff(e),
+		newWatch(e), newWorker(e),
 		newFormat(e),
 		newDoctor(e), newBench(e),
 		newImport(e), newExport(e),

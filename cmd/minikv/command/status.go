@@ -104,7 +104,10 @@ func printStatus(e *env, st *ops.StatusAnswer) error {
 			bytesText(v.Free), number(v.Damaged), number(v.InDoubt),
 		})
 	}
-	return table(w, "VOLUME NODE ZONE STATE SHARDS BLOBS BYTES USED FREE DAMAGED IN-DOUBT", rows)
+	if err := table(w, "VOLUME NODE ZONE STATE SHARDS BLOBS BYTES USED FREE DAMAGED IN-DOUBT", rows); err != nil {
+		return err
+	}
+	return printStatusWorkers(w, st.BucketWorkers)
 }
 
 // inlineText tells of the objects whose bytes are on no volume, if there are some.

@@ -140,6 +140,7 @@ func countSamples(n *metapb.StatsAnswer) []telemetry.Sample {
 		telemetry.MetaQueuedRuns.Sample(float64(n.Queued)),
 		telemetry.MetaSessions.Sample(float64(n.Sessions)),
 	}
+	out = append(out, feedSamples(n)...)
 	return append(out, expiredSamples(n.Walk)...)
 }
 

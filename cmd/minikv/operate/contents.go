@@ -24,7 +24,7 @@ type Gateway struct {
 // NewGateway makes one that hands on to rest; Serves names the gateway.
 func NewGateway(rest ops.Caller) *Gateway {
 	g := &Gateway{rest: rest}
-	g.table = ops.NewTable(append(append(g.originOps(), g.undoOps()...), ops.VerifyContents.Handle(g.contents))...)
+	g.table = ops.NewTable(append(append(g.originOps(), append(g.undoOps(), g.workerOps()...)...), ops.VerifyContents.Handle(g.contents))...)
 	return g
 }
 

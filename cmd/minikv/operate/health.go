@@ -42,6 +42,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgePools(a, l, worse)
 	judgeRoom(a, worse)
 	judgeWorkers(a, worse)
+	judgeBucketWorkers(a, worse)
 	if a.Counts != nil && a.Counts.UnderReplicated > 0 {
 		worse(ops.Degraded, "%d replicas are missing and will be repaired", a.Counts.UnderReplicated)
 	}

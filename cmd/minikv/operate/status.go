@@ -64,6 +64,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 			a.Counts, a.Lifecycle, a.ExpiryPaused = statusCounts(s), statusLifecycle(s.Walk), meta.ExpiryPaused(s)
 			a.Pools = statusPools(layout, s)
 			a.FailingWorkers, a.SoftDelete = statusWorkers(s.Failing), statusSoftDelete(layout.GetCluster(), s)
+			a.BucketWorkers = describeWorkers(s.BucketWorkers)
 		}
 	})
 	var replies []*coordpb.StatusReply

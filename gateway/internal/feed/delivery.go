@@ -113,7 +113,7 @@ func (d *Delivery) Report(err error) {
 
 // run serves the worker until its turn is over (errs.Conflict), its sender fails, or ctx ends.
 func (d *Delivery) run(ctx context.Context) error {
-	changed, unsubscribe := d.hub.subscribe(d.bucketID)
+	changed, unsubscribe := d.hub.Subscribe(d.bucketID)
 	defer unsubscribe()
 	if _, err := d.readPage(ctx, 0); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (d *Delivery) run(ctx context.Context) error {
 }
 
 // serve fills the window and records the progress. It goes on while the metadata is unavailable.
-func (d *Delivery) serve(ctx context.Context, changed chan struct{}) error {
+func (d *Delivery) serve(ctx context.Context, changed <-chan struct{}) error {
 	every := d.hub.cfg.Every
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -216,7 +216,7 @@ func (d *Delivery) readPage(ctx context.Context, limit uint32) (*metapb.ChangesA
 	if known != nil {
 		revision = known.Row.Revision
 	}
-	a, err := d.hub.read(ctx, &metapb.ChangesQuery{BucketId: d.bucketID, Worker: d.name, After: d.read, Limit: limit, Revision: &revision})
+	a, err := d.hub.Read(ctx, &metapb.ChangesQuery{BucketId: d.bucketID, Worker: d.name, After: d.read, Limit: limit, Revision: &revision})
 	if err != nil {
 		return nil, err
 	}

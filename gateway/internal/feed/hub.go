@@ -87,8 +87,8 @@ func (h *Hub) wake(changed []*metapb.FeedState) {
 	}
 }
 
-// subscribe returns a channel that gets a value after the feed of a bucket has changed.
-func (h *Hub) subscribe(bucket []byte) (changed chan struct{}, cancel func()) {
+// Subscribe returns a channel that gets a value after the feed of a bucket has changed.
+func (h *Hub) Subscribe(bucket []byte) (_ <-chan struct{}, cancel func()) {
 	id, changed := string(bucket), make(chan struct{}, 1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -106,7 +106,8 @@ func (h *Hub) subscribe(bucket []byte) (changed chan struct{}, cancel func()) {
 	}
 }
 
-func (h *Hub) read(ctx context.Context, q *metapb.ChangesQuery) (*metapb.ChangesAnswer, error) {
+// Read reads a page of a feed.
+func (h *Hub) Read(ctx context.Context, q *metapb.ChangesQuery) (*metapb.ChangesAnswer, error) {
 	a, err := h.cfg.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Changes{Changes: q}})
 	return a.GetChanges(), err
 }

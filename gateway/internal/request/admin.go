@@ -66,8 +66,7 @@ func (r *Request) AuthorizeStream(accounts *iam.Directory, action string) (ctx c
 	if err != nil {
 		return nil, nil, err
 	}
-	control := http.NewResponseController(r.Unwrap())
-	ended, watched := make(chan struct{}), make(chan struct{})
+	done, watched := r.BeginStream(ctx), make(chan struct{})
 	go func() {
 		defer close(watched)
 		for ctx.Err() == nil {
@@ -79,7 +78,20 @@ func (r *Request) AuthorizeStream(accounts *iam.Directory, action string) (ctx c
 			case <-ctx.Done():
 			}
 		}
-		for { // a client that does not read must not keep the stream alive
+	}()
+	return ctx, func() { done(); cancel(nil); <-watched }, nil
+}
+
+// BeginStream marks the request as a live stream. From a second after ctx has ended, its writes
+// fail: a client that does not read must not keep it alive. The caller must call done.
+func (r *Request) BeginStream(ctx context.Context) (done func()) {
+	r.stream = true
+	r.Publish()
+	control := http.NewResponseController(r.Unwrap())
+	ended, returned := make(chan struct{}), make(chan struct{})
+	unhook := context.AfterFunc(ctx, func() {
+		defer close(returned)
+		for {
 			select {
 			case <-time.After(time.Second):
 				_ = control.SetWriteDeadline(time.Unix(1, 0)) // not every writer has deadlines
@@ -87,19 +99,29 @@ func (r *Request) AuthorizeStream(accounts *iam.Directory, action string) (ctx c
 				return
 			}
 		}
-	}()
-	return ctx, func() { cancel(nil); close(ended); <-watched }, nil
+	})
+	return func() {
+		if close(ended); !unhook() {
+			<-returned
+		}
+	}
+}
+
+// StillAuthenticated reports whether the credentials of a long request are still valid. It keeps the
+// previous decision if the metadata cannot be read.
+func (r *Request) StillAuthenticated(ctx context.Context, accounts *iam.Directory) bool {
+	if f := r.Found; f != nil && !f.Stored() {
+		secret, ok := accounts.Secret(f.AccessKey)
+		return ok && secret == f.Secret
+	}
+	return !errors.Is(r.Found.Renew(ctx), callers.ErrGone)
 }
 
 // stillAllowed keeps the previous decision if the metadata cannot be read: streams are most needed
 // while the cluster has no leader.
 func (r *Request) stillAllowed(ctx context.Context, accounts *iam.Directory, action string) bool {
-	if f := r.Found; f != nil && !f.Stored() {
-		secret, ok := accounts.Secret(f.AccessKey)
-		return ok && secret == f.Secret
-	}
-	if errors.Is(r.Found.Renew(ctx), callers.ErrGone) {
+	if !r.StillAuthenticated(ctx, accounts) {
 		return false
 	}
-	return r.Account.Operator() || ops.Viewer(ctx) != "" && r.decideAdmin(action).Allowed
+	return r.Found != nil && !r.Found.Stored() || r.Account.Operator() || ops.Viewer(ctx) != "" && r.decideAdmin(action).Allowed
 }

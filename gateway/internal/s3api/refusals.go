@@ -1,7 +1,6 @@
 package s3api
 
 import (
-	"net/http"
 	"strings"
 
 	"minikv/gateway/s3"
@@ -26,18 +25,6 @@ func (c *call) controlAPI() error {
 	}
 	c.op, c.Operation = nil, controlOperation
 	return s3.NewError(s3.CodeMethodNotAllowed, "S3 Control is not implemented. For bucket tags, use GetBucketTagging and PutBucketTagging.")
-}
-
-// listening refuses requests to hear of changes as they happen (mc watch, mc mirror --watch), which
-// S3 does not have and would answer with a listing. It comes before the signature, since these
-// clients sign several events in another order than AWS.
-func (c *call) listening() error {
-	_, asks := c.query.Lookup("events")
-	if !asks || c.HTTP.Method != http.MethodGet || c.target.Level == s3.LevelObject {
-		return nil
-	}
-	c.Operation = "MinIOListen"
-	return s3.Errorf(s3.CodeNotImplemented, "Listening to events is not implemented.")
 }
 
 // minioLost tells clients of the admin API that sign for a region what is wrong, unless there is a

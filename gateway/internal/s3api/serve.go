@@ -26,7 +26,7 @@ func (c *call) Handle() error {
 		return err
 	}
 	c.share()
-	op, routeErr := s3.Route(c.HTTP.Method, c.target.Level, c.query, c.Headers)
+	op, routeErr := c.routeListener(s3.Route(c.HTTP.Method, c.target.Level, c.query, c.Headers))
 	if c.op = op; op != nil {
 		c.Operation = op.Name
 	}
@@ -75,6 +75,9 @@ func (c *call) Handle() error {
 	case s3.Document:
 		return c.document()
 	}
+	if op == listenOperation {
+		return c.listen()
+	}
 	do, ok := operations[op.Name]
 	if !ok {
 		return s3.Errorf(s3.CodeNotImplemented, "%s is not implemented.", op.Name)
@@ -101,13 +104,15 @@ func (c *call) authenticate() (err error) {
 	}
 	c.query = queryOf(signed.Query)
 	c.Headers = r.Header
-	if err := c.listening(); err != nil {
-		return err
-	}
 	if err := c.readForm(signed); err != nil {
 		return err
 	}
-	if err := c.verify(signed); err != nil {
+	if c.asksForEvents() {
+		err = c.verifyListener(signed)
+	} else {
+		err = c.verify(signed)
+	}
+	if err != nil {
 		return err
 	}
 	if c.Account == nil {
@@ -136,6 +141,9 @@ func (c *call) anonymous(routeErr error) error {
 	}
 	if err := c.names(); err != nil {
 		return err
+	}
+	if c.op == listenOperation {
+		return nil // it refuses all of them itself
 	}
 	if c.op.Name == "PostObject" {
 		return nil // it asks once its fields count as headers, which policies look at

@@ -22,6 +22,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/s3port"
+	"minikv/gateway/internal/watch"
 	"minikv/gateway/objects"
 	"minikv/sigv4"
 )
@@ -36,6 +37,8 @@ type Config struct {
 	DefaultMaster     string   // the ARN of the store's own KMS key
 	// ConsoleURL returns the URL of the web console for a client that uses a host.
 	ConsoleURL func(host string) string
+	// Watches serves MinIO's event streams.
+	Watches *watch.Port
 }
 
 // Server has the state that S3 requests share. Safe for concurrent use.
@@ -56,6 +59,7 @@ type Server struct {
 	customerKeysPlain bool
 	defaultMaster     string
 	consoleURL        func(host string) string // may be nil
+	watches           *watch.Port              // may be nil
 
 	guesses guesses
 	hosts   hosts
@@ -68,6 +72,6 @@ func New(port s3port.Config, cfg Config) *Server {
 		region: port.Region, anyRegion: cfg.AnyRegion, bound: cfg.RESTBucket,
 		sites: cfg.Websites, allDomains: slices.Concat(port.Domains, cfg.Websites),
 		encrypts: cfg.Encrypts, customerKeysPlain: cfg.CustomerKeysPlain, defaultMaster: cfg.DefaultMaster,
-		consoleURL: cfg.ConsoleURL,
+		consoleURL: cfg.ConsoleURL, watches: cfg.Watches,
 	}
 }

@@ -1,0 +1,31 @@
+package measure
+
+import (
+	"time"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/telemetry"
+	"minikv/proto/metapb"
+)
+
+// feedSamples describe the change feeds and their workers. A deleted bucket whose workers are not
+// done counts together with a new bucket of its name, since labels must be unique.
+func feedSamples(n *metapb.StatsAnswer) []telemetry.Sample {
+	type name struct{ bucket, worker string }
+	type state struct{ changes, seconds, failing, lost float64 }
+	states := map[name]state{}
+	for _, w := range n.BucketWorkers {
+		changes, age := meta.WorkerLag(w, time.Now())
+		s := states[name{w.Bucket, w.Name}]
+		states[name{w.Bucket, w.Name}] = state{
+			s.changes + float64(changes), max(s.seconds, age.Seconds()), max(s.failing, one(w.Error != "")), s.lost + float64(w.Lost),
+		}
+	}
+	out := []telemetry.Sample{telemetry.FeedChanges.Sample(float64(n.FeedChanges)), telemetry.FeedBytes.Sample(float64(n.FeedBytes))}
+	for k, s := range states {
+		out = append(out,
+			telemetry.WorkerLagChanges.Sample(s.changes, k.bucket, k.worker), telemetry.WorkerLagSeconds.Sample(s.seconds, k.bucket, k.worker),
+			telemetry.WorkerFailing.Sample(s.failing, k.bucket, k.worker), telemetry.WorkerLost.Sample(s.lost, k.bucket, k.worker))
+	}
+	return out
+}

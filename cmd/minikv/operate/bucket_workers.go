@@ -1,0 +1,166 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/coordinator/meta"
+	"minikv/gateway/metadata"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// workerReasonsMax bounds the reasons of each kind that the workers of buckets add to a status.
+const workerReasonsMax = 5
+
+// describeWorkers describes the workers of buckets, by bucket and name.
+func describeWorkers(rows []*metapb.WorkerRow) []ops.BucketWorker {
+	all := make([]ops.BucketWorker, len(rows))
+	for i, w := range rows {
+		changes, age := meta.WorkerLag(w, time.Now())
+		all[i] = ops.BucketWorker{
+			Bucket: w.Bucket, Worker: w.Name, Node: w.Node, LagChanges: changes, LagSeconds: age.Seconds(),
+			Error: w.Error, Lost: w.Lost, Skipped: w.Skipped,
+		}
+	}
+	slices.SortStableFunc(all, func(a, b ops.BucketWorker) int {
+		return cmp.Or(strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.Worker, b.Worker))
+	})
+	return all
+}
+
+func judgeBucketWorkers(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+	losing, failing := 0, 0
+	for _, w := range a.BucketWorkers {
+		if w.Lost > 0 {
+			if losing++; losing <= workerReasonsMax {
+				worse(ops.Degraded, "%d changes of bucket %s were dropped before %s delivered them; acknowledge that with minikv worker ack %s",
+					w.Lost, w.Bucket, w.Worker, w.Bucket)
+			}
+		}
+		if w.Error != "" {
+			if failing++; failing <= workerReasonsMax {
+				worse(ops.Degraded, "the worker %s of bucket %s fails, and %d changes wait: %s", w.Worker, w.Bucket, w.LagChanges, w.Error)
+			}
+		}
+	}
+	if max(losing, failing) > workerReasonsMax {
+		worse(ops.Degraded, "more workers fail or have lost changes: see minikv worker ls")
+	}
+}
+
+// workerCall is one request about the workers of buckets.
+type workerCall struct {
+	*ops.WorkerRequest
+	ctx  context.Context
+	meta metadata.Store
+	op   string
+}
+
+func (g *Gateway) workerOps() []ops.Handler {
+	handle := func(op ops.Op[ops.WorkerRequest, ops.WorkersAnswer], do func(workerCall) (uint64, error)) ops.Handler {
+		return op.Handle(func(ctx context.Context, q *ops.WorkerRequest, _ ops.Progress) (*ops.WorkersAnswer, error) {
+			from := g.from.Load()
+			if from == nil {
+				return nil, errs.E(op.Name, errs.Unsupported, "this node has no gateway, or its gateway is still starting: send the request to a node that has one")
+			}
+			c := workerCall{q, ctx, from.Store, op.Name}
+			changes, err := do(c)
+			if err != nil {
+				return nil, err
+			}
+			rows, err := c.selected()
+			return &ops.WorkersAnswer{Workers: describeWorkers(rows), Changes: changes}, err
+		})
+	}
+	return []ops.Handler{
+		handle(ops.WorkerList, workerCall.list), handle(ops.WorkerSkip, workerCall.skip), handle(ops.WorkerAcknowledge, workerCall.acknowledge),
+	}
+}
+
+// selected reads the workers that the request names, including those of deleted buckets.
+func (c workerCall) selected() ([]*metapb.WorkerRow, error) {
+	if err := c.meta.RefreshLayout(c.ctx); err != nil {
+		return nil, err
+	}
+	var rows []*metapb.WorkerRow
+	if c.meta.Layout().GetCluster().GetLevel() >= object.LevelChanges {
+		a, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
+		if err != nil {
+			return nil, err
+		}
+		rows = slices.DeleteFunc(a.GetWorkers().GetWorkers(), func(w *metapb.WorkerRow) bool {
+			return len(w.BucketId) == 0 || c.Bucket != "" && w.Bucket != c.Bucket || c.Worker != "" && w.Name != c.Worker
+		})
+	}
+	if len(rows) > 0 {
+		return rows, nil
+	}
+	if c.Bucket != "" {
+		if _, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: c.Bucket}}}); err != nil {
+			return nil, err
+		}
+	}
+	if c.Worker != "" {
+		return nil, errs.E(c.op, errs.NoSuchKey, "there is no worker %q; minikv worker ls shows the names", c.Worker)
+	}
+	return nil, nil
+}
+
+func (c workerCall) list() (uint64, error) {
+	if c.All {
+		return 0, errs.E(c.op, errs.Invalid, "all has no meaning here: leave it out")
+	}
+	return 0, nil
+}
+
+func (c workerCall) skip() (skipped uint64, err error) {
+	if c.Bucket == "" || c.Worker == "" {
+		return 0, errs.E(c.op, errs.Invalid, "name the bucket and the worker; minikv worker ls shows them")
+	}
+	rows, err := c.selected()
+	for _, w := range rows { // a deleted bucket comes before a new one with its name
+		at := object.PositionNumber(w.Position)
+		if at == w.Head || skipped > 0 && !c.All {
+			continue
+		}
+		if !c.All && w.Error == "" { // its position may only not be recorded yet
+			return 0, errs.E(c.op, errs.Conflict, "the worker %s does not fail, so nothing was skipped; --all skips its changes anyway", w.Name)
+		}
+		now, err := c.update(w, &metapb.UpdateWorker{Skip: at + 1, SkipAll: c.All})
+		if err != nil {
+			return 0, err
+		}
+		skipped += now.Skipped - w.Skipped
+	}
+	return skipped, err
+}
+
+func (c workerCall) acknowledge() (lost uint64, err error) {
+	if (c.Bucket == "") != c.All {
+		return 0, errs.E(c.op, errs.Invalid, "name either a bucket or --all")
+	}
+	rows, err := c.selected()
+	for _, w := range rows {
+		if w.Lost == 0 {
+			continue
+		}
+		now, err := c.update(w, &metapb.UpdateWorker{Acknowledge: true})
+		if err != nil {
+			return 0, err
+		}
+		lost += w.Lost + now.LostTotal - w.LostTotal
+	}
+	return lost, err
+}
+
+func (c workerCall) update(w *metapb.WorkerRow, op *metapb.UpdateWorker) (*metapb.WorkerRow, error) {
+	op.BucketId, op.Name = w.BucketId, w.Name
+	res, err := c.meta.Do(c.ctx, &metapb.Command{Op: &metapb.Command_UpdateWorker{UpdateWorker: op}})
+	return res.GetWorker(), err
+}

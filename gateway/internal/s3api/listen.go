@@ -1,0 +1,145 @@
+package s3api
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/internal/event"
+	"minikv/gateway/internal/watch"
+	"minikv/gateway/s3"
+	"minikv/proto/metapb"
+	"minikv/sigv4"
+)
+
+// listenOperation is MinIO's stream of a bucket's events, which mc watch and mc mirror --watch read.
+var listenOperation = &s3.Operation{
+	Name: "MinIOListen", Method: http.MethodGet, Level: s3.LevelBucket, Query: "events", State: s3.Supported, Action: iam.ListBucket,
+}
+
+const (
+	listenPingDefault = 5 * time.Second
+	listenPingMax     = 3600 // seconds
+	listenEventsMax   = 100  // each change is compared with all of them
+)
+
+// silentEvents begin the names of MinIO's events that never happen here. Clients ask for them beside
+// others.
+var silentEvents = []string{
+	"s3:ObjectAccessed:", "s3:BucketCreated", "s3:BucketRemoved", "s3:Replication:", "s3:ObjectRestore:", "s3:ObjectTransition:",
+	"s3:Scanner:", "s3:LifecycleDelMarkerExpiration:", "s3:ObjectRemoved:NoOP", "s3:ObjectRemoved:DeleteAllVersions",
+}
+
+func (c *call) asksForEvents() bool { return c.HTTP.Method == http.MethodGet && c.query.Has("events") }
+
+// verifyListener is verify for clients of the event stream, which sign repeated parameters in the
+// order in which they send them.
+func (c *call) verifyListener(r *sigv4.Request) error {
+	r.RepeatedUnsorted = true
+	if c.verify(r) == nil {
+		return nil
+	}
+	r.RepeatedUnsorted = false
+	return c.verify(r)
+}
+
+// routeListener replaces the listing that S3 would take a request for events for.
+func (c *call) routeListener(op *s3.Operation, err error) (*s3.Operation, error) {
+	switch {
+	case !c.asksForEvents() || err != nil:
+	case op.Name == "ListBuckets":
+		return listenOperation, s3.NewError(s3.CodeNotImplemented, "Listening to the events of all buckets is not implemented. Name a bucket.")
+	case op.Name == "ListObjects" || op.Name == "ListObjectsV2":
+		return listenOperation, nil
+	}
+	return op, err
+}
+
+// eventPatterns returns the events that the request asks for.
+func (c *call) eventPatterns() (patterns []string, err error) {
+	silent := ""
+	for _, p := range c.query {
+		switch {
+		case p.Name != "events":
+		case event.Known(p.Value):
+			patterns = append(patterns, p.Value)
+		case slices.ContainsFunc(silentEvents, func(start string) bool { return strings.HasPrefix(p.Value, start) }):
+			silent = p.Value
+		default:
+			return nil, s3.InvalidArgument("events", p.Value, "The event is unknown. Use a name such as s3:ObjectCreated:* or s3:ObjectRemoved:*.")
+		}
+	}
+	switch {
+	case len(patterns) == 0:
+		return nil, s3.Errorf(s3.CodeNotImplemented, "The event %.80s is not implemented. Only changes of objects make events.", silent)
+	case len(patterns) > listenEventsMax:
+		return nil, s3.Errorf(s3.CodeInvalidArgument, "The request names %d events; at most %d are allowed.", len(patterns), listenEventsMax)
+	}
+	return patterns, nil
+}
+
+// listen sends a line of JSON for each event until the client leaves.
+func (c *call) listen() error {
+	patterns, err := c.eventPatterns()
+	if err != nil {
+		return err
+	}
+	every, keepAlive := listenPingDefault, []byte(" ")
+	if text, given := c.query.Lookup("ping"); given {
+		seconds, err := strconv.Atoi(text)
+		if err != nil || seconds < 1 || seconds > listenPingMax {
+			return s3.InvalidArgument("ping", text, "ping must be a number of seconds from 1 to "+strconv.Itoa(listenPingMax)+".")
+		}
+		every, keepAlive = time.Duration(seconds)*time.Second, append(event.Message(), '\n')
+	}
+	if c.s.watches == nil {
+		return s3.NewError(s3.CodeNotImplemented, "This server has no change feeds.")
+	}
+	s, err := c.s.watches.Open(&c.Request, c.ask(), c.query.Get("prefix"), nil)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	c.Set("Content-Type", "text/event-stream")
+	c.Set("Cache-Control", "no-store")
+	c.Set("X-Accel-Buffering", "no")
+	c.WriteHeader(http.StatusOK)
+	source := event.Source{Region: c.s.regionOf(s.Bucket), Bucket: s.Bucket.Name, Owner: s.Bucket.Owner, ConfigurationID: "Config"}
+	control, suffix := http.NewResponseController(c.Unwrap()), c.query.Get("suffix")
+	for ping := time.Now().Add(every); control.Flush() == nil; {
+		changes, err := s.Next(ping)
+		if errors.Is(err, watch.ErrGone) {
+			return err // it breaks the connection, so the client learns that it has missed events
+		} else if err != nil {
+			break // the client reconnects, and is then told what is wrong
+		}
+		text := appendEvents(nil, changes, patterns, suffix, source)
+		if len(text) == 0 && !time.Now().Before(ping) {
+			text = keepAlive
+		}
+		if len(text) > 0 {
+			ping = time.Now().Add(every)
+			if _, err := c.Write(text); err != nil {
+				break
+			}
+		}
+	}
+	return nil
+}
+
+func appendEvents(dst []byte, changes []*metapb.ChangeRow, patterns []string, suffix string, source event.Source) []byte {
+	for _, c := range changes {
+		c.Replica = false // a standby has no notifications, but its watchers see what arrives
+		wanted := func(p string) bool { return event.Matches(p, event.MinIOName(c)) || event.Matches(p, event.Name(c)) }
+		if strings.HasSuffix(c.Key, suffix) && slices.ContainsFunc(patterns, wanted) {
+			r := event.MinIO(c, source)
+			r.S3.Object.Key = c.Key // unlike in messages to targets, it is not escaped
+			dst = append(append(dst, event.Message(r)...), '\n')
+		}
+	}
+	return dst
+}

@@ -1,0 +1,330 @@
+// Package watch streams the changes of a bucket to a client that may list it, for both ports.
+//
+// A stream reads its own pages of the feed, so a slow client holds one page and delays nobody. The
+// read of a page also returns the bucket, and shows whether the caller's permissions have changed:
+// each page is authorized by the state that it comes from.
+package watch
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/internal/event"
+	"minikv/gateway/internal/feed"
+	"minikv/gateway/internal/request"
+	"minikv/gateway/objects"
+	"minikv/gateway/s3"
+	"minikv/internal/changestream"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/telemetry"
+	"minikv/proto/metapb"
+)
+
+const (
+	pageChanges = 500
+	// accountStreamsMax bounds the streams of one account at one port, so that others get some.
+	accountStreamsMax = 100
+	// streamsDefault bounds the streams of a port that has no limit of connections.
+	streamsDefault = 1000
+
+	recheckEvery = 5 * time.Second // an idle stream is authorized again
+	renewEvery   = time.Hour       // a feed stays on for a day after the last renewal
+	// outageMax is how long a stream waits for the metadata, which is longer than an election. Then
+	// the client should try another gateway.
+	outageMax  = 15 * time.Second
+	retryPause = 250 * time.Millisecond
+)
+
+// Port has the streams of one port. Safe for concurrent use.
+type Port struct {
+	hub      *feed.Hub
+	objects  *objects.Objects
+	accounts *iam.Directory
+	max      int
+	closing  context.Context
+	shutdown context.CancelFunc
+
+	mu        sync.Mutex
+	open      int
+	byAccount map[string]int
+}
+
+// NewPort returns the streams of a port with a limit of connections (0: none). They may take half.
+func NewPort(hub *feed.Hub, o *objects.Objects, accounts *iam.Directory, connections int) *Port {
+	p := &Port{hub: hub, objects: o, accounts: accounts, max: streamsDefault, byAccount: map[string]int{}}
+	if connections > 0 {
+		p.max = max(1, connections/2)
+	}
+	p.closing, p.shutdown = context.WithCancel(context.Background())
+	return p
+}
+
+// End ends all streams, now and from now on, so that they do not delay a shutdown.
+func (p *Port) End() { p.shutdown() }
+
+// Sample returns the metric of the open streams.
+func Sample(ports ...*Port) telemetry.Sample {
+	n := 0
+	for _, p := range ports {
+		p.mu.Lock()
+		n += p.open
+		p.mu.Unlock()
+	}
+	return telemetry.WatchStreams.Sample(float64(n))
+}
+
+func (p *Port) enter(account string) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.open >= p.max:
+		return s3.Errorf(s3.CodeSlowDown, "This port already serves %d watch streams. Use another gateway.", p.open)
+	case p.byAccount[account] >= accountStreamsMax:
+		return s3.Errorf(s3.CodeSlowDown, "Your account already has %d watch streams at this port. Close one, or use another gateway.", accountStreamsMax)
+	}
+	p.open++
+	p.byAccount[account]++
+	return nil
+}
+
+func (p *Port) leave(account string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.open--
+	if p.byAccount[account]--; p.byAccount[account] == 0 {
+		delete(p.byAccount, account)
+	}
+}
+
+// Stream is the watch of one request. Not for concurrent use.
+type Stream struct {
+	// Bucket is the bucket as it was when the stream began.
+	Bucket *metapb.BucketRow
+
+	port        *Port
+	request     *request.Request
+	ask         objects.Ask
+	prefix      string
+	ctx         context.Context
+	changed     <-chan struct{}
+	cleanup     []func()
+	at          changestream.ID
+	head        uint64
+	deleted     bool
+	rights      *objects.WatchRights
+	readAt      time.Time // of the last successful read
+	checkedAt   time.Time // of the caller's credentials
+	renewedAt   time.Time
+	interrupted bool // the last read failed
+}
+
+// ErrGone is the refusal of a position that the feed does not have.
+var ErrGone = &s3.Error{Code: "Gone", Status: http.StatusGone, Message: "The changes after this id are not kept: they are older than " +
+	"changes.keep, the feed was off, the bucket was created again, or the store was restored. Watch without an id, and then list the bucket."}
+
+var errShutdown = s3.NewError(s3.CodeServiceUnavailable, "The gateway is shutting down.")
+
+// Open begins a stream of the changes below a prefix, after a position or, if that is nil, from now
+// on. ask is the request's question for s3:ListBucket. The caller must close the stream.
+func (p *Port) Open(r *request.Request, ask objects.Ask, prefix string, after *changestream.ID) (*Stream, error) {
+	switch _, _, alias := object.CutAlias(string(ask.Bucket)); {
+	case r.Account == iam.Anonymous:
+		return nil, s3.NewError(s3.CodeAccessDenied, "Watching a bucket requires credentials.")
+	case len(prefix) > object.KeyBytesMax:
+		return nil, s3.Errorf(s3.CodeInvalidArgument, "The prefix has %d bytes; at most %d are allowed.", len(prefix), object.KeyBytesMax)
+	case alias:
+		return nil, s3.NewError(s3.CodeMethodNotAllowed, "An alias of a past moment has no changes. Watch the bucket itself.")
+	}
+	account := r.Account.CanonicalID
+	if err := p.enter(account); err != nil {
+		return nil, err
+	}
+	s := &Stream{port: p, request: r, ask: asListing(ask, prefix), prefix: prefix, checkedAt: time.Now()}
+	ctx, cancel := context.WithCancelCause(r.HTTP.Context())
+	unhook := context.AfterFunc(p.closing, func() { cancel(errShutdown) })
+	s.ctx, s.cleanup = ctx, []func(){r.BeginStream(ctx), func() { unhook(); cancel(nil); p.leave(account) }}
+	if err := s.begin(after); err != nil {
+		s.Close()
+		return nil, s.cause(err)
+	}
+	return s, nil
+}
+
+// asListing gives an ask the condition keys of a recursive listing of the prefix.
+func asListing(ask objects.Ask, prefix string) objects.Ask {
+	others := ask.Facts
+	ask.Facts = func(key string) []string {
+		switch key {
+		case "s3:prefix":
+			return []string{prefix}
+		case "s3:max-keys":
+			return []string{"1000"}
+		case "s3:delimiter":
+			return nil
+		}
+		return others(key)
+	}
+	return ask
+}
+
+func (s *Stream) begin(after *changestream.ID) (err error) {
+	o := s.port.objects
+	if s.Bucket, err = o.Bucket(s.ctx, s.ask); err == nil && !s.Bucket.Feed && after == nil {
+		s.Bucket, err = o.OpenFeed(s.ctx, s.ask)
+	}
+	if err != nil {
+		return err
+	}
+	changed, unsubscribe := s.port.hub.Subscribe(s.Bucket.Id)
+	s.changed, s.cleanup = changed, append(s.cleanup, unsubscribe)
+	a, err := s.read(0)
+	if err != nil {
+		return err
+	}
+	if s.at = (changestream.ID{Feed: feedID(a), Number: a.Feed.Head}); after != nil {
+		s.at = *after
+	}
+	return s.within(a)
+}
+
+func feedID(a *metapb.ChangesAnswer) (id [16]byte) {
+	copy(id[:], a.Id)
+	return id
+}
+
+// within refuses a position from which the feed cannot continue without a gap (I17).
+func (s *Stream) within(a *metapb.ChangesAnswer) error {
+	if s.at.Feed != feedID(a) || s.at.Number < a.Feed.Floor || s.at.Number > a.Feed.Head {
+		return ErrGone
+	}
+	return nil
+}
+
+// read reads and authorizes the next page, and keeps the feed on.
+func (s *Stream) read(limit uint32) (*metapb.ChangesAnswer, error) {
+	if time.Since(s.checkedAt) >= recheckEvery {
+		if s.checkedAt = time.Now(); !s.request.StillAuthenticated(s.ctx, s.port.accounts) {
+			return nil, s3.NewError(s3.CodeAccessDenied, "The credentials have expired or were revoked.")
+		}
+	}
+	a, err := s.port.hub.Read(s.ctx, &metapb.ChangesQuery{BucketId: s.Bucket.Id, After: s.at.Number, Limit: limit})
+	if err != nil {
+		return nil, err
+	}
+	if a.Feed == nil {
+		return nil, ErrGone
+	}
+	if s.rights, err = s.port.objects.AllowWatch(s.ctx, s.ask, a.Bucket); err != nil {
+		return nil, err
+	}
+	s.readAt, s.head, s.deleted = time.Now(), a.Feed.Head, a.Feed.Deleted != nil
+	due := time.Since(time.UnixMilli(a.Feed.WatchedMs)).Abs() >= renewEvery && time.Since(s.renewedAt) >= renewEvery
+	if due && !s.deleted && s.ask.Who.CanonicalID == a.Bucket.Owner {
+		s.renewedAt = time.Now()
+		_, _ = s.port.objects.OpenFeed(s.ctx, s.ask) // there are 23 more attempts before the feed ends
+	}
+	return a, nil
+}
+
+// Position returns the position after the last change that was read, whether the caller may see
+// that change or not.
+func (s *Stream) Position() changestream.ID { return s.at }
+
+// Head returns the number of the newest change that the stream knows of.
+func (s *Stream) Head() uint64 { return s.head }
+
+// Next returns the next changes, reduced to what the caller may see. It may return none, at the
+// latest when the deadline has passed. After an error the stream is over.
+func (s *Stream) Next(deadline time.Time) ([]*metapb.ChangeRow, error) {
+	wait := min(time.Until(deadline), recheckEvery-time.Since(s.readAt))
+	switch {
+	case s.interrupted:
+		wait = retryPause
+	case s.at.Number < s.head:
+		wait = 0
+	case s.deleted:
+		return nil, errs.E("watch.Next", errs.NoSuchBucket, "%s", s.Bucket.Name)
+	}
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-s.changed:
+	case <-timer.C:
+	case <-s.ctx.Done():
+		return nil, context.Cause(s.ctx)
+	}
+	a, err := s.read(pageChanges)
+	if s.interrupted = temporary(err) && time.Since(s.readAt) < outageMax+recheckEvery; s.interrupted && s.ctx.Err() == nil {
+		return nil, nil
+	}
+	if err == nil {
+		err = s.within(a)
+	}
+	if err != nil {
+		return nil, s.cause(err)
+	}
+	visible := a.Changes[:0]
+	for _, c := range a.Changes {
+		if s.at.Number = c.Number; s.reduce(c) {
+			visible = append(visible, c)
+		}
+	}
+	return visible, nil
+}
+
+func temporary(err error) bool {
+	switch errs.KindOf(err) {
+	case errs.Unavailable, errs.NotLeader, errs.NotProposed, errs.Timeout:
+		return true
+	}
+	return false
+}
+
+// cause prefers the reason for which the stream's context has ended.
+func (s *Stream) cause(err error) error {
+	if cause := context.Cause(s.ctx); errors.Is(cause, errShutdown) {
+		return cause
+	}
+	return err
+}
+
+// reduce removes from a change what the caller may not see. It returns false if that is everything.
+func (s *Stream) reduce(c *metapb.ChangeRow) bool {
+	if !strings.HasPrefix(c.Key, s.prefix) || !c.Latest && !s.rights.Versions {
+		return false
+	}
+	reads := event.HasObject(c) && s.rights.MayRead(c)
+	switch c.Kind {
+	case metapb.ChangeKind_CHANGE_PUT_TAGS, metapb.ChangeKind_CHANGE_DELETE_TAGS, metapb.ChangeKind_CHANGE_ACL,
+		metapb.ChangeKind_CHANGE_RETENTION, metapb.ChangeKind_CHANGE_LEGAL_HOLD: // no listing shows these
+		if !reads {
+			return false
+		}
+	}
+	if !reads || !event.ShowsAttributes(c) {
+		c.Attributes = &metapb.Attributes{StorageClass: c.Attributes.GetStorageClass()}
+	}
+	if !strings.HasPrefix(c.OtherKey, s.prefix) {
+		c.OtherKey = ""
+	}
+	if !s.rights.Versions {
+		c.Versioned, c.Version, c.Stamp = false, nil, nil // the stamp is the id of a new version
+	}
+	if !s.rights.Callers {
+		c.By, c.Client = "", nil
+	}
+	return true
+}
+
+// Close ends the stream.
+func (s *Stream) Close() {
+	for _, f := range s.cleanup {
+		f()
+	}
+}

@@ -1,0 +1,80 @@
+package objects
+
+import (
+	"context"
+
+	"minikv/gateway/iam"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// WatchRights say what a caller may learn of the changes of a bucket, beyond what a listing shows.
+type WatchRights struct {
+	Versions bool // version ids, and the changes of noncurrent versions
+	Callers  bool // who made a change, and from where
+
+	ask    Ask
+	bucket ruled
+}
+
+// AllowWatch answers an ask for s3:ListBucket by the bucket as a read of its feed has found it.
+// *Denied; errs.NoSuchBucket if it is deleted and its rules are no longer known.
+func (o *Objects) AllowWatch(ctx context.Context, ask Ask, row *metapb.BucketRow) (*WatchRights, error) {
+	if err := ask.must(iam.ListBucket); err != nil {
+		return nil, err
+	}
+	b, err := o.ruled(ctx, row)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := grant(b, ask); err != nil {
+		return nil, err
+	}
+	if ask.Heard = nil; ask.Terms != nil { // the further questions are not what the request is logged for
+		ask.Terms = &Terms{Pays: ask.Terms.Pays}
+	}
+	versions := ask.may(iam.ListBucketVersions, "", b) == nil
+	ask = ask.with(func(key string) ([]string, bool) { return nil, key == "s3:prefix" || key == "s3:max-keys" })
+	return &WatchRights{Versions: versions, Callers: ask.may("s3:GetBucketNotification", "", b) == nil, ask: ask, bucket: b}, nil
+}
+
+// MayRead reports whether the caller may read the version that a change concerns, whatever its tags
+// and its ACL are.
+func (w *WatchRights) MayRead(c *metapb.ChangeRow) bool {
+	ask := w.ask
+	ask.Action, ask.Key = iam.GetObject, object.Key(c.Key)
+	ask.object = &looked{read: true, row: &metapb.ObjectRow{Owner: c.Owner}, tagsUnknown: true}
+	if !c.Latest {
+		ask.Version = object.VersionText(c.Version, c.NullVersion)
+	}
+	return ask.on(w.bucket) == nil
+}
+
+// OpenFeed turns on the change feed of a bucket for a watcher, or keeps it on for another day. The
+// feed takes space, so only callers of the bucket's own account may do that.
+func (o *Objects) OpenFeed(ctx context.Context, ask Ask) (*metapb.BucketRow, error) {
+	const op = "objects.OpenFeed"
+	p, err := o.Allow(ctx, ask)
+	if err == nil {
+		err = p.must(iam.ListBucket)
+	}
+	if err == nil {
+		err = o.needs(ctx, &p, func(b ruled) error {
+			if err := ask.on(b); err != nil || ask.Who.CanonicalID == b.Owner {
+				return err
+			}
+			return refused("the change feed of " + b.Name + " is off, and only a watcher of the bucket's own account can turn it on")
+		})
+	}
+	if err == nil {
+		err = o.raiseLevel(ctx, object.LevelChanges)
+	}
+	if err != nil {
+		return nil, errs.Wrap(op, err)
+	}
+	res, _, err := o.decide(ctx, op, func() *metapb.Command {
+		return &metapb.Command{Op: &metapb.Command_OpenFeed{OpenFeed: &metapb.OpenFeed{Bucket: p.ref()}}}
+	}, &p)
+	return res.GetBucket(), err
+}
