@@ -77,6 +77,7 @@ type Options struct {
 	BodyBudgetWait  time.Duration
 	InlineMax       int
 	Staging         objects.Staging
+	Compression     object.Compression
 	WriteLimit      time.Duration
 	LifecycleDay    time.Duration
 
@@ -125,6 +126,7 @@ type Backend struct {
 	Status       func(context.Context) (any, error) // the "store" of /admin/status
 	Distance     func(*metapb.VolumeRow) int        // see objects.Options
 	Slow         func(volume uint32) bool           // see objects.Options
+	Away, Full   func(volume uint32) bool           // see objects.Options
 	OnBadReplica func(volume uint32, blob object.BlobID, err error)
 }
 

@@ -67,8 +67,8 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 	g.Objects = objects.New(g.Origins, backend.Volumes, objects.Options{
 		Origin: g.Origins, Keys: g.Keys, Encrypt: encrypt,
 		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax, Staging: opt.Staging,
-		WriteLimit: opt.WriteLimit, Day: opt.LifecycleDay,
-		OnBadReplica: backend.OnBadReplica, Distance: backend.Distance, Slow: backend.Slow,
+		WriteLimit: opt.WriteLimit, Day: opt.LifecycleDay, Compression: opt.Compression,
+		OnBadReplica: backend.OnBadReplica, Distance: backend.Distance, Slow: backend.Slow, Away: backend.Away, Full: backend.Full,
 		OnInlineRefused: func(err error) {
 			g.log.Warn("small objects are stored on volumes until all coordinators support inline.max", zap.Error(err))
 		},
@@ -111,12 +111,18 @@ func (g *Gateway) warnAboutKeys() {
 }
 
 func (g *Gateway) samples() []telemetry.Sample {
-	m := g.Objects.Memory()
+	m, c := g.Objects.Memory(), g.Objects.Counts()
 	return append(append(g.AccessLogs.Samples(), g.feed.Samples()...),
 		watch.Sample(g.s3Watches, g.restWatches),
 		telemetry.GatewayBodyBytes.Sample(float64(m.Writes), "in"),
 		telemetry.GatewayBodyBytes.Sample(float64(m.Reads), "out"),
 		telemetry.GatewayBodiesStalled.Sample(float64(m.Stalled)),
 		telemetry.GatewayDownloadsStalled.Sample(float64(m.StalledReads)),
+		telemetry.GatewayStripesWritten.Sample(float64(c.Stripes)),
+		telemetry.GatewayStripeFallbacks.Sample(float64(c.Fallbacks)),
+		telemetry.GatewayDegradedReads.Sample(float64(c.DegradedReads)),
+		telemetry.GatewayCompressionBytes.Sample(float64(c.CompressedIn), "in"),
+		telemetry.GatewayCompressionBytes.Sample(float64(c.CompressedOut), "out"),
+		telemetry.GatewayCompressionBytes.Sample(float64(c.Incompressible), "skipped"),
 	)
 }

@@ -84,7 +84,8 @@ func (a *auditor) object(key, value []byte) error {
 			a.dangling(alive, key, "run %x", run.Base)
 			return err
 		}
-		if c := o.Checksum; a.sums && o.Run != nil && !Coded(o.Run) && // volumes can't sum what was sealed or coded
+		// Volumes can't sum what was encrypted, compressed or coded.
+		if c := o.Checksum; a.sums && o.Run != nil && o.Run.Frames == nil && !Coded(o.Run) &&
 			digest.Algorithm(c.GetAlgorithm()).IsCRC() && digest.Type(c.GetType()) == digest.FullObject {
 			a.r.Sums = append(a.r.Sums, &metapb.WholeSum{Row: a.name(key), Run: o.Run, Checksum: c})
 		}

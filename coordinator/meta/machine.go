@@ -309,6 +309,8 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 		return t.trimFeed(op.TrimFeed, res)
 	case *metapb.Command_UpdateWorker:
 		return t.updateWorker(op.UpdateWorker, res)
+	case *metapb.Command_SetStorage:
+		return t.setStorage(op.SetStorage)
 	case *metapb.Command_SetSoftDelete:
 		return t.setSoftDelete(op.SetSoftDelete)
 	case *metapb.Command_TrimHistory:

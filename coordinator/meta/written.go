@@ -62,11 +62,15 @@ func (t *txn) verify(w *metapb.Written, size uint64) error {
 
 // checkRun checks that a run is well formed: as many blobs as its length needs, in ascending order.
 func checkRun(r *metapb.Run) error {
+	blobSize, length := object.StreamOf(r)
 	switch {
 	case len(r.Base) != object.BlobIDLen || object.BlobID(r.Base).Counter() != 0:
 		return refuse(errs.Invalid, "the run's base is malformed")
-	case r.BlobSize == 0 || r.Length == 0 || r.Length > object.PartBytesMax:
-		return refuse(errs.Invalid, "a run of %d bytes in blobs of %d", r.Length, r.BlobSize)
+	case blobSize == 0 || r.Length == 0 || r.Length > object.PartBytesMax:
+		return refuse(errs.Invalid, "a run of %d bytes in blobs of %d", r.Length, blobSize)
+	}
+	if err := checkFrames(r); err != nil {
+		return err
 	}
 	next, blobs := uint64(0), uint64(0)
 	for _, g := range r.Ranges {
@@ -76,7 +80,7 @@ func checkRun(r *metapb.Run) error {
 		next = uint64(g.First) + uint64(g.Count)
 		blobs += uint64(g.Count)
 	}
-	if need := (r.Length + uint64(r.BlobSize) - 1) / uint64(r.BlobSize); blobs != need {
+	if need := (length + uint64(blobSize) - 1) / uint64(blobSize); blobs != need {
 		return refuse(errs.Invalid, "the run names %d blobs and needs %d", blobs, need)
 	}
 	return nil

@@ -108,7 +108,7 @@ func (o *Objects) batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResu
 			return nil, err
 		}
 	}
-	writes, err := o.writeAll(ctx, ask.Who.ID(), ops, puts, s)
+	writes, err := o.writeAll(ctx, p.Bucket(), ask.Who.ID(), ops, puts, s)
 	if err != nil {
 		abort(writes)
 		return nil, errs.Wrap(op, err)
@@ -206,7 +206,7 @@ func (a Ask) of(op *BatchOp) Ask {
 // writeAll prepares the values of the puts. The smallest stay inline, small ones share one call to
 // each volume, and large ones are written side by side. None is staged: a batch shares its calls
 // already, and would only pay for a second write. Writes are returned with an error too.
-func (o *Objects) writeAll(ctx context.Context, account string, ops []BatchOp, puts []int, s *sealing) ([]*payload.Write, error) {
+func (o *Objects) writeAll(ctx context.Context, bucket *metapb.BucketRow, account string, ops []BatchOp, puts []int, s *sealing) ([]*payload.Write, error) {
 	writes := make([]*payload.Write, len(puts))
 	if len(puts) == 0 {
 		return writes, nil
@@ -240,7 +240,7 @@ func (o *Objects) writeAll(ctx context.Context, account string, ops []BatchOp, p
 	for _, n := range large {
 		all.Go(func() (err error) {
 			p := ops[puts[n]].Put
-			body := Body{Reader: bytes.NewReader(p.Value), Size: int64(len(p.Value)), Account: account}
+			body := Body{Reader: bytes.NewReader(p.Value), Size: int64(len(p.Value)), Account: account, to: destination{bucket, p.Attributes}}
 			writes[n], err = o.write(ctx, body, digest.SetOf(orDefault(p.Checksum)), 0, s.with())
 			return err
 		})

@@ -22,6 +22,8 @@ type CopyPartRequest struct {
 	Range *[2]uint64
 	// Customer is the key that came for the upload; nil: none.
 	Customer []byte
+
+	to destination
 }
 
 // CopyPart references a range of the source. The range is read once for its digests, unless it is
@@ -46,6 +48,7 @@ func (o *Objects) CopyPart(ctx context.Context, req CopyPartRequest) (*PartResul
 		return nil, errs.Wrap(op, err)
 	}
 	own := orDefault(digest.Algorithm(up.ChecksumAlgorithm))
+	req.to = destination{req.Bucket(), up.Attributes}
 	for try := 1; ; try++ {
 		made, err := o.copyPart(ctx, &req, own, s)
 		if err == nil {
@@ -93,7 +96,7 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, own digest
 	var writes []*payload.Write
 	switch {
 	case n > 0 && (src.Row.Inline || !sealedAlike(s.row(), src.Row.Seal, req.Customer, req.Source.Customer)):
-		w, err := o.writeRange(ctx, src, off, n, own, s.with())
+		w, err := o.writeRange(ctx, req.to, src, off, n, own, s.with())
 		if err != nil {
 			return nil, err
 		}
@@ -130,7 +133,7 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, own digest
 // rewritePart stores a range as a part with bytes of its own, after the coordinator has refused to
 // reference so many pieces. That refusal comes after it has checked the conditions on the source.
 func (o *Objects) rewritePart(ctx context.Context, req *CopyPartRequest, src *Object, off, n uint64, own digest.Algorithm, s *sealing) (*PartResult, error) {
-	w, err := o.writeRange(ctx, src, off, n, own, s.with())
+	w, err := o.writeRange(ctx, req.to, src, off, n, own, s.with())
 	if err != nil {
 		return nil, err
 	}
@@ -148,13 +151,13 @@ func (o *Objects) rewritePart(ctx context.Context, req *CopyPartRequest, src *Ob
 }
 
 // writeRange writes a range of a source that has no run to reference, or is sealed otherwise.
-func (o *Objects) writeRange(ctx context.Context, src *Object, off, n uint64, own digest.Algorithm, key *seal.Key) (*payload.Write, error) {
+func (o *Objects) writeRange(ctx context.Context, to destination, src *Object, off, n uint64, own digest.Algorithm, key *seal.Key) (*payload.Write, error) {
 	r, err := src.openRange(ctx, off, n)
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
-	return o.write(ctx, Body{Reader: r, Size: int64(n)}, digest.SetOf(own), 0, key)
+	return o.write(ctx, Body{Reader: r, Size: int64(n), to: to}, digest.SetOf(own), 0, key)
 }
 
 // recorded gives the digests of a range if rows have them: of exactly one part, or of a whole

@@ -116,6 +116,7 @@ func (o *Objects) PutPart(ctx context.Context, req PutPartRequest) (*PartResult,
 		return nil, errs.Wrap(op, err)
 	}
 	own := orDefault(digest.Algorithm(up.ChecksumAlgorithm))
+	req.Body.to = destination{req.Bucket(), up.Attributes}
 	w, err := o.write(ctx, req.Body, wanted(own, req.Body.Want), 0, s.with())
 	if err != nil {
 		return nil, errs.Wrap(op, err)

@@ -55,6 +55,8 @@ type Body struct {
 	// still while others wait; see payload.WriteOptions. Both may be left out.
 	Account   string
 	Interrupt func()
+
+	to destination
 }
 
 // Digests of a whole body.

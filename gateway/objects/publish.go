@@ -31,9 +31,10 @@ func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMa
 	if body.SizeMax > 0 {
 		limit = min(limit, body.SizeMax)
 	}
+	code, compress := o.storage(body.to, key != nil)
 	w, err := o.store.Write(ctx, r, payload.WriteOptions{
 		Size: body.Size, SizeMax: limit, Digests: digest.Options{MD5: true, Checksums: set},
-		InlineMax: inlineMax, Key: key, Account: body.Account, Interrupt: body.Interrupt,
+		InlineMax: inlineMax, Key: key, Code: code, Compress: compress, Account: body.Account, Interrupt: body.Interrupt,
 	})
 	if err != nil || w.OnVolumes() {
 		o.staging.wrote(err)

@@ -66,6 +66,7 @@ func (o *Objects) Put(ctx context.Context, req PutRequest) (*metapb.PutResult, e
 	}
 	own := orDefault(req.Checksum)
 	keep, most := o.limits()
+	req.Body.to = destination{req.Bucket(), req.Attributes}
 	w, err := o.writePut(ctx, &req, wanted(own, req.Body.Want), most, s.with())
 	for {
 		if err != nil {
@@ -80,7 +81,7 @@ func (o *Objects) Put(ctx context.Context, req PutRequest) (*metapb.PutResult, e
 			w.Abort()
 			continue
 		}
-		w, err = o.anew(ctx, w, was, s, wanted(own, nil), most)
+		w, err = o.anew(ctx, w, destination{req.Bucket(), req.Attributes}, was, s, wanted(own, nil), most)
 	}
 }
 

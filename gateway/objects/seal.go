@@ -254,7 +254,7 @@ func etagOf(s *metapb.Seal, sums *digest.Sums) (etag [16]byte) {
 }
 
 // anew writes a body once more that was written, but otherwise sealed.
-func (o *Objects) anew(ctx context.Context, w *payload.Write, was, now *sealing, want digest.Set, inlineMax int) (*payload.Write, error) {
+func (o *Objects) anew(ctx context.Context, w *payload.Write, to destination, was, now *sealing, want digest.Set, inlineMax int) (*payload.Write, error) {
 	defer w.Abort()
 	written, err := w.Written(ctx)
 	if err != nil {
@@ -275,7 +275,7 @@ func (o *Objects) anew(ctx context.Context, w *payload.Write, was, now *sealing,
 		return nil, err
 	}
 	defer r.Close()
-	return o.write(ctx, Body{Reader: r, Size: int64(w.Size())}, want, inlineMax, now.with())
+	return o.write(ctx, Body{Reader: r, Size: int64(w.Size()), to: to}, want, inlineMax, now.with())
 }
 
 // encryptionOf is the default that a bucket's documents have; nil: none.

@@ -54,7 +54,11 @@ func (o *Objects) sealCopy(ctx context.Context, req *CopyRequest, expect *[]byte
 			"The specified copy source is larger than the maximum allowable size for a copy source: %d", uint64(object.PartBytesMax))
 	}
 	own := copiedChecksum(req, src.Row)
-	w, err := o.writeRange(ctx, src, 0, src.Size, own, s.with())
+	to := destination{req.Bucket(), req.Attributes}
+	if !req.ReplaceAttributes {
+		to.attributes = &metapb.Attributes{StorageClass: req.StorageClass, ContentEncoding: src.Row.Attributes.GetContentEncoding()}
+	}
+	w, err := o.writeRange(ctx, to, src, 0, src.Size, own, s.with())
 	if err != nil {
 		return nil, err
 	}

@@ -45,6 +45,10 @@ type Options struct {
 	Distance func(*metapb.VolumeRow) int
 	// Slow reports whether requests should avoid a volume. nil: none is slow.
 	Slow func(volume uint32) bool
+	// Away and Full report whether a volume is down, or has no space. nil: none is.
+	Away, Full func(volume uint32) bool
+	// Compression applies to objects for which no storage rule sets one. Unset: off.
+	Compression object.Compression
 }
 
 // Objects does with objects what a gateway does. Safe for concurrent use.
@@ -61,6 +65,8 @@ type Objects struct {
 	keys       Keys // nil: there are none
 	encrypt    Encryption
 	origin     Origin
+
+	compression object.Compression
 }
 
 // New makes an Objects over a coordinator and volumes. Close it.
@@ -72,14 +78,15 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 		opt.Day = 24 * time.Hour
 	}
 	return &Objects{
-		day:        lifecycle.Day(opt.Day),
-		keys:       opt.Keys,
-		encrypt:    opt.Encrypt,
-		origin:     opt.Origin,
-		meta:       meta,
-		writeLimit: opt.WriteLimit,
-		inline:     inline{max: min(opt.InlineMax, object.InlineMax), refused: opt.OnInlineRefused, begun: time.Now()},
-		staging:    staging{Staging: opt.Staging},
+		day:         lifecycle.Day(opt.Day),
+		keys:        opt.Keys,
+		encrypt:     opt.Encrypt,
+		origin:      opt.Origin,
+		compression: opt.Compression,
+		meta:        meta,
+		writeLimit:  opt.WriteLimit,
+		inline:      inline{max: min(opt.InlineMax, object.InlineMax), refused: opt.OnInlineRefused, begun: time.Now()},
+		staging:     staging{Staging: opt.Staging},
 		store: payload.NewStore(placement{meta, volumes}, payload.Options{
 			BudgetBytes:   opt.BudgetBytes,
 			BudgetWait:    opt.BudgetWait,
@@ -87,6 +94,8 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 			OnBadReplica:  opt.OnBadReplica,
 			Distance:      opt.Distance,
 			Slow:          opt.Slow,
+			Away:          opt.Away,
+			Full:          opt.Full,
 		}),
 	}
 }

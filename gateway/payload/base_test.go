@@ -16,12 +16,12 @@ func TestRunsAreNamedOnceAndInOrder(t *testing.T) {
 	for range 2 {
 		b, before := new(bases), object.RunBase{}
 		for i := range each {
-			base := b.next(1)
+			base := b.next(poolNumber)
 			if seen[base] {
 				t.Fatal("a name came twice")
 			}
-			if base.Blob(0) != object.BlobID(base) || base[0] != 1 {
-				t.Fatalf("%v is no base of pool 1", base)
+			if base.Blob(0) != object.BlobID(base) || base[0] != 0 {
+				t.Fatalf("%v is no base of pool 0", base)
 			}
 			if i%baseBlock > 0 && bytes.Compare(before[:], base[:]) >= 0 {
 				t.Fatalf("%v after %v", base, before)

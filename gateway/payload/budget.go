@@ -274,9 +274,31 @@ func (b *Budget) force(n int64) grant {
 	return grant{b: b, share: sh, n: n}
 }
 
-// release gives the bytes back.
+// widen makes the reserve at least n bytes, and the limit at least twice that.
+func (b *Budget) widen(n int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if more := n - b.reserveAll; more > 0 {
+		limit := max(b.limit, 2*n)
+		b.free += limit - b.limit - more
+		b.limit, b.reserve, b.reserveAll = limit, b.reserve+more, n
+		b.pump()
+	}
+}
+
+// common is the size of the budget without its reserve.
+func (b *Budget) common() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.limit - b.reserveAll
+}
+
+// release gives the bytes back. The zero grant has none.
 func (g grant) release() {
 	b := g.b
+	if b == nil {
+		return
+	}
 	b.mu.Lock()
 	if g.who != nil {
 		g.who.held -= g.n

@@ -47,6 +47,12 @@ func (c *chunk) release() {
 	paid.release()
 }
 
+// abandon is release for a buffer that a volume may still use: it is left to the garbage collector.
+func (c *chunk) abandon() { c.paid.release() }
+
+// replace abandons a chunk, and gives another one of its class for the same bytes of the budget.
+func (c *chunk) replace() *chunk { return newChunk(int(c.class), c.paid) }
+
 // smaller replaces a chunk by one of a smaller class and gives the difference to the budget.
 func (c *chunk) smaller(class int) *chunk {
 	paid := c.paid.part(int64(chunkSizes[class]))

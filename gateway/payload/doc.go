@@ -12,6 +12,14 @@
 //	P6 Nobody waits for memory because of others' crowds: the last quarter (for readers the last eighth) is for accounts that hold no
 //	   more than an equal part, accounts that wait are served in turn, bodies of at most 64 KiB have a sixteenth more to themselves
 //	   in each direction, and while somebody waits, uploads and reads whose clients stand still (fewer than 64 KiB in 5 s) are ended.
+//	P7 With several volumes, a call to one that hangs blocks no request. It keeps its buffer, which is never used again, and the
+//	   budget gets the bytes back.
+//	P8 A stripe counts as written when all of its pieces are confirmed. Otherwise the blob is written as replicas. Bytes that
+//	   were reconstructed are verified against the writer's checksums.
+//
+// A body is compressed, cut into blobs, encrypted and erasure-coded, in that order. A blob's parity
+// is part of its memory. Frames that are compressed, frames that are decompressed, and pieces that
+// are decoded have a budget each. Whoever holds memory of one of them never waits for the same one.
 //
 // Why uploads cannot deadlock on the budget. A body takes memory chunk by chunk while a blob fills
 // and gives a blob's chunks back when the last prepare of the blob has returned and it is hashed;

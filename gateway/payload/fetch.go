@@ -2,6 +2,7 @@ package payload
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"minikv/internal/errs"
@@ -17,22 +18,30 @@ import (
 // it damaged. errs.BlobMissing: every replica answered that it has no such blob. errs.Unavailable:
 // some did not answer.
 func (s *Store) fetch(ctx context.Context, p piece, c *chunk) (*chunk, error) {
+	if p.frames != nil {
+		return c, s.fetchFrames(ctx, p.frames, c.buf[:p.wanted])
+	}
 	t, err := tableOf(s.place.Layout())
 	if err != nil {
 		return c, err
 	}
 	for refreshed := false; ; refreshed = true {
-		row := t.shard(p.id)
-		if c, err = s.fetchFrom(ctx, t.l, row, p, c); err == nil || ctx.Err() != nil {
+		if p.id.Coded() {
+			c, err = s.fetchStripe(ctx, t.l, p, c)
+		} else {
+			c, err = s.fetchFrom(ctx, t.l, t.shard(p.id), p, c)
+		}
+		if err == nil || ctx.Err() != nil {
 			return c, err
 		}
+		version := t.version(p.id)
 		if !refreshed {
 			if rerr := s.place.RefreshLayout(ctx); rerr != nil {
 				return c, errs.WrapKind("payload.fetch", errs.Unavailable, err)
 			}
 		}
 		var terr error
-		if t, terr = tableOf(s.place.Layout()); terr != nil || refreshed && t.shard(p.id).Epoch == row.Epoch {
+		if t, terr = tableOf(s.place.Layout()); terr != nil || (refreshed || p.id.Coded()) && t.version(p.id) == version {
 			return c, err
 		}
 	}
@@ -41,7 +50,7 @@ func (s *Store) fetch(ctx context.Context, p piece, c *chunk) (*chunk, error) {
 // fetchFrom asks the replicas of a shard, one after the other, and side by side when one is slow.
 func (s *Store) fetchFrom(ctx context.Context, l *metapb.Layout, row *metapb.ShardRow, p piece, c *chunk) (*chunk, error) {
 	candidates := s.order(l, readers(make([]uint32, 0, 4), row), p)
-	if len(candidates) == 1 {
+	if len(candidates) == 1 && len(l.Volumes) <= 1 {
 		err := s.readFrom(ctx, candidates[0], p, c.buf)
 		var v verdicts
 		v.add(err)
@@ -63,7 +72,7 @@ func (s *Store) order(l *metapb.Layout, volumes []uint32, p piece) []uint32 {
 	first := int((p.id.Hash()>>32 + uint64(p.off)/chunkLarge) % uint64(len(volumes)))
 	for i := range volumes {
 		v := volumes[(first+i)%len(volumes)]
-		if s.suspected(v) || s.slow(v) {
+		if s.avoided(v) {
 			late = append(late, v)
 			continue
 		}
@@ -112,43 +121,47 @@ func (s *Store) race(ctx context.Context, p piece, c *chunk, candidates []uint32
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // of the losers
 	answers := make(chan answer, len(candidates))
-	running, last := 0, uint32(0)
+	var running []*chunk // of the replicas that have not answered; they keep them (P7)
+	defer func() {
+		for _, c := range running {
+			c.abandon()
+		}
+	}()
+	last, asked := uint32(0), time.Time{}
 	ask := func(c *chunk) {
 		number := candidates[0]
-		last, candidates = number, candidates[1:]
-		running++
-		s.wg.Go(func() {
-			err := s.readFrom(ctx, number, p, c.buf)
-			answers <- answer{c, err}
-		})
+		last, asked, candidates, running = number, time.Now(), candidates[1:], append(running, c)
+		go func() { answers <- answer{c, s.readFrom(ctx, number, p, c.buf)} }()
 	}
 	ask(c)
-	slow := time.NewTimer(hedgeAfter)
+	slow := time.NewTimer(s.hedge)
 	defer slow.Stop()
 	var v verdicts
 	for {
 		select {
 		case a := <-answers:
-			running--
+			running = slices.DeleteFunc(running, func(c *chunk) bool { return c == a.c })
 			if a.err == nil {
-				s.discard(answers, running)
 				return a.c, nil
 			}
 			v.add(a.err)
 			if len(candidates) > 0 && ctx.Err() == nil {
 				ask(a.c)
-				slow.Reset(hedgeAfter)
-			} else if running > 0 {
+				slow.Reset(s.hedge)
+			} else if len(running) > 0 {
 				a.c.release()
 			} else {
 				return a.c, v.error(p.id, a.err)
 			}
 		case <-slow.C:
 			s.suspect(last)
-			if len(candidates) > 0 {
+			if len(candidates) > 0 && ctx.Err() == nil {
 				ask(s.spare(int(c.class)))
-				slow.Reset(hedgeAfter)
+			} else if ctx.Err() != nil || time.Since(asked) > s.opt.VolumeTimeout {
+				c, running = running[0].replace(), running[1:]
+				return c, errs.E("payload.fetch", errs.Unavailable, "no replica of blob %v answered in time", p.id)
 			}
+			slow.Reset(s.hedge)
 		}
 	}
 }
@@ -156,19 +169,6 @@ func (s *Store) race(ctx context.Context, p piece, c *chunk, candidates []uint32
 // spare is a chunk past the budget, for a read whose replica hangs.
 func (s *Store) spare(class int) *chunk {
 	return newChunk(class, s.reads.force(int64(chunkSizes[class])))
-}
-
-// discard releases the chunks of the losers when they answer.
-func (s *Store) discard(answers <-chan answer, running int) {
-	if running == 0 {
-		return
-	}
-	s.wg.Go(func() {
-		for range running {
-			a := <-answers
-			a.c.release()
-		}
-	})
 }
 
 // verdicts sums up why no replica could serve a blob.

@@ -8,6 +8,7 @@ import (
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/stripe"
 )
 
 // readBytesMax is how much is read at once and then hashed while it is hot.
@@ -25,12 +26,19 @@ type blob struct {
 	data   [][]byte // of what is to be sealed: the bytes, and behind them room for the tags
 	chunks []*chunk
 
+	shape  stripe.Shape // zero: it is not to be a stripe
+	parity [][]byte     // buffers for the parity
+	pieces [][][]byte   // by slot; nil: not encoded yet
+	// Stripes of it that failed, and that were refused for a stale shard epoch.
+	stripeTries, staleTries int
+
 	before  *blob         // the one before it in the body; nil: none, or settled
 	settled chan struct{} // closed when its counter is final, or the write has failed
 
 	awaitHash func() // returns when its bytes are hashed; set when it is full
 
-	refs int // guarded by w.mu: the hashing, the placing, and each prepare that has not returned
+	refs int  // guarded by w.mu: the hashing, the placing, and each prepare that has not returned
+	left bool // guarded by w.mu: a call that hangs still has its chunks
 
 	oneData  [1][]byte // room for small bodies
 	oneChunk [1]*chunk
@@ -49,9 +57,13 @@ func (b *blob) unref() {
 
 func (b *blob) release() {
 	for _, c := range b.chunks {
-		c.release()
+		if b.left {
+			c.abandon()
+		} else {
+			c.release()
+		}
 	}
-	b.chunks, b.data = nil, nil
+	b.chunks, b.data, b.parity, b.pieces = nil, nil, nil, nil
 }
 
 // filler reads a body and hashes it on the way.
@@ -63,6 +75,7 @@ type filler struct {
 	ended bool
 
 	tags   bool // the body is to be sealed: buffers need room for the tags of its blocks
+	hashed bool // somebody else hashes the body
 	beside bool // what is read now is hashed beside the reading
 
 	sizeMax uint64 // 0: none
@@ -104,8 +117,18 @@ func (w *Write) fill(ctx context.Context, f *filler) (*blob, error) {
 	b.w, b.memory, b.account, b.interrupt = w, w.s.writes, w.account, w.interrupt
 	b.data, b.chunks = b.oneData[:0], b.oneChunk[:0]
 	defer func() { b.memory.filled(&b.holder) }()
-	if err := f.tooLarge(uint64(max(f.size, 0))); err != nil {
+	if w.frames != nil {
+		w.frames.progress = &b.got
+	}
+	if err := w.fillData(ctx, f, b); err != nil {
 		return b, err
+	}
+	return b, w.takeParity(ctx, b)
+}
+
+func (w *Write) fillData(ctx context.Context, f *filler, b *blob) error {
+	if err := f.tooLarge(uint64(max(f.size, 0))); err != nil {
+		return err
 	}
 	for b.size < w.blobBytes && !f.ended {
 		rem := w.blobBytes - b.size
@@ -116,17 +139,17 @@ func (w *Write) fill(ctx context.Context, f *filler) (*blob, error) {
 			rem = min(rem, int(f.sizeMax-f.got)+1) // the buffer has room for the end, or for one byte too many
 		}
 		if rem == 0 {
-			return b, f.expectEnd(w.scratch[:])
+			return f.expectEnd(w.scratch[:])
 		}
 		class := fillClass(f.got, f.room(rem))
 		paid, err := w.s.acquire(ctx, &b.holder, f.small(), int64(chunkSizes[class]))
 		if err != nil {
-			return b, err
+			return err
 		}
 		c := newChunk(class, paid)
 		b.chunks = append(b.chunks, c)
 		f.beside = len(c.buf) >= besideMin
-		n, err := f.read(ctx, b, c.buf[:min(f.plain(len(c.buf)), rem)])
+		n, err := f.read(ctx, c.buf[:min(f.plain(len(c.buf)), rem)], func(n int64) { b.got.Add(n) })
 		if n > 0 {
 			b.data = append(b.data, c.buf[:f.room(n)])
 			b.size, b.stored = b.size+n, b.stored+f.room(n)
@@ -135,13 +158,13 @@ func (w *Write) fill(ctx context.Context, f *filler) (*blob, error) {
 			err = f.tooLarge(f.got)
 		}
 		if err != nil {
-			return b, err
+			return err
 		}
 	}
 	if f.size >= 0 && !f.ended && int64(f.got) == f.size {
-		return b, f.expectEnd(w.scratch[:])
+		return f.expectEnd(w.scratch[:])
 	}
-	return b, nil
+	return nil
 }
 
 // room is how much of a buffer n bytes of the body take.
@@ -165,7 +188,7 @@ func (f *filler) plain(buf int) int {
 // core does for a body.
 func (f *filler) hash(came []byte, last bool) (took int) {
 	switch {
-	case len(came) == 0:
+	case len(came) == 0 || f.hashed:
 	case !f.beside:
 		f.h.Write(came)
 	case last || len(came) >= pieceMin:
@@ -183,8 +206,8 @@ const (
 )
 
 // read fills p unless the body ends, hashing what came; the last of it maybe until the hasher's
-// Wait.
-func (f *filler) read(ctx context.Context, b *blob, p []byte) (n int, err error) {
+// Wait. It calls progress with the length of each read.
+func (f *filler) read(ctx context.Context, p []byte, progress func(int64)) (n int, err error) {
 	hashed := 0
 	defer func() { f.hash(p[hashed:n], true) }()
 	for empty := 0; n < len(p); {
@@ -196,7 +219,7 @@ func (f *filler) read(ctx context.Context, b *blob, p []byte) (n int, err error)
 			n += m
 			hashed += f.hash(p[hashed:n], false)
 			f.got += uint64(m)
-			b.got.Add(int64(m))
+			progress(int64(m))
 			empty = 0
 		}
 		switch {

@@ -106,11 +106,11 @@ func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 	if done {
 		return nil
 	}
-	size := a.b.stored
+	size := a.stored()
 	grant := w.s.reads.force(int64(size))
 	defer grant.release()
-	buf := make([]byte, size)
-	if err := w.reread(ctx, a.id, buf, from); err != nil {
+	buf, err := w.reread(ctx, a.id, size, from)
+	if err != nil {
 		return err
 	}
 	worst := errs.E("", errs.Unavailable, "too few replicas of shard %d are reachable", row.Shard)
@@ -121,7 +121,7 @@ func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 		if had {
 			continue
 		}
-		if err := w.bring(ctx, t, a, row.Epoch, number, buf); err != nil {
+		if err := w.bring(ctx, a, row.Epoch, number, buf); err != nil {
 			worst = err
 		}
 	}
@@ -133,29 +133,28 @@ func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 	return nil
 }
 
-// reread fills buf with a blob from the first volume that can give all of it.
-func (w *Write) reread(ctx context.Context, id object.BlobID, buf []byte, from []uint32) error {
-	var err error
+// reread reads a blob from the first volume that can give all of it.
+func (w *Write) reread(ctx context.Context, id object.BlobID, size int, from []uint32) (_ []byte, err error) {
 	for _, number := range from {
-		if err = w.s.readFrom(ctx, number, piece{id: id, n: len(buf)}, buf); err == nil {
-			return nil
+		buf := make([]byte, size) // a volume that hangs keeps it
+		ctx, cancel := context.WithTimeout(ctx, w.s.opt.VolumeTimeout)
+		_, err = await(ctx, func() error { return w.s.readFrom(ctx, number, piece{id: id, n: size}, buf) })
+		if cancel(); err == nil {
+			return buf, nil
 		}
 	}
-	return err
+	return nil, err
 }
 
 // bring prepares a blob on one volume and books its confirmation.
-func (w *Write) bring(ctx context.Context, t table, a *attempt, epoch uint64, number uint32, data []byte) error {
+func (w *Write) bring(ctx context.Context, a *attempt, epoch uint64, number uint32, data []byte) error {
 	v, ok := w.s.place.Volume(number)
 	if !ok {
 		return errs.E("", errs.Unavailable, "volume %d is not reachable", number)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.s.opt.VolumeTimeout)
-	durable, err := v.Prepare(ctx, a.id, object.Epochs{Cluster: a.epoch, Shard: epoch}, [][]byte{data})
+	_, err := await(ctx, func() error { return a.prepareOn(ctx, v, number, epoch, [][]byte{data}) })
 	cancel()
-	if err == nil && t.durable && !durable {
-		err = errs.E("", errs.Unavailable, "volume %d did not sync", number)
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {

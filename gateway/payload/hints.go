@@ -2,6 +2,7 @@ package payload
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -109,16 +110,15 @@ func (h *hinter) flush() {
 func (h *hinter) send(v Volume, q *hintQueue) {
 	ctx, cancel := context.WithTimeout(context.Background(), h.timeout)
 	defer cancel()
-	for ids := q.commits; len(ids) > 0; {
-		n := min(len(ids), hintsBatch)
-		_ = v.Commit(ctx, ids[:n]...)
-		ids = ids[n:]
-	}
-	for ids := q.aborts; len(ids) > 0; {
-		n := min(len(ids), hintsBatch)
-		_ = v.Abort(ctx, ids[:n]...)
-		ids = ids[n:]
-	}
+	_, _ = await(ctx, func() error {
+		for ids := range slices.Chunk(q.commits, hintsBatch) {
+			_ = v.Commit(ctx, ids...)
+		}
+		for ids := range slices.Chunk(q.aborts, hintsBatch) {
+			_ = v.Abort(ctx, ids...)
+		}
+		return nil
+	})
 }
 
 // close sends what waits and ends the goroutine.

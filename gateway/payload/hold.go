@@ -15,7 +15,7 @@ type Held struct {
 func (s *Store) Hold(ctx context.Context, account string, interrupt func(), n int64) (*Held, error) {
 	h := &Held{b: &holder{memory: s.writes, account: account, interrupt: interrupt}}
 	var err error
-	if h.paid, err = s.writes.acquire(ctx, h.b, min(n, (s.writes.limit-s.writes.reserveAll)/2)); err != nil {
+	if h.paid, err = s.writes.acquire(ctx, h.b, min(n, s.writes.common()/2)); err != nil {
 		return nil, err
 	}
 	return h, nil

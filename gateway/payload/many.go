@@ -157,12 +157,15 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 	}
 	limited, cancel := context.WithTimeout(ctx, s.opt.VolumeTimeout)
 	limited, span := tracing.StartBlob(limited, "blob.write", first.id, l.number, bytes)
-	durable, err := v.PrepareMany(limited, ids, epochs, data)
+	_, err := await(limited, func() error {
+		durable, err := v.PrepareMany(limited, ids, epochs, data)
+		if err == nil && first.t.durable && !durable {
+			err = errs.E("payload.place", errs.Unavailable, "volume %d did not sync", l.number)
+		}
+		return err
+	})
 	span.Int("minikv.blobs", int64(n)).End(err)
 	cancel()
-	if err == nil && first.t.durable && !durable {
-		err = errs.E("payload.place", errs.Unavailable, "volume %d did not sync", l.number)
-	}
 	if err != nil && ctx.Err() == nil {
 		s.report(l.number, first.id, err)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/stripe"
 	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
@@ -15,7 +16,8 @@ const (
 	skipRoundsMax = 64 // counters looked at per shard of the table
 )
 
-// attempt is one try to get a blob written: an id on the replicas of its shard.
+// attempt is one try to get a blob written: an id on the replicas of its shard. A stripe is
+// one attempt for each piece, and that of slot 0 stands for it.
 type attempt struct {
 	w   *Write
 	b   *blob
@@ -23,6 +25,8 @@ type attempt struct {
 	t   table
 	row *metapb.ShardRow
 	old *attempt // under the same id, by an older table; nil: none
+
+	pieces []*attempt // of slot 0 of a stripe: all its pieces
 
 	epoch uint64 // the cluster's that it is prepared under
 
@@ -41,6 +45,18 @@ type attempt struct {
 	room struct { // for three replicas
 		lanes              [3]*lane
 		confirmed, pending [3]uint32
+	}
+}
+
+// each yields the attempts that a stands for.
+func (a *attempt) each(yield func(*attempt) bool) {
+	if a.pieces == nil {
+		yield(a)
+	}
+	for _, p := range a.pieces {
+		if !yield(p) {
+			return
+		}
 	}
 }
 
@@ -92,6 +108,12 @@ func (w *Write) settle(ctx context.Context, b *blob, a *attempt) (*attempt, erro
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
+		if a.pieces != nil {
+			if err := w.giveUpStripe(ctx, a, err); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		switch errs.KindOf(err) {
 		case errs.StaleShardEpoch:
 			if !stale.again(a.row) {
@@ -122,9 +144,11 @@ func (w *Write) rebase(t table) bool {
 	if len(w.attempts) != 1 || t.epoch() <= w.epoch {
 		return false
 	}
-	for a := w.attempts[0]; a != nil; a = a.old {
-		if len(a.confirmed)+len(a.doubtful)+len(a.pending) > 0 {
-			return false
+	for a := range w.attempts[0].each {
+		for ; a != nil; a = a.old {
+			if len(a.confirmed)+len(a.doubtful)+len(a.pending) > 0 {
+				return false
+			}
 		}
 	}
 	w.epoch = t.epoch()
@@ -140,6 +164,9 @@ func (w *Write) refreshed(ctx context.Context) (table, error) {
 
 // choose takes the next counter whose shard can be written, as far as this write knows.
 func (w *Write) choose(t table, b *blob) (*attempt, error) {
+	if a, err := w.chooseStripe(t, b); a != nil || err != nil {
+		return a, err
+	}
 	w.mu.Lock()
 	for range skipRoundsMax * len(t.l.Shards) {
 		id := w.base.Blob(w.counter)
@@ -198,11 +225,26 @@ func (w *Write) lane(number uint32) *lane {
 
 // newAttempt makes the blob's next attempt, on every usable replica of its shard.
 func (w *Write) newAttempt(t table, b *blob, id object.BlobID, old *attempt) *attempt {
-	a := &attempt{w: w, b: b, id: id, t: t, row: t.shard(id), old: old, verdict: make(chan error, 1)}
-	a.lanes, a.confirmed, a.pending = a.room.lanes[:0], a.room.confirmed[:0], a.room.pending[:0]
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	a.epoch = w.epoch
+	a := w.attemptOf(t, b, id, make(chan error, 1))
+	a.old = old
+	w.setLatest(a)
+	return a
+}
+
+// setLatest makes an attempt the latest of its blob. The caller holds mu.
+func (w *Write) setLatest(a *attempt) {
+	if a.b.index == len(w.attempts) {
+		w.attempts = append(w.attempts, nil)
+	}
+	w.attempts[a.b.index] = a
+}
+
+// attemptOf makes the attempt for one id. The caller holds mu, and must run it.
+func (w *Write) attemptOf(t table, b *blob, id object.BlobID, verdict chan error) *attempt {
+	a := &attempt{w: w, b: b, id: id, t: t, row: t.shard(id), verdict: verdict, epoch: w.epoch}
+	a.lanes, a.confirmed, a.pending = a.room.lanes[:0], a.room.confirmed[:0], a.room.pending[:0]
 	for _, v := range writers(make([]uint32, 0, 4), a.row) {
 		if l := w.lane(v); l.bad == nil {
 			a.lanes = append(a.lanes, l)
@@ -210,10 +252,6 @@ func (w *Write) newAttempt(t table, b *blob, id object.BlobID, old *attempt) *at
 			l.pending++
 		}
 	}
-	if b.index == len(w.attempts) {
-		w.attempts = append(w.attempts, nil)
-	}
-	w.attempts[b.index] = a
 	w.outstanding += len(a.lanes)
 	b.refs += len(a.lanes)
 	return a
@@ -222,6 +260,9 @@ func (w *Write) newAttempt(t table, b *blob, id object.BlobID, old *attempt) *at
 // run prepares the blob everywhere at once and waits for the verdict; replicas that
 // are late go on alone.
 func (a *attempt) run(ctx context.Context) error {
+	if a.pieces != nil {
+		return a.runStripe(ctx)
+	}
 	switch len(a.lanes) {
 	case 0:
 		return errs.E("payload.place", errs.Unavailable, "no replica of shard %d is reachable", a.row.Shard)
@@ -240,20 +281,56 @@ func (a *attempt) run(ctx context.Context) error {
 	}
 }
 
-func (a *attempt) prepare(l *lane) {
-	ctx, cancel := context.WithTimeout(l.ctx, a.w.s.opt.VolumeTimeout)
-	ctx, span := tracing.StartBlob(ctx, "blob.write", a.id, l.number, int(a.b.size))
-	durable, err := l.volume.Prepare(ctx, a.id, object.Epochs{Cluster: a.epoch, Shard: a.row.Epoch}, a.b.data)
+func (a *attempt) prepare(l *lane) { a.prepareData(l.ctx, l, a.b.data) }
+
+// prepareData makes the call to one volume, for as long as parent lasts.
+func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
+	w := a.w
+	ctx, cancel := context.WithTimeout(parent, w.s.opt.VolumeTimeout)
+	size := a.b.size
+	if a.id.Coded() {
+		size = a.stored()
+	}
+	ctx, span := tracing.StartBlob(ctx, "blob.write", a.id, l.number, size)
+	var left bool
+	var err error
+	if a.t.several() || a.id.Coded() {
+		left, err = await(ctx, func() error { return a.prepareOn(ctx, l.volume, l.number, a.row.Epoch, data) })
+	} else {
+		err = a.prepareOn(ctx, l.volume, l.number, a.row.Epoch, data)
+	}
 	span.End(err)
 	cancel()
-	if err == nil && a.t.durable && !durable {
-		err = errs.E("payload.place", errs.Unavailable, "volume %d did not sync", l.number)
+	switch {
+	case err == nil:
+	case parent.Err() == nil:
+		w.s.report(l.number, a.id, err)
+	case a.id.Coded():
+		err = errStripeGivenUp
 	}
-	if err != nil && l.ctx.Err() == nil {
-		a.w.s.report(l.number, a.id, err)
+	if left {
+		w.mu.Lock()
+		a.b.left = true
+		w.mu.Unlock()
 	}
 	a.finish(l, err)
 }
+
+// errStripeGivenUp ends the calls for the other pieces of a stripe that has failed. It says nothing
+// about their volumes.
+var errStripeGivenUp = errs.E("payload.place", errs.Canceled, "the stripe was given up")
+
+// prepareOn succeeds if the volume has the data as durably as the cluster demands.
+func (a *attempt) prepareOn(ctx context.Context, v Volume, number uint32, shardEpoch uint64, data [][]byte) error {
+	durable, err := v.Prepare(ctx, a.id, object.Epochs{Cluster: a.epoch, Shard: shardEpoch}, data)
+	if err == nil && a.t.durable && !durable {
+		err = errs.E("payload.place", errs.Unavailable, "volume %d did not sync", number)
+	}
+	return err
+}
+
+// stored is the length of what a volume gets: the blob, or one piece of it.
+func (a *attempt) stored() int { return stripe.StoredLen(a.id.Code(), a.b.stored) }
 
 // finish takes one replica's answer.
 func (a *attempt) finish(l *lane, err error) {
@@ -299,7 +376,7 @@ func (a *attempt) take(l *lane, err error) {
 			a.w.s.hints.add(l.number, a.id, true)
 		}
 	}
-	if l.bad == nil {
+	if l.bad == nil && err != errStripeGivenUp {
 		l.bad = err
 	}
 	if a.err == nil {
@@ -367,10 +444,12 @@ func (w *Write) relieve() {
 func (a *attempt) abandon() {
 	a.w.mu.Lock()
 	defer a.w.mu.Unlock()
-	for o := a; o != nil; o = o.old {
-		o.stray = true
+	for p := range a.each {
+		for o := p; o != nil; o = o.old {
+			o.stray = true
+		}
+		p.hintAll()
 	}
-	a.hintAll()
 }
 
 func (a *attempt) isStray() bool {

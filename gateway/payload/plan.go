@@ -35,6 +35,9 @@ type piece struct {
 	off int64
 	n   int
 
+	blobLen int         // of the whole blob as it is stored, which gives the shape of its stripe
+	frames  *frameRange // of a compressed run, in place of all but wanted
+
 	// Of sealed bytes, which are whole blocks.
 	cipher      *seal.Cipher
 	blob, block uint32 // the numbers of the first
@@ -67,59 +70,71 @@ func sealedRoom(buf int) (at, blocks int) {
 // plan cuts a body's slices into pieces. Nothing in it is larger than 64 bits: bodies reach 2^46
 // bytes.
 type plan struct {
+	s    *Store
 	next Slices
 	keys Keys
 	left uint64 // bytes still to be planned
 
 	run     *metapb.Run
-	cipher  *seal.Cipher // of run; nil: it is not sealed
-	base    object.RunBase
-	off     uint64 // within run
-	length  uint64 // of the slice, still to be planned
-	at      int    // range of the current blob
-	skipped uint64 // blobs in the ranges before it
+	blobs   blobs        // of run
+	offsets frameOffsets // of run, if it is compressed
+	off     uint64       // within run
+	length  uint64       // of the slice, still to be planned
 }
 
-// piece plans the next read of at most limit bytes. Pieces do not cross blobs, and when they hold
-// whole blocks they end at multiples of limit within a blob, so that no block is verified twice.
-// Only while left > 0.
-func (p *plan) piece(ctx context.Context, limit int) (piece, error) {
+// blobs locates the bytes that the blobs of a run hold: its body, or the stream of its frames.
+type blobs struct {
+	base         object.RunBase
+	ranges       []*metapb.CounterRange // from that of the current blob on
+	skipped      uint64                 // blobs in the ranges before them
+	size, length uint64                 // of each blob and of all, before encryption
+	cipher       *seal.Cipher           // nil: they are not sealed
+}
+
+// piece plans the next read of at most limit bytes. Only while left > 0.
+func (p *plan) piece(ctx context.Context, limit int) (out piece, err error) {
 	for p.length == 0 {
 		if err := p.slice(ctx); err != nil {
 			return piece{}, err
 		}
 	}
-	blobBytes := uint64(p.run.BlobSize)
-	index, within := p.off/blobBytes, p.off%blobBytes
-	counter, err := p.counter(index)
-	if err != nil {
-		return piece{}, err
-	}
-	out := piece{id: p.base.Blob(counter), off: int64(within)}
-	if p.cipher != nil {
-		p.sealed(&out, index, within, limit)
+	if p.run.Frames != nil {
+		out, err = p.frames(ctx, min(p.length, p.left), limit)
 	} else {
-		n := min(uint64(limit), blobBytes-within, p.length, p.left)
-		if limit >= blockBytes {
-			n = min(n, uint64(limit)-within%uint64(limit))
-		}
-		out.n, out.wanted = int(n), int(n)
+		out, err = p.blobs.piece(p.off, min(p.length, p.left), limit)
 	}
 	n := uint64(out.wanted)
 	p.off, p.length, p.left = p.off+n, p.length-n, p.left-n
-	return out, nil
+	return out, err
 }
 
-// sealed plans whole blocks for what is wanted from within a blob on.
-func (p *plan) sealed(out *piece, index, within uint64, limit int) {
+// piece plans a read of at most n bytes from off on, into limit bytes. Pieces do not cross blobs, and
+// when they hold whole blocks they end at multiples of limit within a blob, so that no block is
+// verified twice. Offsets only rise from call to call.
+func (b *blobs) piece(off, n uint64, limit int) (piece, error) {
+	index, within := off/b.size, off%b.size
+	id, err := b.id(index)
+	if err != nil {
+		return piece{}, err
+	}
+	blob := min(b.size, b.length-index*b.size) // bytes of this one
+	out := piece{id: id, off: int64(within), blobLen: int(blob)}
+	n = min(n, blob-within)
+	if b.cipher == nil {
+		if n = min(n, uint64(limit)); limit >= blockBytes {
+			n = min(n, uint64(limit)-within%uint64(limit))
+		}
+		out.n, out.wanted = int(n), int(n)
+		return out, nil
+	}
 	const block = object.SealedBlockBytes
 	at, blocks := sealedRoom(limit)
 	first, skip := within/block, within%block
-	blob := min(uint64(p.run.BlobSize), p.run.Length-index*uint64(p.run.BlobSize)) // bytes of this one
-	n := min(uint64(blocks)*block-skip, blob-within, p.length, p.left)
+	n = min(n, uint64(blocks)*block-skip)
 	whole := min((skip+n+block-1)/block*block, blob-first*block)
-	out.off, out.n = int64(first*blockBytes), int(object.SealedLen(whole))
-	out.cipher, out.blob, out.block, out.at, out.skip, out.wanted = p.cipher, uint32(index), uint32(first), at, int(skip), int(n)
+	out.off, out.n, out.blobLen = int64(first*blockBytes), int(object.SealedLen(whole)), int(object.SealedLen(blob))
+	out.cipher, out.blob, out.block, out.at, out.skip, out.wanted = b.cipher, uint32(index), uint32(first), at, int(skip), int(n)
+	return out, nil
 }
 
 // slice goes on to the next slice, checking what the arithmetic relies on.
@@ -130,36 +145,38 @@ func (p *plan) slice(ctx context.Context) error {
 		return errs.Wrap(op, err)
 	}
 	r := object.RunOfSlice(s)
+	size, length := object.StreamOf(r)
 	switch {
 	case s == nil:
 		return errs.E(op, errs.Corrupt, "the body's parts end %d bytes early", p.left)
-	case r == nil || len(r.Base) != object.BlobIDLen || r.BlobSize == 0:
+	case r == nil || len(r.Base) != object.BlobIDLen || size == 0:
 		return errs.E(op, errs.Corrupt, "a part of the body names no run")
 	case s.Length > r.Length || s.Offset > r.Length-s.Length:
 		return errs.E(op, errs.Corrupt, "a part of the body reaches past its run")
+	case r.Frames != nil && length <= object.FrameCount(r.Length)*object.FrameOffsetBytes:
+		return errs.E(op, errs.Corrupt, "a compressed run is too short for its frames")
 	}
-	p.run, p.base, p.off, p.length = r, object.RunBase(r.Base), s.Offset, s.Length
-	p.at, p.skipped, p.cipher = 0, 0, nil
+	p.run, p.off, p.length, p.offsets.list = r, s.Offset, s.Length, p.offsets.list[:0]
+	p.blobs = blobs{base: object.RunBase(r.Base), ranges: r.Ranges, size: uint64(size), length: length}
 	if r.Cipher != nil {
 		if p.keys == nil {
 			return errs.E(op, errs.Corrupt, "the body is encrypted, but the object's metadata does not say so")
 		}
-		if p.cipher, err = p.keys(ctx, r.Cipher); err != nil {
+		if p.blobs.cipher, err = p.keys(ctx, r.Cipher); err != nil {
 			return errs.Wrap(op, err)
 		}
 	}
 	return nil
 }
 
-// counter is that of the run's blob number index; indexes only rise within a slice.
-func (p *plan) counter(index uint64) (uint32, error) {
-	for p.at < len(p.run.Ranges) {
-		r := p.run.Ranges[p.at]
-		if index-p.skipped < uint64(r.Count) {
-			return r.First + uint32(index-p.skipped), nil
+// id is that of the run's blob number index, or of the first piece of its stripe.
+func (b *blobs) id(index uint64) (object.BlobID, error) {
+	for ; len(b.ranges) > 0; b.ranges = b.ranges[1:] {
+		r := b.ranges[0]
+		if index-b.skipped < uint64(r.Count) {
+			return b.base.Piece(object.Code(r.Pool), r.First+uint32(index-b.skipped), 0), nil
 		}
-		p.skipped += uint64(r.Count)
-		p.at++
+		b.skipped += uint64(r.Count)
 	}
-	return 0, errs.E("payload.plan", errs.Corrupt, "run %v has no blob %d", p.base, index)
+	return object.BlobID{}, errs.E("payload.plan", errs.Corrupt, "run %v has no blob %d", b.base, index)
 }

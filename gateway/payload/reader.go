@@ -86,7 +86,7 @@ type ReadOptions struct {
 // gone. errs.Unavailable, errs.Corrupt, errs.SlowDown.
 func (s *Store) NewReader(ctx context.Context, slices Slices, n uint64, opt ReadOptions) (*Reader, error) {
 	r := s.newReader(ctx, n, opt)
-	r.plan = plan{next: slices, left: n, keys: opt.Keys}
+	r.plan = plan{s: s, next: slices, left: n, keys: opt.Keys}
 	if n == 0 {
 		return r, nil
 	}

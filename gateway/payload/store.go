@@ -11,7 +11,8 @@ import (
 // Bounds of one upload and of reads.
 const (
 	budgetBytesDefault   = 256 << 20
-	reserveBytes         = 8<<20 + chunkSmall // the largest blob and the rounding of its last chunk
+	reserveBytes         = 8<<20 + chunkSmall                   // the largest blob and the rounding of its last chunk
+	codingBytesMin       = (object.PiecesMax + 1) * chunkMiddle // what decoding the widest stripe takes
 	budgetWaitDefault    = 30 * time.Second
 	volumeTimeoutDefault = 30 * time.Second
 	smallPart            = 16                     // of the budget more is kept for small bodies
@@ -32,11 +33,16 @@ type Store struct {
 	small  *Budget // for bodies of at most chunkSmall that find the other one used up
 	reads  *Budget
 	brief  *Budget // for answers of at most chunkSmall that find the other one used up
-	bases  bases
-	hints  *hinter
+	// Of frames that are compressed, frames that are decompressed, and pieces that are decoded.
+	framing, unframing, decoding *Budget
+
+	bases bases
+	hints *hinter
 	// stragglers is how long a write gives the last replicas after the quorum:
 	// stragglerWait, but in tests.
 	stragglers time.Duration
+	// hedgeAfter and stripeWait, but in tests.
+	hedge, stripeWait time.Duration
 	// follows holds a token for each write that brings blobs elsewhere.
 	follows chan struct{}
 
@@ -44,8 +50,35 @@ type Store struct {
 
 	near near
 
-	suspectsMu sync.Mutex
-	suspects   map[uint32]time.Time // volume: until when
+	suspects marks // volumes that were late
+	stalled  marks // volumes that were so late that a stripe was given up
+	counts   counts
+}
+
+// marks is a set of volumes, each of which is in it for a while.
+type marks struct {
+	mu    sync.Mutex
+	until map[uint32]time.Time
+}
+
+func (m *marks) add(volume uint32, d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.until == nil {
+		m.until = map[uint32]time.Time{}
+	}
+	m.until[volume] = time.Now().Add(d)
+}
+
+func (m *marks) has(volume uint32) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	until, ok := m.until[volume]
+	if ok && time.Now().After(until) {
+		delete(m.until, volume)
+		ok = false
+	}
+	return ok
 }
 
 // NewStore makes a Store. Close it.
@@ -60,16 +93,19 @@ func NewStore(p Placement, opt Options) *Store {
 		opt.VolumeTimeout = volumeTimeoutDefault
 	}
 	s := &Store{
-		place:    p,
-		opt:      opt,
-		writes:   NewBudget(opt.BudgetBytes, reserveBytes, opt.BudgetWait),
-		small:    NewBudget(opt.BudgetBytes/smallPart, 0, opt.BudgetWait),
-		reads:    NewBudget(opt.BudgetBytes/2, 0, opt.BudgetWait),
-		brief:    NewBudget(opt.BudgetBytes/smallPart, 0, opt.BudgetWait),
-		suspects: map[uint32]time.Time{},
-		near:     near{distance: opt.Distance},
+		place:  p,
+		opt:    opt,
+		writes: NewBudget(opt.BudgetBytes, reserveBytes, opt.BudgetWait),
+		small:  NewBudget(opt.BudgetBytes/smallPart, 0, opt.BudgetWait),
+		reads:  NewBudget(opt.BudgetBytes/2, 0, opt.BudgetWait),
+		brief:  NewBudget(opt.BudgetBytes/smallPart, 0, opt.BudgetWait),
+		near:   near{distance: opt.Distance},
 
-		stragglers: stragglerWait,
+		framing:   NewBudget(max(opt.BudgetBytes/4, codingBytesMin), 0, opt.BudgetWait),
+		unframing: NewBudget(max(opt.BudgetBytes/8, codingBytesMin), 0, opt.BudgetWait),
+		decoding:  NewBudget(max(opt.BudgetBytes/8, codingBytesMin), 0, opt.BudgetWait),
+
+		stragglers: stragglerWait, hedge: hedgeAfter, stripeWait: stripeWait,
 
 		follows: make(chan struct{}, followsMax),
 	}
@@ -78,7 +114,7 @@ func NewStore(p Placement, opt Options) *Store {
 	return s
 }
 
-// Close sends the hints that wait, and waits for every goroutine. Writes and reads must have ended,
+// Close sends the hints that wait, and waits for the goroutines (but see P7). Writes and reads must have ended,
 // and the volumes must still be open.
 func (s *Store) Close() {
 	s.wg.Wait()
@@ -95,8 +131,10 @@ type Memory struct {
 // Memory is the state of now.
 func (s *Store) Memory() Memory {
 	return Memory{
-		Writes: s.writes.Used() + s.small.Used(), Reads: s.reads.Used() + s.brief.Used(),
-		Stalled: s.writes.stalls.Load() + s.small.stalls.Load(), StalledReads: s.reads.stalls.Load() + s.brief.stalls.Load(),
+		Writes:       s.writes.Used() + s.small.Used() + s.framing.Used(),
+		Reads:        s.reads.Used() + s.brief.Used() + s.unframing.Used() + s.decoding.Used(),
+		Stalled:      s.writes.stalls.Load() + s.small.stalls.Load() + s.framing.stalls.Load(),
+		StalledReads: s.reads.stalls.Load() + s.brief.stalls.Load(),
 	}
 }
 
@@ -121,21 +159,15 @@ func (h *holder) acquireOr(ctx context.Context, other *Budget, small bool, n int
 }
 
 // suspect makes a volume the last choice for a while.
-func (s *Store) suspect(volume uint32) {
-	s.suspectsMu.Lock()
-	s.suspects[volume] = time.Now().Add(suspectFor)
-	s.suspectsMu.Unlock()
-}
+func (s *Store) suspect(volume uint32) { s.suspects.add(volume, suspectFor) }
 
-func (s *Store) suspected(volume uint32) bool {
-	s.suspectsMu.Lock()
-	defer s.suspectsMu.Unlock()
-	until, ok := s.suspects[volume]
-	if ok && time.Now().After(until) {
-		delete(s.suspects, volume)
-		ok = false
-	}
-	return ok
+func (s *Store) suspected(volume uint32) bool { return s.suspects.has(volume) }
+
+func (s *Store) away(volume uint32) bool { return s.opt.Away != nil && s.opt.Away(volume) }
+
+// avoided reports whether reads ask a volume last.
+func (s *Store) avoided(volume uint32) bool {
+	return s.suspected(volume) || s.slow(volume) || s.away(volume)
 }
 
 func (s *Store) slow(volume uint32) bool { return s.opt.Slow != nil && s.opt.Slow(volume) }

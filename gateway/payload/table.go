@@ -2,6 +2,7 @@ package payload
 
 import (
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -13,7 +14,7 @@ type table struct {
 	durable bool // only synced blobs count
 }
 
-// poolNumber is the pool that is written to; there is one.
+// poolNumber is the replicated pool. Every run's base names it.
 const poolNumber = 0
 
 // tableOf checks a layout; one without a shard table is errs.Unavailable.
@@ -30,9 +31,23 @@ func tableOf(l *metapb.Layout) (table, error) {
 	return table{l: l, pool: p, durable: f != "interval" && f != "never"}, nil
 }
 
-// shard is the row of the blob's shard.
+// shard is the row of the blob's shard. It is nil for a piece of a pool that the table lacks.
 func (t *table) shard(id object.BlobID) *metapb.ShardRow {
+	if id.Coded() {
+		return layout.Of(t.l, id)
+	}
 	return t.l.Shards[id.Shard(t.pool.Shards)]
+}
+
+// version is a number that changes when the blob's shard, or any slot of its stripe, moves.
+func (t *table) version(id object.BlobID) (sum uint64) {
+	if !id.Coded() {
+		return t.shard(id).Epoch
+	}
+	for _, row := range layout.Group(t.l, id.Shard(t.pool.Shards)) {
+		sum += row.Epoch
+	}
+	return sum
 }
 
 func (t *table) epoch() uint64 { return t.l.GetCluster().GetEpoch() }

@@ -34,4 +34,7 @@ type Options struct {
 	// Slow reports whether the leader has found a volume to be slow. Reads ask it last, and writes do
 	// not wait for it once they have a quorum. nil: none is.
 	Slow func(volume uint32) bool
+	// Away and Full report whether the leader has found a volume to be down, or to have no space.
+	// Stripes avoid such volumes. nil: none is.
+	Away, Full func(volume uint32) bool
 }

@@ -10,6 +10,7 @@ import (
 	"minikv/gateway/seal"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -24,6 +25,10 @@ type WriteOptions struct {
 	InlineMax int
 	// Key seals the body. nil: it is stored as it is.
 	Key *seal.Key
+	// Code makes stripes of the blobs that are large enough, if the layout has its pool. 0: replicas.
+	Code object.Code
+	// Compress compresses the body, unless it is small or its beginning does not compress.
+	Compress bool
 	// Account is who pays for the memory: each may hold its share. "": nobody in particular.
 	Account string
 	// Interrupt makes a read of the body that waits, or the next one, fail soon. It is called when the
@@ -41,8 +46,10 @@ type Write struct {
 	t         table // as the write began
 	base      object.RunBase
 	blobBytes int
-	size      uint64
-	inline    []byte // the whole body, when it goes into no volume
+	size      uint64 // of the blobs before encryption: the body, or its frames
+	code      object.Code
+	frames    *framer // nil: the body is not compressed
+	inline    []byte  // the whole body, when it goes into no volume
 	cipher    *seal.Cipher
 	sealed    *metapb.Cipher // how; nil: the body is stored as it is
 	scratch   [1]byte        // to read the end of the body
@@ -106,19 +113,28 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 		}
 		w.blobBytes = int(object.SealableLen(uint64(w.blobBytes)))
 	}
+	if opt.Code.Valid() && layout.Pool(t.l, uint32(opt.Code)) != nil {
+		w.code = opt.Code
+		s.writes.widen(2 * (int64(t.pool.BlobSize) + 2*chunkSmall)) // a blob and its parity, each rounded up
+	}
 	if inline := opt.Size >= 0 && opt.Size <= int64(min(opt.InlineMax, w.blobBytes)); t.several() && !inline {
 		w.ctx, w.cancel = context.WithCancel(ctx)
 		defer w.cancel() // of those still late: they are not listed, and they hold memory
 	}
 	h := digest.NewHasher(opt.Digests)
 	defer h.Release()
-	if w.cipher == nil { // which needs the digest before a blob is sent
+	f := &filler{r: r, h: h, size: opt.Size, sizeMax: opt.SizeMax, inlineMax: opt.InlineMax, tags: w.cipher != nil}
+	var z *framer
+	if err = f.peek(); err == nil && opt.Compress {
+		z, err = w.compress(ctx, f)
+	}
+	if w.cipher == nil && w.frames == nil { // those need the digest before a buffer changes
 		h.AllowDelay(w.hashDelay(opt.Size))
 	}
-	f := &filler{r: r, h: h, size: opt.Size, sizeMax: opt.SizeMax, inlineMax: opt.InlineMax, tags: w.cipher != nil}
-	if err = f.peek(); err == nil {
+	if err == nil {
 		err = w.stream(ctx, f)
 	}
+	z.release()
 	w.places.Wait()
 	if err == nil {
 		err = w.failure()
@@ -130,6 +146,7 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 	}
 	w.linger(ctx)
 	w.Sums = h.Sums()
+	w.count(z != nil)
 	return w, nil
 }
 
@@ -290,7 +307,12 @@ func (w *Write) moving() bool {
 }
 
 // Size is the body's length in bytes.
-func (w *Write) Size() uint64 { return w.size }
+func (w *Write) Size() uint64 {
+	if w.frames != nil {
+		return w.frames.body.got
+	}
+	return w.size
+}
 
 // OnVolumes reports whether the body has bytes that are not inline.
 func (w *Write) OnVolumes() bool { return w.size > 0 && w.inline == nil }
@@ -310,8 +332,11 @@ func (w *Write) decide(e ending) {
 	}
 	w.end = e
 	for _, a := range w.attempts {
-		if a != nil {
-			a.hintAll()
+		if a == nil {
+			continue
+		}
+		for p := range a.each {
+			p.hintAll()
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"minikv/internal/crc32c"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -36,6 +37,9 @@ func (w *Write) Written(ctx context.Context) (*metapb.Written, error) {
 		if err != nil {
 			return nil, err
 		}
+		if w.code != 0 && layout.Pool(t.l, uint32(w.code)) == nil {
+			return nil, errs.E("payload.Written", errs.Unavailable, "the %v pool was removed during the upload", w.code)
+		}
 		out, moved := w.writtenBy(t)
 		if moved == nil {
 			return out, nil
@@ -55,11 +59,15 @@ func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 		LowestEpoch: w.epoch,
 		Run:         &metapb.Run{Base: w.base[:], BlobSize: uint32(w.blobBytes), Length: w.size, Ranges: w.ranges(), Cipher: w.sealed},
 	}
+	if w.frames != nil {
+		out.Run.Frames = &metapb.Frames{Length: w.size, BlobSize: uint32(w.blobBytes)}
+		out.Run.Length, out.Run.BlobSize = w.Size(), 0
+	}
 	var byShard map[uint32]*metapb.ShardWrite
 	if len(w.attempts) > 1 {
 		byShard = make(map[uint32]*metapb.ShardWrite, min(len(w.attempts), len(t.l.Shards)))
 	}
-	for _, a := range w.attempts {
+	for a := range w.each {
 		row := t.shard(a.id)
 		volumes := a.listed(row)
 		if !t.written(row, func(v uint32) bool { return contains(volumes, v) }) {
@@ -79,16 +87,27 @@ func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 	return out, moved
 }
 
+// each yields the latest attempt of every replicated blob and every piece. The caller holds mu.
+func (w *Write) each(yield func(*attempt) bool) {
+	for _, a := range w.attempts {
+		for p := range a.each {
+			if !yield(p) {
+				return
+			}
+		}
+	}
+}
+
 // ranges are the counters in the order of the body. The caller holds mu.
 func (w *Write) ranges() []*metapb.CounterRange {
 	var out []*metapb.CounterRange
 	for _, a := range w.attempts {
-		c := a.id.Counter()
-		if n := len(out); n > 0 && out[n-1].First+out[n-1].Count == c {
+		c, pool := a.id.Counter(), uint32(a.id.Pool())
+		if n := len(out); n > 0 && out[n-1].Pool == pool && out[n-1].First+out[n-1].Count == c {
 			out[n-1].Count++
 			continue
 		}
-		out = append(out, &metapb.CounterRange{First: c, Count: 1})
+		out = append(out, &metapb.CounterRange{First: c, Count: 1, Pool: pool})
 	}
 	return out
 }

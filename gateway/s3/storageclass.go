@@ -1,17 +1,27 @@
 package s3
 
+import (
+	"maps"
+	"slices"
+)
+
 const headerStorageClass = "x-amz-storage-class"
 
 // standardClass is the class of objects that have none. Headers leave it out, XML has it.
 const standardClass = "STANDARD"
 
-// storageClasses says which classes are kept as a name. All objects are stored in one way and can
-// be read at once, so those that are only read after a restore are refused. Classes of other
-// services and of directory buckets are as wrong in a bucket here as in one of AWS.
+// storageClasses says which classes objects can have. All objects can be read at once, so classes
+// that are only read after a restore are refused. Classes of other services and of directory buckets
+// are as wrong in a bucket here as in one of AWS.
 var storageClasses = map[string]bool{
 	standardClass: true, "REDUCED_REDUNDANCY": true, "STANDARD_IA": true, "ONEZONE_IA": true,
 	"INTELLIGENT_TIERING": true, "GLACIER_IR": true,
 	"GLACIER": false, "DEEP_ARCHIVE": false,
+}
+
+// StorageClasses are the classes that objects can have, sorted.
+func StorageClasses() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(storageClasses)), func(class string) bool { return !storageClasses[class] })
 }
 
 // checkStorageClass is 501 NotImplemented for archives, and 400 InvalidStorageClass for what is no

@@ -64,6 +64,7 @@ var all = []Spec{
 	DiskList.Spec, DiskAdd.Spec, DiskDrain.Spec, DiskRemove.Spec,
 	NodeList.Spec, NodeAdd.Spec, NodeDrain.Spec, NodeRemove.Spec, NodeWeight.Spec,
 	PoolList.Spec, PoolSetReplication.Spec, PoolAdd.Spec, PoolRemove.Spec,
+	StorageShow.Spec, StorageSet.Spec, StorageUsage.Spec, StorageStat.Spec,
 	RebalanceStart.Spec, RebalancePause.Spec, RebalanceResume.Spec, RebalanceLimit.Spec, RebalanceStatus.Spec, RebalancePlan.Spec,
 	RaftList.Spec, RaftAdd.Spec, RaftRemove.Spec, RaftTransfer.Spec,
 	Verify.Spec, VerifyContents.Spec, Repair.Spec, Compact.Spec,

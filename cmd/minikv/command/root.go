@@ -113,6 +113,7 @@ func newRoot(e *env) *cobra.Command {
 		newVerify(e), newRepair(e), newCompact(e),
 		newBackup(e),
 		newRestore(e), newResume(e), newClock(e),
+		newStorage(e),
 		newUndo(e), newUndelete(e), newSnapshot(e), newDiff(e),
 		newWatch(e), newWorker(e),
 		newFormat(e),

@@ -13,7 +13,8 @@ import (
 // used are the variables that mean something here. Those of package env are among them.
 var used = regexp.MustCompile(`^MINIO_(ROOT_USER|ROOT_PASSWORD|ACCESS_KEY|SECRET_KEY)(_FILE)?$|` +
 	`^MINIO_(ADDRESS|CONSOLE_ADDRESS|CERTS_DIR|VOLUMES|CONFIG_ENV_FILE|BROWSER|SCHEME|API_PORT_NUMBER|CONSOLE_PORT_NUMBER|` +
-	`SERVER_URL|BROWSER_REDIRECT_URL|BROWSER_SESSION_DURATION|REGION|REGION_NAME|SITE_REGION|DOMAIN|API_CORS_ALLOW_ORIGIN|PROMETHEUS_AUTH_TYPE|DEFAULT_BUCKETS|STORAGE_CLASS_STANDARD|KMS_AUTO_ENCRYPTION)$`)
+	`SERVER_URL|BROWSER_REDIRECT_URL|BROWSER_SESSION_DURATION|REGION|REGION_NAME|SITE_REGION|DOMAIN|API_CORS_ALLOW_ORIGIN|PROMETHEUS_AUTH_TYPE|DEFAULT_BUCKETS|STORAGE_CLASS_STANDARD|KMS_AUTO_ENCRYPTION|` +
+	`COMPRESS|COMPRESS(ION)?_(ENABLE|ALLOW_ENCRYPTION))$`)
 
 // links are what Docker and Kubernetes set for a service called minio.
 var links = regexp.MustCompile(`^MINIO_([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)?|NAME)$`)
@@ -27,7 +28,7 @@ var missed = []struct{ prefix, instead string }{
 	{"MINIO_POLICY_PLUGIN_", "minikv evaluates policies itself"},
 	{"MINIO_AUDIT_", "for an audit log, set MINIKV_AUDIT_FILE or MINIKV_AUDIT_WEBHOOK (docs/guides/audit-log.md)"},
 	{"MINIO_LOGGER_", "the log goes to standard error"},
-	{"MINIO_COMPRESS", "minikv does not compress objects"},
+	{"MINIO_COMPRESS", "minikv has no lists of extensions or MIME types: it detects data that does not compress (docs/guides/compression.md)"},
 }
 
 // idle are settings of MinIO for what minikv has not or does by itself.
@@ -55,6 +56,12 @@ func (p *plan) translate() {
 	}
 	if v.On("MINIO_KMS_AUTO_ENCRYPTION") {
 		set["MINIKV_ENCRYPT"] = "true"
+	}
+	if v.On("MINIO_COMPRESSION_ENABLE") || v.On("MINIO_COMPRESS_ENABLE") || v.On("MINIO_COMPRESS") {
+		set["MINIKV_COMPRESSION"] = "on"
+		if v.On("MINIO_COMPRESSION_ALLOW_ENCRYPTION") || v.On("MINIO_COMPRESS_ALLOW_ENCRYPTION") {
+			set["MINIKV_COMPRESSION"] = "encrypted"
+		}
 	}
 	p.translateConsole()
 	var unused, unknown []string

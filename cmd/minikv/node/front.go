@@ -18,6 +18,8 @@ type front struct {
 	newest  atomic.Pointer[heardEntry]      // the newest one that any leader of the cluster said is
 	room    atomic.Pointer[coordpb.Held]    // nil: there is room
 	slow    atomic.Pointer[[]uint32]        // volumes that the leader has found to be slow
+	away    atomic.Pointer[[]uint32]        // to be down
+	full    atomic.Pointer[[]uint32]        // to have no space
 }
 
 // heardEntry is an entry of a cluster's log. Another cluster may answer at the same addresses
@@ -35,6 +37,8 @@ func (f *front) heard(r *coordpb.JoinReply) {
 	}
 	f.room.Store(r.Held)
 	f.slow.Store(&r.Slow)
+	f.away.Store(&r.Away)
+	f.full.Store(&r.Full)
 }
 
 // unread is what this node tells: see coordpb.NodeInfo.
@@ -60,8 +64,14 @@ func (c *cluster) slow(volume uint32) bool {
 	if v := c.here(volume); v != nil && v.disk != nil && v.disk.FS.Stalled() {
 		return true
 	}
-	slow := c.front.slow.Load()
-	return slow != nil && slices.Contains(*slow, volume)
+	return listed(c.front.slow.Load(), volume)
+}
+
+func (c *cluster) away(volume uint32) bool { return listed(c.front.away.Load(), volume) }
+func (c *cluster) full(volume uint32) bool { return listed(c.front.full.Load(), volume) }
+
+func listed(volumes *[]uint32, volume uint32) bool {
+	return volumes != nil && slices.Contains(*volumes, volume)
 }
 
 // comesBack is what a client that is refused for want of space is told besides.

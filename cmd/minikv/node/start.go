@@ -9,6 +9,7 @@ import (
 	"minikv/cmd/minikv/operate"
 	"minikv/gateway"
 	"minikv/gateway/objects"
+	"minikv/internal/object"
 	"minikv/internal/telemetry"
 )
 
@@ -38,6 +39,7 @@ func (n *Node) start(ctx context.Context) error {
 // gatewayOptions translates the settings.
 func (n *Node) gatewayOptions() gateway.Options {
 	c := n.cfg
+	compression, _ := object.ParseCompression(c.Compression)
 	opt := gateway.Options{
 		Accounts: n.accounts,
 		S3:       n.s3L, REST: n.restL, TLS: n.tlsc, IdleTimeout: c.IdleTimeout, TrustedProxies: c.TrustedProxies,
@@ -55,7 +57,8 @@ func (n *Node) gatewayOptions() gateway.Options {
 			NewStores: c.StagesNewStores(), AllStores: c.StagingMode == "on",
 			Max: c.StagingMax, InlineMax: c.InlineMaxWhileStaging(), BacklogBytes: uint64(c.StagingBacklog),
 		},
-		Node: cmp.Or(c.Node, "local"), ReachAllow: c.ReachAllow,
+		Compression: compression,
+		Node:        cmp.Or(c.Node, "local"), ReachAllow: c.ReachAllow,
 
 		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates, Requests: n.monitor.Requests,
 		Audit: n.audit, AuditBucket: c.AuditBucket, LogInterval: c.AccessLogsInterval,
@@ -96,7 +99,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 			operator.Serves(g.Objects, operate.Origins{Store: g.Origins, Owner: n.users[0].CanonicalID, Region: n.cfg.Region})
 		},
 		Volumes: store, Operations: n.startMonitor(operator), Ready: store.ready, Status: n.status,
-		Distance: store.distance, Slow: store.slow, OnBadReplica: store.badReplica,
+		Distance: store.distance, Slow: store.slow, Away: store.away, Full: store.full, OnBadReplica: store.badReplica,
 	}, nil
 }
 

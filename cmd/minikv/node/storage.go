@@ -47,6 +47,8 @@ type backend interface {
 	serves(*objects.Objects)         // the gateway of this process, from now on
 	distance(*metapb.VolumeRow) int  // from this process: 0 in it, then its machine, its zone, elsewhere
 	slow(volume uint32) bool         // the leader says that requests should avoid it
+	away(volume uint32) bool         // that it is down
+	full(volume uint32) bool         // that it has no space
 	held() *coordpb.Held             // while writes are refused for want of space: what comes back; else nil
 	enter(ctx context.Context) error // waits until there is something to serve; nothing but operations is answered before
 	Close() error
@@ -247,6 +249,8 @@ func (s *storage) serves(o *objects.Objects) { s.front.objects.Store(o) }
 func (s *storage) distance(*metapb.VolumeRow) int { return 0 }
 
 func (s *storage) slow(uint32) bool { return false }
+func (s *storage) away(uint32) bool { return false }
+func (s *storage) full(uint32) bool { return false }
 
 func (s *storage) held() *coordpb.Held { return s.coord.HeldIfShort() }
 

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -24,7 +25,7 @@ type Gateway struct {
 // NewGateway makes one that hands on to rest; Serves names the gateway.
 func NewGateway(rest ops.Caller) *Gateway {
 	g := &Gateway{rest: rest}
-	g.table = ops.NewTable(append(append(g.originOps(), append(g.undoOps(), g.workerOps()...)...), ops.VerifyContents.Handle(g.contents))...)
+	g.table = ops.NewTable(append(slices.Concat(g.originOps(), g.undoOps(), g.workerOps(), g.storageOps()), ops.VerifyContents.Handle(g.contents))...)
 	return g
 }
 

@@ -91,6 +91,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 	}
 	explain(a, v, cfg)
 	describeStaging(a, layout.GetCluster(), cfg)
+	describeCompression(a, cfg)
 	a.CollectionPaused = layout.GetCluster().GetKeep()
 	a.Notes = append(a.Notes, expiryNotes(a, time.Now())...)
 	for _, r := range replies {

@@ -1,0 +1,92 @@
+package meta
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// storageClassMax bounds the name of a storage class in a rule.
+const storageClassMax = 64
+
+// setStorage changes how new objects of a bucket or the store are stored. Only gateways act on it.
+func (t *txn) setStorage(op *metapb.SetStorage) error {
+	rule := op.GetRule()
+	switch {
+	case rule == nil || len(rule.StorageClass) > storageClassMax || rule.Compression > uint32(object.CompressEncrypted):
+		return refuse(errs.Invalid, "the storage rule is malformed")
+	case op.SetPool && rule.Pool != nil && t.m.pools[*rule.Pool] == nil:
+		return refuse(errs.Invalid, "there is no pool %d", *rule.Pool)
+	}
+	if op.Bucket != "" {
+		old, err := t.existingBucket(op.Bucket)
+		if err != nil {
+			return err
+		}
+		b := proto.CloneOf(old)
+		if b.Storage, err = changedRules(b.Storage, op, op.SetPool); err != nil {
+			return err
+		}
+		return cmpErr(t.announceLevel(), t.storeBucket(b))
+	}
+	defaultPool := op.SetPool && rule.StorageClass == ""
+	rules, err := changedRules(t.m.cluster.Storage, op, op.SetPool && !defaultPool)
+	if err == nil {
+		err = t.announceLevel()
+	}
+	if err != nil {
+		return err
+	}
+	c := t.clusterNow()
+	if c.Storage = rules; defaultPool {
+		c.DefaultPool = rule.GetPool()
+	}
+	return t.layoutChanged()
+}
+
+// changedRules gives the rules after a command, sorted by class, without changing the old ones.
+func changedRules(old []*metapb.StorageRule, op *metapb.SetStorage, setPool bool) ([]*metapb.StorageRule, error) {
+	rule := &metapb.StorageRule{StorageClass: op.Rule.StorageClass}
+	var rules []*metapb.StorageRule
+	for _, r := range old {
+		if r.StorageClass == rule.StorageClass {
+			rule = proto.CloneOf(r)
+		} else {
+			rules = append(rules, r)
+		}
+	}
+	if setPool {
+		rule.Pool = op.Rule.Pool
+	}
+	if op.SetCompression {
+		rule.Compression = op.Rule.Compression
+	}
+	if rule.Pool != nil || rule.Compression != 0 {
+		rules = append(rules, rule)
+	}
+	if len(rules) > object.StorageRulesMax {
+		return nil, refuse(errs.LimitExceeded, "a bucket or the store has at most %d storage rules", object.StorageRulesMax)
+	}
+	slices.SortFunc(rules, func(a, b *metapb.StorageRule) int { return cmp.Compare(a.StorageClass, b.StorageClass) })
+	return rules, nil
+}
+
+// checkFrames checks that the stream of a compressed run can hold its frames: each has a header, an
+// offset, and from one byte to all of its bytes.
+func checkFrames(r *metapb.Run) error {
+	if r.Frames == nil {
+		return nil
+	}
+	count := object.FrameCount(r.Length)
+	framing := count * (object.FrameHeaderBytes + object.FrameOffsetBytes)
+	if r.BlobSize != 0 || r.Frames.Length < framing+count || r.Frames.Length > framing+r.Length {
+		return refuse(errs.Invalid, "a compressed run of %d bytes has %d bytes of frames, and a blob size of %d",
+			r.Length, r.Frames.Length, r.BlobSize)
+	}
+	return nil
+}

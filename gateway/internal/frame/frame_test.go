@@ -1,0 +1,73 @@
+package frame
+
+import (
+	"bytes"
+	"encoding/hex"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+)
+
+func compressed(body []byte) (data []byte) {
+	Compress(body, func(d []byte) { data = bytes.Clone(d) })
+	return data
+}
+
+func TestHeaders(t *testing.T) {
+	b := Header{Length: 0x1234, Raw: true}.Append(nil, 7)
+	require.Equal(t, "3412008007000000", hex.EncodeToString(b))
+	h, err := ParseHeader(b, 7, 0x1234)
+	require.NoError(t, err)
+	require.Equal(t, Header{Length: 0x1234, Raw: true}, h)
+	_, err = ParseHeader(b, 8, 0x1234)
+	require.True(t, errs.Is(err, errs.Corrupt), "the header of another frame")
+	_, err = ParseHeader(b, 7, 0x1235)
+	require.True(t, errs.Is(err, errs.Corrupt), "a raw frame of another length")
+}
+
+func TestWhatCompresses(t *testing.T) {
+	noise := make([]byte, object.FrameBytes)
+	rand.NewChaCha8([32]byte{}).Read(noise)
+	require.Nil(t, compressed(noise))
+	require.NotNil(t, compressed([]byte(hex.EncodeToString(noise[:len(noise)/2]))), "text without repetitions")
+	clear(noise[:len(noise)/10])
+	require.Nil(t, compressed(noise), "a tenth is not worth it")
+}
+
+func TestADamagedFrameIsNeverAccepted(t *testing.T) {
+	body := bytes.Repeat([]byte("a line of a log file, 0123456789\n"), 200)
+	data, got := compressed(body), make([]byte, len(body))
+	for bit := range 8 * len(data) {
+		damaged := bytes.Clone(data)
+		damaged[bit/8] ^= 1 << (bit % 8)
+		if Decompress(got, damaged) == nil {
+			require.Equal(t, body, got, "bit %d", bit)
+		}
+	}
+}
+
+func FuzzFrames(f *testing.F) {
+	text := bytes.Repeat([]byte("minikv "), 100)
+	f.Add(text, uint16(0))
+	f.Add(compressed(text), uint16(len(text)))
+	f.Add(compressed(make([]byte, object.FrameBytes)), uint16(100))
+	f.Fuzz(func(t *testing.T, b []byte, size uint16) {
+		if h, err := ParseHeader(b[:min(len(b), object.FrameHeaderBytes)], 0, int(size)); err == nil {
+			require.LessOrEqual(t, h.Length, int(size))
+		}
+		room := make([]byte, int(size)+64)
+		_ = Decompress(room[:size], b)
+		require.Equal(t, make([]byte, 64), room[size:], "bytes behind the body were written")
+
+		body := b[:min(len(b), object.FrameBytes)]
+		if data := compressed(body); data != nil {
+			got := make([]byte, len(body))
+			require.NoError(t, Decompress(got, data))
+			require.Equal(t, body, got)
+		}
+	})
+}

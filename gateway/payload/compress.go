@@ -1,0 +1,184 @@
+package payload
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"io"
+	"sync/atomic"
+
+	"minikv/gateway/internal/frame"
+	"minikv/internal/digest"
+	"minikv/internal/object"
+)
+
+const (
+	// compressAbove is the size up to which bodies are not compressed: they would save no disk block.
+	compressAbove = 4 << 10
+	// rawFramesMax bounds the frames that are not tried after one that did not compress.
+	rawFramesMax = 16
+)
+
+// framer reads a body, hashes it, and gives the stream of its compressed frames. Its only buffer
+// holds one frame, before and after compression.
+type framer struct {
+	holder
+	ctx    context.Context
+	body   filler
+	hasher *digest.Hasher
+	chunk  *chunk
+	// progress also counts the client's bytes: few compressed ones do not mean that it stands still.
+	progress *atomic.Int64
+
+	header, data []byte // what is still to be given of the current frame
+	headerRoom   [object.FrameHeaderBytes]byte
+	offsets      []byte // of the frames so far; 160 KiB for the largest body
+	length       uint64 // of the frames so far
+	skip, pause  int    // frames not to try: from here on, and after the next that does not compress
+}
+
+// compress makes f give the compressed stream of its body, if the first frame compresses. Otherwise
+// f still gives the body. The caller releases the framer, also after an error.
+func (w *Write) compress(ctx context.Context, f *filler) (*framer, error) {
+	least := max(compressAbove, f.inlineMax)
+	if f.size >= 0 && f.size <= int64(least) {
+		return nil, nil
+	}
+	if err := f.tooLarge(uint64(max(f.size, 0))); err != nil {
+		return nil, err
+	}
+	z := &framer{ctx: ctx, hasher: f.h, body: filler{r: f.r, size: f.size, sizeMax: f.sizeMax, hashed: true}}
+	z.memory, z.account, z.interrupt = w.s.framing, w.account, w.interrupt
+	class := classFor(object.FrameBytes)
+	if f.size >= 0 {
+		class = min(class, classFor(int(min(f.size, chunkLarge))))
+	}
+	paid, err := z.memory.acquire(ctx, &z.holder, int64(chunkSizes[class]))
+	if err != nil {
+		return nil, err
+	}
+	z.chunk = newChunk(class, paid)
+	first, err := z.readFrame()
+	if err != nil {
+		return z, err
+	}
+	if len(first) <= least || !frame.Compress(first, func(data []byte) {
+		z.hasher.Write(first)
+		z.put(first[:copy(first, data)], false)
+	}) {
+		f.r = &replay{z: z, first: bytes.NewReader(first)}
+		if z.body.ended {
+			f.size = int64(len(first))
+		}
+		return z, nil
+	}
+	w.frames = z
+	*f = filler{r: z, h: f.h, size: -1, tags: f.tags, hashed: true}
+	if z.body.ended {
+		f.size = int64(z.length) + object.FrameOffsetBytes
+	}
+	return z, nil
+}
+
+// readFrame reads the next frame of the body into the buffer. It is empty only at the body's end.
+func (z *framer) readFrame() ([]byte, error) {
+	z.away.Store(false)
+	defer z.away.Store(true)
+	in, buf := &z.body, z.chunk.buf
+	if in.size >= 0 {
+		buf = buf[:min(int64(len(buf)), in.size-int64(in.got))]
+	}
+	n, err := in.read(z.ctx, buf, func(n int64) {
+		if z.got.Add(n); z.progress != nil {
+			z.progress.Add(n)
+		}
+	})
+	if err == nil {
+		err = in.tooLarge(in.got)
+	}
+	if err == nil && !in.ended && int64(in.got) == in.size {
+		err = in.expectEnd(make([]byte, 1))
+	}
+	return buf[:n], err
+}
+
+// put makes data the current frame.
+func (z *framer) put(data []byte, raw bool) {
+	number := uint64(len(z.offsets) / object.FrameOffsetBytes)
+	z.header, z.data = frame.Header{Length: len(data), Raw: raw}.Append(z.headerRoom[:0], number), data
+	z.offsets = binary.LittleEndian.AppendUint64(z.offsets, z.length)
+	z.length += uint64(len(z.header) + len(data))
+}
+
+// next reads, hashes and compresses a frame. After one that does not compress, it does not try the
+// next 1, 2, 4 ... frames.
+func (z *framer) next() error {
+	body, err := z.readFrame()
+	if err != nil || len(body) == 0 {
+		return err
+	}
+	z.hasher.Feed(body) // beside the compression
+	defer z.hasher.Wait()
+	switch {
+	case z.skip > 0:
+		z.skip--
+	case frame.Compress(body, func(data []byte) {
+		z.hasher.Wait()
+		z.put(body[:copy(body, data)], false)
+	}):
+		z.pause = 0
+		return nil
+	default:
+		z.pause = min(max(1, 2*z.pause), rawFramesMax)
+		z.skip = z.pause
+	}
+	z.put(body, true)
+	return nil
+}
+
+// Read implements io.Reader.
+func (z *framer) Read(p []byte) (int, error) {
+	for len(z.header)+len(z.data) == 0 {
+		switch {
+		case !z.body.ended:
+			if err := z.next(); err != nil {
+				return 0, err
+			}
+		case z.offsets != nil:
+			z.data, z.offsets = z.offsets, nil
+			z.release()
+		default:
+			return 0, io.EOF
+		}
+	}
+	n := copy(p, z.header)
+	m := copy(p[n:], z.data)
+	z.header, z.data = z.header[n:], z.data[m:]
+	return n + m, nil
+}
+
+// release gives the buffer back. It may be called again, and on nil.
+func (z *framer) release() {
+	if z != nil && z.chunk != nil {
+		z.memory.filled(&z.holder)
+		z.chunk.release()
+		z.chunk = nil
+	}
+}
+
+// replay gives a body unchanged after its first frame was read and did not compress.
+type replay struct {
+	z     *framer
+	first *bytes.Reader
+}
+
+func (r *replay) Read(p []byte) (int, error) {
+	if r.first.Len() > 0 {
+		return r.first.Read(p)
+	}
+	r.z.release()
+	if r.z.body.ended {
+		return 0, io.EOF
+	}
+	return r.z.body.r.Read(p)
+}

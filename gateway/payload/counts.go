@@ -1,0 +1,47 @@
+package payload
+
+import "sync/atomic"
+
+// Counts are totals of erasure coding and compression since the Store was made.
+type Counts struct {
+	Stripes       uint64 // blobs written as stripes
+	Fallbacks     uint64 // blobs written as replicas although they were to be stripes
+	DegradedReads uint64 // reads of a piece that needed the other pieces
+	// Bytes of compressed bodies before and after compression, and of bodies that did not compress.
+	CompressedIn, CompressedOut, Incompressible uint64
+}
+
+type counts struct {
+	stripes, fallbacks, degradedReads           atomic.Uint64
+	compressedIn, compressedOut, incompressible atomic.Uint64
+}
+
+// Counts gives the current totals.
+func (s *Store) Counts() Counts {
+	c := &s.counts
+	return Counts{
+		Stripes: c.stripes.Load(), Fallbacks: c.fallbacks.Load(), DegradedReads: c.degradedReads.Load(),
+		CompressedIn: c.compressedIn.Load(), CompressedOut: c.compressedOut.Load(), Incompressible: c.incompressible.Load(),
+	}
+}
+
+// count adds a write that has succeeded. tried says that compression was tried on it.
+func (w *Write) count(tried bool) {
+	c := &w.s.counts
+	if w.frames != nil {
+		c.compressedIn.Add(w.Size())
+		c.compressedOut.Add(w.size)
+	} else if tried {
+		c.incompressible.Add(w.size)
+	}
+	if w.code == 0 {
+		return
+	}
+	for _, a := range w.attempts {
+		if a.id.Coded() {
+			c.stripes.Add(1)
+		} else if a.b.shape.Code != 0 {
+			c.fallbacks.Add(1)
+		}
+	}
+}

@@ -1,0 +1,294 @@
+package payload
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"minikv/internal/errs"
+	"minikv/internal/layout"
+	"minikv/internal/object"
+	"minikv/internal/stripe"
+	"minikv/proto/metapb"
+)
+
+// stripeRead is one read of a range of an erasure-coded blob.
+type stripeRead struct {
+	s     *Store
+	id    object.BlobID // of any piece
+	shape stripe.Shape
+	slots []slotState
+}
+
+// slotState is what a read knows of one piece.
+type slotState struct {
+	volumes []uint32 // that may have it
+	avoided bool     // its volume is down or slow
+	err     error    // why it cannot be read
+	sums    []byte   // its copy of the stripe's checksums; nil: not read
+}
+
+// segment is the part of a range that one data piece holds.
+type segment struct {
+	slot    int
+	off     int // in the piece
+	at, n   int // in the buffer
+	fetched bool
+}
+
+// fetchStripe is fetchFrom for a stripe. It reads the range from the data pieces that hold it, side
+// by side, and reconstructs what they do not give.
+func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p piece, c *chunk) (*chunk, error) {
+	code, group := p.id.Code(), layout.Group(l, p.id.Shard(1))
+	if !code.Valid() || len(group) != code.Pieces() {
+		return c, errs.E("payload.fetch", errs.Unavailable, "the cluster has no pool with the code %v", code)
+	}
+	r := &stripeRead{s: s, id: p.id, shape: stripe.Of(code, p.blobLen), slots: make([]slotState, len(group))}
+	usable, room := 0, make([]uint32, len(group))
+	for slot, row := range group {
+		volumes := readers(room[slot:slot:slot+1], row)
+		if len(volumes) > 1 && s.avoided(volumes[0]) && !s.avoided(volumes[1]) {
+			volumes[0], volumes[1] = volumes[1], volumes[0]
+		}
+		r.slots[slot] = slotState{volumes: volumes, avoided: len(volumes) == 0 || s.avoided(volumes[0])}
+		if !r.slots[slot].avoided {
+			usable++
+		}
+	}
+	segments := make([]segment, 0, 2)
+	for at := 0; at < p.n; {
+		off := int(p.off) + at
+		g := segment{slot: off / r.shape.Part, off: off % r.shape.Part, at: p.at + at}
+		g.n = min(p.n-at, r.shape.Part-g.off)
+		segments, at = append(segments, g), at+g.n
+	}
+	c = r.direct(ctx, segments, c, usable < code.Data())
+	for _, g := range segments {
+		if g.fetched {
+			continue
+		}
+		if err := r.reconstruct(ctx, g.slot, g.off, c.buf[g.at:][:g.n]); err != nil {
+			return c, err
+		}
+	}
+	return c, p.open(c.buf)
+}
+
+// readSlot fills dst from one piece, from the first of the volumes that has it.
+func (s *Store) readSlot(ctx context.Context, volumes []uint32, id object.BlobID, dst []byte, off int) error {
+	if len(volumes) == 0 {
+		return errs.E("payload.fetch", errs.Unavailable, "the slot of piece %v has no volume", id)
+	}
+	var v verdicts
+	var err error
+	for _, number := range volumes {
+		if err = s.readFrom(ctx, number, piece{id: id, off: int64(off), n: len(dst)}, dst); err == nil {
+			return nil
+		}
+		v.add(err)
+	}
+	return v.error(id, err)
+}
+
+// direct reads segments from their own pieces, those on avoided volumes only if all is set. It waits
+// at most hedgeAfter. A read that is still running then keeps c, so another chunk is returned.
+func (r *stripeRead) direct(ctx context.Context, segments []segment, c *chunk, all bool) *chunk {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type answer struct {
+		g   *segment
+		err error
+	}
+	answers, running := make(chan answer, len(segments)), 0
+	for i := range segments {
+		g := &segments[i]
+		if slot := r.slots[g.slot]; all || !slot.avoided {
+			id, dst, off := r.id.Sibling(g.slot), c.buf[g.at:][:g.n], g.off
+			running++
+			go func() { answers <- answer{g, r.s.readSlot(ctx, slot.volumes, id, dst, off)} }()
+		}
+	}
+	slow := time.NewTimer(r.s.hedge)
+	defer slow.Stop()
+	for ; running > 0; running-- {
+		select {
+		case a := <-answers:
+			a.g.fetched, r.slots[a.g.slot].err = a.err == nil, a.err
+		case <-slow.C:
+			old := c.buf
+			c = c.replace()
+			for _, g := range segments {
+				if slot := &r.slots[g.slot]; g.fetched {
+					copy(c.buf[g.at:][:g.n], old[g.at:])
+				} else if slot.err == nil && !slot.avoided {
+					r.avoid(slot)
+				}
+			}
+			return c
+		}
+	}
+	return c
+}
+
+// avoid notes that a piece is slow.
+func (r *stripeRead) avoid(slot *slotState) {
+	if slot.avoided = true; len(slot.volumes) > 0 {
+		r.s.suspect(slot.volumes[0])
+	}
+}
+
+// reconstruct fills dst with the bytes of a slot's piece from off on, in steps of at most 256 KiB.
+func (r *stripeRead) reconstruct(ctx context.Context, slot, off int, dst []byte) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	from := off - off%stripe.BlockBytes
+	to := min(r.shape.Part, (off+len(dst)+stripe.BlockBytes-1)/stripe.BlockBytes*stripe.BlockBytes)
+	class := classFor(min(to-from, chunkMiddle))
+	// All the memory at once: nobody waits for this budget while holding a part of it.
+	paid, err := r.s.decoding.acquire(ctx, nil, int64((len(r.slots)+1)*chunkSizes[class]))
+	if err != nil {
+		return err
+	}
+	defer paid.release()
+	out := newChunk(class, grant{})
+	defer out.release()
+	for ; from < to; from += len(out.buf) {
+		blocks := out.buf[:min(len(out.buf), to-from)]
+		if err := r.step(ctx, slot, from, blocks); err != nil {
+			return err
+		}
+		n := copy(dst, blocks[off-from:])
+		dst, off = dst[n:], off+n
+	}
+	r.s.counts.degradedReads.Add(1)
+	return nil
+}
+
+// blocksRead is the answer of one piece in a step.
+type blocksRead struct {
+	slot int
+	sums []byte
+	err  error
+}
+
+// step fills dst with whole blocks of a slot's piece. It reads the same blocks of k other pieces, of
+// one more for each that fails, and of all when one is slow. That includes the wanted piece, unless
+// it has failed: a slow piece is still better than none.
+func (r *stripeRead) step(ctx context.Context, want, off int, dst []byte) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	n, k := len(r.slots), r.shape.Code.Data()
+	chunks, have, answered := make([]*chunk, n), make([][]byte, n), make([]bool, n)
+	defer func() {
+		for slot, c := range chunks {
+			if answered[slot] {
+				c.release()
+			} // the others keep theirs
+		}
+	}()
+	answers, queue := make(chan blocksRead, n), r.candidates(want)
+	running, good := 0, 0
+	ask := func(total int) {
+		for ; running+good < total && len(queue) > 0; running++ {
+			slot := queue[0]
+			queue, chunks[slot] = queue[1:], newChunk(classFor(len(dst)), grant{})
+			state, buf := r.slots[slot], chunks[slot].buf[:len(dst)]
+			go func() { answers <- r.readBlocks(ctx, slot, state, off, buf) }()
+		}
+	}
+	slow := time.NewTicker(r.s.hedge)
+	defer slow.Stop()
+	asked := time.Now()
+	for ask(k); running > 0; ask(k) {
+		select {
+		case a := <-answers:
+			running--
+			answered[a.slot], r.slots[a.slot].sums, r.slots[a.slot].err = true, a.sums, a.err
+			switch {
+			case a.err != nil && r.slots[want].err != nil && good+running+len(queue) < k:
+				return r.failure(running > 0)
+			case a.err != nil:
+				continue
+			case a.slot == want:
+				copy(dst, chunks[want].buf)
+				return nil
+			}
+			if have[a.slot], good = chunks[a.slot].buf[:len(dst)], good+1; good == k {
+				return r.shape.Reconstruct(dst, want, off, have, a.sums) // I24
+			}
+		case <-slow.C:
+			if ctx.Err() != nil || time.Since(asked) > r.s.opt.VolumeTimeout {
+				return r.failure(true)
+			}
+			for slot, c := range chunks {
+				if c != nil && !answered[slot] {
+					r.avoid(&r.slots[slot])
+				}
+			}
+			ask(n)
+		}
+	}
+	return r.failure(false)
+}
+
+// candidates orders the pieces that have not failed: those on avoided volumes last, and of those the
+// wanted one first, since it is enough by itself.
+func (r *stripeRead) candidates(want int) []int {
+	var slots []int
+	for slot := range r.slots {
+		if r.slots[slot].err == nil {
+			slots = append(slots, slot)
+		}
+	}
+	rank := func(slot int) int {
+		switch {
+		case slot == want:
+			return 1
+		case r.slots[slot].avoided:
+			return 2
+		}
+		return 0
+	}
+	slices.SortStableFunc(slots, func(a, b int) int { return cmp.Compare(rank(a), rank(b)) })
+	return slots
+}
+
+// readBlocks reads whole blocks of a piece, and verifies them against the piece's checksums.
+func (r *stripeRead) readBlocks(ctx context.Context, slot int, state slotState, off int, dst []byte) blocksRead {
+	id, a := r.id.Sibling(slot), blocksRead{slot: slot, sums: state.sums}
+	if a.sums == nil {
+		a.sums = make([]byte, r.shape.SumsLen())
+		a.err = r.s.readSlot(ctx, state.volumes, id, a.sums, r.shape.Part)
+	}
+	if a.err == nil {
+		a.err = r.s.readSlot(ctx, state.volumes, id, dst, off)
+	}
+	if a.err == nil {
+		if a.err = r.shape.Verify(a.sums, slot, off, dst); a.err != nil {
+			r.s.report(state.volumes[0], id, a.err)
+		}
+	}
+	return a
+}
+
+// failure says why fewer than k pieces could be read, with the kinds of fetch.
+func (r *stripeRead) failure(unanswered bool) error {
+	var v verdicts
+	var last error
+	for _, slot := range r.slots {
+		v.add(slot.err)
+		last = cmp.Or(slot.err, last)
+	}
+	kind := errs.Unavailable
+	switch failed := v.corrupt + v.missing; {
+	case v.unknown > 0 || unanswered && failed <= r.shape.Code.Parity():
+	case v.corrupt > 0:
+		kind = errs.Corrupt
+	default:
+		kind = errs.BlobMissing
+	}
+	return errs.E("payload.fetch", kind, "fewer than %d pieces of the %v stripe %v can be read: %v",
+		r.shape.Code.Data(), r.shape.Code, r.id, cmp.Or(last, context.DeadlineExceeded))
+}
