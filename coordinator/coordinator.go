@@ -54,6 +54,7 @@ type Coordinator struct {
 	collecting sync.Mutex // held while the deletion queue is gone through; guards what follows
 	collected  upkeep.Place
 	backlog    atomic.Bool   // the last step left rows that are due and can be collected
+	hurryUntil atomic.Int64  // of the steady clock: see hurried
 	counted    atomic.Bool   // all buckets were, or are from their beginning
 	collectAt  time.Duration // when the next step is due
 }

@@ -96,7 +96,7 @@ func (c *Coordinator) CollectOnce(ctx context.Context) (upkeep.Collected, error)
 	switch {
 	case c.cfg.QueueDelay == 0:
 		upTo = math.MaxUint64
-	case c.short():
+	case c.hurried():
 		upTo = max(upTo, c.unread())
 	}
 	c.collecting.Lock()

@@ -55,7 +55,7 @@ func (c *Coordinator) CollectIfDue(ctx context.Context) error {
 	c.collecting.Lock()
 	due := c.cfg.Clock.Elapsed() >= c.collectAt
 	c.collecting.Unlock()
-	if !due && !c.short() {
+	if !due && !c.hurried() {
 		return nil
 	}
 	_, err := c.CollectOnce(ctx)

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -33,18 +34,18 @@ func (c *Coordinator) restoreDuty() upkeep.Duty {
 		if retry {
 			retryAt = c.cfg.Clock.Elapsed() + restoreRetry
 		}
+		var failed error // one job's error does not hold up the others
 		for _, job := range a.GetRestores().GetJobs() {
 			more := job.EndedMs == 0 && (job.Error == "" || retry)
 			for n := 0; more && n < restoreSteps; n++ {
-				if more, err = c.restoreStep(ctx, job); err != nil {
-					return err
-				}
+				more, err = c.restoreStep(ctx, job)
+				failed = cmp.Or(failed, err)
 			}
 			if more {
 				pause = time.Millisecond
 			}
 		}
-		return nil
+		return failed
 	}
 	return upkeep.Duty{Name: "run restore jobs", Next: func(time.Time) time.Duration { return pause }, Step: step}
 }

@@ -130,7 +130,7 @@ func (v *view) listAlias(b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*meta
 	}
 	r := &metapb.ListObjectsAnswer{Bucket: b}
 	lower, upper := listBounds(b.Id, q)
-	if q.Limit == 0 || !less(lower, upper) {
+	if q.Limit == 0 || b.NotKept != "" || !less(lower, upper) {
 		return r, nil
 	}
 	p := newPage(int(min(q.Limit, listLimitMax)))

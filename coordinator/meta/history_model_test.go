@@ -2,6 +2,8 @@ package meta
 
 import (
 	"encoding/hex"
+	"errors"
+	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +16,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -41,6 +44,11 @@ func (h *harness) copyOf(t require.TestingT, name string) (id []byte, objects ma
 			return nil, nil, err
 		}
 		o := a.GetGetObject().Row
+		if why := a.GetGetObject().Bucket.NotKept; why != "" {
+			require.Nil(t, o)
+			require.Empty(t, h.listAll(name, ""))
+			return nil, nil, errors.New(why)
+		}
 		if id = a.GetGetObject().Bucket.Id; o == nil || o.DeleteMarker {
 			continue
 		}
@@ -202,7 +210,20 @@ func (m *historyModel) restore(then bucketCopy) {
 
 // Every past view equals the copy that was taken at that moment, under random operations, trims,
 // snapshots and restores. References and sums agree with a count of everything, all along.
-func TestHistoryModel(tb *testing.T) {
+func TestHistoryModel(t *testing.T) {
+	checks := flag.Lookup("rapid.checks").Value
+	defer func(was string) { require.NoError(t, checks.Set(was)) }(checks.String())
+	require.NoError(t, checks.Set("20"))
+	checkHistoryModel(t)
+}
+
+// TestHistoryModelAtLength makes as many checks as -rapid.checks says.
+func TestHistoryModelAtLength(t *testing.T) {
+	testenv.Part(t, "undo")
+	checkHistoryModel(t)
+}
+
+func checkHistoryModel(tb *testing.T) {
 	defer func(keys, rows int) { walkKeysMax, putBackRowsMax = keys, rows }(walkKeysMax, putBackRowsMax)
 	walkKeysMax, putBackRowsMax = 3, 2
 	views := 0

@@ -2,10 +2,9 @@ package meta
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
@@ -45,7 +44,8 @@ type incarnation struct {
 
 func (i incarnation) deleted() bool { return i.h.Deleted != nil }
 
-// named returns the buckets that have or had a name, oldest first.
+// named returns the buckets that have or had a name, in the order of their deletion. One that
+// exists is last.
 func (p history) named(name string) (all []incarnation, err error) {
 	err = scanTable(p.r, deletedPrefix(name), func(k, _ []byte) (bool, error) {
 		h := new(metapb.HistoryRow)
@@ -56,6 +56,7 @@ func (p history) named(name string) (all []incarnation, err error) {
 	if err != nil {
 		return nil, err
 	}
+	slices.SortFunc(all, func(a, b incarnation) int { return bytes.Compare(a.h.DeletedAt.Stamp, b.h.DeletedAt.Stamp) })
 	live := incarnation{b: new(metapb.BucketRow), h: &metapb.HistoryRow{Name: name}}
 	found, err := load(p.r, bucketKey(name), live.b)
 	if found && err == nil {
@@ -81,7 +82,7 @@ func (p history) bucketByID(id []byte, name string) (*metapb.BucketRow, *metapb.
 }
 
 // find resolves a moment, and chooses the bucket that had the name then, or else the newest. The
-// empty moment is the floor.
+// empty moment is the floor. If only the moment is missing, the error comes with the newest bucket.
 func (p history) find(name, moment string) (incarnation, error) {
 	all, err := p.named(name)
 	if err != nil {
@@ -89,9 +90,9 @@ func (p history) find(name, moment string) (incarnation, error) {
 	}
 	newest := all[len(all)-1]
 	if moment == "" {
-		newest.at = floorOf(p.c, newest.b, newest.h)
-		newest.at = latest(newest.at, &metapb.Moment{Stamp: createdAt(newest.b)})
-		return newest, nil
+		i, err := p.lastWithObjects(all)
+		i.at = latest(floorOf(p.c, i.b, i.h), &metapb.Moment{Stamp: createdAt(i.b)})
+		return i, err
 	}
 	m, err := object.ParseMoment(moment)
 	at := &metapb.Moment{Stamp: m.Stamp}
@@ -113,13 +114,31 @@ func (p history) find(name, moment string) (incarnation, error) {
 	case before(p.now, m.Stamp) || !bytes.Equal(m.Stamp[commandLen:], []byte{0, 0}):
 		return newest, refuse(errs.NoSuchBucket, "%s is not a moment of this store", moment)
 	}
-	for _, i := range slices.Backward(all) {
+	// A restored bucket also counts as existing while it was deleted, when a younger one had its name.
+	slices.SortFunc(all, func(a, b incarnation) int { return bytes.Compare(b.b.Id, a.b.Id) })
+	for _, i := range all {
 		if i.at = at; i.existed() {
 			return i, nil
 		}
 	}
 	newest.at = at
 	return newest, nil
+}
+
+// lastWithObjects returns the last of the buckets of a name. It passes over those that were deleted
+// and keep nothing, such as one that an application created in place of a deleted one.
+func (p history) lastWithObjects(all []incarnation) (incarnation, error) {
+	last := all[len(all)-1]
+	for _, i := range slices.Backward(all) {
+		if !i.deleted() || i.b.Owner != last.b.Owner {
+			break
+		}
+		kept := new(metapb.UsageRow)
+		if _, err := load(p.r, []byte(keptUsageKey(i.b.Id)), kept); err != nil || kept.KeptRows > 0 {
+			return i, err
+		}
+	}
+	return last, nil
 }
 
 // existed reports whether the bucket was there at the moment.
@@ -161,20 +180,23 @@ func (p history) shown(name, moment string) (incarnation, error) {
 	return i, nil
 }
 
-// alias returns the row of the bucket that an alias shows, with the alias and its moment.
+// alias returns the row of the bucket that an alias shows, with the alias and its moment. If the
+// moment is not kept, the row says why: the gateway authorizes the caller before it passes that on.
 func (p history) alias(alias string) (*metapb.BucketRow, error) {
 	name, moment, ok := object.CutAlias(alias)
 	if !ok {
 		return nil, refuse(errs.NoSuchBucket, "there is no bucket %q", alias)
 	}
 	i, err := p.shown(name, moment)
-	if err != nil {
+	switch no, _ := errors.AsType[*refusal](err); {
+	case i.b != nil && no != nil && no.kind == errs.NoSuchBucket:
+		i.b.NotKept, i.at = no.msg, new(metapb.Moment)
+	case err != nil:
 		return nil, err
+	case i.snapshot:
+		i.at = &metapb.Moment{Stamp: i.at.Stamp}
 	}
 	i.b.Alias, i.b.At, i.b.Origin, i.b.Expires = alias, i.at, 0, false
-	if i.snapshot {
-		i.b.At = &metapb.Moment{Stamp: i.at.Stamp}
-	}
 	return i.b, nil
 }
 
@@ -219,6 +241,8 @@ func (t *txn) aliasSource(s *metapb.Source) (*metapb.ObjectRow, error) {
 		return nil, err
 	case !bytes.Equal(b.Id, s.Bucket.Id) || b.Revision != s.Bucket.Revision:
 		return nil, refuse(errs.StaleIAM, "bucket %q has changed since the request was authorized", b.Name)
+	case b.NotKept != "":
+		return nil, refuse(errs.NoSuchBucket, "%s", b.NotKept)
 	}
 	row, err := aliasObject(t.b, b, s.Key, s.Version)
 	if err == nil && row == nil {
@@ -244,105 +268,4 @@ func (p history) moment(q *metapb.MomentQuery) (*metapb.MomentAnswer, error) {
 	return a, scanConfig(p.r, i.b.Id, func(name string, row *metapb.ConfigRow) {
 		a.Documents = append(a.Documents, &metapb.Document{Name: name, Document: row.Document})
 	})
-}
-
-// describe answers what buckets keep.
-func (p history) describe(q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error) {
-	all, err := p.selected(q)
-	if err != nil {
-		return nil, err
-	}
-	a := &metapb.HistoryAnswer{KeepS: p.c.KeepS}
-	for _, i := range all {
-		d, err := p.describeBucket(i, q.NowMs)
-		if err == nil && q.Bucket != "" {
-			d.Snapshots, err = snapshotsOf(p.r, i.b.Id)
-		}
-		if err != nil {
-			return nil, err
-		}
-		a.Buckets = append(a.Buckets, d)
-	}
-	return a, nil
-}
-
-func (p history) selected(q *metapb.HistoryQuery) (all []incarnation, err error) {
-	if q.Bucket != "" {
-		return p.named(q.Bucket)
-	}
-	seen := map[string]bool{}
-	err = scanTable(p.r, []byte{tableHistories}, func(k, _ []byte) (bool, error) {
-		b, h, err := p.bucketByID(k[1:], "")
-		all, seen[string(k[1:])] = append(all, incarnation{b: b, h: h}), true
-		return true, err
-	})
-	if err != nil || q.KeptOnly {
-		return all, err
-	}
-	err = scanTable(p.r, []byte{tableBuckets}, func(_, v []byte) (bool, error) {
-		b := new(metapb.BucketRow)
-		err := decodeRow(v, b)
-		if !seen[string(b.Id)] {
-			all = append(all, incarnation{b: b, h: new(metapb.HistoryRow)})
-		}
-		return true, err
-	})
-	return all, err
-}
-
-func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHistory, error) {
-	d := &metapb.BucketHistory{
-		Bucket: i.b, KeepS: periodOf(p.c, i.b), Floor: proto.CloneOf(floorOf(p.c, i.b, i.h)), Kept: new(metapb.UsageRow),
-		DeletedMs: i.h.DeletedAt.GetTimeMs(), CutMs: i.h.CutMs,
-	}
-	d.Floor.TimeMs = oldestMs(i.b, d.Floor)
-	end, err := p.trimEnd(i.b, i.h, nowMs-int64(d.KeepS)*msPerSecond, false)
-	if err != nil {
-		return nil, err
-	}
-	d.Due = i.deleted() && before(i.h.DeletedAt.Stamp, end)
-	if _, err := load(p.r, []byte(keptUsageKey(i.b.Id)), d.Kept); err != nil {
-		return nil, err
-	}
-	u := new(metapb.UsageRow)
-	if _, err := load(p.r, []byte(bucketUsageKey(i.b.Id)), u); err != nil {
-		return nil, err
-	}
-	d.Kept.SnapshotBytes = u.SnapshotBytes
-	table := tableKey(tablePastOrder, i.b.Id)
-	return d, scan(p.r, slices.Concat(table, i.h.Swept), prefixEnd(table), func(k, _ []byte) (bool, error) {
-		place, row := k[len(table):], new(metapb.PastRow)
-		_, err := load(p.r, pastKey(i.b.Id, string(place[versionLen+1:]), place[versionLen], place[:versionLen]), row)
-		d.OldestMs, d.Due = row.TimeMs, before(place[:versionLen], end)
-		return false, err
-	})
-}
-
-// answerHistory answers the queries about the past.
-func (v *view) answerHistory(q *metapb.Query, a *metapb.Answer) error {
-	p, err := v.history()
-	if err != nil {
-		return err
-	}
-	switch q := q.Q.(type) {
-	case *metapb.Query_History:
-		r, err := p.describe(q.History)
-		a.A = &metapb.Answer_History{History: r}
-		return err
-	case *metapb.Query_Moment:
-		r, err := p.moment(q.Moment)
-		a.A = &metapb.Answer_Moment{Moment: r}
-		return err
-	case *metapb.Query_RestorePlan:
-		r, err := p.plan(q.RestorePlan)
-		a.A = &metapb.Answer_RestorePlan{RestorePlan: r}
-		return err
-	case *metapb.Query_Diff:
-		r, err := p.diff(q.Diff)
-		a.A = &metapb.Answer_Diff{Diff: r}
-		return err
-	}
-	r := new(metapb.RestoresAnswer)
-	a.A = &metapb.Answer_Restores{Restores: r}
-	return scanRestores(p.r, func(job *metapb.RestoreRow) { r.Jobs = append(r.Jobs, job) })
 }

@@ -182,7 +182,8 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 		r, err := v.feeds(q.Feeds)
 		a.A = &metapb.Answer_Feeds{Feeds: r}
 		return a, err
-	case *metapb.Query_History, *metapb.Query_Moment, *metapb.Query_RestorePlan, *metapb.Query_Restores, *metapb.Query_Diff:
+	case *metapb.Query_History, *metapb.Query_Moment, *metapb.Query_RestorePlan, *metapb.Query_Restores, *metapb.Query_Diff,
+		*metapb.Query_Deleted:
 		return a, v.answerHistory(query, a)
 	case *metapb.Query_Runs:
 		r, err := v.runs(q.Runs)

@@ -60,6 +60,7 @@ func (t *txn) startRestore(op *metapb.StartRestore, res *metapb.Result) error {
 		}
 	}
 	job := &metapb.RestoreRow{Id: past.now, BucketId: b.Id, Bucket: b.Name, Spec: spec, Counts: new(metapb.RestoreCounts), StartedMs: t.now()}
+	job.Incomplete = op.Spec.Partial
 	t.stats.restoring++
 	return t.storeRestore(job, res)
 }

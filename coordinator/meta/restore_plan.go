@@ -57,7 +57,7 @@ func (p history) plan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, er
 	if l.spec, l.a.Impossible, err = p.reachable(b, h, job.Spec); err != nil || l.a.Impossible != "" {
 		return l.a, err
 	}
-	step.Incomplete = !l.spec.Undelete && !bytes.Equal(l.spec.To, job.Spec.To)
+	step.Incomplete = !bytes.Equal(l.spec.To, job.Spec.To)
 	return l.a, walkKeys(p.r, b.Id, l.spec.Prefix, job.Cursor+"\x00", l.walk)
 }
 
@@ -90,7 +90,7 @@ func (p history) reachable(b *metapb.BucketRow, h *metapb.HistoryRow, asked *met
 
 func (l *planner) walk(w *keyWalk) error {
 	step := l.a.Step
-	for ; w.key != ""; w.next() {
+	for ; w.key != "" && (!l.spec.Exact || w.key == l.spec.Prefix); w.next() {
 		if int(step.Examined) == walkKeysMax || l.full() || len(step.Conflicts) == changesMax {
 			return nil
 		}

@@ -166,6 +166,9 @@ func (t *txn) dropNull(b *metapb.BucketRow, key string, s *metapb.StackRow, cur 
 		if err != nil {
 			return cur, err
 		}
+		if err := t.keep(b, key, pastVersion, row, true); err != nil {
+			return cur, err
+		}
 		s.Null = nil
 		t.remove(at)
 		return cur, t.discardOld(b, l)

@@ -184,6 +184,20 @@ groups:
         annotations:
           summary: Incomplete multipart uploads are occupying space.
           remedy: Abort them, or add a lifecycle rule with AbortIncompleteMultipartUpload.
+      - alert: MinikvSoftDeleteShortened
+        expr: increase(minikv_soft_delete_evicted_total{job=~".*minikv.*"}[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Lack of space has cut the soft delete period short.
+          remedy: Check for a flood of writes. Raise soft-delete.limit, add disks, or use snapshots.
+      - alert: MinikvRestoreJobSlow
+        expr: minikv_restore_jobs{job=~".*minikv.*"} > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: A point-in-time restore has not ended within an hour.
+          remedy: >-
+            Run "minikv undo jobs". A job waits while a quota or a full disk refuses its writes.
       - alert: MinikvAuditRecordsLost
         expr: increase(minikv_audit_lines_total{job=~".*minikv.*",result!="written"}[10m]) > 0
         labels: {severity: warning}

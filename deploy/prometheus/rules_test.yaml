@@ -368,6 +368,38 @@ tests:
             exp_annotations:
               summary: Incomplete multipart uploads are occupying space.
               remedy: Abort them, or add a lifecycle rule with AbortIncompleteMultipartUpload.
+  - name: MinikvSoftDeleteShortened
+    interval: 1m
+    input_series:
+      - series: 'minikv_soft_delete_evicted_total{job="minikv",instance="n1"}'
+        values: 0+1x200
+      - series: 'minikv_soft_delete_evicted_total{job="minikv-healthy",instance="n1"}'
+        values: 7x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvSoftDeleteShortened
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: Lack of space has cut the soft delete period short.
+              remedy: >-
+                Check for a flood of writes. Raise soft-delete.limit, add disks, or use snapshots.
+  - name: MinikvRestoreJobSlow
+    interval: 1m
+    input_series:
+      - series: 'minikv_restore_jobs{job="minikv",instance="n1"}'
+        values: 1x200
+      - series: 'minikv_restore_jobs{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvRestoreJobSlow
+        exp_alerts:
+          - exp_labels: {severity: info, job: minikv, instance: n1}
+            exp_annotations:
+              summary: A point-in-time restore has not ended within an hour.
+              remedy: >-
+                Run "minikv undo jobs". A job waits while a quota or a full disk refuses its writes.
   - name: MinikvAuditRecordsLost
     interval: 1m
     input_series:

@@ -20,6 +20,7 @@ type row struct {
 	nodes       int
 	apply       bool // count only the CPU time of applying Raft entries, on one coordinator
 	slow        bool // a request takes so long that turns are twice as long
+	overwrite   bool // puts replace the objects of the warm-up
 	peers       bool // the row is part of the comparison with other servers
 
 	// aim is the highest acceptable ratio of CPU time, or with byRate the lowest ratio of
@@ -86,6 +87,9 @@ func parseRows(list string) ([]row, error) {
 		}
 		f := append(strings.Split(name, ":"), "", "", "")
 		r := row{name: name, title: name, op: bench.Op(f[0]), size: f[1]}
+		if r.op == "overwrite" {
+			r.op, r.overwrite = bench.Put, true
+		}
 		r.clients, _ = strconv.Atoi(f[2])
 		r.nodes, _ = strconv.Atoi(f[3])
 		_, err := bench.ParseSizes(r.size)

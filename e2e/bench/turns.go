@@ -68,6 +68,11 @@ func (o *options) measure(ctx context.Context, r row, stores []*store) (result, 
 	if err := preparing.Wait(); err != nil {
 		return res, err
 	}
+	if r.overwrite {
+		for _, s := range res.series {
+			s.session.Overwrite()
+		}
+	}
 	order := slices.Clone(res.series)
 	for range 2 * o.roundsOf(r) {
 		for _, s := range order {

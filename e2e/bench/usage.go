@@ -77,10 +77,14 @@ var backlogMetrics = []string{"minikv_raft_apply_lag", "minikv_staged_objects"}
 func (s *store) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
+	backlog := backlogMetrics
+	if slices.Contains(s.flags, "--soft-delete.period=1s") { // so that the cost of trimming can be measured
+		backlog = append(slices.Clone(backlog), "minikv_soft_delete_objects")
+	}
 	// The first wait covers commit hints. Later ones grow, since each scrape costs CPU time.
 	for wait := 100 * time.Millisecond; pace.Sleep(ctx, wait) == nil; wait = min(wait*3/2, time.Second) {
 		m, err := s.metrics(ctx)
-		if err != nil || !slices.ContainsFunc(backlogMetrics, func(name string) bool { return m[name] > 0 }) {
+		if err != nil || !slices.ContainsFunc(backlog, func(name string) bool { return m[name] > 0 }) {
 			return err
 		}
 	}

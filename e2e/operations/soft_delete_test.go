@@ -41,6 +41,15 @@ func undoJSON[A any](t *testing.T, n *harness.Node, args ...string) (a A) {
 	return a
 }
 
+func awaitOutput(t *testing.T, n *harness.Node, text string) {
+	harness.Eventually(t, time.Minute, text, func() error {
+		if !strings.Contains(n.Log(), text) {
+			return errors.New("the server has not printed it")
+		}
+		return nil
+	})
+}
+
 // addUser creates a user with a managed policy, and returns its key and secret.
 func addUser(t *testing.T, n *harness.Node, name, policy string) (key, secret string) {
 	words := strings.Fields(undoCLI(t, n, 0, "user", "add", name, "--policy", policy))
@@ -163,7 +172,8 @@ func TestUndeleteSnapshotAndPurge(t *testing.T) {
 }
 
 // Above the space limit, deletes push nothing out, and writes as much as they add.
-func TestSoftDeleteLimit(t *testing.T) {
+func TestUndoSpaceLimit(t *testing.T) {
+	testenv.Part(t, "undo")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--soft-delete.limit=20KiB"}})
 	bucket, c, body := n.Bucket(t), n.AWS(), strings.Repeat("x", 10<<10)
@@ -177,14 +187,13 @@ func TestSoftDeleteLimit(t *testing.T) {
 	putAll(t, c, bucket, map[string]string{"new": body + body + body})
 	st := harness.StatusShows(t, n, "a shorter period", func(st ops.StatusAnswer) bool { return st.SoftDelete != nil && st.SoftDelete.Shortened == 1 })
 	require.Contains(t, strings.Join(st.Notes, "\n"), "cut the soft delete period")
-	undoCLI(t, n, 0, "undelete", bucket, "--yes")
+	require.Contains(t, undoCLI(t, n, 0, "undelete", bucket, "--yes"), "lack of space has pushed out")
 	require.Equal(t, strings.Fields("3 4 5 6 7 new"), harness.ListKeys(t, c, bucket))
 }
 
-// massDelete has one key delete every tenth of many objects, one request each, while root writes.
-// It returns the key, the moment before, and how long the deletes took.
-func massDelete(t *testing.T, n *harness.Node, objects int) (key, then string, took time.Duration) {
-	const batch, clients = 1000, 8
+// putMany writes numbered objects to the bucket of the REST API.
+func putMany(t *testing.T, n *harness.Node, objects int) {
+	const batch = 1000
 	for first := 0; first < objects; first += batch {
 		puts := make([]string, batch)
 		for i := range puts {
@@ -192,6 +201,13 @@ func massDelete(t *testing.T, n *harness.Node, objects int) (key, then string, t
 		}
 		harness.RESTAsRoot(t, n, http.MethodPost, "/batch", "["+strings.Join(puts, ",")+"]")
 	}
+}
+
+// massDelete has one key delete every tenth of many objects, one request each, while root writes.
+// It returns the key, the moment before, and how long the deletes took.
+func massDelete(t *testing.T, n *harness.Node, objects int) (key, then string, took time.Duration) {
+	const clients = 8
+	putMany(t, n, objects)
 	key, secret := addUser(t, n, "script", "readwrite")
 	script, root, then := n.AWSAs(key, secret, harness.Retries), n.AWS(harness.Retries), nextSecond(t)
 	began, failed := time.Now(), make(chan error, clients)

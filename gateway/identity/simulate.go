@@ -120,7 +120,7 @@ func (d *Draft) simulate(who *iam.Account, action, arn string, has facts.Simulat
 	r := iam.Request{Who: who, Action: iam.Action(action), Name: arn, Facts: has.Value, Missing: has.Miss}
 	var decision iam.Decision
 	if name, ok := strings.CutPrefix(arn, "arn:aws:s3:::"); ok {
-		if !policy.Known(action) {
+		if !policy.Known(action) && !policy.IsUndo(action) {
 			return e, fail(InvalidInput, "Invalid Action: %s", action)
 		}
 		r.Name, r.Key, _ = strings.Cut(name, "/")
@@ -136,7 +136,11 @@ func (d *Draft) simulate(who *iam.Account, action, arn string, has facts.Simulat
 				has.Owner = owner.AccountID
 			}
 		}
-		if decision = iam.Decide(&r); foreign { // the text of another account's policy stays private
+		if policy.IsUndo(action) { // only the caller's own policies allow it, in its own account
+			if !foreign {
+				decision = iam.DecideIdentity(&r)
+			}
+		} else if decision = iam.Decide(&r); foreign { // the text of another account's policy stays private
 			decision.Sid, has.Missing, r.Bucket = "", nil, &iam.Bucket{Name: b.Name, Owner: b.Owner}
 			iam.Decide(&r) // finds the keys that the caller's own policies miss
 		}

@@ -33,8 +33,15 @@ func (a *Ask) mayReadPast(row *metapb.BucketRow, r iam.Request) error {
 	}
 	r.Action = iam.ReadPast
 	if d := iam.DecideIdentity(&r); !d.Allowed || a.Who.CanonicalID != row.Owner {
+		if past := *a; a.Heard != nil {
+			past.Action, d.Allowed = r.Action, false
+			a.Heard(past, d)
+		}
 		return &Denied{Bucket: row, Decision: d, Action: r.Action, Resource: a.resource(), final: true,
 			cause: refused("reading a past moment needs a policy of the bucket's account that allows " + string(r.Action))}
+	}
+	if row.NotKept != "" {
+		return errs.E("objects.Ask", errs.NoSuchBucket, "%s", row.NotKept)
 	}
 	if row.At.GetTimeMs() > time.Now().UnixMilli() {
 		return errs.E("objects.Ask", errs.NoSuchBucket, "the time of the alias is in the future; it is %s now", time.Now().UTC().Format(object.MomentLayout))
@@ -53,7 +60,7 @@ func (o *Objects) fillPage(ctx context.Context, q *metapb.ListObjectsQuery, page
 			return err
 		}
 		next := a.GetListObjects()
-		if string(next.GetBucket().GetId()) != string(page.Bucket.Id) {
+		if string(next.GetBucket().GetId()) != string(page.Bucket.Id) || next.Bucket.NotKept != "" {
 			return errs.E("objects.List", errs.Unavailable, "the alias has changed during the listing")
 		}
 		if len(page.Entries) == int(q.Limit) && len(next.Entries) > 0 {

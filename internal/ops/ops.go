@@ -72,6 +72,7 @@ var all = []Spec{
 	ClockShow.Spec, ClockAccept.Spec,
 	FormatRaise.Spec,
 	OriginList.Spec, OriginSet.Spec, OriginCopy.Spec, OriginEnd.Spec, OriginRecord.Spec,
+	UndoDeleted.Spec, SnapshotList.Spec,
 	UndoStatus.Spec, UndoDiff.Spec, UndoPlan.Spec, UndoRestore.Spec, UndoJobs.Spec, UndoCancel.Spec, UndoSet.Spec, UndoPurge.Spec,
 	SnapshotAdd.Spec, SnapshotRemove.Spec,
 	WorkerList.Spec, WorkerSkip.Spec, WorkerAcknowledge.Spec,

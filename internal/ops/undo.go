@@ -17,7 +17,8 @@ const (
 
 // Operations of soft delete and point-in-time restore.
 var (
-	UndoStatus     = newOp[UndoBucket, UndoStatusAnswer](Spec{Name: "undo/status", Kind: Ask, Place: Here, Right: RightUndoRead})
+	UndoStatus     = newOp[UndoStatusRequest, UndoStatusAnswer](Spec{Name: "undo/status", Kind: Ask, Place: Here, Right: RightUndoRead})
+	UndoDeleted    = newOp[DeletedRequest, DeletedAnswer](Spec{Name: "undo/deleted", Kind: Ask, Place: Here, Right: RightUndoRead})
 	UndoDiff       = newOp[DiffRequest, DiffAnswer](Spec{Name: "undo/diff", Kind: Ask, Place: Here, Right: RightUndoRead})
 	UndoPlan       = newOp[RestoreRequest, RestorePlan](Spec{Name: "undo/plan", Kind: Ask, Place: Here, Right: RightUndoRead, Timeout: time.Hour})
 	UndoJobs       = newOp[RestoreJobsRequest, RestoreJobs](Spec{Name: "undo/jobs", Kind: Ask, Place: Here, Right: RightUndoRead})
@@ -25,6 +26,7 @@ var (
 	UndoCancel     = newOp[RestoreJobsRequest, RestoreJobs](Spec{Name: "undo/cancel", Kind: Do, Place: Here, Right: RightUndoRestore})
 	UndoSet        = newOp[UndoSetRequest, UndoStatusAnswer](Spec{Name: "undo/set", Kind: Do, Place: Here, Right: RightUndoConfigure})
 	UndoPurge      = newOp[UndoPurgeRequest, UndoPurgeAnswer](Spec{Name: "undo/purge", Kind: Do, Place: Here, Right: RightUndoConfigure, Timeout: time.Hour})
+	SnapshotList   = newOp[SnapshotListRequest, SnapshotListAnswer](Spec{Name: "snapshot/list", Kind: Ask, Place: Here, Right: RightUndoRead})
 	SnapshotAdd    = newOp[SnapshotRequest, Snapshot](Spec{Name: "snapshot/add", Kind: Do, Place: Here, Right: RightUndoConfigure})
 	SnapshotRemove = newOp[SnapshotRequest, Snapshot](Spec{Name: "snapshot/remove", Kind: Do, Place: Here, Right: RightUndoConfigure})
 )
@@ -43,31 +45,35 @@ func MayUse(ctx context.Context, bucket, owner string) bool {
 	return Viewer(ctx) == "" || Viewer(ctx) == owner && may != nil && may(bucket)
 }
 
-// UndoBucket names a bucket.
-type UndoBucket struct {
-	Bucket string `json:"bucket,omitempty"` // name of the bucket; absent for all buckets
+// UndoStatusRequest asks for a page of what buckets keep.
+type UndoStatusRequest struct {
+	Bucket  string `json:"bucket,omitempty"`  // name of the bucket; absent for all buckets
+	Deleted bool   `json:"deleted,omitempty"` // only buckets that were deleted
+	After   string `json:"after,omitempty"`   // only names after this one
 }
 
 // UndoStatusAnswer is what soft delete keeps.
 type UndoStatusAnswer struct {
 	DefaultSeconds uint32        `json:"default_seconds"` // the store's soft delete period; 0 is off
 	Buckets        []BucketState `json:"buckets"`         // the buckets, deleted ones included; never null
+	Next           string        `json:"next,omitempty"`  // after of the next page; absent after the last
 }
 
 // BucketState is what soft delete keeps of a bucket.
 type BucketState struct {
-	Bucket        string     `json:"bucket"`               // name of the bucket
-	Seconds       uint32     `json:"seconds"`              // its soft delete period; 0 is off
-	Own           bool       `json:"own"`                  // whether it has a period of its own, instead of the default
-	OldestMs      int64      `json:"oldest_ms,omitempty"`  // oldest time that can be read; absent if soft delete is off
-	Objects       uint64     `json:"objects"`              // number of kept objects
-	Bytes         uint64     `json:"bytes"`                // their size on volumes
-	MetadataBytes uint64     `json:"metadata_bytes"`       // their size in the metadata
-	SnapshotBytes uint64     `json:"snapshot_bytes"`       // size of the objects that only snapshots hold
-	Shortened     bool       `json:"shortened,omitempty"`  // whether lack of space has cut the period short
-	DeletedMs     int64      `json:"deleted_ms,omitempty"` // when the bucket was deleted; absent if it exists
-	SnapshotCount uint32     `json:"snapshot_count"`       // number of snapshots
-	Snapshots     []Snapshot `json:"snapshots,omitempty"`  // the snapshots, if the request names the bucket
+	Bucket        string `json:"bucket"`               // name of the bucket
+	Seconds       uint32 `json:"seconds"`              // its soft delete period; 0 is off
+	Own           bool   `json:"own"`                  // whether it has a period of its own, instead of the default
+	OldestMs      int64  `json:"oldest_ms,omitempty"`  // oldest time that can be read; absent if soft delete is off
+	Oldest        string `json:"oldest,omitempty"`     // oldest moment, exactly; it selects this bucket among deleted ones of its name
+	Origin        bool   `json:"origin,omitempty"`     // whether it has an origin, and therefore keeps nothing
+	Objects       uint64 `json:"objects"`              // number of kept objects
+	Bytes         uint64 `json:"bytes"`                // their size on volumes
+	MetadataBytes uint64 `json:"metadata_bytes"`       // their size in the metadata
+	SnapshotBytes uint64 `json:"snapshot_bytes"`       // size of the objects that only snapshots hold
+	Shortened     bool   `json:"shortened,omitempty"`  // whether lack of space has cut the period short
+	DeletedMs     int64  `json:"deleted_ms,omitempty"` // when the bucket was deleted; absent if it exists
+	SnapshotCount uint32 `json:"snapshot_count"`       // number of snapshots
 }
 
 // Snapshot is a named moment of a bucket.
@@ -75,6 +81,42 @@ type Snapshot struct {
 	Name   string `json:"name"`              // name of the snapshot
 	Alias  string `json:"alias"`             // name of the read-only bucket that shows it
 	TimeMs int64  `json:"time_ms,omitempty"` // its time; absent if it was taken at the id of a restore job
+}
+
+// SnapshotListRequest asks for the snapshots of a bucket.
+type SnapshotListRequest struct {
+	Bucket string `json:"bucket"` // name of the bucket
+}
+
+// SnapshotListAnswer has the snapshots of a bucket.
+type SnapshotListAnswer struct {
+	Snapshots []Snapshot `json:"snapshots"` // oldest first; never null
+}
+
+// DeletedRequest asks for a page of the deleted objects that an undelete would bring back.
+type DeletedRequest struct {
+	Bucket    string `json:"bucket"`              // name of the bucket, which may be deleted
+	Prefix    string `json:"prefix,omitempty"`    // only keys with this prefix
+	Delimiter string `json:"delimiter,omitempty"` // groups keys into prefixes, as in ListObjects
+	Token     string `json:"token,omitempty"`     // next of the previous page
+	Limit     uint32 `json:"limit,omitempty"`     // most objects and prefixes in the page; absent for the maximum of 1,000
+}
+
+// DeletedAnswer is a page of deleted objects.
+type DeletedAnswer struct {
+	Objects  []DeletedObject `json:"objects"`        // by key; never null, but may be empty before the last page
+	Prefixes []string        `json:"prefixes"`       // common prefixes that have deleted objects; never null
+	Next     string          `json:"next,omitempty"` // token of the next page; absent after the last
+}
+
+// DeletedObject is the last object of a key that has none.
+type DeletedObject struct {
+	Key       string `json:"key"`                  // the key
+	Size      uint64 `json:"size"`                 // size of the object
+	DeletedMs int64  `json:"deleted_ms"`           // when it was deleted
+	AccessKey string `json:"access_key,omitempty"` // access key that deleted it; absent for lifecycle rules and anonymous requests
+	User      string `json:"user,omitempty"`       // user or role that deleted it, as NAME:ACCOUNT
+	Alias     string `json:"alias"`                // name of a read-only bucket that has the object
 }
 
 // SnapshotRequest names a snapshot.
@@ -115,6 +157,7 @@ type UndoPurgeAnswer struct {
 type RestoreRequest struct {
 	Bucket    string `json:"bucket,omitempty"`     // name of the bucket, which may be deleted; absent for all buckets
 	Prefix    string `json:"prefix,omitempty"`     // only keys with this prefix
+	Exact     bool   `json:"exact,omitempty"`      // only the key that equals the prefix
 	To        string `json:"to,omitempty"`         // moment to return to; for an undelete, that of the oldest deletion
 	Until     string `json:"until,omitempty"`      // moment from which on changes stay; absent for now
 	AccessKey string `json:"access_key,omitempty"` // only changes made with this access key
@@ -130,6 +173,8 @@ func (q *RestoreRequest) Check() error {
 		return errs.E(UndoRestore.Name, errs.Invalid, "a restore needs the moment to return to")
 	case q.Bucket == "" && q.Prefix != "":
 		return errs.E(UndoRestore.Name, errs.Invalid, "a prefix needs a bucket")
+	case q.Exact && q.Prefix == "":
+		return errs.E(UndoRestore.Name, errs.Invalid, "exact needs a key: name BUCKET/KEY")
 	}
 	return nil
 }
@@ -158,8 +203,9 @@ type Change struct {
 
 // RestorePlan is what a restore would do.
 type RestorePlan struct {
-	Buckets []BucketPlan    `json:"buckets"`           // one plan for each bucket; never null
+	Buckets []BucketPlan    `json:"buckets"`           // one plan for each bucket that may change; never null
 	Skipped []SkippedBucket `json:"skipped,omitempty"` // buckets that can't be restored
+	Notes   []string        `json:"notes,omitempty"`   // what else the caller should know
 }
 
 // BucketPlan is what a restore would do with a bucket.
@@ -188,6 +234,7 @@ type RestoreJobsRequest struct {
 type RestoreJobs struct {
 	Jobs    []RestoreJob    `json:"jobs"`              // the jobs, oldest first; never null
 	Skipped []SkippedBucket `json:"skipped,omitempty"` // buckets for which no job could be started
+	Notes   []string        `json:"notes,omitempty"`   // what else the caller should know
 }
 
 // RestoreJob is the restore of one bucket.
@@ -227,6 +274,7 @@ type StatusSoftDelete struct {
 	MetadataBytes  uint64 `json:"metadata_bytes"`      // their size in the metadata
 	SnapshotBytes  uint64 `json:"snapshot_bytes"`      // size of the objects that only snapshots hold
 	RestoreJobs    uint64 `json:"restore_jobs"`        // restore jobs that have not ended
+	Evicted        uint64 `json:"evicted,omitempty"`   // number of kept objects that were ever dropped for lack of space
 	Shortened      int    `json:"shortened,omitempty"` // number of buckets whose period is cut short for lack of space
 }
 

@@ -24,6 +24,7 @@ type client struct {
 	freed  func() bool // of the context that ends the connection
 	idle   time.Time   // since when
 	rng    *rand.Rand
+	again  bool // put overwrites its objects instead of writing new ones
 
 	next     uint64   // number of its next new object
 	live     []uint64 // what it wrote and did not delete
@@ -143,7 +144,12 @@ func (c *client) simple(doing, method string, n uint64) (time.Time, error) {
 
 func (c *client) put() (d done) {
 	n := c.next
-	c.next += uint64(c.store.cfg.Clients)
+	overwrites := c.again && len(c.live) > 0
+	if overwrites {
+		n = c.pick(nil)
+	} else {
+		c.next += uint64(c.store.cfg.Clients)
+	}
 	d.bytes = c.store.objects.size(n)
 	if part := c.store.cfg.PartSize; d.bytes > part {
 		d.first, d.err = c.upload(n, d.bytes, part)
@@ -156,7 +162,9 @@ func (c *client) put() (d done) {
 		c.doubtful = append(c.doubtful, n)
 		return d
 	}
-	c.live = append(c.live, n)
+	if !overwrites {
+		c.live = append(c.live, n)
+	}
 	return d
 }
 

@@ -41,6 +41,13 @@ func (s *Session) Turn(ctx context.Context, op Op, length time.Duration, request
 	return m.result(s.store.server.Origin, op), m.fault
 }
 
+// Overwrite makes further turns of Put replace the objects of the earlier ones.
+func (s *Session) Overwrite() {
+	for _, c := range s.store.clients {
+		c.again = true
+	}
+}
+
 // Close closes the connections.
 func (s *Session) Close() {
 	for _, c := range s.store.clients {

@@ -26,18 +26,18 @@ func newSnapshot(e *env) *cobra.Command {
 	}
 	add.Flags().StringVar(&at, "at", "", "the `moment` of the snapshot, instead of now")
 	runCall(e, add, func(ctx context.Context, cl *client.Client, args []string) (*ops.Snapshot, error) {
-		return ops.Call(ctx, cl, ops.SnapshotAdd, &ops.SnapshotRequest{Bucket: args[0], Name: args[1], At: at}, nil)
+		return ops.Call(ctx, cl, ops.SnapshotAdd, &ops.SnapshotRequest{Bucket: bucketArg(args[0]), Name: args[1], At: at}, nil)
 	}, func(s *ops.Snapshot) error {
 		_, err := fmt.Fprintf(e.out, "created the snapshot %s; read it as s3://%s/\n", s.Name, s.Alias)
 		return err
 	})
 	list := &cobra.Command{Use: "ls BUCKET", Aliases: []string{"list"}, Short: "List the snapshots of a bucket", Args: argsOf(1, 1)}
 	runCall(e, list, func(ctx context.Context, cl *client.Client, args []string) ([]ops.Snapshot, error) {
-		a, err := ops.Call(ctx, cl, ops.UndoStatus, &ops.UndoBucket{Bucket: args[0]}, nil)
+		a, err := ops.Call(ctx, cl, ops.SnapshotList, &ops.SnapshotListRequest{Bucket: bucketArg(args[0])}, nil)
 		if err != nil {
 			return nil, err
 		}
-		return append([]ops.Snapshot{}, a.Buckets[len(a.Buckets)-1].Snapshots...), nil
+		return a.Snapshots, nil
 	}, func(all []ops.Snapshot) error {
 		var rows [][]string
 		for _, s := range all {
@@ -47,7 +47,7 @@ func newSnapshot(e *env) *cobra.Command {
 	})
 	remove := &cobra.Command{Use: "rm BUCKET NAME", Aliases: []string{"remove"}, Short: "Remove a snapshot", Args: argsOf(2, 2)}
 	runCall(e, remove, func(ctx context.Context, cl *client.Client, args []string) (*ops.Snapshot, error) {
-		return ops.Call(ctx, cl, ops.SnapshotRemove, &ops.SnapshotRequest{Bucket: args[0], Name: args[1]}, nil)
+		return ops.Call(ctx, cl, ops.SnapshotRemove, &ops.SnapshotRequest{Bucket: bucketArg(args[0]), Name: args[1]}, nil)
 	}, func(s *ops.Snapshot) error {
 		_, err := fmt.Fprintf(e.out, "removed the snapshot %s\n", s.Name)
 		return err
@@ -81,11 +81,7 @@ func newDiff(e *env) *cobra.Command {
 				return err
 			}
 			for _, c := range a.Changes {
-				if e.json {
-					err = printJSON(e.out, c)
-				} else {
-					_, err = fmt.Fprintf(e.out, "%s\t%s\t%d\t%s\t%s\n", c.Kind, printable(c.Key), c.Size, utcText(c.TimeMs), actorText(c))
-				}
+				err := printLine(e, c, "%s\t%s\t%d\t%s\t%s\n", c.Kind, printable(c.Key), c.Size, utcText(c.TimeMs), actorText(c))
 				if err != nil {
 					return err
 				}

@@ -1,7 +1,9 @@
 package command
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,6 +40,11 @@ func argAt(args []string, i int) string {
 	return ""
 }
 
+// bucketArg accepts a bucket also as s3://BUCKET/.
+func bucketArg(arg string) string {
+	return cmp.Or(strings.TrimSuffix(strings.TrimPrefix(arg, "s3://"), "/"), arg)
+}
+
 func utcText(ms int64) string {
 	if ms == 0 {
 		return "-"
@@ -57,9 +64,18 @@ func newUndo(e *env) *cobra.Command {
 	}
 	status := &cobra.Command{Use: "status [BUCKET]", Short: "Show what is kept, and how far back it reaches", Args: argsOf(0, 1)}
 	runCall(e, status, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoStatusAnswer, error) {
-		return ops.Call(ctx, cl, ops.UndoStatus, &ops.UndoBucket{Bucket: argAt(args, 0)}, nil)
+		all := &ops.UndoStatusAnswer{Buckets: []ops.BucketState{}}
+		for {
+			a, err := ops.Call(ctx, cl, ops.UndoStatus, &ops.UndoStatusRequest{Bucket: bucketArg(argAt(args, 0)), After: all.Next}, nil)
+			if err != nil {
+				return nil, err
+			}
+			if all.DefaultSeconds, all.Buckets, all.Next = a.DefaultSeconds, append(all.Buckets, a.Buckets...), a.Next; a.Next == "" {
+				return all, nil
+			}
+		}
 	}, func(a *ops.UndoStatusAnswer) error { return printUndoStatus(e, a) })
-	c.AddCommand(status, newUndoRestore(e), newUndoJobs(e), newUndoCancel(e), newUndoSet(e), newUndoPurge(e))
+	c.AddCommand(status, newUndoList(e), newUndoRestore(e), newUndoJobs(e), newUndoCancel(e), newUndoSet(e), newUndoPurge(e))
 	return c
 }
 
@@ -74,6 +90,9 @@ func printUndoStatus(e *env, a *ops.UndoStatusAnswer) error {
 		if b.DeletedMs != 0 {
 			notes = append(notes, "deleted at "+utcText(b.DeletedMs))
 		}
+		if b.Origin {
+			notes = append(notes, "keeps nothing while it has an origin")
+		}
 		if b.Shortened {
 			notes = append(notes, "cut short for lack of space")
 		}
@@ -83,6 +102,48 @@ func printUndoStatus(e *env, a *ops.UndoStatusAnswer) error {
 		})
 	}
 	return table(e.out, "BUCKET PERIOD OLDEST KEPT SIZE SNAPSHOTS SNAPSHOT-SIZE NOTE", rows)
+}
+
+func newUndoList(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "ls BUCKET[/PREFIX]", Aliases: []string{"list"}, Short: "List the deleted objects that can be brought back", Args: argsOf(1, 1),
+		Long: "Print a line for each deleted object that minikv undelete would bring back: the key, the size, the " +
+			"time and the caller of the deletion, separated by tabs. With --json, each line is a JSON object, " +
+			"which also names an alias that has the object.",
+	}
+	var conn connection
+	conn.add(c, e)
+	c.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		q := new(ops.DeletedRequest)
+		if q.Bucket, q.Prefix, err = cutBucket(args[0]); err != nil {
+			return err
+		}
+		cl, err := conn.open()
+		for more := true; more && err == nil; more = q.Token != "" {
+			var a *ops.DeletedAnswer
+			if a, err = ops.Call(cmd.Context(), cl, ops.UndoDeleted, q, nil); err != nil {
+				return err
+			}
+			for _, o := range a.Objects {
+				by := actorText(ops.Change{AccessKey: o.AccessKey, User: o.User})
+				if err := printLine(e, o, "%s\t%d\t%s\t%s\n", printable(o.Key), o.Size, utcText(o.DeletedMs), by); err != nil {
+					return err
+				}
+			}
+			q.Token = a.Next
+		}
+		return err
+	}
+	return c
+}
+
+// printLine prints one item of a long list, as text or as one line of JSON.
+func printLine(e *env, item any, format string, args ...any) error {
+	if e.json {
+		return json.NewEncoder(e.out).Encode(item)
+	}
+	_, err := fmt.Fprintf(e.out, format, args...)
+	return err
 }
 
 func newUndoSet(e *env) *cobra.Command {
@@ -106,7 +167,7 @@ func newUndoSet(e *env) *cobra.Command {
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoStatusAnswer, error) {
 		q := &ops.UndoSetRequest{Period: args[len(args)-1]}
 		if !byDefault {
-			q.Bucket = args[0]
+			q.Bucket = bucketArg(args[0])
 		}
 		return ops.Call(ctx, cl, ops.UndoSet, q, nil)
 	}, func(a *ops.UndoStatusAnswer) error { return printUndoStatus(e, a) })
@@ -133,7 +194,7 @@ func newUndoPurge(e *env) *cobra.Command {
 		if !yes {
 			return nil, usagef("a purge cannot be undone: see what is kept with minikv undo status, and confirm with --yes")
 		}
-		return ops.Call(ctx, cl, ops.UndoPurge, &ops.UndoPurgeRequest{Bucket: argAt(args, 0), All: all}, nil)
+		return ops.Call(ctx, cl, ops.UndoPurge, &ops.UndoPurgeRequest{Bucket: bucketArg(argAt(args, 0)), All: all}, nil)
 	}, func(a *ops.UndoPurgeAnswer) error {
 		_, err := fmt.Fprintf(e.out, "purged %d objects (%s on volumes)\n", a.Objects, bytesText(a.Bytes))
 		if a.Snapshots > 0 {

@@ -72,6 +72,7 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 	conn.add(c, e)
 	c.Flags().StringVar(&q.AccessKey, "key", "", "only changes made with this `access-key`")
 	c.Flags().StringVar(&q.User, "user", "", "only changes made by the user or role of this `name`")
+	c.Flags().BoolVar(&q.Exact, "exact", false, "only the key that equals PREFIX")
 	c.Flags().BoolVar(&yes, "yes", false, "carry out the plan")
 	c.Flags().BoolVar(&detach, "no-wait", false, "with --yes, start the job without waiting for it")
 	c.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -139,13 +140,17 @@ func printRestorePlan(e *env, plan *ops.RestorePlan) error {
 		returns := n.Undeleted + n.Reverted
 		note(len(p.Changes) > planLinesMax, "... and more; --json lists up to 1,000 keys")
 		note(p.Recreate, "note: the deleted bucket is created again, with its policy and other configuration")
-		note(p.Partial, "note: the moment is no longer kept; the oldest one is restored, and nothing is deleted")
+		note(p.Partial, "note: the moment is no longer kept; only later changes are reverted, and nothing is deleted")
 		note(n.Public > 0, "note: %d objects return with a public ACL", n.Public)
 		note(n.Unencrypted > 0, "note: %d unencrypted objects replace encrypted ones", n.Unencrypted)
 		note(p.Retention && returns > 0, "note: up to %d objects get the bucket's default retention", returns)
 		note(p.Lifecycle && returns > 0, "note: the bucket's lifecycle rules may expire up to %d objects again", returns)
 	}
-	printSkipped(e, plan.Skipped)
+	printSkipped(e, plan.Skipped, plan.Notes)
+	if len(plan.Buckets) == 0 {
+		_, err := fmt.Fprintln(e.out, "there is nothing to restore")
+		return err
+	}
 	_, err := fmt.Fprintln(e.out, "Nothing was changed. Add --yes to carry out this plan.")
 	return err
 }
@@ -157,7 +162,10 @@ func actorText(c ops.Change) string {
 	return printable(orDash(c.AccessKey))
 }
 
-func printSkipped(e *env, skipped []ops.SkippedBucket) {
+func printSkipped(e *env, skipped []ops.SkippedBucket, notes []string) {
+	for _, note := range notes {
+		fmt.Fprintf(e.out, "note: %s\n", note)
+	}
 	for _, s := range skipped {
 		fmt.Fprintf(e.out, "skipped %s: %s\n", s.Bucket, s.Reason)
 	}
@@ -204,7 +212,7 @@ func reportRestore(e *env, a *ops.RestoreJobs) error {
 		for _, job := range a.Jobs {
 			printRestoreJob(e, job)
 		}
-		printSkipped(e, a.Skipped)
+		printSkipped(e, a.Skipped, a.Notes)
 		if len(a.Jobs) == 0 {
 			fmt.Fprintln(e.out, "there is nothing to restore")
 		}
@@ -221,7 +229,7 @@ func printRestoreJob(e *env, job ops.RestoreJob) {
 		fmt.Fprintf(e.out, "  %s\n", printable(job.Error))
 	}
 	if job.Incomplete {
-		fmt.Fprintln(e.out, "  the history did not reach back to the moment: the oldest one was restored")
+		fmt.Fprintln(e.out, "  the history did not reach back far enough: only what was still kept was restored")
 	}
 	for _, key := range job.Conflicts {
 		fmt.Fprintf(e.out, "  changed later, left alone: %s\n", printable(key))

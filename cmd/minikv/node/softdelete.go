@@ -2,18 +2,30 @@ package node
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
+	"go.uber.org/zap"
+
+	"minikv/internal/config"
 	"minikv/internal/ops"
 )
 
-// announceSoftDelete says that deleted data stays on the disks for a while.
+// announceSoftDelete says that deleted data stays on the disks for a while, and warns of a period in
+// the settings that the store does not have.
 func (n *Node) announceSoftDelete() {
 	meta := n.storage.metadata()
-	if meta == nil {
+	if meta == nil || meta.Layout().GetCluster() == nil {
 		return
 	}
-	if period := meta.Layout().GetCluster().GetKeepS(); period > 0 {
+	period := meta.Layout().GetCluster().GetKeepS()
+	if period > 0 {
 		fmt.Fprintf(n.opt.Out, "Soft delete: deleted and overwritten objects are kept for %s, within a space limit (minikv undo --help)\n",
 			ops.PeriodText(period))
+	}
+	given := slices.ContainsFunc(n.cfg.Effective(), func(e config.Effective) bool { return e.Key == "soft-delete.period" && e.Source != "default" })
+	if asked := uint32(n.cfg.SoftDelete / time.Second); given && asked != period {
+		n.log.Warn("soft-delete.period applies only when a store is created; change the period with: minikv undo set --default "+ops.PeriodText(asked),
+			zap.String("period", ops.PeriodText(period)))
 	}
 }

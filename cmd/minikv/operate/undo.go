@@ -3,6 +3,7 @@ package operate
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -41,7 +42,7 @@ func (g *Gateway) undoOps() []ops.Handler {
 		undoOp(g, ops.UndoStatus, undo.status), undoOp(g, ops.UndoSet, undo.set), undoOp(g, ops.UndoPurge, undo.purge),
 		undoOp(g, ops.UndoDiff, undo.diff), undoOp(g, ops.SnapshotAdd, undo.addSnapshot), undoOp(g, ops.SnapshotRemove, undo.removeSnapshot),
 		undoOp(g, ops.UndoPlan, undo.plan), undoOp(g, ops.UndoRestore, undo.restore), undoOp(g, ops.UndoJobs, undo.jobs),
-		undoOp(g, ops.UndoCancel, undo.cancel),
+		undoOp(g, ops.UndoCancel, undo.cancel), undoOp(g, ops.UndoDeleted, undo.deleted), undoOp(g, ops.SnapshotList, undo.snapshots),
 	}
 }
 
@@ -73,6 +74,31 @@ func (u undo) inUse() (bool, error) {
 	return u.meta.Layout().GetCluster().GetLevel() >= object.LevelSoftDelete, err
 }
 
+// mayRaise refuses the first use of soft delete in an upgraded store to everybody but root: it
+// raises the format level for good.
+func (u undo) mayRaise() error {
+	if inUse, err := u.inUse(); err != nil || inUse || ops.Viewer(u.ctx) == "" {
+		return err
+	}
+	return u.fail(errs.AccessDenied, "the store's format level has no soft delete: root must run minikv format raise or minikv undo set first")
+}
+
+// readHistory reads all pages of a query.
+func readHistory(ctx context.Context, meta metadata.Store, q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error) {
+	all := new(metapb.HistoryAnswer)
+	for {
+		a, err := meta.Read(ctx, &metapb.Query{Q: &metapb.Query_History{History: q}})
+		if err != nil {
+			return nil, err
+		}
+		page := a.GetHistory()
+		if all.KeepS, all.Buckets = page.GetKeepS(), append(all.Buckets, page.GetBuckets()...); len(page.GetNext()) == 0 {
+			return all, nil
+		}
+		q = &metapb.HistoryQuery{KeptOnly: q.KeptOnly, NowMs: q.NowMs, After: page.Next}
+	}
+}
+
 // moment translates what a person may write into what object.ParseMoment reads: a time in RFC 3339,
 // or how long ago it was, as in "90m". Empty and "now" give the empty string.
 func (u undo) moment(text string) (string, error) {
@@ -100,16 +126,14 @@ func (u undo) history(bucket string) (*metapb.HistoryAnswer, error) {
 	if bucket != "" && !ops.MayUse(u.ctx, bucket, ops.Viewer(u.ctx)) {
 		return nil, u.denied(bucket)
 	}
-	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{Bucket: bucket, NowMs: u.now.UnixMilli()}}})
+	h, err := readHistory(u.ctx, u.meta, &metapb.HistoryQuery{Bucket: bucket, NowMs: u.now.UnixMilli()})
 	if err != nil {
 		return nil, err
 	}
-	h := a.GetHistory()
 	h.Buckets = slices.DeleteFunc(h.Buckets, func(b *metapb.BucketHistory) bool { return !u.may(b.Bucket) })
 	if len(h.Buckets) == 0 && (bucket != "" || !ops.MayUse(u.ctx, "*", ops.Viewer(u.ctx))) {
 		return nil, u.denied(bucket)
 	}
-	slices.SortStableFunc(h.Buckets, func(a, b *metapb.BucketHistory) int { return strings.Compare(a.Bucket.Name, b.Bucket.Name) })
 	return h, nil
 }
 
@@ -134,9 +158,16 @@ func (u undo) find(bucket, moment string) (*metapb.MomentAnswer, error) {
 	if !ops.MayUse(u.ctx, bucket, ops.Viewer(u.ctx)) {
 		return nil, u.denied(bucket)
 	}
+	if bucket == "" {
+		return nil, u.fail(errs.Invalid, "the request names no bucket")
+	}
 	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Moment{Moment: &metapb.MomentQuery{Bucket: bucket, Moment: moment}}})
 	if err == nil && !u.may(a.GetMoment().GetBucket()) {
 		err = u.denied(bucket)
+	} else if errs.Is(err, errs.NoSuchBucket) { // another account must not learn which snapshots there are
+		if _, notOwn := u.history(bucket); notOwn != nil {
+			err = notOwn
+		}
 	}
 	return a.GetMoment(), err
 }
@@ -147,25 +178,44 @@ func shortened(b *metapb.BucketHistory, now time.Time) bool {
 	return b.KeepS > 0 && b.CutMs > begin && b.Floor.GetTimeMs() > begin
 }
 
-func (u undo) status(q *ops.UndoBucket) (*ops.UndoStatusAnswer, error) {
+// statusPage is the number of buckets from which on a status ends with the next name.
+const statusPage = 1000
+
+func (u undo) status(q *ops.UndoStatusRequest) (*ops.UndoStatusAnswer, error) {
 	h, err := u.history(q.Bucket)
 	if err != nil {
 		return nil, err
 	}
 	a := &ops.UndoStatusAnswer{DefaultSeconds: h.KeepS, Buckets: []ops.BucketState{}}
 	for _, b := range h.Buckets {
+		if b.Bucket.Name <= q.After || q.Deleted && b.DeletedMs == 0 {
+			continue
+		}
+		if n := len(a.Buckets); n >= statusPage && a.Buckets[n-1].Bucket != b.Bucket.Name {
+			a.Next = a.Buckets[n-1].Bucket
+			break
+		}
 		s := ops.BucketState{
 			Bucket: b.Bucket.Name, Seconds: b.KeepS, Own: b.Bucket.KeepS != nil, Objects: b.Kept.GetKeptRows(), Bytes: b.Kept.GetKeptBytes(),
 			MetadataBytes: b.Kept.GetKeptMetadataBytes(), SnapshotBytes: b.Kept.GetSnapshotBytes(), Shortened: shortened(b, u.now),
-			DeletedMs: b.DeletedMs, SnapshotCount: b.Bucket.Snapshots,
+			DeletedMs: b.DeletedMs, SnapshotCount: b.Bucket.Snapshots, Origin: b.Bucket.Origin != 0,
 		}
 		if b.KeepS > 0 {
-			s.OldestMs = b.Floor.GetTimeMs()
-		}
-		for _, row := range b.Snapshots {
-			s.Snapshots = append(s.Snapshots, *snapshotOf(s.Bucket, row))
+			s.OldestMs, s.Oldest = b.Floor.GetTimeMs(), hex.EncodeToString(b.Floor.GetStamp())
 		}
 		a.Buckets = append(a.Buckets, s)
+	}
+	return a, nil
+}
+
+func (u undo) snapshots(q *ops.SnapshotListRequest) (*ops.SnapshotListAnswer, error) {
+	b, err := u.existing(q.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	a := &ops.SnapshotListAnswer{Snapshots: []ops.Snapshot{}}
+	for _, row := range b.Snapshots {
+		a.Snapshots = append(a.Snapshots, *snapshotOf(q.Bucket, row))
 	}
 	return a, nil
 }
@@ -185,7 +235,9 @@ func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
 	}
 	err := u.rootOnly()
 	if q.Bucket != "" {
-		_, err = u.existing(q.Bucket)
+		if _, err = u.existing(q.Bucket); err == nil {
+			err = u.mayRaise()
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -199,7 +251,7 @@ func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return u.status(&ops.UndoBucket{Bucket: q.Bucket})
+	return u.status(&ops.UndoStatusRequest{Bucket: q.Bucket})
 }
 
 // purge ends the history at once, and then drops its rows.
@@ -239,11 +291,18 @@ func (u undo) purge(q *ops.UndoPurgeRequest) (*ops.UndoPurgeAnswer, error) {
 
 func (u undo) addSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
 	at, err := u.moment(q.At)
-	if err == nil {
-		_, err = u.existing(q.Bucket)
-	}
-	if err = cmp.Or(err, object.CheckSnapshotName(q.Name)); err != nil {
+	if err != nil {
 		return nil, err
+	}
+	b, err := u.existing(q.Bucket)
+	if err = cmp.Or(err, object.CheckSnapshotName(q.Name), u.mayRaise()); err != nil {
+		return nil, err
+	}
+	switch { // the command would be refused, but still raise the format level
+	case b.Bucket.Origin != 0:
+		return nil, u.fail(errs.Conflict, "bucket %q can have no snapshot while it has an origin", q.Bucket)
+	case at != "" && b.KeepS == 0 && len(b.Snapshots) == 0:
+		return nil, u.fail(errs.Conflict, "soft delete is off for bucket %q, so a snapshot can only be taken of the present", q.Bucket)
 	}
 	return u.setSnapshot(&metapb.SetSnapshot{Bucket: q.Bucket, Name: q.Name, Moment: at})
 }
@@ -303,6 +362,38 @@ func (u undo) diff(q *ops.DiffRequest) (*ops.DiffAnswer, error) {
 	return a, nil
 }
 
+func (u undo) deleted(q *ops.DeletedRequest) (*ops.DeletedAnswer, error) {
+	m, err := u.find(q.Bucket, "")
+	if err != nil {
+		return nil, err
+	}
+	if m.Off {
+		return nil, u.off(q.Bucket)
+	}
+	r, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Deleted{Deleted: &metapb.DeletedQuery{
+		Bucket: q.Bucket, BucketId: m.Bucket.Id, Prefix: q.Prefix, Delimiter: q.Delimiter, After: q.Token, Limit: q.Limit,
+	}}})
+	if err != nil {
+		return nil, err
+	}
+	a := &ops.DeletedAnswer{Objects: []ops.DeletedObject{}, Prefixes: []string{}, Next: r.GetDiff().GetNext()}
+	for _, c := range r.GetDiff().GetChanges() {
+		if c.Kind == object.ChangeFolder {
+			a.Prefixes = append(a.Prefixes, c.Key)
+			continue
+		}
+		key, user, _ := strings.Cut(c.By, " ")
+		a.Objects = append(a.Objects, ops.DeletedObject{
+			Key: c.Key, Size: c.Size, DeletedMs: c.TimeMs, AccessKey: key, User: user, Alias: object.Alias(q.Bucket, hex.EncodeToString(c.Before)),
+		})
+	}
+	return a, nil
+}
+
+func (u undo) off(bucket string) error {
+	return u.fail(errs.Conflict, "soft delete is off for bucket %q; minikv undo set turns it on for future changes", bucket)
+}
+
 var changeKinds = map[uint32]string{
 	object.ChangeAdded: "added", object.ChangeModified: "modified", object.ChangeDeleted: "deleted",
 	object.ChangeVersions: "versions", object.ChangeConflict: "conflict",
@@ -319,7 +410,7 @@ func appendChanges(dst []ops.Change, changes []*metapb.Change) []ops.Change {
 func statusSoftDelete(c *metapb.ClusterRow, s *metapb.StatsAnswer) *ops.StatusSoftDelete {
 	return &ops.StatusSoftDelete{
 		DefaultSeconds: c.GetKeepS(), Objects: s.KeptRows, Bytes: s.KeptBytes, MetadataBytes: s.KeptMetadataBytes,
-		SnapshotBytes: s.SnapshotBytes, RestoreJobs: s.Restoring,
+		SnapshotBytes: s.SnapshotBytes, RestoreJobs: s.Restoring, Evicted: s.PushedOut,
 	}
 }
 
@@ -329,18 +420,17 @@ const shortenedWait = 2 * time.Second
 // notedShortened adds to a status that lack of space has cut soft delete periods short.
 func (g *Gateway) notedShortened(ctx context.Context, answer []byte) ([]byte, error) {
 	st, from := new(ops.StatusAnswer), g.from.Load()
-	if from == nil || json.Unmarshal(answer, st) != nil || st.SoftDelete == nil || st.Level < object.LevelSoftDelete {
+	if from == nil || json.Unmarshal(answer, st) != nil || st.SoftDelete == nil || st.SoftDelete.Evicted == 0 {
 		return answer, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, shortenedWait)
 	defer cancel()
 	now, newest := time.Now(), int64(0)
-	a, err := from.Store.Read(ctx, &metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{KeptOnly: true, NowMs: now.UnixMilli()}}})
+	h, err := readHistory(ctx, from.Store, &metapb.HistoryQuery{KeptOnly: true, NowMs: now.UnixMilli()})
 	if err != nil {
 		return answer, nil // the status says why the metadata can't be read
 	}
-	st.SoftDelete.DefaultSeconds = a.GetHistory().GetKeepS()
-	for _, b := range a.GetHistory().GetBuckets() {
+	for _, b := range h.Buckets {
 		if shortened(b, now) {
 			st.SoftDelete.Shortened, newest = st.SoftDelete.Shortened+1, max(newest, b.Floor.TimeMs)
 		}

@@ -1,9 +1,13 @@
 package operate
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/hex"
+	"fmt"
+	"math"
 	"slices"
+	"time"
 
 	"minikv/gateway/documents"
 	"minikv/internal/errs"
@@ -24,61 +28,104 @@ type target struct {
 	spec *metapb.RestoreSpec
 }
 
+// leftOut is what the answer to a restore says besides its plans or jobs.
+type leftOut struct {
+	skipped []ops.SkippedBucket
+	notes   []string
+}
+
 // eachTarget calls f for the bucket of a request, or for all buckets. In that case it returns the
 // buckets that can't be restored, instead of failing.
-func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (skipped []ops.SkippedBucket, err error) {
+func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out leftOut, err error) {
 	to, err := u.moment(q.To)
 	until, badUntil := u.moment(q.Until)
 	if err = cmp.Or(err, badUntil); err == nil && to == "" && q.To != "" {
 		err = u.fail(errs.Invalid, "the moment to return to must be in the past")
 	}
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	one := func(bucket string) error {
-		t, err := u.target(q, bucket, to, until)
-		if err != nil || t.spec == nil {
-			return err
+	for _, text := range []string{q.To, q.Until} {
+		if t, err := time.Parse(time.RFC3339, text); err == nil && t.Nanosecond() > 0 {
+			out.notes = append(out.notes, fmt.Sprintf("%s means the beginning of its second, %s", text, t.Format(time.RFC3339)))
 		}
-		return conflictOfState(f(t))
 	}
-	if q.Bucket != "" {
-		return nil, one(q.Bucket)
-	}
-	h, err := u.history("")
+	h, err := u.history(q.Bucket)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	for _, b := range slices.CompactFunc(h.Buckets, func(a, b *metapb.BucketHistory) bool { return a.Bucket.Name == b.Bucket.Name }) {
-		switch err := one(b.Bucket.Name); errs.KindOf(err) {
-		case errs.Conflict, errs.NoSuchBucket, errs.AccessDenied, errs.LimitExceeded:
-			skipped = append(skipped, ops.SkippedBucket{Bucket: b.Bucket.Name, Reason: errs.Message(err)})
-		default:
+	for rest := h.Buckets; len(rest) > 0; {
+		name, n := rest[0].Bucket.Name, 1
+		for n < len(rest) && rest[n].Bucket.Name == name {
+			n++
+		}
+		err := u.restoreName(q, rest[:n], to, until, &out, f)
+		if q.Bucket == "" && slices.Contains([]errs.Kind{errs.Conflict, errs.NoSuchBucket, errs.AccessDenied, errs.LimitExceeded}, errs.KindOf(err)) {
+			out.skipped = append(out.skipped, ops.SkippedBucket{Bucket: name, Reason: errs.Message(err)})
+		} else if err != nil {
+			return out, err
+		}
+		rest = rest[n:]
+	}
+	return out, nil
+}
+
+// restoreName calls f for one of the buckets that have had a name, and reports what that leaves out.
+func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, until string, out *leftOut, f func(target) error) error {
+	name := named[0].Bucket.Name
+	t, err := u.target(q, named, to, until)
+	if err != nil {
+		return err
+	}
+	for _, b := range named {
+		switch order, oldest := bytes.Compare(b.Bucket.Id, t.Bucket.Id), hex.EncodeToString(b.Floor.GetStamp()); {
+		case order == 0 && q.Undelete && to == "" && shortened(b, u.now):
+			out.notes = append(out.notes, fmt.Sprintf("lack of space has pushed out what was deleted in %s before %s", name, timeText(b.Floor.TimeMs)))
+		case order < 0 && b.DeletedMs > t.At.TimeMs && b.Kept.GetKeptRows() > 0 && (q.Undelete || q.AccessKey != "" || q.User != ""):
+			earlier := *q
+			earlier.Bucket = "" // so that it has no spec without objects that return
+			e, err := u.target(&earlier, named, oldest, until)
 			if err != nil {
-				return nil, err
+				return err
+			}
+			if e.spec != nil {
+				out.skipped = append(out.skipped, ops.SkippedBucket{Bucket: name, Reason: fmt.Sprintf("an earlier bucket of this name was deleted "+
+					"at %s; while the name is free, minikv undelete %s --since %s brings it back", timeText(b.DeletedMs), name, oldest)})
 			}
 		}
 	}
-	return skipped, nil
+	switch {
+	case t.spec == nil:
+		return nil
+	case t.Deleted && named[len(named)-1].DeletedMs == 0:
+		return u.fail(errs.Conflict, "bucket %q was deleted, and another bucket has its name by now: delete that one, or copy the objects "+
+			"from the alias %s", name, object.Alias(name, to))
+	}
+	return conflictOfState(f(t))
 }
+
+func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
 // target resolves the moments of a request for a bucket. It has no spec if a restore of all buckets
 // does not concern this one.
-func (u undo) target(q *ops.RestoreRequest, bucket, to, until string) (t target, err error) {
+func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, until string) (t target, err error) {
+	bucket := named[0].Bucket.Name
 	if t.MomentAnswer, err = u.find(bucket, to); err != nil {
 		return t, err
 	}
-	spec := &metapb.RestoreSpec{Prefix: q.Prefix, To: t.At.Stamp, AccessKey: q.AccessKey, User: q.User, Undelete: q.Undelete}
-	filtered := q.AccessKey != "" || q.User != ""
+	spec := &metapb.RestoreSpec{Prefix: q.Prefix, To: t.At.Stamp, AccessKey: q.AccessKey, User: q.User, Undelete: q.Undelete, Exact: q.Exact}
+	filtered, gone := q.AccessKey != "" || q.User != "", t.Deleted && t.NotKept != "" && deletedBefore(named, t)
 	switch {
 	case t.Snapshot && (filtered || q.Undelete || until != ""):
 		return t, u.fail(errs.Invalid, "a snapshot is restored as a whole, for all keys and users and up to now: give a time instead")
 	case t.Off && !t.Snapshot:
-		return t, u.fail(errs.Conflict, "soft delete is off for bucket %q; minikv undo set turns it on for future changes", bucket)
-	case t.NotKept == "", q.Undelete, filtered && t.Complete:
-	case t.Complete && q.Bucket == "": // it did not exist then
+		return t, u.off(bucket)
+	case t.NotKept == "", q.Undelete && to == "", (q.Undelete || filtered) && t.Complete && !gone:
+	case q.Bucket == "" && (t.Complete || gone): // it did not exist then
 		return t, nil
-	case !q.Partial:
+	case gone:
+		return t, u.fail(errs.Conflict, "%s: give an earlier moment", t.NotKept)
+	case !q.Partial && !q.Undelete:
 		return t, u.fail(errs.Conflict, "%s; a partial restore (--partial) brings back what is still kept", t.NotKept)
 	default:
 		spec.Partial = true
@@ -101,36 +148,58 @@ func (u undo) target(q *ops.RestoreRequest, bucket, to, until string) (t target,
 	if rules := documents.RulesOf(set); rules != nil {
 		spec.BlockPublic = rules.NotPublicACL
 	}
-	if t.spec = spec; t.Deleted && (filtered || q.Bucket == "" && t.NotKept != "" || q.Bucket == "" && q.Undelete) {
-		// Only objects that return are a reason to create the bucket again.
-		p, err := u.planOf(t, 0)
-		if err != nil || p.Counts.Undeleted+p.Counts.Versions == 0 {
-			return target{}, err
+	if t.spec = spec; q.Bucket == "" && (!t.Deleted || q.Undelete || t.NotKept != "") || t.Deleted && filtered {
+		if idle, err := u.idle(t); err != nil || idle {
+			t.spec = nil
+			return t, err
 		}
 	}
 	return t, nil
 }
 
-// planOf goes through all that the restore of a bucket would do, and names the first changes.
-func (u undo) planOf(t target, changes int) (*ops.BucketPlan, error) {
-	b := t.Bucket
-	p := &ops.BucketPlan{Bucket: b.Name, Recreate: t.Deleted, Partial: t.spec.Partial, Retention: b.Lock != nil, Lifecycle: b.Expires, Changes: []ops.Change{}}
-	q := &metapb.RestorePlanQuery{Bucket: b.Name, BucketId: b.Id, Spec: t.spec}
+// deletedBefore is for a deleted bucket that can't be shown as of its moment. It reports whether the
+// moment is too late for that, instead of too early.
+func deletedBefore(named []*metapb.BucketHistory, t target) bool {
+	return slices.ContainsFunc(named, func(b *metapb.BucketHistory) bool {
+		return bytes.Equal(b.Bucket.Id, t.Bucket.Id) && bytes.Compare(b.Floor.GetStamp(), t.At.Stamp) <= 0 && b.Floor.GetTimeMs() <= cmp.Or(t.At.TimeMs, math.MaxInt64)
+	})
+}
+
+// idle reports whether a restore is known to change nothing, and so needs no job. Of a bucket that
+// exists it reads one page. Only objects that return are a reason to create a deleted one again.
+func (u undo) idle(t target) (idle bool, err error) {
+	err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
+		idle = len(page.Changes) == 0 && page.Step.Done && (t.Deleted || !t.spec.Partial)
+		return len(page.Changes) == 0 && t.Deleted
+	})
+	return idle, err
+}
+
+// eachPage reads what a restore would do, until f returns false.
+func (u undo) eachPage(t target, f func(*metapb.RestorePlanAnswer) bool) error {
+	q := &metapb.RestorePlanQuery{Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: t.spec}
 	for {
 		a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_RestorePlan{RestorePlan: q}})
 		page := a.GetRestorePlan()
 		if err == nil && page.Impossible != "" {
 			err = u.fail(errs.Conflict, "%s", page.Impossible)
 		}
-		if err != nil {
-			return nil, err
+		if err != nil || !f(page) || page.Step.Done {
+			return err
 		}
+		q.After = page.Step.Cursor
+	}
+}
+
+// planOf goes through all that the restore of a bucket would do, and names the first changes.
+func (u undo) planOf(t target, changes int) (*ops.BucketPlan, error) {
+	b := t.Bucket
+	p := &ops.BucketPlan{Bucket: b.Name, Recreate: t.Deleted, Partial: t.spec.Partial, Retention: b.Lock != nil, Lifecycle: b.Expires, Changes: []ops.Change{}}
+	return p, u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
 		addCounts(&p.Counts, page.Counts)
 		p.Changes = appendChanges(p.Changes, page.Changes[:min(len(page.Changes), changes-len(p.Changes))])
-		if q.After = page.Step.Cursor; page.Step.Done {
-			return p, nil
-		}
-	}
+		return true
+	})
 }
 
 func addCounts(to *ops.RestoreCounts, n *metapb.RestoreCounts) {
@@ -146,19 +215,20 @@ func addCounts(to *ops.RestoreCounts, n *metapb.RestoreCounts) {
 
 func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
 	a, left := &ops.RestorePlan{Buckets: []ops.BucketPlan{}}, planTotalMax
-	a.Skipped, err = u.eachTarget(q, func(t target) error {
+	out, err := u.eachTarget(q, func(t target) error {
 		p, err := u.planOf(t, min(left, planChangesMax))
 		if err == nil {
 			a.Buckets, left = append(a.Buckets, *p), left-len(p.Changes)
 		}
 		return err
 	})
+	a.Skipped, a.Notes = out.skipped, out.notes
 	return a, err
 }
 
 func (u undo) restore(q *ops.RestoreRequest) (a *ops.RestoreJobs, err error) {
 	a = &ops.RestoreJobs{Jobs: []ops.RestoreJob{}}
-	a.Skipped, err = u.eachTarget(q, func(t target) error {
+	out, err := u.eachTarget(q, func(t target) error {
 		r, err := u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_StartRestore{StartRestore: &metapb.StartRestore{
 			Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: t.spec,
 		}}})
@@ -167,13 +237,14 @@ func (u undo) restore(q *ops.RestoreRequest) (a *ops.RestoreJobs, err error) {
 		}
 		return err
 	})
+	a.Skipped, a.Notes = out.skipped, out.notes
 	return a, err
 }
 
 func jobOf(row *metapb.RestoreRow) ops.RestoreJob {
 	job := ops.RestoreJob{
 		ID: hex.EncodeToString(row.Id), Bucket: row.Bucket, Prefix: row.Spec.GetPrefix(), Error: row.Error, Conflicts: row.Conflicts,
-		Incomplete: row.Incomplete || row.Spec.GetPartial() && !row.Spec.GetUndelete(), StartedMs: row.StartedMs, EndedMs: row.EndedMs,
+		Incomplete: row.Incomplete, StartedMs: row.StartedMs, EndedMs: row.EndedMs,
 	}
 	addCounts(&job.Counts, row.Counts)
 	switch {
@@ -204,7 +275,12 @@ func (u undo) jobs(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
 			visible[string(b.Bucket.Id)] = true
 		}
 	}
-	r, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Restores{Restores: &metapb.RestoresQuery{}}})
+	asked := new(metapb.RestoresQuery)
+	for _, text := range q.IDs {
+		id, _ := hex.DecodeString(text) // a malformed one is reported below
+		asked.Ids = append(asked.Ids, id)
+	}
+	r, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Restores{Restores: asked}})
 	if err != nil {
 		return nil, err
 	}

@@ -112,6 +112,9 @@ const UndoPrefix = "undo:"
 
 var undoActions = prefixed(UndoPrefix, []string{"Read", "Restore", "Configure"})
 
+// IsUndo reports whether an action is one of soft delete.
+func IsUndo(action string) bool { return slices.Contains(undoActions, action) }
+
 // minioActions are those of patterns that name something in MinIO, but no object or bucket.
 func minioActions(patterns []string) []string {
 	return slices.DeleteFunc(slices.Clone(patterns), func(s string) bool {

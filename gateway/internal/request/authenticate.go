@@ -90,7 +90,7 @@ func (r *Request) LimitRate() error {
 	}
 	client := r.facts()
 	bucket, _ := r.handler.Names()
-	pass, wait := limits.Enter(r.Account, client.Address(), bucket)
+	pass, wait := limits.Enter(r.Account, client.Address(), object.BucketOf(bucket))
 	if wait > 0 {
 		return s3.NewError(s3.CodeSlowDown, "").WithHeader("Retry-After", rates.RetryAfter(wait))
 	}

@@ -21,7 +21,7 @@ func (c *call) LogAccess() {
 		return
 	}
 	if c.Terms.Owner == "" {
-		if _, err := object.ParseBucket(c.target.Bucket); err == nil {
+		if valid(c.target.Bucket) {
 			e := c.entry()
 			c.Port.AccessLog.Find(&e)
 		}
@@ -37,7 +37,7 @@ func (c *call) LogAccess() {
 		e.Operation += "_GET"
 		e.Owner, e.Version, e.Size = c.SourceTerms.Owner, "", -1
 		if src, err := s3.ParseCopySource(c.Get("X-Amz-Copy-Source")); err == nil {
-			e.Bucket, e.Key, e.Version = string(src.Bucket), string(src.Key), src.VersionID
+			e.Bucket, e.Key, e.Version = object.BucketOf(string(src.Bucket)), string(src.Key), src.VersionID
 		}
 		c.Port.AccessLog.Add(to, &e)
 	}
@@ -58,7 +58,7 @@ func (c *call) writeDeleted(e accesslog.Entry) {
 
 func (c *call) entry() accesslog.Entry {
 	e := c.AccessEntry()
-	e.Operation, e.HostID = c.logName(), c.Port.HostID()
+	e.Bucket, e.Operation, e.HostID = object.BucketOf(e.Bucket), c.logName(), c.Port.HostID()
 	if c.sized {
 		e.Size = int64(c.objectSize)
 	}

@@ -37,7 +37,7 @@ func (c *call) share() {
 // corsRules are the rules of the request's bucket, or those of the setting where it has none.
 // errs.NoSuchBucket only if there is no setting.
 func (c *call) corsRules() (documents.CORS, error) {
-	bucket, err := object.ParseBucket(c.target.Bucket)
+	bucket, err := object.ParseBucket(object.BucketOf(c.target.Bucket))
 	if err != nil { // none, or a name that none can have
 		return c.Port.CORS, nil
 	}

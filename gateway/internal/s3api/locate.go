@@ -159,7 +159,8 @@ func (g *guesses) doubt(c *call, bucket string) {
 		zap.String("host", c.target.LocalName+".localhost"), zap.String("bucket", bucket), zap.String("path", c.target.RawPath))
 }
 
+// valid reports whether a bucket, or an alias of one, can have the name.
 func valid(bucket string) bool {
-	_, err := object.ParseBucket(bucket)
+	_, err := object.ParseBucket(object.BucketOf(bucket))
 	return err == nil
 }

@@ -1,0 +1,111 @@
+package meta
+
+import (
+	"encoding/hex"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+func TestHistoryPages(t *testing.T) {
+	defer func(page int) { historyPage = page }(historyPage)
+	historyPage = 2
+	h, _ := keepingHarness(t)
+	for _, name := range []string{"gone", "gone", "gone-too", "photos2", "zoo"} {
+		h.do(&metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: h.bucket(name)}}})
+	}
+	h.bucket("abc")
+	h.bucket("zoo")
+	names := func(keptOnly bool) (all []string) {
+		for q := (&metapb.HistoryQuery{KeptOnly: keptOnly}); ; {
+			page := h.read(&metapb.Query{Q: &metapb.Query_History{History: q}}).GetHistory()
+			require.Less(t, len(page.Buckets), 2*historyPage)
+			for _, b := range page.Buckets {
+				all = append(all, b.Bucket.Name)
+			}
+			if q.After = page.Next; len(page.Next) == 0 {
+				return all
+			}
+		}
+	}
+	require.Equal(t, []string{"abc", "gone", "gone", "gone-too", "photos", "photos2", "zoo", "zoo"}, names(false))
+	require.Equal(t, []string{"gone", "gone", "gone-too", "photos2", "zoo"}, names(true))
+}
+
+func TestDeletedKeys(t *testing.T) {
+	defer func(keys int) { walkKeysMax = keys }(walkKeysMax)
+	h, b := keepingHarness(t)
+	for _, key := range []string{"a", "b", "dir/a", "dir/b", "dir/c", "live/a", "purged", "z"} {
+		h.put(b, key, 1)
+	}
+	h.remove(b, "purged")
+	h.do(&metapb.Command{Op: &metapb.Command_PurgeHistory{PurgeHistory: &metapb.PurgeHistory{}}})
+	h.put(b, "live/a", 2)
+	h.put(b, "dir/a", 2)
+	h.do(deleteCommand(b, &metapb.DeleteKey{Key: "b"}, &metapb.DeleteKey{Key: "dir/b"}, &metapb.DeleteKey{Key: "dir/c"}, &metapb.DeleteKey{Key: "z"}))
+	list := func(prefix, delimiter string, limit uint32) (keys []string) {
+		for q := (&metapb.DeletedQuery{Bucket: b.Name, BucketId: b.Id, Prefix: prefix, Delimiter: delimiter, Limit: limit}); ; {
+			page := h.read(&metapb.Query{Q: &metapb.Query_Deleted{Deleted: q}}).GetDiff()
+			for _, c := range page.Changes {
+				if keys = append(keys, c.Key); c.Kind == object.ChangeDeleted {
+					require.Contains(t, h.listAll(object.Alias(b.Name, hex.EncodeToString(c.Before)), ""), c.Key)
+				}
+			}
+			if q.After = page.Next; page.Next == "" {
+				return keys
+			}
+		}
+	}
+	for _, walkKeysMax = range []int{1, 100} {
+		for limit := range uint32(3) {
+			require.Equal(t, []string{"b", "dir/b", "dir/c", "z"}, list("", "", limit))
+			require.Equal(t, []string{"b", "dir/", "z"}, list("", "/", limit))
+			require.Equal(t, []string{"dir/b", "dir/c"}, list("dir/", "/", limit))
+		}
+	}
+}
+
+// An undelete whose objects are pushed out while it runs says so.
+func TestUndeleteThatLosesItsHistory(t *testing.T) {
+	h, b := keepingHarness(t)
+	then := h.moment()
+	for _, key := range []string{"a", "b"} {
+		h.put(b, key, 5)
+		h.remove(b, key)
+	}
+	job := h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then, Undelete: true})).GetRestore()
+	h.do(&metapb.Command{Op: &metapb.Command_TrimHistory{TrimHistory: &metapb.TrimHistory{BucketId: b.Id, BeforeMs: h.time + 5000, Bytes: 5}}})
+	job = h.finish(job)
+	require.EqualValues(t, 1, job.Counts.Undeleted)
+	require.True(t, job.Incomplete)
+}
+
+// The size of a noncurrent null version that is replaced counts as kept, so a full disk finds it.
+func TestReplacedNullVersionIsKept(t *testing.T) {
+	h, b := keepingHarness(t)
+	h.put(b, "a", 5)
+	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
+	h.put(b, "a", 7)
+	b = refOf(h.do(setVersioning(b, metapb.Versioning_SUSPENDED)).GetBucket())
+	h.remove(b, "a")
+	require.EqualValues(t, 5, h.stats().KeptBytes)
+}
+
+// Times of the table of times are forgotten, and can then no longer be read.
+func TestTrimOfTimes(t *testing.T) {
+	h, b := keepingHarness(t)
+	h.put(b, "a", 1)
+	h.time += 5000
+	early := object.MomentText(h.time - 2000)
+	h.put(b, "b", 1)
+	h.time += 5000
+	h.put(b, "c", 1)
+	require.True(t, h.shows(b.Name, early))
+	h.do(trimCommand(nil, h.time-3000, 0))
+	require.Equal(t, 1, h.rows(tableTimes))
+	require.False(t, h.shows(b.Name, early))
+	require.Equal(t, []string{"a", "b"}, h.listAll(object.Alias(b.Name, object.MomentText(h.time-1000)), ""))
+}

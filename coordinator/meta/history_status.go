@@ -1,0 +1,168 @@
+package meta
+
+import (
+	"bytes"
+	"slices"
+
+	"minikv/proto/metapb"
+)
+
+// historyPage bounds the names, and the buckets of one name, in the answer to a HistoryQuery. Tests
+// lower it.
+var historyPage = 500
+
+// conflictsAnswered bounds the bytes of the keys that the jobs in one answer name.
+const conflictsAnswered = 1 << 20
+
+// describe answers what buckets keep.
+func (p history) describe(q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error) {
+	all, next, err := p.selected(q)
+	if err != nil {
+		return nil, err
+	}
+	a := &metapb.HistoryAnswer{KeepS: p.c.KeepS, Next: next}
+	for _, i := range all {
+		d, err := p.describeBucket(i, q.NowMs)
+		if err == nil && q.Bucket != "" {
+			d.Snapshots, err = snapshotsOf(p.r, i.b.Id)
+		}
+		if err != nil {
+			return nil, err
+		}
+		a.Buckets = append(a.Buckets, d)
+	}
+	return a, nil
+}
+
+// selected returns a page of the buckets of a query, and the position of the next page.
+func (p history) selected(q *metapb.HistoryQuery) (all []incarnation, next []byte, err error) {
+	if q.KeptOnly {
+		from := append(historyKey(q.After), 0)
+		err = scan(p.r, from, []byte{tableHistories + 1}, func(k, _ []byte) (bool, error) {
+			b, h, err := p.bucketByID(k[1:], "")
+			if all = append(all, incarnation{b: b, h: h}); len(all) == historyPage {
+				next = bytes.Clone(k[1:])
+			}
+			return next == nil, err
+		})
+		return all, next, err
+	}
+	names := []string{q.Bucket}
+	if q.Bucket == "" {
+		if names, err = p.namesAfter(string(q.After)); err != nil {
+			return nil, nil, err
+		}
+	}
+	for _, name := range names {
+		some, err := p.named(name)
+		if err != nil {
+			return nil, nil, err
+		}
+		if all = append(all, some[max(0, len(some)-historyPage):]...); len(all) >= historyPage && q.Bucket == "" {
+			return all, []byte(name), nil
+		}
+	}
+	return all, nil, nil
+}
+
+// namesAfter returns the first historyPage names after one that a bucket has, or a deleted one had.
+func (p history) namesAfter(after string) ([]string, error) {
+	var live, deleted []string
+	err := scan(p.r, bucketKey(after+"\x00"), []byte{tableBuckets + 1}, func(k, _ []byte) (bool, error) {
+		live = append(live, string(k[1:]))
+		return len(live) < historyPage, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = scan(p.r, prefixEnd(deletedPrefix(after)), []byte{tableDeleted + 1}, func(k, _ []byte) (bool, error) {
+		name, _, err := cutEscaped(k[1:])
+		if len(deleted) == 0 || deleted[len(deleted)-1] != name {
+			deleted = append(deleted, name)
+		}
+		return len(deleted) < historyPage, err
+	})
+	names := slices.Compact(slices.Sorted(slices.Values(append(live, deleted...))))
+	return names[:min(len(names), historyPage)], err
+}
+
+func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHistory, error) {
+	d := &metapb.BucketHistory{
+		Bucket: i.b, KeepS: periodOf(p.c, i.b), Floor: floorOf(p.c, i.b, i.h), Kept: new(metapb.UsageRow),
+		DeletedMs: i.h.DeletedAt.GetTimeMs(), CutMs: i.h.CutMs,
+	}
+	d.Floor = latest(d.Floor, &metapb.Moment{Stamp: momentAfter(createdAt(i.b), 0).Stamp, TimeMs: oldestMs(i.b, d.Floor)})
+	end, err := p.trimEnd(i.b, i.h, nowMs-int64(d.KeepS)*msPerSecond, false)
+	if err != nil {
+		return nil, err
+	}
+	d.Due = i.deleted() && before(i.h.DeletedAt.Stamp, end)
+	if _, err := load(p.r, []byte(keptUsageKey(i.b.Id)), d.Kept); err != nil {
+		return nil, err
+	}
+	u := new(metapb.UsageRow)
+	if _, err := load(p.r, []byte(bucketUsageKey(i.b.Id)), u); err != nil {
+		return nil, err
+	}
+	d.Kept.SnapshotBytes = u.SnapshotBytes
+	table := tableKey(tablePastOrder, i.b.Id)
+	return d, scan(p.r, slices.Concat(table, i.h.Swept), prefixEnd(table), func(k, _ []byte) (bool, error) {
+		place, row := k[len(table):], new(metapb.PastRow)
+		_, err := load(p.r, pastKey(i.b.Id, string(place[versionLen+1:]), place[versionLen], place[:versionLen]), row)
+		d.OldestMs, d.Due = row.TimeMs, before(place[:versionLen], end)
+		return false, err
+	})
+}
+
+// answerHistory answers the queries about the past.
+func (v *view) answerHistory(q *metapb.Query, a *metapb.Answer) error {
+	p, err := v.history()
+	if err != nil {
+		return err
+	}
+	switch q := q.Q.(type) {
+	case *metapb.Query_History:
+		r, err := p.describe(q.History)
+		a.A = &metapb.Answer_History{History: r}
+		return err
+	case *metapb.Query_Moment:
+		r, err := p.moment(q.Moment)
+		a.A = &metapb.Answer_Moment{Moment: r}
+		return err
+	case *metapb.Query_RestorePlan:
+		r, err := p.plan(q.RestorePlan)
+		a.A = &metapb.Answer_RestorePlan{RestorePlan: r}
+		return err
+	case *metapb.Query_Deleted:
+		r, err := p.deletedKeys(q.Deleted)
+		a.A = &metapb.Answer_Diff{Diff: r}
+		return err
+	case *metapb.Query_Diff:
+		r, err := p.diff(q.Diff)
+		a.A = &metapb.Answer_Diff{Diff: r}
+		return err
+	}
+	r, err := p.restores(q.GetRestores().GetIds())
+	a.A = &metapb.Answer_Restores{Restores: r}
+	return err
+}
+
+// restores returns the jobs with some ids, or all.
+func (p history) restores(ids [][]byte) (*metapb.RestoresAnswer, error) {
+	a, size, asked := new(metapb.RestoresAnswer), 0, map[string]bool{}
+	for _, id := range ids {
+		asked[string(id)] = true
+	}
+	return a, scanRestores(p.r, func(job *metapb.RestoreRow) {
+		if len(ids) > 0 && !asked[string(job.Id)] {
+			return
+		}
+		for _, key := range job.Conflicts {
+			size += len(key)
+		}
+		if size > conflictsAnswered {
+			job.Conflicts = nil // they are still counted
+		}
+		a.Jobs = append(a.Jobs, job)
+	})
+}

@@ -1,0 +1,55 @@
+package faults
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/testenv"
+)
+
+// I11 with soft delete: on a full disk the oldest kept objects give way, but not all at once, and
+// all that was deleted can be written again.
+func TestUndoGivesWayOnAFullDisk(t *testing.T) {
+	testenv.Part(t, "undo")
+	n := harness.Start(t, harness.Options{Data: filepath.Join(mountSmall(t, 640<<20), "data"),
+		Args: []string{"--volume.reserve=64MiB", "--ballast.size=16MiB", "--soft-delete.limit=1GiB"}})
+	c, bucket, body := n.AWS(), n.Bucket(t), harness.Noise(1, 4<<20)
+	put := func(prefix string, i int) error {
+		return harness.PutKey(t.Context(), c, bucket, fmt.Sprintf("%s/%03d", prefix, i), body)
+	}
+	var fit int
+	for put("old", fit) == nil {
+		fit++
+	}
+	harness.RequireStatus(t, put("old", fit), 507, "InsufficientStorage")
+	for i := range fit {
+		_, err := c.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: new(fmt.Sprintf("old/%03d", i))})
+		require.NoError(t, err)
+	}
+	began, refused := time.Now(), 0
+	write := func(i int) {
+		harness.Eventually(t, 2*time.Minute, "room for a write", func() error {
+			err := put("new", i)
+			if err != nil {
+				refused++
+			}
+			return err
+		})
+	}
+	write(0)
+	kept := harness.Metric(t, n, "minikv_soft_delete_objects")
+	t.Logf("writes work again after %v, and %v of %d objects are still kept", time.Since(began), kept, fit)
+	require.Positive(t, kept)
+	for i := 1; i < fit*3/4; i++ {
+		write(i)
+	}
+	t.Logf("%v for three quarters, with %d refusals; %v are kept", time.Since(began), refused, harness.Metric(t, n, "minikv_soft_delete_objects"))
+	require.Positive(t, harness.Metric(t, n, "minikv_soft_delete_evicted_total"))
+	require.Contains(t, n.Ask(t, "status").Out, "cut the soft delete period")
+}
