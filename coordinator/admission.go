@@ -43,6 +43,8 @@ func admissionOf(c *metapb.Command) admission {
 		return admitted
 	case *metapb.Command_ClaimWorker, *metapb.Command_AdvanceWorker, *metapb.Command_MoveStaged: // a move shrinks the metadata
 		return admitted
+	case *metapb.Command_ParkChange, *metapb.Command_UpdateReplication: // they let the feed be trimmed, and have a limit
+		return admitted
 	case *metapb.Command_OpenFeed, *metapb.Command_TrimFeed, *metapb.Command_UpdateWorker:
 		return admitted
 	case *metapb.Command_SetSoftDelete, *metapb.Command_TrimHistory, *metapb.Command_PurgeHistory, *metapb.Command_InterruptRestore:

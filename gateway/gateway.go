@@ -19,6 +19,7 @@ import (
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/console"
 	"minikv/gateway/internal/feed"
+	"minikv/gateway/internal/replication"
 	"minikv/gateway/internal/watch"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
@@ -53,7 +54,8 @@ type Gateway struct {
 
 	s3Watches, restWatches *watch.Port // nil without the gateway role
 
-	operations ops.Caller // of the admin API; may be nil
+	replication *replication.Service
+	operations  ops.Caller // of the admin API; may be nil
 
 	serving sync.WaitGroup // the accept loops
 	failed  chan error
@@ -140,6 +142,10 @@ func (g *Gateway) S3() http.Handler {
 	}
 	return g.s3
 }
+
+// Operations returns the admin operations that the gateway itself implements. Call it from
+// Backend.Attach.
+func (g *Gateway) Operations() []ops.Handler { return g.replication.Operations() }
 
 // Failed delivers the error of a listener that stops accepting connections before Shutdown.
 func (g *Gateway) Failed() <-chan error { return g.failed }

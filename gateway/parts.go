@@ -10,6 +10,7 @@ import (
 	"minikv/gateway/door"
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/feed"
+	"minikv/gateway/internal/replication"
 	"minikv/gateway/internal/watch"
 	"minikv/gateway/internal/worker"
 	"minikv/gateway/keyring"
@@ -38,6 +39,11 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.feed = feed.NewHub(feed.Config{Meta: meta, Node: opt.Node, Every: opt.WorkerInterval, Log: g.log.Named("feed")})
 	g.s3Watches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.S3))
 	g.restWatches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.REST))
+
+	g.replication = replication.New(replication.Config{
+		Meta: meta, Objects: g.Objects, Ring: g.Ring, Accounts: directory, Reach: reach.New(reach.Options{Allowed: opt.ReachAllow}),
+	})
+	g.onClose(g.replication.Close)
 
 	g.AccessLogs = accesslog.New(accesslog.Config{Objects: g.Objects, Accounts: directory, Every: opt.LogInterval, Log: g.log.Named("access-logs")})
 	g.onClose(g.AccessLogs.Close)
@@ -85,7 +91,7 @@ func (g *Gateway) runWorkers(ctx context.Context) {
 	}
 	worker.Run(ctx, worker.Config{
 		Meta: g.Origins, Node: g.opt.Node, Every: g.opt.WorkerInterval, Log: g.log.Named("workers"),
-		Tasks: []worker.Task{g.Objects.Mover()},
+		Tasks: []worker.Task{g.Objects.Mover(), g.feed.Task(g.replication.Kind())},
 	})
 }
 

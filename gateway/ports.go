@@ -52,7 +52,7 @@ func (g *Gateway) serveREST() {
 func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) (err error) {
 	opt := &g.opt
 	g.s3, err = New(Config{
-		Objects: g.Objects, Directory: opt.Accounts.directory, Callers: g.Callers, Identity: g.Identities,
+		Objects: g.Objects, Directory: opt.Accounts.directory, Callers: g.Callers, Identity: g.Identities, replication: g.replication,
 		Region: opt.RequiredRegion, Domains: opt.Domains, Websites: opt.Websites, CORS: opt.CORS,
 		Log: g.log.Named("s3"), Audit: opt.Audit, AccessLog: g.AccessLogs, Rates: opt.Rates, Metrics: g.registerer(),
 		IdleTimeout: opt.IdleTimeout, TrustedProxies: opt.TrustedProxies, TLS: opt.TLS,

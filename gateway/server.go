@@ -21,6 +21,7 @@ import (
 	"minikv/gateway/door"
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
+	"minikv/gateway/internal/replication"
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/internal/watch"
 	"minikv/gateway/objects"
@@ -72,6 +73,8 @@ type Config struct {
 	consoleURL          func(host string) string // where browsers are sent; may be nil
 	sharesConsoleOrigin func(*http.Request) bool // may be nil
 
+	replication *replication.Service // set by Open; nil: buckets cannot be replicated
+
 	// Set by Open, for live streams.
 	requests   *monitor.Requests
 	operations ops.Caller
@@ -93,7 +96,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, errors.New("gateway: Objects and Directory are required")
 	}
 	port := s3port.Config{
-		Objects: cfg.Objects, Directory: cfg.Directory, Callers: cfg.Callers, Identities: cfg.Identity,
+		Objects: cfg.Objects, Directory: cfg.Directory, Callers: cfg.Callers, Identities: cfg.Identity, Replication: cfg.replication,
 		Verifier: sigv4.NewVerifier(sigv4.Options{Keys: cfg.Directory, Region: cfg.Region, Clock: cfg.Now, PresignedV2: true, HeaderV2: true}),
 		Region:   cmp.Or(cfg.Region, "us-east-1"), Domains: normalizeDomains(cfg.Domains), CORS: documents.OpenTo(cfg.CORS),
 		TrustedProxies: cfg.TrustedProxies, IdleTimeout: cfg.IdleTimeout, ComesBack: cfg.ComesBack, SharesConsoleOrigin: cfg.sharesConsoleOrigin,

@@ -27,6 +27,9 @@ func (t *txn) setConfig(op *metapb.SetBucketConfig, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
+	if err := checkReplication(old, op); err != nil {
+		return err
+	}
 	res.Value = &metapb.Result_Bucket{Bucket: old}
 	if len(op.Document) == 0 {
 		if _, found, err := t.Get(nil, configKey(old.Id, op.Name)); err != nil || !found {
@@ -65,6 +68,9 @@ func (t *txn) setConfig(op *metapb.SetBucketConfig, res *metapb.Result) error {
 		if _, err := t.setWorkers(b, w.Kind, w.Names); err != nil {
 			return err
 		}
+	}
+	if err := t.noteReplication(b, op); err != nil {
+		return err
 	}
 	if b.Feed { // its workers and watchers read the documents again
 		if err := t.wakeWorkers(b.Id); err != nil {

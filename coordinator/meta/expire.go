@@ -131,6 +131,8 @@ type expiry struct {
 	b     *metapb.BucketRow
 	did   *metapb.Expired
 	above map[string]uint32 // by key: so many older versions, at least, are newer than those that follow
+
+	workers []*metapb.WorkerRow // of b, once replicated has read them
 }
 
 func (e *expiry) released() uint32 {
@@ -174,6 +176,11 @@ func (e *expiry) object(key string, version []byte, seen *uint64) error {
 	if cur == nil || !bytes.Equal(cur.Version, version) || seen != nil && *seen != ExpirySeen(cur) {
 		return e.changed()
 	}
+	if seen != nil { // a time to live is kept, whatever becomes of the replicas
+		if err := e.replicated(key, cur); err != nil {
+			return err
+		}
+	}
 	if err := e.t.unpublish(e.b, key, cur); err != nil {
 		return err
 	}
@@ -194,6 +201,9 @@ func (e *expiry) version(i *metapb.ExpireItem) error {
 	}
 	if !found || ExpirySeen(row) != i.Seen {
 		return e.changed()
+	}
+	if err := e.replicated(i.Key, row); err != nil {
+		return err
 	}
 	if ok, err := e.newer(i, at); err != nil || !ok {
 		return cmpErr(err, e.changed())

@@ -98,6 +98,11 @@ func (t *txn) moveWorkerToHead(bucket []byte, name string) error {
 // removeWorker removes the worker of a bucket, with everything that belongs to it.
 func (t *txn) removeWorker(bucket []byte, name string) error {
 	t.remove(workerKey(bucket, name))
+	if _, replicates := object.RemoteOf(name); replicates {
+		if err := t.dropParked(&metapb.WorkerRow{BucketId: bucket, Name: name}); err != nil {
+			return err
+		}
+	}
 	return t.wakeWorkers(bucket)
 }
 

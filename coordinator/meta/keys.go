@@ -64,6 +64,8 @@ import (
 //	change feed
 //	 l | bucket id (8)                               FeedRow
 //	 E | bucket id (8) | number (8)                  ChangeRow
+//	 F | bucket id (8) | worker, escaped | 'p' | key, escaped | number (8)  ParkedRow  replication retries it
+//	 F | bucket id (8) | worker, escaped | 's' | key ParkedRow     the last one that was skipped
 //
 //	cluster
 //	 C |                                             ClusterRow
@@ -126,6 +128,7 @@ const (
 	tableRestores      = 'Y'
 	tableFeeds         = 'l'
 	tableChanges       = 'E'
+	tableParked        = 'F'
 )
 
 // Lengths of ids in keys, in bytes.

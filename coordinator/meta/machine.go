@@ -303,6 +303,10 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 		return t.advanceWorker(op.AdvanceWorker, res)
 	case *metapb.Command_MoveStaged:
 		return t.moveStaged(op.MoveStaged, res)
+	case *metapb.Command_ParkChange:
+		return t.parkChange(op.ParkChange)
+	case *metapb.Command_UpdateReplication:
+		return t.updateReplication(op.UpdateReplication, res)
 	case *metapb.Command_OpenFeed:
 		return t.openFeed(op.OpenFeed, res)
 	case *metapb.Command_TrimFeed:

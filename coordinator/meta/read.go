@@ -178,6 +178,10 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 		r, err := v.changes(q.Changes)
 		a.A = &metapb.Answer_Changes{Changes: r}
 		return a, err
+	case *metapb.Query_Replication:
+		r, err := v.replication(q.Replication)
+		a.A = &metapb.Answer_Replication{Replication: r}
+		return a, err
 	case *metapb.Query_Feeds:
 		r, err := v.feeds(q.Feeds)
 		a.A = &metapb.Answer_Feeds{Feeds: r}

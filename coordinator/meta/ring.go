@@ -35,6 +35,9 @@ func (t *txn) setRing(op *metapb.SetRing, res *metapb.Result) error {
 		if !found {
 			return nil
 		}
+		if t.m.cluster.Level >= object.LevelChanges && !op.KnowsRemotes {
+			return refuse(errs.Conflict, "the key may encrypt the secrets of remotes, which this gateway does not know")
+		}
 		if err := t.sealsObjects(op.Number); err != nil {
 			return err
 		}

@@ -56,6 +56,7 @@ var types = []Type{
 	{"requestPayment", "", "s3:PutBucketRequestPayment", "", parseRequestPayment},
 	{EncryptionName, "", "s3:PutEncryptionConfiguration", s3.CodeServerSideEncryptionConfigurationNotFoundError, parseEncryption},
 	{"accelerate", "", "s3:PutAccelerateConfiguration", "", parseAccelerate},
+	{"replication", "", "s3:PutReplicationConfiguration", s3.CodeReplicationConfigurationNotFoundError, parseReplication},
 	{ImportRecordName, "", iam.PutBucketPolicy, "", parseImportRecord},
 }
 

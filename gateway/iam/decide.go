@@ -83,6 +83,9 @@ func Decide(r *Request) Decision {
 	if r.Who == Service {
 		return Decision{Allowed: serviceMay[r.Action], By: byService(r.Action)}
 	}
+	if r.Who == ReplicationService {
+		return Decision{Allowed: r.Action == ListBucket || r.Action == GetObject || r.Action == GetObject.OnVersion() || r.Action == GetObjectTagging, By: ByService}
+	}
 	if r.Who == OriginService {
 		return Decision{Allowed: originMay[r.Action], By: ByService}
 	}
@@ -241,6 +244,9 @@ var OriginService = &Account{DisplayName: "minikv-origin"}
 var originMay = map[Action]bool{
 	PutObject: true, PutObjectTagging: true, PutObjectRetention: true, PutObjectLegalHold: true, AbortMultipartUpload: true,
 }
+
+// ReplicationService reads the objects of a bucket to send them to its remotes.
+var ReplicationService = &Account{DisplayName: "minikv-replication"}
 
 // Service is the server itself, when it looks which buckets there are, makes those of its settings
 // and asks which pages may use one.

@@ -289,6 +289,7 @@ func (r *Ring) wrapped(row *metapb.RingRow, plain []byte, slots []Slot) error {
 // store puts a key's row in place of the revision that it names; without slots it removes it.
 func (r *Ring) store(ctx context.Context, row *metapb.RingRow) error {
 	cmd := &metapb.SetRing{Number: row.Number, Revision: row.Revision, Slots: row.Slots}
+	cmd.KnowsRemotes = len(row.Slots) == 0 && r.meta.Layout().GetCluster().GetLevel() >= object.LevelChanges
 	_, err := r.meta.Do(object.WithCaller(ctx, nil), &metapb.Command{Op: &metapb.Command_SetRing{SetRing: cmd}})
 	return err
 }

@@ -88,7 +88,7 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 
 func (k *Keys) may(ask *objects.Ask, account, arn string, action iam.Action) bool {
 	switch who := ask.Who; {
-	case who == iam.Service, who == iam.OriginService, who == iam.LogService:
+	case who == iam.Service, who == iam.OriginService, who == iam.ReplicationService, who == iam.LogService:
 		return true
 	case who == iam.Anonymous || who.AccountID != account:
 		return false

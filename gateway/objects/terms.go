@@ -32,7 +32,7 @@ func (a *Ask) agree(b ruled, allowed bool, by iam.Layer) error {
 		t.Owner, t.Logging, t.RequesterPays, t.ByACL = b.Owner, b.logging, pays, by == iam.ByACL
 	}
 	switch {
-	case !allowed, !pays, a.Who == iam.Service, a.Who == iam.OriginService, a.Who == iam.LogService, a.Who.CanonicalID == b.Owner:
+	case !allowed, !pays, a.Who == iam.Service, a.Who == iam.OriginService, a.Who == iam.ReplicationService, a.Who == iam.LogService, a.Who.CanonicalID == b.Owner:
 		return nil
 	case a.Who == iam.Anonymous || a.Terms == nil || !a.Terms.Pays:
 		return refused("requests of other accounts to " + b.Name + " must be signed and include x-amz-request-payer")

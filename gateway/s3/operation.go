@@ -90,13 +90,11 @@ var noneAnswers = map[string]noneAnswer{
 	"DeleteBucketMetricsConfiguration":            {code: CodeNoSuchConfiguration},
 	"DeleteBucketIntelligentTieringConfiguration": {code: CodeNoSuchConfiguration},
 
-	"DeleteBucketReplication":                {},
 	"DeleteBucketMetadataConfiguration":      {},
 	"DeleteBucketMetadataTableConfiguration": {},
 
 	"RestoreObject": {code: CodeInvalidObjectState, message: "Restore is not allowed for the object's current storage class"},
 
-	"GetBucketReplication":                {code: CodeReplicationConfigurationNotFoundError},
 	"GetBucketMetadataConfiguration":      {code: CodeMetadataConfigurationNotFound},
 	"GetBucketMetadataTableConfiguration": {code: CodeMetadataConfigurationNotFound},
 }

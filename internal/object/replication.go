@@ -2,6 +2,7 @@ package object
 
 import (
 	"bytes"
+	"encoding/binary"
 	"strings"
 
 	"minikv/proto/metapb"
@@ -18,6 +19,10 @@ const (
 
 // ParkedMax is the number of parked changes at which a worker's position waits instead.
 const ParkedMax = 100_000
+
+// ReplicationPaused is why the worker of a restored store sends nothing.
+const ReplicationPaused = "the store was restored from a backup, and the remote may have newer data: " +
+	"check with minikv replicate verify, then run minikv replicate resume"
 
 // ReplicatorOf returns the name of the worker that sends to a remote.
 func ReplicatorOf(remote string) string { return Replicator + "/" + remote }
@@ -41,7 +46,23 @@ func ChangedAt(o *metapb.ObjectRow) []byte {
 	if len(o.GetSince()) > 0 {
 		return o.Since
 	}
+	return StoredAt(o)
+}
+
+// StoredAt returns the stamp at which this store got a version.
+func StoredAt(o *metapb.ObjectRow) []byte {
+	if len(o.GetStored()) > 0 {
+		return o.Stored
+	}
 	return o.GetVersion()
+}
+
+// StampIndex returns the index of the log entry in a stamp, or 0 for anything else.
+func StampIndex(stamp []byte) uint64 {
+	if len(stamp) != VersionLen {
+		return 0
+	}
+	return binary.BigEndian.Uint64(stamp)
 }
 
 // Unsent reports whether a worker has yet to look at a version, apart from its parked changes.

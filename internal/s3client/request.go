@@ -36,6 +36,10 @@ type Request struct {
 	Query  url.Values
 	Header http.Header
 	Body   string
+
+	// Stream is the body instead, of Size bytes. The signature does not cover it.
+	Stream io.Reader
+	Size   int64
 }
 
 // Error is a response with a status of 300 or more.
@@ -87,21 +91,26 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 		u.Path += "/" + q.Key
 	}
 	u.RawPath, u.RawQuery = httpbinding.EscapePath(u.Path, false), strings.ReplaceAll(q.Query.Encode(), "+", "%20")
-	req, err := http.NewRequestWithContext(ctx, q.Method, u.String(), strings.NewReader(q.Body))
+	body, size, payload := q.Stream, q.Size, "UNSIGNED-PAYLOAD"
+	if size == 0 {
+		sum := sha256.Sum256([]byte(q.Body))
+		body, size, payload = strings.NewReader(q.Body), int64(len(q.Body)), hex.EncodeToString(sum[:])
+	}
+	req, err := http.NewRequestWithContext(ctx, q.Method, u.String(), body)
 	if err != nil {
 		return nil, err
 	}
+	req.ContentLength = size
 	maps.Copy(req.Header, q.Header)
 	if q.Body != "" {
 		sum := md5.Sum([]byte(q.Body))
 		req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
 	}
 	if keys, err := c.cfg.Credentials.Retrieve(ctx); err == nil && keys.HasKeys() {
-		sum := sha256.Sum256([]byte(q.Body))
-		req.Header.Set("X-Amz-Content-Sha256", hex.EncodeToString(sum[:]))
+		req.Header.Set("X-Amz-Content-Sha256", payload)
 		// A signer must not be shared: it caches its signing key by access key, whatever the secret.
 		signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-		if err := signer.SignHTTP(ctx, keys, req, hex.EncodeToString(sum[:]), "s3", region, time.Now()); err != nil {
+		if err := signer.SignHTTP(ctx, keys, req, payload, "s3", region, time.Now()); err != nil {
 			return nil, err
 		}
 	}

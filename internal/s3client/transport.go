@@ -14,15 +14,21 @@ const idleMax = 5 * time.Minute
 // NewHTTP returns an HTTP client for long transfers over so many connections. It follows no
 // redirects, and ends a request whose connection stalls.
 func NewHTTP(config *tls.Config, connections int) *http.Client {
-	dial := &net.Dialer{Timeout: 10 * time.Second}
+	client := NewDirectHTTP(config, connections, (&net.Dialer{Timeout: 10 * time.Second}).DialContext)
+	client.Transport.(*http.Transport).Proxy = http.ProxyFromEnvironment
+	return client
+}
+
+// NewDirectHTTP is NewHTTP without a proxy, so that dial sees the address of every server.
+func NewDirectHTTP(config *tls.Config, connections int, dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Client {
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, TLSHandshakeTimeout: 10 * time.Second,
+			TLSClientConfig: config, TLSHandshakeTimeout: 10 * time.Second,
 			MaxIdleConnsPerHost: 2 * connections, IdleConnTimeout: time.Minute, ExpectContinueTimeout: time.Second,
 			DisableCompression: true, ReadBufferSize: 64 << 10, WriteBufferSize: 64 << 10,
 			DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-				c, err := dial.DialContext(ctx, network, addr)
+				c, err := dial(ctx, network, addr)
 				if err != nil {
 					return nil, err
 				}

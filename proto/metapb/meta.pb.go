@@ -20532,7 +20532,8 @@ type ReplicationState struct {
 	OmittedReason string                 `protobuf:"bytes,7,opt,name=omitted_reason,json=omittedReason,proto3" json:"omitted_reason,omitempty"`
 	SentObjects   uint64                 `protobuf:"varint,8,opt,name=sent_objects,json=sentObjects,proto3" json:"sent_objects,omitempty"`
 	SentBytes     uint64                 `protobuf:"varint,9,opt,name=sent_bytes,json=sentBytes,proto3" json:"sent_bytes,omitempty"`
-	Missed        uint64                 `protobuf:"varint,10,opt,name=missed,proto3" json:"missed,omitempty"` // the worker's lost_total and skipped when the last walk began
+	Missed        uint64                 `protobuf:"varint,10,opt,name=missed,proto3" json:"missed,omitempty"`   // the worker's lost_total and skipped when the last walk began
+	Created       uint64                 `protobuf:"varint,11,opt,name=created,proto3" json:"created,omitempty"` // index of the entry that created the worker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20633,6 +20634,13 @@ func (x *ReplicationState) GetSentBytes() uint64 {
 func (x *ReplicationState) GetMissed() uint64 {
 	if x != nil {
 		return x.Missed
+	}
+	return 0
+}
+
+func (x *ReplicationState) GetCreated() uint64 {
+	if x != nil {
+		return x.Created
 	}
 	return 0
 }
@@ -24298,7 +24306,7 @@ const file_meta_proto_rawDesc = "" +
 	"\toldest_ms\x18\x03 \x01(\x03R\boldestMs\x12\x12\n" +
 	"\x04sent\x18\x04 \x01(\x04R\x04sent\x12\x18\n" +
 	"\aworkers\x18\x05 \x01(\rR\aworkers\x12\x1c\n" +
-	"\trevivable\x18\x06 \x01(\bR\trevivable\"\xe6\x02\n" +
+	"\trevivable\x18\x06 \x01(\bR\trevivable\"\x80\x03\n" +
 	"\x10ReplicationState\x12/\n" +
 	"\x05rules\x18\x01 \x03(\v2\x19.minikv.meta.v1.RuleStartR\x05rules\x123\n" +
 	"\x04walk\x18\x02 \x01(\v2\x1f.minikv.meta.v1.ReplicationWalkR\x04walk\x12\x16\n" +
@@ -24312,7 +24320,8 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"sent_bytes\x18\t \x01(\x04R\tsentBytes\x12\x16\n" +
 	"\x06missed\x18\n" +
-	" \x01(\x04R\x06missed\"=\n" +
+	" \x01(\x04R\x06missed\x12\x18\n" +
+	"\acreated\x18\v \x01(\x04R\acreated\"=\n" +
 	"\tRuleStart\x12\x1a\n" +
 	"\bselector\x18\x01 \x01(\x06R\bselector\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\fR\x05stamp\"\xc5\x01\n" +

@@ -120,7 +120,7 @@ func newRoot(e *env) *cobra.Command {
 		newDoctor(e), newBench(e),
 		newImport(e), newExport(e),
 		newAccounts(e), newUsers(e), newGroups(e), newKeys(e), newRoles(e), newUsage(e), newQuota(e), newKeyring(e), newKMS(e),
-		newOrigin(e),
+		newOrigin(e), newReplicate(e), newRemote(e),
 		newJobs(e), newMetrics(e), newSettings(e), newTrace(e), newTop(e), newLog(e),
 		newVolume(e), newPolicy(e), newCert(e), newVersion(e),
 	)
@@ -248,7 +248,7 @@ func exitCode(err error) int {
 		return ExitUsage
 	case errors.As(err, &health) && health.health == ops.Degraded, errors.As(err, &bad), errors.As(err, &differ):
 		return ExitDegraded
-	case errors.As(err, new(originLossError)), errors.As(err, new(incompleteError)), errors.As(err, new(leftOutError)):
+	case errors.As(err, new(originLossError)), errors.As(err, new(replicationError)), errors.As(err, new(incompleteError)), errors.As(err, new(leftOutError)):
 		return ExitDegraded
 	case errors.As(err, &health):
 		return ExitUnavailable

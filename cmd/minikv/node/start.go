@@ -95,6 +95,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 			self.ring.Store(g.Ring)
 			store.serves(g.Objects)
 			n.behind.Store(&n.storage)
+			operator.Adds(g.Operations())
 			operator.Notes(g.AccessLogs.Refusals)
 			operator.Serves(g.Objects, operate.Origins{Store: g.Origins, Owner: n.users[0].CanonicalID, Region: n.cfg.Region})
 		},

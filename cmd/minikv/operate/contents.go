@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,7 @@ type Gateway struct {
 	objects atomic.Pointer[objects.Objects] // nil: there is no gateway, or not yet
 	from    atomic.Pointer[Origins]         // likewise
 	notes   atomic.Pointer[func() []string] // likewise
+	own     atomic.Pointer[ops.Table]       // likewise: the operations that the gateway implements
 }
 
 // NewGateway makes one that hands on to rest; Serves names the gateway.
@@ -35,10 +37,19 @@ func (g *Gateway) Serves(o *objects.Objects, from Origins) {
 	g.from.Store(&from)
 }
 
+// Adds names the operations that the gateway implements itself.
+func (g *Gateway) Adds(handlers []ops.Handler) { g.own.Store(new(ops.NewTable(handlers...))) }
+
 // Operate is ops.Caller's.
 func (g *Gateway) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
 	if _, ours := g.table[op.Name]; ours {
 		return g.table.Run(ctx, op.Name, request, sink)
+	}
+	if topic, _, _ := strings.Cut(op.Name, "/"); topic == "remote" || topic == "replicate" {
+		if own := g.own.Load(); own != nil {
+			return own.Run(ctx, op.Name, request, sink)
+		}
+		return nil, errs.E(op.Name, errs.Unsupported, "this node has no gateway, or its gateway is still starting: send the request to a node that has one")
 	}
 	answer, err := g.rest.Operate(ctx, op, request, sink)
 	if err == nil && op.Name == ops.Status.Name {

@@ -110,6 +110,9 @@ func (c *call) Handle() error {
 	if err := c.LimitRate(); err != nil {
 		return err
 	}
+	if remoteCalls[name] != "" {
+		return c.remoteCall(name, query, body)
+	}
 	how, known := minioCalls[name]
 	if !known {
 		return s3.Errorf(s3.CodeNotImplemented, "minikv does not implement the call %s of MinIO's admin API. Change settings in its configuration, "+

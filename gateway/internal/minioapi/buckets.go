@@ -48,7 +48,7 @@ var bucketFiles = []bucketFile{
 	{name: "cors.xml", status: "cors", document: "cors"},
 	{name: "quota.json", status: "quota", set: (*call).setQuotaFile, get: (*call).quotaFile},
 	{name: "notification.xml", status: "notification", set: absentFile("Notifications are")},
-	{name: "replication.xml", status: "replication", set: absentFile("Replication is")},
+	{name: "replication.xml", status: "replication", document: "replication", set: (*call).setReplicationFile},
 }
 
 // absentFile refuses what is not there, unless it is empty.

@@ -30,8 +30,12 @@ func (r *Request) AuthorizeAdmin(accounts *iam.Directory, action string) (contex
 	if r.Account.Operator() {
 		return ctx, nil
 	}
-	if strings.HasPrefix(action, policy.UndoPrefix) && r.Account.Owns() { // the operation asks for each bucket
+	onRemotes := action == ops.RightGetBucketTarget || action == ops.RightSetBucketTarget
+	if (strings.HasPrefix(action, policy.UndoPrefix) || onRemotes) && r.Account.Owns() { // the operation asks for each bucket
 		return ops.WithBucketRight(ops.WithViewer(ctx, r.Account.CanonicalID), func(bucket string) bool {
+			if onRemotes {
+				bucket = "arn:aws:s3:::" + bucket
+			}
 			d := iam.DecideIdentity(&iam.Request{Who: r.Account, Action: iam.Action(action), Name: bucket, Facts: r.ConditionKey})
 			r.Trail.Identity(iam.Action(action), bucket, d)
 			return d.Allowed

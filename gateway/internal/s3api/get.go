@@ -199,6 +199,9 @@ func (r *read) headers(obj *objects.Object) {
 	if n := len(row.Tags); n > 0 && c.mayRead(obj, iam.GetObjectTagging) {
 		c.Set("x-amz-tagging-count", strconv.Itoa(n))
 	}
+	if status := c.Port.Replication.Header(c.HTTP.Context(), obj.Bucket, string(c.key), row); status != "" {
+		c.Set("x-amz-replication-status", status)
+	}
 	c.sealed(row.Seal)
 	if row.Lock != nil {
 		c.lockHeaders(obj)

@@ -15,6 +15,12 @@ var operations = map[string]func(c *call) error{
 	"PutBucketVersioning":   (*call).putVersioning,
 	"GetBucketPolicyStatus": (*call).getPolicyStatus,
 
+	"PutBucketReplication":        (*call).setReplication,
+	"DeleteBucketReplication":     (*call).setReplication,
+	"GetBucketReplicationMetrics": (*call).serveMinIOReplication,
+	"GetBucketReplicationResync":  (*call).serveMinIOReplication,
+	"PutBucketReplicationResync":  (*call).serveMinIOReplication,
+
 	"PutObject":           (*call).putObject,
 	"PostObject":          (*call).postObject,
 	"GetObject":           (*call).getObject,

@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"cmp"
 	"strings"
 
 	"minikv/gateway/iam"
@@ -25,13 +26,19 @@ func (c *call) ask() objects.Ask {
 }
 
 // allow asks for a write.
-func (c *call) allow() (objects.Permit, error) { return c.s.objects.Allow(c.HTTP.Context(), c.ask()) }
+func (c *call) allow() (objects.Permit, error) {
+	permit, err := c.s.objects.Allow(c.HTTP.Context(), c.ask())
+	if err == nil && c.checkReplicationSource(permit.Bucket()) != nil { // the row may be a remembered one
+		err = cmp.Or(c.s.objects.Renew(c.HTTP.Context(), &permit), c.checkReplicationSource(permit.Bucket()))
+	}
+	return permit, err
+}
 
 // bucketRow reads the request's bucket, if the caller may do with it what the request is.
 func (c *call) bucketRow() (*metapb.BucketRow, error) {
 	row, err := c.s.objects.Bucket(c.HTTP.Context(), c.ask())
 	if err == nil {
-		c.region = c.s.regionOf(row)
+		c.region, err = c.s.regionOf(row), c.checkReplicationSource(row)
 	}
 	return row, err
 }

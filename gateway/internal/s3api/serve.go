@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"minikv/gateway/iam"
+	"minikv/gateway/internal/replication"
 	"minikv/gateway/internal/request"
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/s3"
@@ -26,7 +27,7 @@ func (c *call) Handle() error {
 		return err
 	}
 	c.share()
-	op, routeErr := c.routeListener(s3.Route(c.HTTP.Method, c.target.Level, c.query, c.Headers))
+	op, routeErr := c.routeListener(c.routeReplication(s3.Route(c.HTTP.Method, c.target.Level, c.query, c.Headers)))
 	if c.op = op; op != nil {
 		c.Operation = op.Name
 	}
@@ -64,6 +65,11 @@ func (c *call) Handle() error {
 	}
 	if c.HTTP.Method != http.MethodGet && c.HTTP.Method != http.MethodHead {
 		if _, err := s3.ParseWriteConditions(op, c.Headers); err != nil { // whatever the handler does with them: none is ignored
+			return err
+		}
+	}
+	if c.target.Level == s3.LevelBucket && len(c.Headers[replication.SourceHeader]) > 0 { // it asks whether it may write
+		if _, err := c.bucketRow(); err != nil {
 			return err
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"minikv/gateway/door"
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
+	"minikv/gateway/internal/replication"
 	"minikv/gateway/internal/request"
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
@@ -59,6 +60,8 @@ type Config struct {
 	Callers    *callers.Callers
 	Identities *identity.Directory
 	Verifier   *sigv4.Verifier // for signatures that name a region
+
+	Replication *replication.Service // optional
 
 	Region         string         // of requests and buckets that name none
 	Domains        []string       // for virtual-hosted-style requests, in lower case; optional

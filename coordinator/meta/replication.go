@@ -1,0 +1,321 @@
+package meta
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// A worker that replicates a bucket has a ReplicationState in its row, and ParkedRows for the changes
+// that its position has passed although they are not sent.
+
+// The two kinds of rows in tableParked.
+const (
+	parkedRetried = 'p'
+	parkedSkipped = 's'
+)
+
+// Bounds of commands.
+const (
+	parkedBytesMax      = 8 << 10 // of a ParkedRow's key, change and error together
+	skipsMax            = 1000
+	replicationRulesMax = 1000
+)
+
+func parkedPrefix(w *metapb.WorkerRow, kind ...byte) []byte {
+	return append(appendEscaped(tableKey(tableParked, w.BucketId), w.Name), kind...)
+}
+
+func parkedOfKey(w *metapb.WorkerRow, key string) []byte {
+	return appendEscaped(parkedPrefix(w, parkedRetried), key)
+}
+
+func parkedKey(w *metapb.WorkerRow, p *metapb.ParkedRow) []byte {
+	return binary.BigEndian.AppendUint64(parkedOfKey(w, p.GetKey()), p.GetNumber())
+}
+
+func skippedKey(w *metapb.WorkerRow, key string) []byte {
+	return append(parkedPrefix(w, parkedSkipped), key...)
+}
+
+// dropParked removes the ParkedRows of a worker, or those of one kind. Nothing may be refused after it.
+func (t *txn) dropParked(w *metapb.WorkerRow, kind ...byte) error {
+	all := parkedPrefix(w, kind...)
+	return t.b.DeleteRange(all, prefixEnd(all))
+}
+
+// replicator reads the row of a worker that replicates.
+func (t *txn) replicator(bucket []byte, name string) (*metapb.WorkerRow, error) {
+	w, err := t.bucketWorker(bucket, name)
+	if _, replicates := object.RemoteOf(name); err != nil || !replicates {
+		return nil, cmpErr(err, refuse(errs.Invalid, "worker %q does not replicate", name))
+	}
+	if w.Replication == nil {
+		w.Replication = &metapb.ReplicationState{Created: t.index}
+	}
+	return w, nil
+}
+
+// checkReplication refuses a document that a bucket cannot have, before anything is changed.
+func checkReplication(b *metapb.BucketRow, op *metapb.SetBucketConfig) error {
+	rules := op.Replication.GetRules()
+	switch {
+	case op.Origin && b.Replicates, len(rules) > 0 && b.Origin != 0:
+		return refuse(errs.InvalidBucketState, "a bucket cannot have both an origin and replication rules")
+	case len(rules) > replicationRulesMax:
+		return refuse(errs.LimitExceeded, "a bucket has at most %d replication rules", replicationRulesMax)
+	}
+	for _, r := range rules {
+		if op.Workers.GetKind() != object.Replicator || !slices.Contains(op.Workers.Names, r.Remote) {
+			return refuse(errs.Invalid, "the remote %q of a replication rule has no worker", r.Remote)
+		}
+	}
+	return nil
+}
+
+// noteReplication is for a document of remotes or rules, once its workers exist. The caller stores b.
+func (t *txn) noteReplication(b *metapb.BucketRow, op *metapb.SetBucketConfig) error {
+	if op.Remotes {
+		b.HasRemotes = len(op.Document) > 0
+	}
+	if op.Replication == nil {
+		return nil
+	}
+	b.Replicates = len(op.Replication.Rules) > 0
+	for _, remote := range op.Workers.GetNames() {
+		rules := slices.DeleteFunc(slices.Clone(op.Replication.Rules), func(r *metapb.RuleSelector) bool { return r.Remote != remote })
+		if len(rules) == 0 {
+			continue
+		}
+		w, err := t.replicator(b.Id, object.ReplicatorOf(remote))
+		if err != nil {
+			return err
+		}
+		t.startRules(w, rules)
+		if err := t.store(workerKey(b.Id, w.Name), w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startRules notes from when on each rule of a worker counts. A rule that newly covers existing
+// objects starts a walk.
+func (t *txn) startRules(w *metapb.WorkerRow, rules []*metapb.RuleSelector) {
+	old := map[uint64]*metapb.RuleStart{}
+	for _, r := range w.Replication.Rules {
+		old[r.Selector] = r
+	}
+	walk := false
+	w.Replication.Rules = nil
+	for _, r := range rules {
+		start := old[r.Selector]
+		if start == nil {
+			start = &metapb.RuleStart{Selector: r.Selector, Stamp: t.version()}
+		}
+		if r.Existing && len(start.Stamp) > 0 {
+			start, walk = &metapb.RuleStart{Selector: r.Selector}, true
+		}
+		w.Replication.Rules = append(w.Replication.Rules, start)
+	}
+	if walk {
+		t.startWalk(w, false, false)
+	}
+}
+
+// startWalk begins a pass over all keys, which counts anew what is left out. A resync that it
+// replaces goes on in it, but it deletes only if it is asked to. The caller stores w.
+func (t *txn) startWalk(w *metapb.WorkerRow, overwrite, delete bool) {
+	s := w.Replication
+	if !overwrite && object.Walking(w) && s.Walk.Overwrite {
+		overwrite = true
+	}
+	s.Walk = &metapb.ReplicationWalk{Id: t.index, Overwrite: overwrite, Delete: delete, StartedMs: t.now()}
+	s.Missed, s.Omitted, s.OmittedKey, s.OmittedReason = w.LostTotal+w.Skipped, 0, "", ""
+}
+
+// noteProgress adds what the holder of a worker reports with its position.
+func (t *txn) noteProgress(w *metapb.WorkerRow, p *metapb.ReplicationProgress) error {
+	if p == nil {
+		return nil
+	}
+	if max(len(p.OmittedKey), len(p.OmittedReason), len(p.Cursor)) > workerTextMax {
+		return refuse(errs.Invalid, "the keys and reasons of a worker have at most %d bytes", workerTextMax)
+	}
+	if w.Replication == nil {
+		w.Replication = &metapb.ReplicationState{Created: t.index}
+	}
+	s := w.Replication
+	s.SentObjects += p.SentObjects
+	s.SentBytes += p.SentBytes
+	if s.Omitted += p.Omitted; p.Omitted > 0 {
+		s.OmittedKey, s.OmittedReason = p.OmittedKey, p.OmittedReason
+	}
+	if object.Walking(w) && s.Walk.Id == p.Walk {
+		if s.Walk.Cursor, s.Walk.Examined = p.Cursor, p.Examined; p.WalkEnded {
+			s.Walk.Cursor, s.Walk.EndedMs = "", max(1, t.now())
+		}
+	}
+	return nil
+}
+
+// parkChange stores a parked change for the holder of a worker, or removes it.
+func (t *txn) parkChange(op *metapb.ParkChange) error {
+	w, p := new(metapb.WorkerRow), op.Row
+	if _, err := t.load(workerKey(op.BucketId, op.Worker), w); err != nil {
+		return err
+	}
+	if w.Node == "" || w.Turn != op.Turn {
+		return refuse(errs.Conflict, "turn %d of worker %q is over", op.Turn, op.Worker)
+	}
+	w, err := t.replicator(op.BucketId, op.Worker)
+	if err != nil {
+		return err
+	}
+	if p.GetKey() == "" || len(p.Key)+len(p.Change)+len(p.Version)+len(p.Error) > parkedBytesMax {
+		return refuse(errs.Invalid, "a parked change has a key, and at most %d bytes", parkedBytesMax)
+	}
+	at, old := parkedKey(w, p), new(metapb.ParkedRow)
+	found, err := t.load(at, old)
+	switch s := w.Replication; {
+	case err != nil || !found && (op.Delivered || op.Retried): // an operator has skipped it
+		return err
+	case op.Delivered:
+		s.Parked--
+		t.remove(at)
+	case op.Retried:
+		old.Error = p.Error
+		return t.store(at, old)
+	case !found && s.Parked >= object.ParkedMax:
+		return refuse(errs.LimitExceeded, "%d changes are parked, which is the limit: see minikv replicate status", s.Parked)
+	default:
+		if !found {
+			s.Parked, old.SinceMs = s.Parked+1, t.now()
+		}
+		if old.Key, old.Number, old.Change, old.Version = p.Key, p.Number, p.Change, p.Version; p.Error != "" {
+			old.Error = p.Error
+		}
+		if err := t.store(at, old); err != nil {
+			return err
+		}
+	}
+	return t.store(workerKey(w.BucketId, w.Name), w)
+}
+
+// updateReplication gives up parked changes, or starts a walk.
+func (t *txn) updateReplication(op *metapb.UpdateReplication, res *metapb.Result) error {
+	w, err := t.replicator(op.BucketId, op.Worker)
+	switch {
+	case err != nil:
+		return err
+	case len(op.Skip) > skipsMax:
+		return refuse(errs.LimitExceeded, "at most %d changes are skipped at once", skipsMax)
+	case op.Walk && w.Restored:
+		return refuse(errs.InvalidRequest, "the store was restored from a backup: run minikv replicate resume first")
+	}
+	s := w.Replication
+	for _, p := range op.Skip {
+		at, row := parkedKey(w, p), new(metapb.ParkedRow)
+		if found, err := t.load(at, row); err != nil {
+			return err
+		} else if !found {
+			continue
+		}
+		t.remove(at)
+		s.Parked, s.Skipped, row.Change, row.Skipped = s.Parked-1, s.Skipped+1, nil, true
+		if err := t.store(skippedKey(w, row.Key), row); err != nil {
+			return err
+		}
+	}
+	if op.AcceptOmitted {
+		s.Omitted, s.OmittedKey, s.OmittedReason = 0, "", ""
+	}
+	if op.Walk {
+		t.startWalk(w, op.Resync, op.Resync && op.Delete)
+	}
+	if op.Walk && op.Resync {
+		for _, r := range s.Rules {
+			r.Stamp = nil
+		}
+		if s.Skipped, err = 0, t.dropParked(w, parkedSkipped); err != nil {
+			return err
+		}
+	}
+	res.Value = &metapb.Result_Worker{Worker: w}
+	return cmpErr(t.wakeWorkers(w.BucketId), t.store(workerKey(w.BucketId, w.Name), w))
+}
+
+// replicated refuses the expiry of a version that a remote may still need. Apply does not know the
+// filters of the rules, so that also holds for objects that no rule covers.
+func (e *expiry) replicated(key string, o *metapb.ObjectRow) (err error) {
+	if !e.b.Feed {
+		return nil
+	}
+	if e.workers == nil {
+		if e.workers, err = workersOf(e.t.b, e.b.Id); err != nil {
+			return err
+		}
+	}
+	for _, w := range e.workers {
+		if _, replicates := object.RemoteOf(w.Name); !replicates {
+			continue
+		}
+		held := object.Unsent(w, key, o)
+		if !held && w.Replication.GetParked() > 0 {
+			if held, err = e.t.any(parkedOfKey(w, key)); err != nil {
+				return err
+			}
+		}
+		if held {
+			return refuse(errs.Conflict, "it is not replicated yet")
+		}
+	}
+	return nil
+}
+
+// replication reads the workers that replicate a bucket, and some of their parked changes.
+func (v *view) replication(q *metapb.ReplicationQuery) (*metapb.ReplicationAnswer, error) {
+	a := new(metapb.ReplicationAnswer)
+	if len(q.BucketId) != bucketIDLen {
+		return a, nil
+	}
+	all, err := workersOf(v.s, q.BucketId)
+	for _, w := range all {
+		if _, replicates := object.RemoteOf(w.Name); err != nil || !replicates || q.Worker != "" && q.Worker != w.Name {
+			continue
+		}
+		a.Workers = append(a.Workers, w)
+		err = cmpErr(v.describeLag(w), readParked(v.s, w, q, a))
+	}
+	return a, err
+}
+
+func readParked(r kv.Reader, w *metapb.WorkerRow, q *metapb.ReplicationQuery, a *metapb.ReplicationAnswer) error {
+	left := min(q.Limit, skipsMax)
+	add := func(_, value []byte) (bool, error) {
+		if left == 0 {
+			a.Truncated = true
+			return false, nil
+		}
+		row := new(metapb.ParkedRow)
+		err := decodeRow(value, row)
+		a.Parked, row.Worker, left = append(a.Parked, row), w.Name, left-1
+		return true, err
+	}
+	switch all := parkedPrefix(w, parkedRetried); {
+	case left == 0 || w.Replication.GetParked()+w.Replication.GetSkipped() == 0:
+		return nil
+	case q.Key != "":
+		skipped := skippedKey(w, q.Key)
+		return cmpErr(scanTable(r, parkedOfKey(w, q.Key), add), scan(r, skipped, append(bytes.Clone(skipped), 0), add))
+	case q.After != "":
+		return scan(r, prefixEnd(parkedOfKey(w, q.After)), prefixEnd(all), add)
+	default:
+		return scanTable(r, all, add)
+	}
+}

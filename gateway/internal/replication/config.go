@@ -1,0 +1,260 @@
+package replication
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/metadata"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// config is the rules and remotes of a bucket at one revision.
+type config struct {
+	bucket  *metapb.BucketRow
+	rules   documents.Replication
+	remotes []*remote // oldest first
+}
+
+func parseConfig(b *metapb.BucketRow, docs []*metapb.Document) (*config, error) {
+	c := &config{bucket: b}
+	for _, d := range docs {
+		var err error
+		switch d.Name {
+		case object.RemotesDocument:
+			err = json.Unmarshal(d.Document, &c.remotes)
+		case object.ReplicationDocument:
+			var rules *documents.Replication
+			if rules, err = documents.ParseReplication(d.Document); err == nil {
+				c.rules = *rules
+			}
+		}
+		if err != nil {
+			return nil, errs.E("replication.parseConfig", errs.Corrupt, "cannot parse the document %s of the bucket %s: %v", d.Name, b.Name, err)
+		}
+	}
+	return c, nil
+}
+
+// config reads the configuration of a bucket. The caller may change it.
+func (s *Service) config(ctx context.Context, bucket string) (*config, error) {
+	if _, err := object.ParseBucket(bucket); err != nil {
+		return nil, errs.E("replication.config", errs.Invalid, "%q is not a valid bucket name", bucket)
+	}
+	a, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{
+		Bucket: bucket, Names: []string{object.RemotesDocument, object.ReplicationDocument},
+	}}})
+	if errs.Is(err, errs.NoSuchBucket) || err == nil && a.GetGetConfig().GetBucket() == nil {
+		err = errs.E("replication.config", errs.NoSuchBucket, "there is no bucket %s", bucket)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return parseConfig(a.GetGetConfig().Bucket, a.GetGetConfig().Documents)
+}
+
+// pageSize is how many buckets, keys or parked changes are read at a time.
+const pageSize = 1000
+
+// configs reads the configurations of all buckets that have remotes.
+func (s *Service) configs(ctx context.Context) (all []*config, err error) {
+	for q := (&metapb.ListBucketsQuery{Limit: pageSize}); ; {
+		a, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: q}})
+		if err != nil {
+			return nil, err
+		}
+		for _, b := range a.GetListBuckets().GetBuckets() {
+			if q.After = b.Name; !b.HasRemotes {
+				continue
+			}
+			if c, err := s.config(ctx, b.Name); err == nil {
+				all = append(all, c)
+			} else if !errs.Is(err, errs.NoSuchBucket) {
+				return nil, err
+			}
+		}
+		if !a.GetListBuckets().GetTruncated() {
+			return all, nil
+		}
+	}
+}
+
+// remote finds a remote by its name or ARN, or by the ARN of its bucket; nil: there is none.
+func (c *config) remote(name string) *remote {
+	if rest, ok := strings.CutPrefix(name, documents.RemoteARNPrefix); ok {
+		_, rest, _ = strings.Cut(rest, ":") // the region does not count
+		name = documents.RemoteARNPrefix + ":" + rest
+	}
+	for _, r := range c.remotes {
+		if name == r.Name || name == r.arn() || name == documents.BucketARNPrefix+r.RemoteBucket {
+			return r
+		}
+	}
+	return nil
+}
+
+// remoteOf returns the remote that a rule sends to.
+func (c *config) remoteOf(rule *documents.ReplicationRule) *remote {
+	return c.remote(c.rules.DestinationOf(rule))
+}
+
+// uses reports whether a rule names a remote, enabled or not.
+func (c *config) uses(r *remote) bool {
+	return slices.ContainsFunc(c.rules.Rules, func(rule documents.ReplicationRule) bool { return c.remoteOf(&rule) == r })
+}
+
+// rulesOf returns the enabled rules of a remote.
+func (c *config) rulesOf(r *remote) (rules ruleSet) {
+	for _, rule := range c.rules.Rules {
+		if rule.Status != documents.Enabled || c.remoteOf(&rule) != r {
+			continue
+		}
+		// MinIO's clients cannot express SseKmsEncryptedObjects, and expect those objects to be sent.
+		if rule.KMS == "" && strings.HasPrefix(c.rules.DestinationOf(&rule), documents.RemoteARNPrefix) {
+			rule.KMS = documents.Enabled
+		}
+		rules = append(rules, &rule)
+	}
+	slices.SortStableFunc(rules, func(a, b *documents.ReplicationRule) int { return cmp.Compare(b.Priority, a.Priority) })
+	return rules
+}
+
+// ruleSet is the enabled rules of one remote, highest priority first.
+type ruleSet []*documents.ReplicationRule
+
+// match returns the rule that covers an object; nil: none does.
+func (rules ruleSet) match(key string, row *metapb.ObjectRow) *documents.ReplicationRule {
+	for _, rule := range rules {
+		if !strings.HasPrefix(key, rule.Prefix) || !hasTags(row, rule) {
+			continue
+		}
+		if rule.KMS == documents.Disabled && row.GetSeal().GetKind() == object.SealedByMaster {
+			return nil
+		}
+		return rule
+	}
+	return nil
+}
+
+func hasTags(row *metapb.ObjectRow, rule *documents.ReplicationRule) bool {
+	for _, t := range rule.Tags {
+		if !slices.ContainsFunc(row.GetTags(), func(p *metapb.Pair) bool { return p.Name == t.Key && p.Value == t.Value }) {
+			return false
+		}
+	}
+	return true
+}
+
+// forKey returns the rules that may cover a key, depending on the tags of its object.
+func (rules ruleSet) forKey(key string) (some ruleSet) {
+	for _, rule := range rules {
+		if strings.HasPrefix(key, rule.Prefix) {
+			if some = append(some, rule); len(rule.Tags) == 0 {
+				break
+			}
+		}
+	}
+	return some
+}
+
+// prefix returns what all keys that the rules cover begin with.
+func (rules ruleSet) prefix() string {
+	if len(rules) == 0 {
+		return ""
+	}
+	common := []rune(rules[0].Prefix)
+	for _, rule := range rules[1:] {
+		for !strings.HasPrefix(rule.Prefix, string(common)) {
+			common = common[:len(common)-1]
+		}
+	}
+	return string(common)
+}
+
+// selector is a digest of what decides which objects a rule covers. It is stored, so it must not
+// change.
+func selector(rule *documents.ReplicationRule) uint64 {
+	text := fmt.Appendf(nil, "%q %q", rule.Prefix, rule.KMS)
+	for _, t := range rule.Tags {
+		text = fmt.Appendf(text, " %q=%q", t.Key, t.Value)
+	}
+	sum := sha256.Sum256(text)
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// inScope reports whether a version that a rule matches is new enough for it.
+func inScope(w *metapb.WorkerRow, rule *documents.ReplicationRule, row *metapb.ObjectRow) bool {
+	if rule.Existing == documents.Enabled {
+		return true
+	}
+	want := selector(rule)
+	return slices.ContainsFunc(w.GetReplication().GetRules(), func(r *metapb.RuleStart) bool {
+		return r.Selector == want && string(object.StoredAt(row)) > string(r.Stamp)
+	})
+}
+
+// triesMax is for others who configure the bucket at the same time.
+const triesMax = 10
+
+// again repeats a change of a bucket's documents if they were changed meanwhile.
+func again(do func() error) (err error) {
+	for range triesMax {
+		if err = do(); !errs.Is(err, errs.StaleIAM) && !errs.Is(err, errs.StaleBucket) {
+			break
+		}
+	}
+	return err
+}
+
+// storeDocument changes a document unless the bucket has another revision than c, and updates c.
+func (s *Service) storeDocument(ctx context.Context, c *config, op *metapb.SetBucketConfig) error {
+	if err := metadata.RaiseLevel(ctx, s.meta, object.LevelChanges); err != nil {
+		return err
+	}
+	op.Bucket = &metapb.BucketRef{Name: c.bucket.Name, Id: c.bucket.Id, Revision: c.bucket.Revision}
+	res, err := s.propose(ctx, &metapb.Command{Op: &metapb.Command_SetBucketConfig{SetBucketConfig: op}})
+	if err == nil {
+		c.bucket = res.GetBucket()
+	}
+	return err
+}
+
+func (s *Service) storeRemotes(ctx context.Context, c *config) (err error) {
+	op := &metapb.SetBucketConfig{Name: object.RemotesDocument, Remotes: true}
+	if len(c.remotes) > 0 {
+		if op.Document, err = json.Marshal(c.remotes); err != nil {
+			return err
+		}
+	}
+	return s.storeDocument(ctx, c, op)
+}
+
+// storeRules also starts and ends the workers.
+func (s *Service) storeRules(ctx context.Context, c *config) error {
+	op := &metapb.SetBucketConfig{
+		Name: object.ReplicationDocument, Workers: &metapb.WorkerSet{Kind: object.Replicator}, Replication: new(metapb.ReplicationRules),
+	}
+	if len(c.rules.Rules) > 0 {
+		op.Document = c.rules.AppendXML(nil)
+	}
+	for _, r := range c.remotes {
+		rules := c.rulesOf(r)
+		if len(rules) > 0 {
+			op.Workers.Names = append(op.Workers.Names, r.Name)
+		}
+		for _, rule := range rules {
+			op.Replication.Rules = append(op.Replication.Rules, &metapb.RuleSelector{
+				Remote: r.Name, Selector: selector(rule), Existing: rule.Existing == documents.Enabled,
+			})
+		}
+	}
+	return s.storeDocument(ctx, c, op)
+}

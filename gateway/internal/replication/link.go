@@ -1,0 +1,253 @@
+package replication
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/iam"
+	"minikv/gateway/objects"
+	"minikv/gateway/payload"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/reach"
+	"minikv/internal/s3client"
+	"minikv/proto/metapb"
+)
+
+// link is everything about one remote at one revision of its bucket.
+type link struct {
+	*Service
+	bucket *metapb.BucketRow
+	source string // see sourceID
+	remote *remote
+	rules  ruleSet
+	client *s3client.Client
+	limits *limits
+	lacks  sync.Map // the features that the remote has turned out not to have
+
+	// Of the worker that uses the link. Otherwise nothing is sent, and these are unset.
+	state  *progress
+	turn   uint64
+	worker func() *metapb.WorkerRow
+}
+
+// destination is a kind of remote.
+type destination interface {
+	// check refuses a remote that cannot take what the rules send.
+	check(ctx context.Context) error
+	// probe returns nil if the remote works, so that a failure is that of its key.
+	probe(ctx context.Context) error
+	// send delivers a change. The calls of a lane come one at a time.
+	send(ctx context.Context, lane int, c *metapb.ChangeRow) error
+	// page returns the next range of keys. quick leaves out those that the listings show as equal.
+	page(ctx context.Context, after string, quick bool) (keyPage, error)
+	// repair sends what the remote lacks of a key, in the key's lane.
+	repair(ctx context.Context, lane int, key string, w *metapb.ReplicationWalk) error
+	// compare says how a key differs.
+	compare(ctx context.Context, key string, deep bool) (difference, error)
+}
+
+// keyPage is a range of the keys of both sides.
+type keyPage struct {
+	keys     []string // those that may differ
+	examined int
+	last     string // the end of the range
+	done     bool   // no keys follow
+}
+
+// difference is how a key differs at a remote. The zero value: it does not.
+type difference struct{ kind, detail string }
+
+// kept is the kind of difference that the rules intend: the remote keeps what is deleted here.
+const kept = "kept"
+
+func (l *link) destination() destination { return &mirror{link: l} }
+
+func (s *Service) link(ctx context.Context, c *config, r *remote) (*link, error) {
+	secret, err := s.secretOf(ctx, c, r)
+	if err != nil {
+		return nil, err
+	}
+	return s.linkWith(c, r, secret)
+}
+
+func (s *Service) linkWith(c *config, r *remote, secret string) (*link, error) {
+	web, err := s.httpClient(r.CACert)
+	if err != nil {
+		return nil, err
+	}
+	cfg := s3client.Config{
+		URL: r.Endpoint, Region: r.Region, VirtualHost: r.VirtualHost, Credentials: s3client.Static(r.AccessKey, secret, ""), HTTP: web.Do,
+	}
+	if _, public := s3client.AWSHost(hostOf(r.Endpoint)); public {
+		cfg.URL = "https://s3." + r.Region + ".amazonaws.com"
+	}
+	return &link{
+		Service: s, bucket: c.bucket, source: sourceID(c.bucket), remote: r, rules: c.rulesOf(r),
+		client: s3client.New(cfg), limits: newLimits(r.Bandwidth),
+	}, nil
+}
+
+// sourceID identifies a bucket among those of all stores. It survives the restore of a backup.
+func sourceID(b *metapb.BucketRow) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %s", b.Id, b.CreatedMs, b.Name))
+	return hex.EncodeToString(sum[:6])
+}
+
+func hostOf(endpoint string) string {
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
+}
+
+// private reports whether nobody can read along on the way to the remote.
+func (r *remote) private() bool {
+	host := hostOf(r.Endpoint)
+	address, err := netip.ParseAddr(host)
+	return strings.HasPrefix(r.Endpoint, "https:") || host == "localhost" || err == nil && address.IsLoopback()
+}
+
+func (l *link) ask(action iam.Action, key string) objects.Ask {
+	return objects.Ask{Who: iam.ReplicationService, Action: action, Bucket: object.Bucket(l.bucket.Name), Key: object.Key(key)}
+}
+
+// stat reads a version of a key, or its current object; nil: that is gone or a delete marker.
+func (l *link) stat(ctx context.Context, key, version string) (*objects.Object, error) {
+	obj, err := l.objects.Stat(object.WithCaller(ctx, nil), l.ask(iam.GetObject, key), objects.GetRequest{
+		Version: version, WantBody: true, ReadOptions: payload.ReadOptions{Account: object.Replicator},
+	})
+	switch {
+	case errs.Is(err, errs.NoSuchBucket):
+		return nil, nil
+	case err != nil:
+		return nil, targetError{err}
+	case obj.Row == nil || obj.Row.DeleteMarker || string(obj.Bucket.Id) != string(l.bucket.Id):
+		return nil, nil
+	}
+	return obj, nil
+}
+
+// errGone says that a version was removed while it was being sent.
+var errGone = errors.New("the version was removed")
+
+// open reads a range of an object.
+func (l *link) open(ctx context.Context, key string, obj *objects.Object, off, n uint64) (*payload.Reader, error) {
+	r, err := obj.OpenRange(object.WithCaller(ctx, nil), l.ask(iam.GetObject, key), off, n)
+	if errs.Is(err, errs.SourceChanged) {
+		return nil, errGone
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the object: %w", err)
+	}
+	return r, nil
+}
+
+// unsendable returns why an object that a rule covers is left out; "": it is not.
+func (l *link) unsendable(row *metapb.ObjectRow, rule *documents.ReplicationRule) string {
+	switch seal := row.GetSeal(); {
+	case seal.GetKind() == object.SealedByCustomer:
+		return "it is encrypted with a customer-provided key (SSE-C), which the store does not have"
+	case seal.GetKind() != object.SealedByMaster:
+	case rule.KMS != documents.Enabled:
+		return "it is encrypted with SSE-KMS, and the rule lacks SseKmsEncryptedObjects"
+	case seal.Master != "" && !l.ownsKey(seal.Master):
+		return "it is encrypted with a KMS key of another account"
+	}
+	return ""
+}
+
+func (l *link) ownsKey(arn string) bool {
+	owner := l.accounts.ByID(l.bucket.Owner)
+	return owner != nil && strings.Contains(arn, ":"+owner.AccountID+":")
+}
+
+// targetError is a failure that is never the fault of a key.
+type targetError struct{ error }
+
+func (e targetError) Unwrap() error { return e.error }
+
+// Times that a request may take. One with a large body ends when its connection stalls.
+const (
+	requestWait  = time.Minute
+	completeWait = 30 * time.Minute // some servers copy all parts
+)
+
+// do sends a request for the remote's bucket once, and reads the response.
+func (l *link) do(ctx context.Context, q s3client.Request) (http.Header, []byte, error) {
+	if _, limited := ctx.Deadline(); !limited && q.Size <= smallMax {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, requestWait)
+		defer cancel()
+	}
+	resp, err := l.request(ctx, q)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer resp.Body.Close()
+	if q.Method == http.MethodHead || resp.ContentLength == 0 {
+		return resp.Header, nil, nil
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, s3client.ResponseMax))
+	return resp.Header, body, err
+}
+
+// request is do that leaves the response's body to the caller.
+func (l *link) request(ctx context.Context, q s3client.Request) (*http.Response, error) {
+	q.Bucket = l.remote.RemoteBucket
+	resp, err := l.client.Send(ctx, q)
+	if refusal := (*s3client.Error)(nil); errors.As(err, &refusal) && refusal.Code == "" {
+		refusal.Message = q.Method + " was answered with " + http.StatusText(refusal.Status)
+	}
+	return resp, err
+}
+
+// get is do for a response in XML. into has an XMLName, so that other documents are refused.
+func (l *link) get(ctx context.Context, q s3client.Request, into any) error {
+	_, body, err := l.do(ctx, q)
+	if err != nil {
+		return err
+	}
+	if refusal := (s3client.Error{Status: http.StatusInternalServerError}); strings.Contains(string(body[:min(len(body), 4096)]), "<Error>") &&
+		xml.Unmarshal(body, &refusal) == nil {
+		return &refusal // CompleteMultipartUpload can fail after its status
+	}
+	if err := xml.Unmarshal(body, into); err != nil {
+		return fmt.Errorf("the response is not that of an S3 server: %w", err)
+	}
+	return nil
+}
+
+// errorMax bounds the text of an error that is stored, in bytes.
+const errorMax = 512
+
+// describe returns an error as one line for users. It may have text that a remote has chosen.
+func describe(err error) string {
+	text := errs.Plain(err)
+	if transport := (*url.Error)(nil); errors.As(err, &transport) {
+		text = transport.Err.Error()
+	}
+	if errors.Is(err, reach.ErrForbidden) {
+		text = reach.ErrForbidden.Error()
+	}
+	text = strings.ToValidUTF8(text[:min(len(text), errorMax)], "")
+	return strings.Map(func(r rune) rune {
+		if r < ' ' || r >= 0x7f && r < 0xa0 {
+			return ' '
+		}
+		return r
+	}, text)
+}

@@ -1,0 +1,91 @@
+package replication
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"strings"
+
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// markName is the user metadata in which a replica says where it comes from. Other servers choose
+// their own version ids and times, so nothing else tells which version an object is a copy of.
+const (
+	markName   = "minikv-replica"
+	markHeader = "x-amz-meta-" + markName
+)
+
+// SourceHeader names the sending bucket in the requests that write replicas. See CheckSource.
+const SourceHeader = "Minikv-Replication-Source"
+
+// mark is "SOURCE VERSION CHANGED PLACE", all in hexadecimal. PLACE is a digest of the replica's
+// bucket and key, because a client's copy of the object carries the mark along.
+type mark struct {
+	source  string // see sourceID; "": the object has no valid mark
+	version string // the bytes of the version id
+	changed string // the stamp of its last change when it was sent
+}
+
+func place(bucket, key string) string {
+	sum := sha256.Sum256([]byte(bucket + "/" + key))
+	return hex.EncodeToString(sum[:4])
+}
+
+func formatMark(source string, row *metapb.ObjectRow, bucket, key string) string {
+	return fmt.Sprintf("%s %x %x %s", source, row.Version, object.ChangedAt(row), place(bucket, key))
+}
+
+func parseMark(text, bucket, key string) mark {
+	fields := strings.Split(text, " ")
+	if len(fields) != 4 || fields[3] != place(bucket, key) {
+		return mark{}
+	}
+	version, _, err := object.ParseVersion(fields[1])
+	changed, _, err2 := object.ParseVersion(fields[2])
+	if err != nil || err2 != nil || version == nil || changed == nil {
+		return mark{}
+	}
+	return mark{fields[0], string(version), string(changed)}
+}
+
+// markText returns the mark of a local object, valid or not.
+func markText(row *metapb.ObjectRow) string {
+	for _, p := range row.GetAttributes().GetUserMetadata() {
+		if p.Name == markName {
+			return p.Value
+		}
+	}
+	return ""
+}
+
+// isReplica reports whether replication has written a local object.
+func isReplica(b *metapb.BucketRow, key string, row *metapb.ObjectRow) bool {
+	text := markText(row)
+	return text != "" && parseMark(text, b.Name, key).source != ""
+}
+
+// markFits reports whether the user metadata of an object has room for a mark. Servers differ in
+// whether they count the prefix of the names.
+func markFits(row *metapb.ObjectRow, text string) bool {
+	size := len(markHeader) + len(text)
+	for _, p := range row.GetAttributes().GetUserMetadata() {
+		if p.Name != markName {
+			size += len("x-amz-meta-") + len(p.Name) + len(p.Value)
+		}
+	}
+	return size <= object.UserMetadataMax
+}
+
+// CheckSource refuses the request of another bucket's replication, if this bucket is replicated
+// itself. Changes then cannot go round in a circle, and no two sites overwrite each other's writes.
+func CheckSource(b *metapb.BucketRow, source string) error {
+	switch {
+	case source == sourceID(b):
+		return invalid("a bucket cannot be replicated to itself")
+	case b.Replicates:
+		return invalid("the bucket %s has replication rules of its own, so it accepts no replicas; replicate in one direction only, or use a standby", b.Name)
+	}
+	return nil
+}

@@ -1,0 +1,284 @@
+package replication
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+	"minikv/proto/metapb"
+)
+
+// Operations returns the admin operations.
+func (s *Service) Operations() []ops.Handler {
+	return []ops.Handler{
+		handle(ops.RemoteAdd, s.AddRemote), handle(ops.RemoteSet, s.SetRemote),
+		handle(ops.RemoteList, s.Remotes), handle(ops.RemoteRemove, s.RemoveRemote),
+		handle(ops.ReplicateAdd, s.Add), handle(ops.ReplicateList, s.Rules), handle(ops.ReplicateRemove, s.Remove),
+		handle(ops.ReplicateStatus, s.Status), ops.ReplicateWait.Handle(s.Wait), ops.ReplicateVerify.Handle(s.Verify),
+		handle(ops.ReplicateResync, s.Resync), handle(ops.ReplicateSkip, s.Skip), handle(ops.ReplicateResume, s.Resume),
+	}
+}
+
+func handle[Q, A any](op ops.Op[Q, A], f func(context.Context, *Q) (*A, error)) ops.Handler {
+	return op.Handle(func(ctx context.Context, q *Q, _ ops.Progress) (*A, error) { return f(ctx, q) })
+}
+
+// authorized reads the configuration of a bucket, if the caller of an operation may use it.
+func (s *Service) authorized(ctx context.Context, bucket string) (*config, error) {
+	if bucket == "" {
+		return nil, errs.E("replication", errs.Invalid, "a bucket is required")
+	}
+	c, err := s.config(ctx, bucket)
+	if err == nil && !ops.MayUse(ctx, bucket, c.bucket.Owner) {
+		return nil, errs.E("replication", errs.AccessDenied, "this request needs the root credentials of the account that owns the bucket %s, "+
+			"or a policy that allows %s (%s to only read)", bucket, ops.RightSetBucketTarget, ops.RightGetBucketTarget)
+	}
+	return c, err
+}
+
+// change calls f, which stores documents, again if somebody else has done so meanwhile.
+func (s *Service) change(ctx context.Context, bucket string, f func(*config) error) error {
+	return again(func() error {
+		c, err := s.authorized(ctx, bucket)
+		if err != nil {
+			return err
+		}
+		return f(c)
+	})
+}
+
+// eachRemote calls f for the remotes that a request names, and that its caller may use.
+func (s *Service) eachRemote(ctx context.Context, q *ops.ReplicationScope, f func(*config, *remote) error) (err error) {
+	all := make([]*config, 1)
+	if q.Bucket != "" || q.Remote != "" {
+		all[0], err = s.authorized(ctx, q.Bucket)
+	} else {
+		all, err = s.configs(ctx)
+		all = slices.DeleteFunc(all, func(c *config) bool { return !ops.MayUse(ctx, c.bucket.Name, c.bucket.Owner) })
+	}
+	if err == nil && q.Remote != "" {
+		_, err = all[0].named(q.Remote)
+	}
+	if err != nil {
+		return err
+	}
+	for _, c := range all {
+		for _, r := range c.remotes {
+			if q.Remote != "" && r != c.remote(q.Remote) {
+				continue
+			}
+			if err := f(c, r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// eachActive is eachRemote for the remotes of one bucket that have an enabled rule. There must be one.
+func (s *Service) eachActive(ctx context.Context, q *ops.ReplicationScope, f func(*config, *remote) error) error {
+	if q.Bucket == "" {
+		return errs.E("replication", errs.Invalid, "a bucket is required")
+	}
+	found := false
+	err := s.eachRemote(ctx, q, func(c *config, r *remote) error {
+		if len(c.rulesOf(r)) == 0 {
+			return nil
+		}
+		found = true
+		return f(c, r)
+	})
+	if err == nil && !found {
+		err = errs.E("replication", errs.NoSuchKey, "the bucket %s has no such enabled replication rule; add one with minikv replicate add", q.Bucket)
+	}
+	return err
+}
+
+// workerOf reads the worker of a remote, and up to so many of its parked changes.
+func (s *Service) workerOf(ctx context.Context, c *config, r *remote, parked uint32) (*metapb.WorkerRow, []*metapb.ParkedRow, error) {
+	a, err := s.query(ctx, &metapb.ReplicationQuery{BucketId: c.bucket.Id, Worker: object.ReplicatorOf(r.Name), Limit: parked})
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(a.Workers) == 0 {
+		return nil, nil, errs.E("replication", errs.Conflict, "the replication rules of the bucket %s were changed meanwhile; try again", c.bucket.Name)
+	}
+	return a.Workers[0], a.Parked, nil
+}
+
+// Status returns the state of replications.
+func (s *Service) Status(ctx context.Context, q *ops.ReplicationScope) (*ops.ReplicationAnswer, error) {
+	a := &ops.ReplicationAnswer{Replications: []ops.Replication{}}
+	return a, s.eachRemote(ctx, q, func(c *config, r *remote) error {
+		if len(c.rulesOf(r)) == 0 {
+			return nil
+		}
+		w, parked, err := s.workerOf(ctx, c, r, keyPageSize)
+		if err == nil {
+			a.Replications = append(a.Replications, describeWorker(c, r, w, parked))
+		}
+		return err
+	})
+}
+
+func describeWorker(c *config, r *remote, w *metapb.WorkerRow, parked []*metapb.ParkedRow) ops.Replication {
+	state := w.GetReplication()
+	d := ops.Replication{
+		Bucket: c.bucket.Name, Remote: r.Name, ARN: r.arn(), URL: r.url(), Bandwidth: r.Bandwidth, Node: w.Node, Error: w.Error,
+		Pending: w.Head - min(w.Head, object.PositionNumber(w.Position)), Lost: w.Lost,
+		SentObjects: state.GetSentObjects(), SentBytes: state.GetSentBytes(), Parked: state.GetParked(), Skipped: state.GetSkipped(),
+		Omitted: state.GetOmitted(), OmittedKey: state.GetOmittedKey(), OmittedReason: state.GetOmittedReason(),
+	}
+	if w.OldestMs > 0 {
+		d.LagSeconds = float64(max(time.Now().UnixMilli()-w.OldestMs, 0)) / 1000
+	}
+	for _, p := range parked {
+		if n := len(d.ParkedKeys); n == 0 || d.ParkedKeys[n-1].Key != p.Key {
+			d.ParkedKeys = append(d.ParkedKeys, ops.ParkedKey{Key: p.Key, Error: p.Error, SinceMs: p.SinceMs})
+		}
+	}
+	if walk := state.GetWalk(); walk != nil {
+		d.Scan = &ops.ReplicationScan{
+			StartedMs: walk.StartedMs, EndedMs: walk.EndedMs, Examined: walk.Examined, Cursor: walk.Cursor, Resync: walk.Overwrite, Delete: walk.Delete,
+		}
+	}
+	switch {
+	case w.Restored:
+		d.State, d.Error = ops.ReplicationPaused, object.ReplicationPaused
+	case w.Error != "":
+		d.State = ops.ReplicationFailing
+	case d.Parked+d.Omitted+d.Lost > 0:
+		d.State = ops.ReplicationDegraded
+	case d.Pending > 0 || object.Walking(w) || object.NeedsWalk(w):
+		d.State = ops.ReplicationSending
+	default:
+		d.State = ops.ReplicationInSync
+	}
+	return d
+}
+
+const (
+	waitLookEvery = 100 * time.Millisecond
+	waitTellEvery = time.Second
+	parkedWait    = retryMax + 2*time.Second // for parked changes to become fewer: each has had another try by then
+)
+
+// Wait returns once the changes up to now are sent and no walk runs, or waiting does not help. In
+// its answer, later changes do not count against the state in-sync.
+func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, tell ops.Progress) (*ops.ReplicationAnswer, error) {
+	type target struct {
+		c    *config
+		r    *remote
+		head uint64
+	}
+	var targets []target
+	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
+		w, _, err := s.workerOf(ctx, c, r, 0)
+		targets = append(targets, target{c, r, w.GetHead()})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	began, a := time.Now(), new(ops.ReplicationAnswer)
+	told := began
+	for _, t := range targets {
+		var d ops.Replication
+		for moved, least := time.Now(), ^uint64(0); ; {
+			w, parked, err := s.workerOf(ctx, t.c, t.r, keyPageSize)
+			if err != nil {
+				return nil, err
+			}
+			d = describeWorker(t.c, t.r, w, parked)
+			sent := object.PositionNumber(w.Position) >= t.head && !object.Walking(w) && !object.NeedsWalk(w)
+			if !sent || d.Parked < least {
+				moved, least = time.Now(), d.Parked
+			}
+			if sent && d.Parked+d.Omitted+d.Lost == 0 && !w.Restored {
+				d.State = ops.ReplicationInSync
+			}
+			timedOut := q.TimeoutMs > 0 && time.Since(began).Milliseconds() >= q.TimeoutMs
+			if timedOut || w.Restored || sent && (d.Parked == 0 || time.Since(moved) > parkedWait) {
+				break
+			}
+			if time.Since(told) >= waitTellEvery {
+				told, err = time.Now(), tell(d)
+			}
+			if err == nil {
+				err = pace.Sleep(ctx, waitLookEvery)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+		a.Replications = append(a.Replications, d)
+	}
+	return a, nil
+}
+
+// Resync starts a walk that covers all existing objects and overwrites what differs.
+func (s *Service) Resync(ctx context.Context, q *ops.ReplicateResyncRequest) (*ops.ReplicationAnswer, error) {
+	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
+		_, err := s.update(ctx, &metapb.UpdateReplication{BucketId: c.bucket.Id, Worker: object.ReplicatorOf(r.Name), Walk: true, Resync: true, Delete: q.Delete})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.Status(ctx, &q.ReplicationScope)
+}
+
+// Resume lets the workers of a restored store go on.
+func (s *Service) Resume(ctx context.Context, q *ops.ReplicationScope) (*ops.ReplicationAnswer, error) {
+	err := s.eachActive(ctx, q, func(c *config, r *remote) error {
+		return s.updateWorker(ctx, &metapb.UpdateWorker{BucketId: c.bucket.Id, Name: object.ReplicatorOf(r.Name), Resume: true})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.Status(ctx, q)
+}
+
+func (s *Service) updateWorker(ctx context.Context, op *metapb.UpdateWorker) error {
+	_, err := s.propose(ctx, &metapb.Command{Op: &metapb.Command_UpdateWorker{UpdateWorker: op}})
+	return err
+}
+
+// Skip gives up the parked changes that have failed. Those that wait behind them are tried next.
+func (s *Service) Skip(ctx context.Context, q *ops.ReplicateSkipRequest) (*ops.ReplicateSkipped, error) {
+	a := new(ops.ReplicateSkipped)
+	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
+		query := &metapb.ReplicationQuery{BucketId: c.bucket.Id, Worker: object.ReplicatorOf(r.Name), Key: q.Key, Limit: pageSize}
+		for more, first := true, true; more; first = false {
+			page, err := s.query(ctx, query)
+			if err != nil || len(page.Workers) == 0 {
+				return err
+			}
+			op := &metapb.UpdateReplication{BucketId: query.BucketId, Worker: query.Worker, AcceptOmitted: q.All && first}
+			for _, p := range page.Parked {
+				if query.After = p.Key; p.Error != "" && !p.Skipped {
+					op.Skip = append(op.Skip, &metapb.ParkedRow{Key: p.Key, Number: p.Number})
+				}
+			}
+			if _, err := s.update(ctx, op); err != nil {
+				return err
+			}
+			a.Changes, more = a.Changes+uint64(len(op.Skip)), page.Truncated && q.All
+			if w := page.Workers[0]; op.AcceptOmitted {
+				a.Omitted, a.Lost = a.Omitted+w.GetReplication().GetOmitted(), a.Lost+w.Lost
+				if err := s.updateWorker(ctx, &metapb.UpdateWorker{BucketId: w.BucketId, Name: w.Name, Acknowledge: true}); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	if err == nil && !q.All && a.Changes == 0 {
+		err = errs.E("replication.Skip", errs.NoSuchKey, "the key %q has no parked change that has failed; minikv replicate status lists them", q.Key)
+	}
+	return a, err
+}

@@ -1,0 +1,169 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	"minikv/gateway/internal/feed"
+	"minikv/internal/errs"
+	"minikv/internal/pace"
+	"minikv/proto/metapb"
+)
+
+// The pause between two rounds over the parked changes. It is never shorter than the last round.
+const (
+	retryMin = 250 * time.Millisecond
+	retryMax = 10 * time.Second
+)
+
+const (
+	retriesAtOnce = 8
+	keyPageSize   = 100 // parked changes of one key that are read at a time
+)
+
+// parkedOf returns the first parked changes of a key, oldest first.
+func (w *worker) parkedOf(ctx context.Context, key string) ([]*metapb.ParkedRow, error) {
+	if !w.someParked.Load() {
+		return nil, nil
+	}
+	a, err := w.query(ctx, &metapb.ReplicationQuery{BucketId: w.bucketID(), Worker: w.name(), Key: key, Limit: keyPageSize})
+	return slices.DeleteFunc(a.GetParked(), func(p *metapb.ParkedRow) bool { return p.Skipped }), err
+}
+
+// parkChange parks a change that has failed, or that waits behind one; then cause is nil.
+func (w *worker) parkChange(ctx context.Context, c *metapb.ChangeRow, cause error) error {
+	c = proto.CloneOf(c)
+	c.Attributes, c.Client = nil, nil // the version is read again
+	return w.park(ctx, &metapb.ParkedRow{Key: c.Key, Number: c.Number, Version: c.Version}, c, cause)
+}
+
+func (w *worker) park(ctx context.Context, row *metapb.ParkedRow, what proto.Message, cause error) (err error) {
+	if row.Change, err = proto.Marshal(what); err != nil {
+		return err
+	}
+	if cause != nil {
+		row.Error = describe(cause)
+	}
+	w.parking.RLock()
+	defer w.parking.RUnlock()
+	if !w.someParked.Swap(true) {
+		defer w.retryNow()
+	}
+	return w.storeParked(ctx, &metapb.ParkChange{Row: row})
+}
+
+func (w *worker) storeParked(ctx context.Context, op *metapb.ParkChange) error {
+	op.BucketId, op.Worker, op.Turn = w.bucketID(), w.name(), w.delivery.Turn()
+	_, err := w.propose(ctx, &metapb.Command{Op: &metapb.Command_ParkChange{ParkChange: op}})
+	return err
+}
+
+func (w *worker) retryNow() {
+	select {
+	case w.retry <- struct{}{}:
+	default:
+	}
+}
+
+// retryParked goes over the parked changes again and again, until there are none.
+func (w *worker) retryParked(ctx context.Context) error {
+	for pause := retryMin; ; {
+		var due <-chan time.Time
+		if w.someParked.Load() {
+			due = time.After(pause)
+		}
+		select {
+		case <-due:
+		case <-w.retry:
+			if pause = 0; pace.Sleep(ctx, retryMin) != nil || !w.someParked.Load() {
+				continue
+			}
+		case <-ctx.Done():
+			return nil
+		}
+		began := time.Now()
+		if err := w.retryRound(ctx); errs.Is(err, errs.Conflict) {
+			return err // the turn is over; after other errors the next round tries again
+		}
+		pause = max(min(max(2*pause, retryMin), retryMax), time.Since(began))
+	}
+}
+
+func (w *worker) retryRound(ctx context.Context) error {
+	now := w.current.Load()
+	if now == nil {
+		return nil
+	}
+	if err := now.probe(ctx); err != nil {
+		return nil
+	}
+	q := &metapb.ReplicationQuery{BucketId: w.bucketID(), Worker: w.name(), Limit: pageSize}
+	for more := true; more; {
+		a, err := w.query(ctx, q)
+		if err != nil {
+			return err
+		}
+		group, running := errgroup.WithContext(ctx)
+		group.SetLimit(retriesAtOnce)
+		for _, p := range a.Parked {
+			if p.Key == q.After {
+				continue
+			}
+			q.After = p.Key
+			group.Go(func() error {
+				return w.delivery.InLane(running, p.Key, func(ctx context.Context, lane int) error { return w.retryKey(ctx, lane, p.Key) })
+			})
+		}
+		if err := group.Wait(); err != nil {
+			return err
+		}
+		more = a.Truncated
+	}
+	w.delivery.Checkpoint()
+	w.parking.Lock()
+	defer w.parking.Unlock()
+	a, err := w.query(ctx, &metapb.ReplicationQuery{BucketId: q.BucketId, Worker: q.Worker, Limit: 1})
+	w.someParked.Store(err != nil || len(a.Parked) > 0)
+	return err
+}
+
+// retryKey sends the parked changes of a key in order, up to the first that fails.
+func (w *worker) retryKey(ctx context.Context, lane int, key string) error {
+	for {
+		rows, err := w.parkedOf(ctx, key)
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		for _, p := range rows {
+			op := &metapb.ParkChange{Row: &metapb.ParkedRow{Key: key, Number: p.Number}}
+			if err := w.sendParked(ctx, lane, p); err == nil || errors.Is(err, feed.Ignored) {
+				op.Delivered = true
+			} else if op.Retried, op.Row.Error = true, describe(err); p.Error != "" && mayPass(err) || op.Row.Error == p.Error {
+				return ctx.Err() // the row says as much
+			}
+			if err := w.storeParked(ctx, op); err != nil || op.Retried {
+				return err
+			}
+		}
+	}
+}
+
+func (w *worker) sendParked(ctx context.Context, lane int, p *metapb.ParkedRow) error {
+	if p.Number == 0 {
+		walk := new(metapb.ReplicationWalk)
+		if err := proto.Unmarshal(p.Change, walk); err != nil {
+			return err
+		}
+		return w.current.Load().repair(ctx, lane, p.Key, walk)
+	}
+	c := new(metapb.ChangeRow)
+	if err := proto.Unmarshal(p.Change, c); err != nil {
+		return err
+	}
+	return w.current.Load().send(ctx, lane, c)
+}

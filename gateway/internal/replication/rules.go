@@ -1,0 +1,218 @@
+package replication
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/s3"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// SetRules replaces the replication configuration of a bucket; nil removes it. authorize returns the
+// bucket's row as of which the caller may do that.
+func (s *Service) SetRules(ctx context.Context, authorize func() (*metapb.BucketRow, error), rules *documents.Replication) error {
+	return again(func() error {
+		b, err := authorize()
+		if err != nil || rules == nil && !b.HasRemotes {
+			return err
+		}
+		c, err := s.config(ctx, b.Name)
+		switch {
+		case err != nil:
+			return err
+		case string(c.bucket.Id) != string(b.Id) || c.bucket.Revision != b.Revision:
+			return errs.E("replication.SetRules", errs.StaleIAM, "the bucket's configuration has changed")
+		case rules == nil:
+			c.rules = documents.Replication{}
+		default:
+			if err := s.checkRules(ctx, c, rules, s.link); err != nil {
+				return err
+			}
+		}
+		return s.storeRules(ctx, c)
+	})
+}
+
+// checkRules puts rules into c, and checks the remotes that they begin to use. Those that are in use
+// may be down, which must not keep anybody from changing the rules.
+func (s *Service) checkRules(ctx context.Context, c *config, rules *documents.Replication, linkTo func(context.Context, *config, *remote) (*link, error)) error {
+	if c.bucket.Origin != 0 {
+		return invalid("the bucket %s reads through to an origin; replicate it after minikv origin end", c.bucket.Name)
+	}
+	before := *c
+	c.rules = *rules
+	for _, rule := range rules.Rules {
+		if err := c.checkDestination(rules.DestinationOf(&rule), &before); err != nil {
+			return err
+		}
+	}
+	for _, r := range c.remotes {
+		if len(c.rulesOf(r)) == 0 || len(before.rulesOf(r)) > 0 {
+			continue
+		}
+		l, err := linkTo(ctx, c, r)
+		if err == nil {
+			err = l.destination().check(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkDestination refuses an ARN that names no remote, or several.
+func (c *config) checkDestination(arn string, before *config) error {
+	name, byBucket := strings.CutPrefix(arn, documents.BucketARNPrefix)
+	r := c.remote(arn)
+	switch {
+	case !byBucket && !strings.HasPrefix(arn, documents.RemoteARNPrefix):
+		return s3.InvalidArgument("Bucket", arn, "Invalid ARN. A destination is arn:aws:s3:::BUCKET or the ARN of a remote.")
+	case r == nil:
+		return invalid("the destination %.300q is not a remote of the bucket %s; add it with: minikv remote add %[2]s URL", arn, c.bucket.Name)
+	case byBucket && !before.uses(r) && slices.ContainsFunc(c.remotes, func(o *remote) bool { return o != r && o.RemoteBucket == name }):
+		return invalid("several remotes have a bucket %s; name the destination by its ARN, which minikv remote ls shows", name)
+	}
+	return nil
+}
+
+// Add adds a rule that sends everything, or replaces the one with the same remote and prefix.
+func (s *Service) Add(ctx context.Context, q *ops.ReplicateAddRequest) (*ops.ReplicateAdded, error) {
+	a := new(ops.ReplicateAdded)
+	return a, s.change(ctx, q.Bucket, func(c *config) error {
+		l, err := s.linkForAdd(ctx, c, &q.RemoteAddRequest)
+		if err != nil {
+			return err
+		}
+		rules, id, err := c.withRule(l.remote, q)
+		if err != nil {
+			return err
+		}
+		if l.rules = (ruleSet{{Prefix: q.Prefix}}); q.Endpoint != "" {
+			created, err := l.createBucket(ctx)
+			if a.Created = a.Created || created; err != nil {
+				return err
+			}
+		}
+		err = s.checkRules(ctx, c, rules, func(_ context.Context, c *config, r *remote) (*link, error) {
+			l.rules = c.rulesOf(r)
+			return l, nil
+		})
+		if err == nil && q.Endpoint != "" {
+			err = s.storeRemote(ctx, c, l.remote, q.SecretKey)
+		}
+		if err != nil {
+			return err
+		}
+		a.Rule = c.describeRule(&rules.Rules[slices.IndexFunc(rules.Rules, func(r documents.ReplicationRule) bool { return r.ID == id })])
+		return s.storeRules(ctx, c)
+	})
+}
+
+func (s *Service) linkForAdd(ctx context.Context, c *config, q *ops.RemoteAddRequest) (*link, error) {
+	if q.Endpoint != "" {
+		return s.newRemote(ctx, c, q)
+	}
+	if q.Name == "" || q.SecretKey != "" || q.RemoteSettings != (ops.RemoteSettings{Name: q.Name}) {
+		return nil, invalid("give either the endpoint of a remote with its settings, or only the name of an existing remote")
+	}
+	r, err := c.named(q.Name)
+	if err != nil {
+		return nil, err
+	}
+	return s.link(ctx, c, r)
+}
+
+// withRule returns the rules of c with the one that a request describes, and its ID.
+func (c *config) withRule(r *remote, q *ops.ReplicateAddRequest) (*documents.Replication, string, error) {
+	deletes := documents.SwitchOf(!q.NoDeletes)
+	rule := documents.ReplicationRule{
+		ID: q.ID, Status: documents.Enabled, Priority: 1, Prefix: q.Prefix, Destination: r.arn(), StorageClass: q.StorageClass, KMSKey: q.KMSKey,
+		DeleteMarkers: deletes, DeleteVersions: deletes, Existing: documents.SwitchOf(!q.NoExisting),
+		KMS: documents.Enabled, ReplicaModifications: documents.Enabled,
+	}
+	var rules documents.Replication
+	if !strings.HasPrefix(c.rules.Role, documents.RemoteARNPrefix) {
+		rules.Role = c.rules.Role
+	}
+	taken := map[string]bool{}
+	for _, old := range c.rules.Rules {
+		if old.Destination = c.rules.DestinationOf(&old); c.remoteOf(&old) != r || old.Prefix != q.Prefix || len(old.Tags) > 0 {
+			rules.Rules, taken[old.ID], rule.Priority = append(rules.Rules, old), true, max(rule.Priority, old.Priority+1)
+		} else if rule.ID == "" {
+			rule.ID = old.ID
+		}
+	}
+	if rule.ID == "" {
+		rule.ID = r.Name
+		for n := 2; taken[rule.ID]; n++ {
+			rule.ID = r.Name + "-" + strconv.Itoa(n)
+		}
+	}
+	rules.Rules = append(rules.Rules, rule)
+	parsed, err := documents.ParseReplication(rules.AppendXML(nil))
+	if err != nil {
+		return nil, "", invalid("the rule is not valid: %s", s3.ErrorOf(err).Message)
+	}
+	return parsed, parsed.Rules[len(parsed.Rules)-1].ID, nil
+}
+
+func (c *config) describeRule(rule *documents.ReplicationRule) ops.ReplicationRule {
+	r := c.remoteOf(rule)
+	d := ops.ReplicationRule{
+		Bucket: c.bucket.Name, ID: rule.ID, Enabled: rule.Status == documents.Enabled, Priority: rule.Priority, Remote: r.Name, URL: r.url(),
+		Prefix: rule.Prefix, Tags: map[string]string{}, StorageClass: rule.StorageClass,
+		Deletes: rule.Deletes(), DeleteVersions: rule.DeleteVersions == documents.Enabled, Existing: rule.Existing == documents.Enabled,
+	}
+	for _, t := range rule.Tags {
+		d.Tags[t.Key] = t.Value
+	}
+	return d
+}
+
+// Rules lists rules.
+func (s *Service) Rules(ctx context.Context, q *ops.ReplicationScope) (*ops.ReplicationRules, error) {
+	a := &ops.ReplicationRules{Rules: []ops.ReplicationRule{}}
+	return a, s.eachRemote(ctx, q, func(c *config, r *remote) error {
+		for _, rule := range c.rules.Rules {
+			if c.remoteOf(&rule) == r {
+				a.Rules = append(a.Rules, c.describeRule(&rule))
+			}
+		}
+		return nil
+	})
+}
+
+// Remove removes rules and the remotes that only they have used, and returns the rules. It deletes
+// nothing at the remotes.
+func (s *Service) Remove(ctx context.Context, q *ops.ReplicateRemoveRequest) (*ops.ReplicationRules, error) {
+	a := new(ops.ReplicationRules)
+	err := s.change(ctx, q.Bucket, func(c *config) error {
+		a.Rules = nil
+		c.rules.Rules = slices.DeleteFunc(c.rules.Rules, func(rule documents.ReplicationRule) bool {
+			if q.ID != "" && rule.ID != q.ID || q.Remote != "" && c.remoteOf(&rule) != c.remote(q.Remote) {
+				return false
+			}
+			a.Rules = append(a.Rules, c.describeRule(&rule))
+			return true
+		})
+		if len(a.Rules) == 0 {
+			return errs.E("replication.Remove", errs.NoSuchKey, "the bucket %s has no such replication rule; minikv replicate ls lists them", q.Bucket)
+		}
+		return s.storeRules(ctx, c)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return a, s.change(ctx, q.Bucket, func(c *config) error {
+		c.remotes = slices.DeleteFunc(slices.Clone(c.remotes), func(r *remote) bool {
+			return !c.uses(r) && slices.ContainsFunc(a.Rules, func(rule ops.ReplicationRule) bool { return rule.Remote == r.Name })
+		})
+		return s.storeRemotes(ctx, c)
+	})
+}

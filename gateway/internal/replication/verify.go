@@ -1,0 +1,169 @@
+package replication
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+	"minikv/internal/s3client"
+)
+
+const (
+	reportedMax = 100 // differences in the answer; the events have all
+	// A key that differs is compared again once the worker has sent the changes up to then.
+	catchUpWait = 30 * time.Second
+	roundsMax   = 3
+)
+
+// verification compares a bucket with one remote.
+type verification struct {
+	*Service
+	destination
+	config *config
+	remote *remote
+	deep   bool
+	stuck  bool // the worker does not catch up, so waiting for it is useless
+}
+
+// finding is a key that differs.
+type finding struct {
+	key string
+	difference
+}
+
+// Verify compares the objects that the rules cover with those of the remotes.
+func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, tell ops.Progress) (*ops.ReplicaReport, error) {
+	report := new(ops.ReplicaReport)
+	return report, s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
+		l, err := s.link(ctx, c, r)
+		if err != nil {
+			return err
+		}
+		v := &verification{Service: s, destination: l.destination(), config: c, remote: r, deep: q.Deep}
+		for page := (keyPage{}); !page.done; {
+			if page, err = v.page(ctx, page.last, !q.Deep); err != nil {
+				return v.failed(err)
+			}
+			found, err := v.check(ctx, page.keys)
+			if err != nil {
+				return err
+			}
+			report.Keys += uint64(page.examined)
+			if err := record(report, r, found, tell); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func record(report *ops.ReplicaReport, r *remote, found []finding, tell ops.Progress) error {
+	for _, f := range found {
+		if f.kind == kept {
+			report.Kept++
+			continue
+		}
+		d := ops.ReplicaDifference{Remote: r.Name, Key: f.key, Kind: f.kind, Detail: f.detail}
+		if report.Differences++; len(report.First) < reportedMax {
+			report.First = append(report.First, d)
+		}
+		if err := tell(ops.ReplicaEvent{Difference: &d}); err != nil {
+			return err
+		}
+	}
+	return tell(ops.ReplicaEvent{Progress: &ops.ReplicaReport{Keys: report.Keys, Differences: report.Differences, Kept: report.Kept}})
+}
+
+func (v *verification) failed(err error) error {
+	return errs.E("replication.Verify", errs.Unavailable, "cannot compare with %s: %s", v.remote.url(), describe(err))
+}
+
+// check returns the keys that differ, apart from those that were only on their way.
+func (v *verification) check(ctx context.Context, keys []string) (found []finding, err error) {
+	for round := 1; len(keys) > 0; round++ {
+		before, _, err := v.workerOf(ctx, v.config, v.remote, 0)
+		if err != nil {
+			return nil, err
+		}
+		differing, err := v.compareAll(ctx, keys)
+		if err != nil || len(differing) == 0 {
+			return found, err
+		}
+		after, err := v.catchUp(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if round == roundsMax || v.stuck || after == object.PositionNumber(before.Position) && !object.Walking(before) {
+			return append(found, differing...), nil
+		}
+		keys = keys[:0]
+		for _, f := range differing {
+			keys = append(keys, f.key)
+		}
+	}
+	return found, nil
+}
+
+// catchUp waits until the worker has sent the changes so far, and returns the number of the last.
+func (v *verification) catchUp(ctx context.Context) (head uint64, err error) {
+	for began, first := time.Now(), true; !v.stuck; first = false {
+		w, _, err := v.workerOf(ctx, v.config, v.remote, 0)
+		if err != nil {
+			return 0, err
+		}
+		if first {
+			head = w.Head
+		}
+		if object.PositionNumber(w.Position) >= head && !object.Walking(w) {
+			break
+		}
+		v.stuck = w.Restored || time.Since(began) > catchUpWait
+		if err := pace.Sleep(ctx, waitLookEvery); err != nil {
+			return 0, err
+		}
+	}
+	return head, nil
+}
+
+func (v *verification) compareAll(ctx context.Context, keys []string) (found []finding, err error) {
+	results := make([]difference, len(keys))
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(keysAtOnce)
+	for i, key := range keys {
+		group.Go(func() (err error) {
+			results[i], err = v.compareKey(running, key)
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	for i, d := range results {
+		if d.kind != "" {
+			found = append(found, finding{keys[i], d})
+		}
+	}
+	return found, nil
+}
+
+// compareKey reports a key that cannot be compared as a difference, unless the remote is down.
+func (v *verification) compareKey(ctx context.Context, key string) (difference, error) {
+	for try := 1; ; try++ {
+		d, err := v.compare(ctx, key, v.deep)
+		if err == nil {
+			return d, nil
+		}
+		if try < patience && mayPass(err) && s3client.Pause(ctx, try) {
+			continue
+		}
+		if down := v.probe(ctx); down != nil {
+			return d, v.failed(down)
+		}
+		return difference{"unreadable", describe(err)}, nil
+	}
+}

@@ -1,0 +1,209 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/singleflight"
+	"google.golang.org/protobuf/proto"
+
+	"minikv/gateway/internal/feed"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/s3client"
+	"minikv/proto/metapb"
+)
+
+// Kind returns the workers of replication, for the change feed's hub.
+func (s *Service) Kind() feed.Kind {
+	return feed.Kind{
+		Name: object.Replicator,
+		HasWork: func(w *metapb.WorkerRow) bool {
+			return !w.Restored && (object.Walking(w) || object.NeedsWalk(w) || w.GetReplication().GetParked() > 0)
+		},
+		Open: func(ctx context.Context, d *feed.Delivery) (feed.Sender, error) {
+			if d.Worker().Restored {
+				return feed.Sender{}, errs.E("replication", errs.InvalidRequest, "%s", object.ReplicationPaused)
+			}
+			w := &worker{Service: s, delivery: d, retry: make(chan struct{}, 1)}
+			w.someParked.Store(d.Worker().GetReplication().GetParked() > 0)
+			return feed.Sender{
+				Configure: func(b *feed.Bucket) error {
+					c, err := parseConfig(b.Row, b.Documents)
+					if err != nil {
+						return err
+					}
+					return w.configure(ctx, c)
+				},
+				Send: w.send, Run: w.run, Checkpoint: w.checkpoint,
+			}, nil
+		},
+	}
+}
+
+// worker is one turn of the replication of a bucket to a remote.
+type worker struct {
+	*Service
+	delivery *feed.Delivery
+	state    progress
+	probes   singleflight.Group
+
+	configuring sync.Mutex
+	current     atomic.Pointer[configured]
+
+	parking    sync.RWMutex // held for writing to clear someParked
+	someParked atomic.Bool  // false: no key has parked changes
+	retry      chan struct{}
+}
+
+// configured is a worker's destination, with the link that it was made of.
+type configured struct {
+	destination
+	link *link
+}
+
+// configure applies a configuration, unless a newer one is in use.
+func (w *worker) configure(ctx context.Context, c *config) error {
+	w.configuring.Lock()
+	defer w.configuring.Unlock()
+	old := w.current.Load()
+	if old != nil && old.link.bucket.Revision >= c.bucket.Revision {
+		return nil
+	}
+	r := c.remote(w.delivery.Target())
+	if r == nil {
+		return errs.E("replication", errs.Conflict, "the remote %s was removed", w.delivery.Target())
+	}
+	l, err := w.link(ctx, c, r)
+	if err != nil {
+		return err
+	}
+	if old != nil { // the transfers on their way follow the new limit too
+		old.link.limits.pace.Set(r.Bandwidth)
+		if l.limits.pace = old.link.limits.pace; old.link.limits.rate == l.limits.rate {
+			l.limits = old.link.limits
+		}
+	}
+	l.state, l.turn, l.worker = &w.state, w.delivery.Turn(), w.delivery.Worker
+	w.current.Store(&configured{l.destination(), l})
+	w.retryNow()
+	return nil
+}
+
+func (w *worker) name() string { return object.ReplicatorOf(w.delivery.Target()) }
+
+func (w *worker) bucketID() []byte { return w.delivery.Bucket().Row.Id }
+
+// send delivers a change of the feed, or parks it.
+func (w *worker) send(ctx context.Context, c feed.Change) error {
+	if behind, err := w.parkedOf(ctx, c.Key); err != nil {
+		return err
+	} else if len(behind) > 0 {
+		return w.parkChange(ctx, c.ChangeRow, nil)
+	}
+	err := w.current.Load().send(ctx, c.Lane, c.ChangeRow)
+	if err == nil || errors.Is(err, feed.Ignored) {
+		return err
+	}
+	if err := w.blocking(ctx, err, c.Failures); err != nil {
+		return err
+	}
+	return w.parkChange(ctx, c.ChangeRow, err)
+}
+
+// patience is how often a change is tried before it is parked for an error that may pass.
+const patience = 4
+
+// blocking returns nil if a failure is that of its key. Otherwise it returns what to report while
+// the key's lane waits.
+func (w *worker) blocking(ctx context.Context, err error, failures int) error {
+	now := w.current.Load()
+	if ctx.Err() == nil && !errors.As(err, new(targetError)) && (failures >= patience || !mayPass(err)) {
+		_, err, _ = w.probes.Do("", func() (any, error) { return nil, now.probe(ctx) })
+	}
+	if err == nil {
+		return nil
+	}
+	return errs.E("replication", errs.Unavailable, "cannot replicate to %s: %s", now.link.remote.url(), describe(err))
+}
+
+// mayPass reports whether the same request may succeed a little later.
+func mayPass(err error) bool {
+	switch status := s3client.Status(err); status {
+	case 0:
+		return !errs.Is(err, errs.InvalidRequest) && !errs.Is(err, errs.AccessDenied) && !errs.Is(err, errs.Corrupt)
+	case http.StatusRequestTimeout, http.StatusConflict, http.StatusPreconditionFailed, http.StatusTooManyRequests:
+		return true
+	default:
+		return status >= http.StatusInternalServerError && status != http.StatusNotImplemented
+	}
+}
+
+// run does the work that the feed does not have.
+func (w *worker) run(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return w.retryParked(ctx) })
+	group.Go(func() error { return w.walkWhenAsked(ctx) })
+	return group.Wait()
+}
+
+// checkpoint stores the position together with what has happened up to it.
+func (w *worker) checkpoint(ctx context.Context, op *metapb.AdvanceWorker) error {
+	op.Replication = w.state.snapshot()
+	_, err := w.propose(ctx, &metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: op}})
+	if err == nil {
+		w.state.stored(op.Replication)
+	}
+	return err
+}
+
+// progress is what a worker has done since its last checkpoint.
+type progress struct {
+	mu sync.Mutex
+	p  metapb.ReplicationProgress
+}
+
+func (p *progress) sent(bytes uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.p.SentObjects++
+	p.p.SentBytes += bytes
+}
+
+// omit counts an object that the rules cover, and that the remote does not get as it is here.
+func (p *progress) omit(key, reason string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.p.Omitted++
+	p.p.OmittedKey, p.p.OmittedReason = key, reason
+}
+
+func (p *progress) walked(w *metapb.ReplicationWalk, ended bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.p.Walk, p.p.Cursor, p.p.Examined, p.p.WalkEnded = w.Id, w.Cursor, w.Examined, ended
+}
+
+func (p *progress) snapshot() *metapb.ReplicationProgress {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return proto.CloneOf(&p.p)
+}
+
+// stored takes a snapshot out of the counts.
+func (p *progress) stored(s *metapb.ReplicationProgress) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.p.SentObjects -= s.SentObjects
+	p.p.SentBytes -= s.SentBytes
+	if p.p.Omitted -= s.Omitted; p.p.Omitted == 0 {
+		p.p.OmittedKey, p.p.OmittedReason = "", ""
+	}
+	if p.p.Walk == s.Walk && s.WalkEnded {
+		p.p.Walk, p.p.Cursor, p.p.Examined, p.p.WalkEnded = 0, "", 0, false
+	}
+}

@@ -1,0 +1,107 @@
+package s3api
+
+import (
+	"encoding/json"
+	"net/http"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/internal/replication"
+	"minikv/gateway/internal/s3port"
+	"minikv/gateway/s3"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// replicationBodyMax has room for 1,000 short rules. The metadata stores no larger document.
+const replicationBodyMax = 256 << 10
+
+var errNoReplication = errs.E("s3api", errs.Unsupported, "This server does not replicate buckets.")
+
+// setReplication is PutBucketReplication and DeleteBucketReplication.
+func (c *call) setReplication() error {
+	authorize := func() (*metapb.BucketRow, error) {
+		permit, err := c.allow()
+		return permit.Bucket(), err
+	}
+	var rules *documents.Replication
+	_, err := authorize()
+	if err == nil && c.HTTP.Method == http.MethodPut {
+		var body []byte
+		if body, err = c.readXML(replicationBodyMax); err == nil {
+			rules, err = documents.ParseReplication(body)
+		}
+	}
+	switch {
+	case err != nil:
+	case c.Port.Replication != nil:
+		err = c.Port.Replication.SetRules(c.HTTP.Context(), authorize, rules)
+	case rules != nil:
+		err = errNoReplication
+	}
+	if err == nil {
+		c.SendEmpty(c.op.Status())
+	}
+	return err
+}
+
+// checkReplicationSource refuses replicas for a bucket that must not take them.
+func (c *call) checkReplicationSource(b *metapb.BucketRow) error {
+	if source := c.Headers[replication.SourceHeader]; len(source) > 0 {
+		return replication.CheckSource(b, source[0])
+	}
+	return nil
+}
+
+// minioReplication are the operations that MinIO adds to S3 for `mc replicate`, by their queries.
+var minioReplication = []*s3.Operation{
+	{Name: "GetBucketReplicationMetrics", Method: http.MethodGet, Level: s3.LevelBucket, State: s3.Supported, Query: "replication-metrics", Action: "s3:GetReplicationConfiguration"},
+	{Name: "GetBucketReplicationResync", Method: http.MethodGet, Level: s3.LevelBucket, State: s3.Supported, Query: "replication-reset-status", Action: "s3:GetReplicationConfiguration"},
+	{Name: "PutBucketReplicationResync", Method: http.MethodPut, Level: s3.LevelBucket, State: s3.Supported, Query: "replication-reset", Action: "s3:PutReplicationConfiguration"},
+}
+
+// routeReplication replaces the route of a request that is one of minioReplication.
+func (c *call) routeReplication(op *s3.Operation, err error) (*s3.Operation, error) {
+	if c.target.Level == s3.LevelBucket && len(c.query) > 0 {
+		for _, own := range minioReplication {
+			if c.HTTP.Method == own.Method && c.query.Has(own.Query) {
+				return own, nil
+			}
+		}
+	}
+	return op, err
+}
+
+// serveMinIOReplication answers an operation of minioReplication in JSON.
+func (c *call) serveMinIOReplication() error {
+	b, err := c.bucketRow()
+	switch {
+	case err != nil:
+		return err
+	case !b.Replicates:
+		return s3.NewError(s3.CodeReplicationConfigurationNotFoundError, "").With("BucketName", b.Name)
+	case c.Port.Replication == nil:
+		return errNoReplication
+	case c.query.Has("older-than"):
+		return s3.NewError(s3.CodeNotImplemented, "A resync with older-than is not implemented: it compares all objects, and sends those that differ.")
+	}
+	scope := ops.ReplicationScope{Bucket: b.Name, Remote: c.query.Get("arn")}
+	var status *ops.ReplicationAnswer
+	if c.op.Writes() {
+		status, err = c.Port.Replication.Resync(c.HTTP.Context(), &ops.ReplicateResyncRequest{ReplicationScope: scope})
+	} else {
+		status, err = c.Port.Replication.Status(c.HTTP.Context(), &scope)
+	}
+	if err != nil {
+		return replication.MinIOError(err)
+	}
+	answer := replication.MinIOResyncs(status.Replications)
+	if c.op.Query == "replication-metrics" {
+		answer = replication.MinIOMetrics(status.Replications, c.query.Get(c.op.Query) == "2")
+	}
+	text, err := json.Marshal(answer)
+	if err == nil {
+		c.SendAs(s3port.JSON, http.StatusOK, text)
+	}
+	return err
+}
