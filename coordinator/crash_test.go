@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"minikv/coordinator"
+	"minikv/internal/disks"
 	"minikv/internal/metaclient"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
@@ -51,7 +52,7 @@ func (c *cutter) after(op vfs.Op, _ error) {
 }
 
 func crashConfig(t testing.TB, fs vfs.FS) coordinator.Config {
-	cfg := testConfig(t, fs, "/coordinator")
+	cfg := testConfig(t, fs, disks.MetadataDir)
 	cfg.Raft.SegmentBytes = 16 << 10
 	cfg.Raft.SnapshotEveryBytes = 24 << 10
 	cfg.Raft.LogCacheBytes = 8 << 10

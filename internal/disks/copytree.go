@@ -109,7 +109,7 @@ type copier struct {
 }
 
 func newCopier(from, to tree) *copier {
-	return &copier{from: from, to: to, copied: map[string]bool{}, inodes: map[inode]string{}, buf: make([]byte, 1<<20)}
+	return &copier{from: from, to: to, copied: map[string]bool{}, inodes: map[inode]string{}, buf: make([]byte, readSmall)}
 }
 
 // pass copies the files that no earlier pass has copied, and those at or below the changed names.

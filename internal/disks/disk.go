@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 
@@ -38,8 +37,8 @@ type Disk struct {
 	mirrorCalls atomic.Int64               // of the Mirror that have not returned
 	synced      atomic.Pointer[Generation] // of the last record that was written
 
-	mu    sync.Mutex // held while DISKS is written
-	label label      // Record is nil if DISKS is missing or damaged
+	writing chan struct{} // full while DISKS is written; a mutex would stop simulated time
+	label   label         // Record is nil if DISKS is missing or damaged
 }
 
 func (d *Disk) name(name string) string { return d.FS.PathJoin(d.Path, name) }
@@ -54,7 +53,7 @@ func newID(bytes int) string {
 
 // inspect reads a directory, and changes nothing in it.
 func (o *Options) inspect(path string) *Disk {
-	d := &Disk{Path: path, FS: newGuard(o.FS, path, o.Timeout)}
+	d := &Disk{Path: path, FS: newGuard(o.FS, path, o.Timeout), writing: make(chan struct{}, 1)}
 	d.problem = d.read(o)
 	return d
 }
@@ -187,8 +186,8 @@ func (d *Disk) mark(o *Options) error {
 // write syncs a record, unless a later one was written since the disk was opened. With a nil
 // record, it only reserves an epoch.
 func (d *Disk) write(r *Record, reserve uint64) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	d.writing <- struct{}{}
+	defer func() { <-d.writing }()
 	if last := d.synced.Load(); r != nil && last != nil && last.compare(r.Generation) > 0 {
 		return nil
 	}

@@ -300,8 +300,19 @@ func (g *Guard) MkdirAll(dir string, perm os.FileMode) error {
 }
 
 func (g *Guard) Lock(name string) (io.Closer, error) {
-	return byName(g, func() (io.Closer, error) { return g.FS.Lock(name) })
+	return g.open(func() (vfs.File, error) {
+		lock, err := g.FS.Lock(name)
+		return lockFile{lock: lock}, err
+	})
 }
+
+// lockFile lets a lock be released with the open files. It can only be closed.
+type lockFile struct {
+	vfs.File
+	lock io.Closer
+}
+
+func (l lockFile) Close() error { return l.lock.Close() }
 
 func (g *Guard) List(dir string) ([]string, error) {
 	return byName(g, func() ([]string, error) { return g.FS.List(dir) })

@@ -275,11 +275,7 @@ func (s *Set) Close() error {
 	var closing sync.WaitGroup
 	for i, d := range all {
 		if !slices.Contains(all[:i], d) {
-			closing.Go(func() {
-				d.mu.Lock() // a record may be on its way
-				defer d.mu.Unlock()
-				d.close()
-			})
+			closing.Go(d.close)
 		}
 	}
 	closing.Wait()

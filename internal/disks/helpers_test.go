@@ -1,0 +1,192 @@
+package disks
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/vfs"
+)
+
+const keyName = "ring.key"
+
+// testOptions have a timeout that no test reaches, so disks fail only when the test says so.
+func testOptions(fs vfs.FS) Options {
+	return Options{
+		FS: fs, Timeout: time.Hour, Shared: true, MarkerName: "marker",
+		ReadMarker: func(fs vfs.FS, dir string) (int, error) {
+			b, err := vfs.ReadFile(fs, dir+"/marker", 10)
+			if vfs.IsNotExist(err) {
+				return 0, nil
+			} else if err != nil {
+				return 0, err
+			}
+			return strconv.Atoi(string(b))
+		},
+		WriteMarker: func(fs vfs.FS, dir string) error { return vfs.AtomicWriteFile(fs, dir+"/marker", []byte("2"), 0o600) },
+		Files:       map[string]func(vfs.FS, string) error{keyName: func(vfs.FS, string) error { return nil }},
+		Logf:        func(string, ...any) {}, Fatal: func(error) {},
+	}
+}
+
+func diskPaths(n int) (paths []string) {
+	for i := range n {
+		paths = append(paths, fmt.Sprintf("/d%d", i))
+	}
+	return paths
+}
+
+// machine is a file system whose disks can fail and hang.
+type machine struct {
+	*vfs.Inject
+	mem   *vfs.Mem
+	after func(vfs.Op) // nil: nothing
+
+	faults sync.Map // by the path of a disk: an error, or a channel to wait for
+}
+
+func newMachine(mem *vfs.Mem, after func(vfs.Op)) *machine {
+	m := &machine{mem: mem, after: after}
+	m.Inject = vfs.NewInject(mem, vfs.Hooks{
+		Before: func(op vfs.Op) vfs.Fault {
+			fault, _ := m.faults.Load(op.Path[:min(3, len(op.Path))])
+			switch fault := fault.(type) {
+			case chan struct{}:
+				<-fault
+			case error:
+				if !vfs.IsNoSpace(fault) || op.Kind == vfs.OpCreate || op.Kind == vfs.OpWrite && strings.Contains(op.Path, MetadataDir) {
+					return vfs.Fault{Err: fault}
+				}
+			}
+			return vfs.Fault{}
+		},
+		After: func(op vfs.Op, _ error) {
+			if m.after != nil && op.Kind.Changes() {
+				m.after(op)
+			}
+		},
+	})
+	return m
+}
+
+func (m *machine) fail(path string)   { m.faults.Store(path, error(syscall.EIO)) }
+func (m *machine) repair(path string) { m.faults.Delete(path) }
+
+// start opens the disks as a server does.
+func start(paths []string, opt Options) (*Set, *Mirror, error) {
+	s, err := Open(paths, opt)
+	if err != nil {
+		return nil, nil, err
+	}
+	m, err := s.Mirror(3, false)
+	if err == nil {
+		err = vfs.AtomicWriteFile(m, MetadataDir+"/NODE", []byte("node"), 0o600)
+	}
+	if err == nil {
+		err = s.Watch()
+	}
+	if err != nil {
+		s.Close()
+		return nil, nil, err
+	}
+	return s, m, nil
+}
+
+func mustStart(t *testing.T, paths []string, opt Options) (*Set, *Mirror) {
+	t.Helper()
+	s, m, err := start(paths, opt)
+	require.NoError(t, err)
+	t.Cleanup(func() { s.Close() })
+	return s, m
+}
+
+func eventually(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	require.Eventually(t, ok, time.Minute, time.Millisecond, what)
+}
+
+// copyPaths are the disks with a current copy.
+func copyPaths(s *Set) (paths []string) {
+	for _, e := range s.Record().Disks {
+		if e.Current {
+			paths = append(paths, e.Path)
+		}
+	}
+	return paths
+}
+
+func awaitRetired(t *testing.T, s *Set, path string) {
+	t.Helper()
+	eventually(t, "the disk is retired", func() bool { return s.free(path) })
+}
+
+// journal writes like a coordinator: it appends to a log that stays open, and now and then makes a
+// table, which it links into a snapshot.
+type journal struct {
+	fs    vfs.FS
+	log   vfs.File
+	acked *atomic.Int64 // entries
+}
+
+const (
+	entryBytes = 700 // not a divisor of a block, so that entries tear
+	tableEvery = 4
+)
+
+func entry(i int64) []byte { return fmt.Appendf(nil, "%0*d", entryBytes, i+1) }
+
+func tableName(i int64) string { return fmt.Sprintf("%s/snapshot-%d/%06d.sst", MetadataDir, i, i) }
+
+func openJournal(t *testing.T, fs vfs.FS, acked *atomic.Int64) *journal {
+	f, err := vfs.OpenFile(fs, MetadataDir+"/log", os.O_RDWR|os.O_CREATE, 0o600)
+	require.NoError(t, err)
+	require.NoError(t, vfs.SyncDir(fs, MetadataDir))
+	return &journal{fs, f, acked}
+}
+
+func (j *journal) append(t *testing.T, entries int) {
+	t.Helper()
+	for range entries {
+		i := j.acked.Load()
+		if i%tableEvery == 0 {
+			table, dir := MetadataDir+"/table.sst", j.fs.PathDir(tableName(i))
+			require.NoError(t, vfs.AtomicWriteFile(j.fs, table, entry(i), 0o600))
+			require.NoError(t, j.fs.RemoveAll(dir))
+			require.NoError(t, vfs.MkdirAll(j.fs, dir, 0o700))
+			require.NoError(t, j.fs.Link(table, tableName(i)))
+			require.NoError(t, vfs.SyncDir(j.fs, dir))
+			require.NoError(t, j.fs.Remove(table))
+		}
+		_, err := j.log.WriteAt(entry(i), i*entryBytes)
+		require.NoError(t, err)
+		require.NoError(t, j.log.SyncData())
+		j.acked.Add(1)
+	}
+}
+
+// checkJournal returns an error if an acknowledged entry is missing in a directory.
+func checkJournal(fs vfs.FS, root string, acked int64) error {
+	log, err := vfs.ReadFile(fs, fs.PathJoin(root, MetadataDir, "log"), 1<<30)
+	for i := range acked {
+		if err != nil {
+			return err
+		}
+		if int64(len(log)) < (i+1)*entryBytes || string(log[i*entryBytes:][:entryBytes]) != string(entry(i)) {
+			return fmt.Errorf("entry %d of %d is lost in %q", i, acked, root)
+		}
+		if i%tableEvery == 0 {
+			if b, err := vfs.ReadFile(fs, fs.PathJoin(root, tableName(i)), entryBytes); err != nil || string(b) != string(entry(i)) {
+				return fmt.Errorf("table %d is lost in %q: %v", i, root, err)
+			}
+		}
+	}
+	return nil
+}
