@@ -1,0 +1,231 @@
+package moves
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// inMountNamespace runs the test again in a process with its own mounts, and reports whether this is
+// that process. Its mounts and loop devices go away with it.
+func inMountNamespace(t *testing.T) bool {
+	const inside = "MINIKV_TEST_MOUNT_NAMESPACE"
+	if os.Getenv(inside) != "" {
+		return true
+	}
+	if os.Geteuid() != 0 {
+		testenv.Missing(t, "root, to mount file systems")
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+	cmd.Env = append(os.Environ(), inside+"=1", "MINIKV_BIN="+harness.Binary(t))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	require.NoError(t, err)
+	return false
+}
+
+// loopDisk is an ext4 file system in a sparse file.
+type loopDisk struct {
+	t           *testing.T
+	image, path string
+}
+
+// Requests of ioctl(2) that package unix lacks.
+const (
+	fiFreeze       = 0xC0045877
+	fiThaw         = 0xC0045878
+	ext4Shutdown   = 0x8004587D
+	ext4NoLogFlush = 2
+)
+
+func newLoopDisks(t *testing.T, n int) (all []*loopDisk, paths []string) {
+	dir := t.TempDir()
+	for i := 1; i <= n; i++ {
+		d := &loopDisk{t: t, path: filepath.Join(dir, fmt.Sprint("disk", i))}
+		require.NoError(t, os.Mkdir(d.path, 0o700))
+		d.mountNew(3 << 30)
+		t.Cleanup(func() { _ = unix.Unmount(d.path, unix.MNT_DETACH) }) // it may not be mounted
+		all, paths = append(all, d), append(paths, d.path)
+	}
+	return all, paths
+}
+
+func (d *loopDisk) run(args ...string) {
+	out, err := exec.Command(args[0], args[1:]...).CombinedOutput()
+	require.NoError(d.t, err, "%s: %s", args, out)
+}
+
+func (d *loopDisk) mountNew(size int64) {
+	if d.image != "" {
+		require.NoError(d.t, os.Remove(d.image))
+	}
+	f, err := os.CreateTemp(filepath.Dir(d.path), "*.img")
+	require.NoError(d.t, err)
+	require.NoError(d.t, errors.Join(f.Truncate(size), f.Close()))
+	d.image = f.Name()
+	d.run("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_journal_init=1", d.image)
+	d.mount()
+}
+
+func (d *loopDisk) mount() { d.run("mount", "-o", "loop,noinit_itable", d.image, d.path) }
+
+// unmount needs the server to have closed all of its files there.
+func (d *loopDisk) unmount() {
+	harness.Eventually(d.t, time.Minute, "unmounting "+d.path, func() error { return unix.Unmount(d.path, 0) })
+}
+
+func (d *loopDisk) ioctl(request uint, value int) error {
+	f, err := os.Open(d.path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.IoctlSetPointerInt(int(f.Fd()), request, value), f.Close())
+}
+
+// fail makes every operation return an I/O error, and loses what was not synced.
+func (d *loopDisk) fail() { require.NoError(d.t, d.ioctl(ext4Shutdown, ext4NoLogFlush)) }
+
+// hang blocks every write in the kernel. Not even SIGKILL ends a process that waits there.
+func (d *loopDisk) hang() (release func()) {
+	require.NoError(d.t, d.ioctl(fiFreeze, 0))
+	release = sync.OnceFunc(func() { _ = d.ioctl(fiThaw, 0) })
+	limit := time.AfterFunc(2*time.Minute, release)
+	d.t.Cleanup(func() { limit.Stop(); release() })
+	return release
+}
+
+// fill takes all free space.
+func (d *loopDisk) fill() (release func()) {
+	f, err := os.Create(filepath.Join(d.path, "filler"))
+	require.NoError(d.t, err)
+	size := int64(0)
+	for step := int64(1 << 30); step >= 4096; {
+		if unix.Fallocate(int(f.Fd()), 0, size, step) == nil {
+			size += step
+		} else {
+			step /= 2
+		}
+	}
+	require.NoError(d.t, f.Close())
+	return func() { require.NoError(d.t, os.Remove(f.Name())) }
+}
+
+func (d *loopDisk) requireEmpty() {
+	entries, err := os.ReadDir(d.path)
+	require.NoError(d.t, err)
+	require.Empty(d.t, entries, "the mount point (I27)")
+}
+
+// TestEachLoopDiskFails (I26, I27): with the code 2+2 on four real file systems under load, each disk
+// in turn fails, hangs, is unmounted, fills up and is replaced. Nothing that was acknowledged is
+// lost, encrypted objects open, and the status says what to do.
+func TestEachLoopDiskFails(t *testing.T) {
+	testenv.Part(t, "drives")
+	if !inMountNamespace(t) {
+		return
+	}
+	disks, paths := newLoopDisks(t, 4)
+	args := []string{"--code", "2+2", "--shards", "32", "--disks.timeout", "6s", "--volume.reserve", "64MiB", "--ballast.size", "16MiB"}
+	for _, path := range paths[1:] {
+		args = append(args, "--data", path)
+	}
+	n := harness.Start(t, harness.Options{Data: paths[0], Args: args})
+	load := startDiskLoad(t, n)
+	for i, d := range disks {
+		began := time.Now()
+		number := fmt.Sprint(i + 1)
+		add := "minikv disk add " + d.path
+		step := func(what string, advice ...string) {
+			awaitAdvice(t, n, advice...)
+			load.await(10)
+			t.Logf("disk %s %s, after %v", number, what, time.Since(began).Round(time.Second))
+		}
+
+		d.fail()
+		step("has failed", "disk "+number+" ("+d.path+") has failed", "If it is repaired, run "+add)
+		d.unmount()
+		d.mount()
+		mustRun(t, n, "disk", "add", d.path)
+		awaitHealthy(t, n)
+
+		release := d.hang()
+		step("hangs", "has failed: an operation did not complete")
+		if i == 0 {
+			stopped := make(chan error)
+			load.paused(func() {
+				go func() { stopped <- n.Stop() }()
+				harness.Eventually(t, time.Minute, "the shutdown", func() error { return contains(n.Log(), "\tstopped") })
+				release() // the kernel keeps the process until then
+				require.NoError(t, <-stopped)
+				n.Run()
+			})
+		}
+		release()
+		awaitHealthy(t, n) // it is tried again
+
+		require.NoError(t, unix.Unmount(d.path, unix.MNT_DETACH))
+		step("is unmounted", "is missing", "Mount it again")
+		load.paused(n.Restart)
+		step("is unmounted at a start", "is missing: the directory is empty")
+		d.requireEmpty()
+		d.mount()
+		awaitHealthy(t, n)
+
+		load.full.Store(true)
+		release = d.fill()
+		step("is full", "disk "+number+" ("+d.path+") is full", "minikv disk add PATH")
+		release()
+		awaitHealthy(t, n)
+		load.await(10)
+		load.full.Store(false)
+
+		d.fail()
+		awaitAdvice(t, n, add+" --replace "+number)
+		d.unmount()
+		d.mountNew(int64(3+i) << 30)
+		step("is swapped for an empty one", "the directory is empty", add+" --replace "+number)
+		mustRun(t, n, "disk", "add", d.path, "--replace", number)
+		awaitDisks(t, n, "the old disk is gone", func(all []ops.Disk) bool { return len(all) == 4 })
+		awaitHealthy(t, n)
+		t.Logf("disk %s is replaced, after %v", number, time.Since(began).Round(time.Second))
+	}
+	load.stop()
+	n.Restart()
+	load.checkAll()
+	_, problems, code := harness.Verify(t, n, "--deep")
+	require.Zero(t, code, "%v", problems)
+}
+
+// TestMinIOServerOnLoopDisks: MinIO's command line uses all disks, with the parity that it asks for.
+func TestMinIOServerOnLoopDisks(t *testing.T) {
+	testenv.Part(t, "drives")
+	if !inMountNamespace(t) {
+		return
+	}
+	_, paths := newLoopDisks(t, 4)
+	n := harness.Start(t, harness.Options{Env: map[string]string{
+		"MINIO_ROOT_USER": harness.RootUser, "MINIO_ROOT_PASSWORD": harness.RootPassword, "MINIO_STORAGE_CLASS_STANDARD": "EC:1",
+	}, Wrap: func(cmd *exec.Cmd) {
+		flag := func(name string) string { return cmd.Args[slices.Index(cmd.Args, name)+1] }
+		cmd.Env = append(cmd.Env, "MINIKV_REST="+flag("--rest"))
+		cmd.Args = []string{"minio", "server", "--address", flag("--s3"), strings.TrimSuffix(paths[0], "1") + "{1...4}/minio"}
+	}})
+	awaitDisks(t, n, "four disks", func(all []ops.Disk) bool { return len(all) == 4 && all[3].Path == paths[3]+"/minio" })
+	require.Contains(t, mustRun(t, n, "pool", "list"), "2+1")
+}
