@@ -324,6 +324,23 @@ func (t *Base) Scan(from object.BlobID, visit func(*Entry) bool) (err error) {
 	}
 }
 
+// Slotted reports whether an id has a slot other than 0, which its hash leaves out. It reads the
+// whole table, but verifies nothing.
+func (t *Base) Slotted() (slotted bool, err error) {
+	old := debug.SetPanicOnFault(true)
+	defer func() {
+		debug.SetPanicOnFault(old)
+		if r := recover(); r != nil {
+			err = t.faulted("index.Slotted", r)
+		}
+		runtime.KeepAlive(t)
+	}()
+	for i := 0; i < len(t.slots) && !slotted; i += EntryLen {
+		slotted = object.BlobID(t.slots[i:]).Slot() != 0
+	}
+	return slotted, nil
+}
+
 // cursor goes through a base in order.
 type cursor struct {
 	t     *Base

@@ -13,11 +13,16 @@ import (
 )
 
 // FormatVersion is the version of a volume's files that this program writes, and the highest it
-// reads. Only the file VOLUME has a version 2, for volumes that may hold pieces.
+// reads. Only two files have a version 2: VOLUME if the volume may hold pieces, and INDEX if it has
+// ids with a slot.
 //
 //	version | since | what changed
 //	1       | 0.1   | first
 const FormatVersion = 1
+
+// IndexVersionSlots is the version of an index that has an id with a slot other than 0. Such an id is
+// sorted by a hash that leaves out the slot; in version 1, the hash covered all of every id.
+const IndexVersionSlots = 2
 
 // HeaderLen is the length of a segment's header in bytes; records follow.
 const HeaderLen = 4096
@@ -61,8 +66,11 @@ func CheckPreamble(b []byte, magic, name string) error {
 		return errs.E(op, errs.Corrupt, "%s begins with %q, not %q", name, b[:8], magic)
 	}
 	newest := uint16(FormatVersion)
-	if magic == MagicVolume {
+	switch magic {
+	case MagicVolume:
 		newest = object.VolumeFormatPieces
+	case MagicIndex:
+		newest = IndexVersionSlots
 	}
 	if v := binary.LittleEndian.Uint16(b[8:]); v < FormatVersion || v > newest {
 		return errs.E(op, errs.Unsupported, "%s has format version %d; this minikv reads version %d: use a newer minikv", name, v, newest)

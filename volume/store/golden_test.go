@@ -149,6 +149,8 @@ func TestNewerFormatIsRefused(t *testing.T) {
 		newest := uint16(segment.FormatVersion)
 		if name == volumeName {
 			newest = object.VolumeFormatPieces
+		} else if name == indexName {
+			newest = segment.IndexVersionSlots
 		}
 		binary.LittleEndian.PutUint16(b[8:], newest+1)
 		binary.LittleEndian.PutUint32(b[12:], record.CRC(b[:12]))

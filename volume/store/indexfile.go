@@ -61,6 +61,7 @@ type cut struct {
 	generation, sequence, lastNumber, horizon, newest uint64
 	entries, slots                                    int64
 	homes                                             uint64
+	slotted                                           bool // the file has segment.IndexVersionSlots
 	segments                                          map[uint64]*cutSegment
 	damage                                            []cutDamage
 }
@@ -82,6 +83,9 @@ func (c *cut) headLen() int64 {
 func (c *cut) encode(incarnation segment.UUID) []byte {
 	b := make([]byte, segment.PreambleLen, c.headLen())
 	segment.PutPreamble(b, segment.MagicIndex)
+	if c.slotted {
+		segment.PutPreambleOf(b, segment.MagicIndex, segment.IndexVersionSlots)
+	}
 	b = append(b, incarnation[:]...)
 	for _, v := range []uint64{c.generation, c.sequence, c.lastNumber, c.horizon, c.newest, uint64(c.entries), c.homes, uint64(c.slots)} {
 		b = binary.LittleEndian.AppendUint64(b, v)
@@ -125,6 +129,7 @@ func decodeCut(b []byte, incarnation segment.UUID) (*cut, error) {
 	c := &cut{
 		generation: u(32), sequence: u(40), lastNumber: u(48), horizon: u(56), newest: u(64),
 		entries: int64(u(72)), homes: u(80), slots: int64(u(88)), segments: make(map[uint64]*cutSegment, segments),
+		slotted: binary.LittleEndian.Uint16(b[8:]) == segment.IndexVersionSlots,
 	}
 	off := indexHeadLen
 	for range segments {
@@ -177,6 +182,7 @@ func (st *Store) writeIndex(c *cut, m *index.Merge) (base *index.Base, err error
 	filter := index.NewTableFilter(m.Entries(), c.generation)
 	err = m.Visit(func(e *index.Entry) bool {
 		c.count(e)
+		c.slotted = c.slotted || e.ID.Slot() != 0
 		w.Add(e)
 		filter.Add(e.ID)
 		return w.Err() == nil
@@ -290,6 +296,12 @@ func (st *Store) readIndex(f vfs.File) (*cut, *index.Base, error) {
 		return nil, nil, err
 	}
 	base, err := mapIndex(f, c)
+	if err == nil && !c.slotted && !st.o.OwnIDs {
+		var slotted bool
+		if slotted, err = base.Slotted(); slotted {
+			err = errs.E("", errs.Corrupt, "%s is sorted by the hash of an earlier version", indexName)
+		}
+	}
 	return c, base, err
 }
 

@@ -39,6 +39,10 @@ type Options struct {
 	Fsync         Policy        // [Always]
 	FsyncInterval time.Duration // of the policy Interval [100 ms]
 
+	// OwnIDs says that minikv's gateways made all ids. Open then need not read an index of version 1
+	// to see whether it has ids whose hash has changed since.
+	OwnIDs bool
+
 	SmallSegment int64 // bytes of a segment of small blobs [64 MiB]
 	LargeSegment int64 // bytes of a segment of large blobs [256 MiB]
 	FirstSegment int64 // bytes of the first small segment after a start, which nothing was prepared for [8 MiB]

@@ -48,7 +48,8 @@ func openVolume(cfg *config.Config, fs vfs.FS, dir string, log *zap.Logger) (*vo
 	}
 	srv, err := volume.Open(dir, volume.Config{
 		Store: store.Options{
-			FS: fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: orNone(cfg.Ballast),
+			OwnIDs: true,
+			FS:     fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: orNone(cfg.Ballast),
 			Logf: func(format string, args ...any) {
 				if g, ok := fs.(*disks.Guard); !ok || g.Err() == nil { // else the disk's failure says it all
 					log.Sugar().Warnf(format, args...)
