@@ -34,7 +34,7 @@ type options struct {
 	turn          time.Duration
 	rounds        int
 	counts        bool
-	limits        bool
+	limits, disks bool
 	profiles      string
 }
 
@@ -50,6 +50,7 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 0, "rounds of two turns for each store (default 1 to 3, by row)")
 	flag.BoolVar(&o.counts, "counts", false, "also count allocations, RPCs, Raft entries, syncs, system calls and thread sleeps per operation")
 	flag.BoolVar(&o.limits, "limits", false, "only measure the machine: hashing, writing, group commit and loopback")
+	flag.BoolVar(&o.disks, "disks", false, "only measure erasure coding on four disks of one process, and compression; it has rows of its own")
 	flag.StringVar(&o.profiles, "profile", "", "directory for a CPU profile of each minikv store and row")
 	flag.StringVar(&o.grow, "grow", "", "only fill one process with small objects, and report at these counts, such as 100000,3000000")
 	flag.StringVar(&o.memory, "memory", "", "only fill one process with `OBJECTS:SIZE`, read, list and restart it, and report its peak memory")
@@ -121,6 +122,12 @@ func (o *options) run(ctx context.Context) error {
 		}
 		return err
 	}
+	if o.disks {
+		if o.stores != nil || o.grow+o.memory != "" || o.peers != "" && o.peers != "none" {
+			return errors.New("-disks has stores of its own: it takes no -store, -grow or -memory, and no -peers but none")
+		}
+		return o.compareDisks(ctx)
+	}
 	own := o.stores
 	if own == nil {
 		own = []spec{{name: newStore, bin: o.bin}}
@@ -158,11 +165,7 @@ func (o *options) compare(ctx context.Context, own []spec) error {
 	if !slices.ContainsFunc(rows, func(r row) bool { return r.peers }) {
 		others, missing = nil, nil
 	}
-	load, _ := os.ReadFile("/proc/loadavg")
-	fmt.Printf("%d cores, %s/%s, load %.4s at the start, turns of %v.\n\n", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, load, o.turn)
-	for _, s := range slices.Concat(own, others) {
-		fmt.Printf("- %s: %s\n", s.name, strings.Join(slices.Concat([]string{s.version(ctx)}, s.flags, s.env), " "))
-	}
+	o.printSetup(ctx, slices.Concat(own, others))
 	for _, name := range missing {
 		fmt.Printf("- Not measured: %s\n", name)
 	}
@@ -192,21 +195,41 @@ func (o *options) compare(ctx context.Context, own []spec) error {
 	return err
 }
 
+// printSetup describes the machine and the stores.
+func (o *options) printSetup(ctx context.Context, specs []spec) {
+	load, _ := os.ReadFile("/proc/loadavg")
+	fmt.Printf("%d cores, %s/%s, load %.4s at the start, turns of %v.\n\n", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, load, o.turn)
+	for _, s := range specs {
+		fmt.Printf("- %s: %s\n", s.name, strings.Join(slices.Concat([]string{s.version(ctx)}, s.flags, s.env), " "))
+	}
+}
+
+// startStores starts stores side by side. stop ends them and removes their data; call it after an
+// error too.
+func (o *options) startStores(ctx context.Context, specs []spec, nodes int) (stores []*store, stop func(), err error) {
+	dir := filepath.Join(o.dir, "stores")
+	starting, ctx := errgroup.WithContext(ctx)
+	for i, of := range specs {
+		s := &store{spec: of, dir: filepath.Join(dir, fmt.Sprint(i))}
+		stores = append(stores, s)
+		starting.Go(func() error { return s.start(ctx, nodes) })
+	}
+	return stores, func() {
+		for _, s := range stores {
+			s.stop(os.Kill)
+		}
+		_ = os.RemoveAll(dir)
+	}, starting.Wait()
+}
+
 // measureGroup starts the stores once for rows that have the same number of nodes.
 func (o *options) measureGroup(ctx context.Context, rows []row, specs []spec, details io.Writer) (results []result, err error) {
-	dir := filepath.Join(o.dir, "stores")
-	defer func() { _ = os.RemoveAll(dir) }()
-	var stores []*store
-	starting, startCtx := errgroup.WithContext(ctx)
-	for i, of := range specs {
-		if of.peer == nil || slices.ContainsFunc(rows, func(r row) bool { return r.peers }) {
-			s := &store{spec: of, dir: filepath.Join(dir, fmt.Sprint(i))}
-			defer s.stop(os.Kill)
-			stores = append(stores, s)
-			starting.Go(func() error { return s.start(startCtx, rows[0].nodes) })
-		}
+	if !slices.ContainsFunc(rows, func(r row) bool { return r.peers }) {
+		specs = slices.DeleteFunc(specs, func(s spec) bool { return s.peer != nil })
 	}
-	if err := starting.Wait(); err != nil {
+	stores, stop, err := o.startStores(ctx, specs, rows[0].nodes)
+	defer stop()
+	if err != nil {
 		return nil, err
 	}
 	for _, r := range rows {

@@ -13,7 +13,7 @@ import (
 // default durability, on loopback only, without telemetry or update checks.
 var peers = map[string]spec{
 	"minio":     {name: minioStore, bin: "minio", peer: startMinIO("data")},
-	"minio4":    {name: "MinIO, 4 drives", bin: "minio", peer: startMinIO("data{1...4}")},
+	"minio4":    {name: minio4Store, bin: "minio", peer: startMinIO("data{1...4}")},
 	"seaweedfs": {name: "SeaweedFS", bin: "weed", peer: startSeaweedFS},
 	"garage":    {name: "Garage", bin: "garage", peer: startGarage},
 }

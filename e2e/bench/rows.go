@@ -23,6 +23,10 @@ type row struct {
 	overwrite   bool // puts replace the objects of the warm-up
 	peers       bool // the row is part of the comparison with other servers
 
+	rangeBytes int64 // a GET reads only so many bytes; 0: all
+	shrinks    int   // the data compresses to one part in so many; 0: not at all
+	diskDown   bool  // each store loses a disk after the objects are written
+
 	// aim is the highest acceptable ratio of CPU time, or with byRate the lowest ratio of
 	// throughput, against the store that versus names. 0: the row has no aim.
 	aim    float64
@@ -57,6 +61,9 @@ func (r row) peersOnly() bool { return r.aim == 0 && slices.Contains(allRows, r)
 
 // objects is how many objects are written for a row that reads or deletes them.
 func (r row) objects() int {
+	if r.op == bench.Get && r.size == "4MiB" { // writing more would take longer than the turns
+		return 48
+	}
 	switch r.op {
 	case bench.Delete: // again before each turn
 		return 500

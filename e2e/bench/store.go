@@ -44,6 +44,7 @@ const (
 type spec struct {
 	name, bin  string
 	flags, env []string
+	disks      int                                 // of one minikv process, as directories of one file system; 0: one
 	peer       func(context.Context, *store) error // starts another server; nil: minikv
 }
 
@@ -114,7 +115,16 @@ func (s *store) startMinikv(nodes int) error {
 	for i, member := range members {
 		name, rpc, _ := strings.Cut(member, "=")
 		s3, rest := strings.TrimPrefix(s.s3[i], "http://"), strings.TrimPrefix(s.rest[i], "http://")
-		args := []string{"serve", "--data", filepath.Join(s.dir, name), "--s3", s3, "--rest", rest, "--ballast.size", "1MiB", "--pprof"}
+		args := []string{"serve", "--s3", s3, "--rest", rest, "--ballast.size", "1MiB", "--pprof"}
+		if s.disks == 0 {
+			args = append(args, "--data", filepath.Join(s.dir, name))
+		}
+		for disk := 1; disk <= s.disks; disk++ {
+			args = append(args, "--data", s.diskPath(disk), "--disks.shared")
+			if err := os.MkdirAll(s.diskPath(disk), 0o700); err != nil {
+				return err
+			}
+		}
 		env := []string{"MINIKV_ROOT_USER=" + accessKey, "MINIKV_ROOT_PASSWORD=" + secretKey}
 		if nodes > 1 {
 			args = append(args, "--node", name, "--cluster", strings.Join(members, ","), "--rpc", rpc, "--raft", freeAddr(), "--cluster-tls", "auto")
@@ -174,7 +184,7 @@ func (s *store) session(ctx context.Context, r row, objects int) (*bench.Session
 	s.prefixes++
 	cfg := bench.Config{
 		Sizes: sizes, Clients: r.clients, Objects: int64(objects), Bucket: "minikv", Prefix: fmt.Sprintf("bench-%d/", s.prefixes),
-		PartSize: 8 << 20, Seed: uint64(s.prefixes), BatchSize: batchSize,
+		PartSize: 8 << 20, Seed: uint64(s.prefixes), BatchSize: batchSize, Range: r.rangeBytes, Shrinks: r.shrinks,
 	}
 	if r.op == bench.Get || r.op == bench.Put && !r.slow {
 		cfg.PartSize = 5 << 30 // one request

@@ -63,7 +63,7 @@ func (o *options) measure(ctx context.Context, r row, stores []*store) (result, 
 		res.series = append(res.series, &series{store: s, session: session, counts: map[string]float64{}})
 	}
 	for _, s := range res.series {
-		preparing.Go(func() error { return s.warmUp(ctx, r.op, length/2) })
+		preparing.Go(func() error { return s.warmUp(ctx, r, length/2) })
 	}
 	if err := preparing.Wait(); err != nil {
 		return res, err
@@ -92,13 +92,17 @@ func (o *options) measure(ctx context.Context, r row, stores []*store) (result, 
 	return res, nil
 }
 
-// warmUp writes the objects that op needs, and runs it without measuring.
-func (s *series) warmUp(ctx context.Context, op bench.Op, length time.Duration) error {
+// warmUp writes the objects that a row needs, and runs it without measuring.
+func (s *series) warmUp(ctx context.Context, r row, length time.Duration) error {
+	op := r.op
 	var requests int64
 	if op.IsBatch() { // one for every client would take seconds
 		requests = 3
 	}
 	err := s.session.Prepare(ctx, op)
+	if err == nil && r.diskDown {
+		err = s.store.loseDisk(ctx)
+	}
 	if err == nil {
 		_, err = s.session.Turn(ctx, op, length, requests)
 	}
@@ -118,7 +122,7 @@ func (o *options) roundsOf(r row) int {
 		return o.rounds
 	case r.peersOnly():
 		return 1
-	case r.peers || r.op.IsBatch():
+	case r.peers || r.op.IsBatch() || o.disks:
 		return 2
 	}
 	return 3

@@ -59,6 +59,8 @@ type Config struct {
 	Sign     bool   // SHA-256 of bodies in the signature
 	Seed     uint64
 	Shrinks  int // data that compresses to one part in so many; 1: not at all
+	// Range makes each GET read so many bytes of its object, from a multiple of that on. 0: all.
+	Range int64
 
 	REST      []string // origin of the REST API of each of Servers
 	BatchSize int      // objects in one batch

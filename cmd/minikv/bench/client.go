@@ -226,8 +226,14 @@ func (c *client) upload(n uint64, size, part int64) (first time.Time, err error)
 
 func (c *client) get(n uint64) (d done) {
 	c.read.begin(n)
+	req := c.to(http.MethodGet, n)
+	if size := c.store.cfg.Range; size > 0 && size <= c.read.left {
+		from := c.rng.Int64N(c.read.left/size) * size
+		c.read.at, c.read.left = int((int64(c.read.at)+from)%ringBytes), size
+		req.Range = "bytes=" + strconv.FormatInt(from, 10) + "-" + strconv.FormatInt(from+size-1, 10)
+	}
 	d.bytes = c.read.left
-	a, err := c.send("get", c.to(http.MethodGet, n), &c.read)
+	a, err := c.send("get", req, &c.read)
 	if err == nil && !c.read.ok() {
 		err = errWrong
 	}

@@ -102,6 +102,7 @@ type Request struct {
 	Path    string   // encoded as sigv4.EncodePath does
 	Query   string   // without '?', sorted and encoded as sigv4.EncodeQuery does
 	MD5     string   // of the body, in base64; empty: none
+	Range   string   // the Range header, which is not signed; empty: none
 	Body    [][]byte // in pieces
 	Payload string   // the payload line of the signature; empty: sigv4.UnsignedPayload
 }
@@ -141,6 +142,9 @@ func (c *Conn) write(r *Request, length int) {
 		payload = sigv4.UnsignedPayload
 	}
 	h = c.signer.appendHeaders(h, c.from, c.host, r, payload)
+	if r.Range != "" {
+		h = appendAll(h, "Range: ", r.Range, "\r\n")
+	}
 	if length > 0 || r.Method == http.MethodPut || r.Method == http.MethodPost {
 		h = append(strconv.AppendInt(append(h, "Content-Length: "...), int64(length), 10), "\r\n"...)
 	}

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"minikv/cmd/minikv/bench"
+)
+
+// The stores of -disks, besides controlStore, which equals codedStore.
+const (
+	codedStore      = "2+2"
+	replicaStore    = "3 replicas"
+	minio4Store     = "MinIO, 4 drives"
+	oneDiskStore    = "one disk"
+	oneControlStore = "one disk, control"
+	oldDiskStore    = "one disk, old"
+	compressStore   = "one disk, compressing"
+)
+
+// comparison is a ratio between two stores in one row.
+type comparison struct {
+	of, against string
+	byRate      bool
+	aim         float64 // the highest ratio of CPU time, or the lowest of throughput; 0: none
+}
+
+// control is the store that equals the first of the comparison, or for compression the second.
+func (c comparison) control() (control, of string) {
+	if c.of == codedStore {
+		return controlStore, codedStore
+	}
+	return oneControlStore, oneDiskStore
+}
+
+type diskRow struct {
+	row
+	comparisons []comparison
+}
+
+// diskRows are in the order of measurement. A disk that is down stays so.
+func diskRows() []diskRow {
+	of := func(name, title string, op bench.Op, size string, comparisons ...comparison) diskRow {
+		return diskRow{row{name: name, title: title, op: op, size: size, clients: 16, nodes: 1}, comparisons}
+	}
+	cpu := func(against string, aim float64) comparison { return comparison{codedStore, against, false, aim} }
+	rate := func(aim float64) comparison { return comparison{codedStore, minio4Store, true, aim} }
+	unchanged, compressing := comparison{of: oneDiskStore, against: oldDiskStore}, comparison{of: compressStore, against: oneDiskStore}
+
+	ranges := of("range-64k", "Range of 64 KiB", bench.Get, "4MiB", cpu(replicaStore, 1.1), rate(2))
+	ranges.rangeBytes = 64 << 10
+	getText, putText := of("get-text", "GET of 4 MiB that compresses 4:1", bench.Get, "4MiB", compressing), of("put-text", "PUT of 4 MiB that compresses 4:1", bench.Put, "4MiB", compressing)
+	getText.shrinks, putText.shrinks = 4, 4
+	down := of("get-down", "GET of 4 MiB, a disk down", bench.Get, "4MiB", cpu(replicaStore, 2), rate(1))
+	down.diskDown = true
+	compressing.aim = 1.05
+	return []diskRow{
+		of("get-4k", "GET of 4 KiB", bench.Get, "4KiB", cpu(oneDiskStore, 1.2), rate(2), unchanged),
+		of("put-4k", "PUT of 4 KiB", bench.Put, "4KiB", cpu(oneDiskStore, 2), rate(2), unchanged),
+		ranges,
+		of("get-1m", "GET of 1 MiB", bench.Get, "1MiB", cpu(replicaStore, 1.6), rate(1.2)),
+		of("get-4m", "GET of 4 MiB", bench.Get, "4MiB", cpu(replicaStore, 1.15), rate(1.2), unchanged),
+		getText, putText,
+		of("put-4m", "PUT of 4 MiB", bench.Put, "4MiB", cpu(replicaStore, 0.9), rate(1)),
+		of("put-16m", "PUT of 16 MiB", bench.Put, "16MiB", unchanged, compressing),
+		down,
+	}
+}
+
+// uses reports whether a row needs a store.
+func (r diskRow) uses(store string) bool {
+	return slices.ContainsFunc(r.comparisons, func(c comparison) bool {
+		control, of := c.control()
+		return slices.Contains([]string{c.of, c.against, control, of}, store)
+	})
+}
+
+// compareDisks measures erasure coding and compression in one process, and prints a table.
+func (o *options) compareDisks(ctx context.Context) error {
+	rows, names := diskRows(), strings.Split(o.rows, ",")
+	var known []string
+	for _, r := range rows {
+		known = append(known, r.name)
+	}
+	if o.rows != "" {
+		if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(known, name) }); i >= 0 {
+			return fmt.Errorf("-rows: %q is not allowed with -disks; allowed: %s", names[i], strings.Join(known, ", "))
+		}
+		rows = slices.DeleteFunc(rows, func(r diskRow) bool { return !slices.Contains(names, r.name) })
+	}
+	coded := []string{"--code", "2+2"}
+	specs := slices.DeleteFunc([]spec{
+		{name: codedStore, bin: o.bin, disks: 4, flags: coded},
+		{name: controlStore, bin: o.bin, disks: 4, flags: coded},
+		{name: replicaStore, bin: o.bin, disks: 4, flags: []string{"--code", "off"}},
+		peers["minio4"],
+		{name: oneDiskStore, bin: o.bin},
+		{name: oneControlStore, bin: o.bin},
+		{name: oldDiskStore, bin: o.old},
+		{name: compressStore, bin: o.bin, flags: []string{"--compression", "on"}},
+	}, func(s spec) bool {
+		return s.peer != nil && o.peers == "none" || !slices.ContainsFunc(rows, func(r diskRow) bool { return r.uses(s.name) })
+	})
+	for i := range specs {
+		if err := specs[i].locate(); err != nil {
+			return fmt.Errorf("store %s: %w; `make bench` builds minikv's binaries, and -peers none leaves MinIO out", specs[i].name, err)
+		}
+	}
+	o.printSetup(ctx, specs)
+	stores, stop, err := o.startStores(ctx, specs, 1)
+	defer stop()
+	if err != nil {
+		return err
+	}
+	printDetailsHeader(os.Stderr)
+	var results []result
+	defer func() { printComparisons(rows, results) }() // also after an error
+	for _, r := range rows {
+		res, err := o.measure(ctx, r.row, slices.DeleteFunc(slices.Clone(stores), func(s *store) bool { return !r.uses(s.name) }))
+		if err != nil {
+			return fmt.Errorf("%s: %w", r.name, err)
+		}
+		res.printDetails(os.Stderr)
+		results = append(results, res)
+	}
+	m, err := stores[0].metrics(ctx)
+	if n := m["minikv_gateway_stripe_fallbacks_total"]; n > 0 {
+		return fmt.Errorf("the store %s wrote %.0f blobs as replicas because a disk stalled: its figures are not those of stripes alone", codedStore, n)
+	}
+	return err
+}
+
+func printComparisons(rows []diskRow, results []result) {
+	printHeader(os.Stdout, "Erasure coding and compression", "Operation", "Store", "Against", "Its figure", "The store's", "Ratio (range)", "Control", "Aim", "Met")
+	for i, r := range results {
+		for _, c := range rows[i].comparisons {
+			figure, unit, aim, met := turn.cpuMicros, " µs", fmt.Sprint("at most ", c.aim), "no"
+			if c.byRate {
+				figure, unit, aim = turn.rate, "/s", fmt.Sprint("at least ", c.aim)
+			}
+			own, base := r.of(c.of), r.of(c.against)
+			if base == nil {
+				printRow(os.Stdout, r.title, c.of, c.against, "", number(figure(sum(own.turns)))+unit, "", "", aim, "not measured")
+				continue
+			}
+			equal, to := c.control()
+			control, _ := ratio(r.of(equal), r.of(to), figure)
+			all, text := ratio(own, base, figure)
+			switch {
+			case c.aim == 0:
+				aim, met = "", ""
+			case c.byRate && all >= c.aim || !c.byRate && all <= c.aim:
+				met = "yes"
+			}
+			printRow(os.Stdout, r.title, c.of, c.against, number(figure(sum(base.turns)))+unit, number(figure(sum(own.turns)))+unit,
+				text, fmt.Sprintf("%.2f", control), aim, met)
+		}
+	}
+}
+
+// diskPath is where one of several disks is, for MinIO too. They count from 1.
+func (s *store) diskPath(disk int) string { return filepath.Join(s.dir, fmt.Sprint("data", disk)) }
+
+// loseDisk replaces a disk by a file, on which no server can rebuild it, and waits until minikv has
+// taken it out of use.
+func (s *store) loseDisk(ctx context.Context) error {
+	path := s.diskPath(2)
+	if err := os.Rename(path, path+".lost"); err != nil {
+		return err
+	}
+	if err := os.WriteFile(path, nil, 0o600); err != nil || s.peer != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	defer cancel()
+	return retry(ctx, func() error {
+		m, err := s.metrics(ctx)
+		if err == nil && m["minikv_disk_up"] != float64(s.disks-1) {
+			err = fmt.Errorf("%s still uses a disk that is gone", s.name)
+		}
+		return err
+	})
+}
