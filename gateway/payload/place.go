@@ -303,6 +303,7 @@ func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
 	cancel()
 	switch {
 	case err == nil:
+		w.s.stalled.remove(l.number)
 	case parent.Err() == nil:
 		w.s.report(l.number, a.id, err)
 	case a.id.Coded():

@@ -70,6 +70,12 @@ func (m *marks) add(volume uint32, d time.Duration) {
 	m.until[volume] = time.Now().Add(d)
 }
 
+func (m *marks) remove(volume uint32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.until, volume)
+}
+
 func (m *marks) has(volume uint32) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

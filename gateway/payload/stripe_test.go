@@ -404,6 +404,15 @@ func TestAVolumeThatHangsBlocksNoWriteAndKeepsItsBuffers(t *testing.T) {
 	require.False(t, hung.changed.Load(), "a buffer was used again while the volume had it")
 }
 
+func TestStripesResumeWhenAStalledVolumeStoresABlob(t *testing.T) {
+	s, b := codedStore(t, codedCluster(0x21, 3, 256<<10), Options{}), noise(256<<10)
+	s.stalled.add(1, time.Hour)
+	for _, want := range []object.Code{0, 0x21} {
+		_, run := put(t, s, b, WriteOptions{Code: 0x21})
+		require.Equal(t, []object.Code{want}, pools(run))
+	}
+}
+
 // hungVolume answers no read and no write until it is released.
 type hungVolume struct {
 	fakeVolume

@@ -18,7 +18,7 @@ const (
 	// the pieces took.
 	stripeWait   = 2 * time.Second
 	stripeFactor = 4
-	stalledFor   = 10 * time.Second // that stripes avoid the volume of such a piece
+	stalledFor   = 10 * time.Second // that stripes avoid the volume of such a piece, unless it stores a blob
 	// groupsMin is the number of usable groups below which blobs are written as replicas. Fewer would
 	// concentrate the writes on a few volumes.
 	groupsMin = object.Groups / 16
