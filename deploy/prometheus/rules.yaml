@@ -134,6 +134,13 @@ groups:
         annotations:
           summary: Requests avoid a volume because it is much slower than the others.
           remedy: Check its disk and network. To replace the disk, run "minikv node drain" first.
+      - alert: MinikvStripeFallbacks
+        expr: sum by (job) (rate(minikv_gateway_stripe_fallbacks_total{job=~".*minikv.*"}[10m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: New data is stored as replicas instead of erasure-coded, and takes more space.
+          remedy: Run "minikv status", and bring back or replace the volume that is down or slow.
       - alert: MinikvWorkerFailing
         expr: max by (job) (minikv_workers_failing{job=~".*minikv.*"}) > 0
         for: 10m

@@ -259,6 +259,21 @@ tests:
               summary: Requests avoid a volume because it is much slower than the others.
               remedy: >-
                 Check its disk and network. To replace the disk, run "minikv node drain" first.
+  - name: MinikvStripeFallbacks
+    interval: 1m
+    input_series:
+      - series: 'minikv_gateway_stripe_fallbacks_total{job="minikv",instance="n1"}'
+        values: 0+1x200
+      - series: 'minikv_gateway_stripe_fallbacks_total{job="minikv-healthy",instance="n1"}'
+        values: 7x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvStripeFallbacks
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv}
+            exp_annotations:
+              summary: New data is stored as replicas instead of erasure-coded, and takes more space.
+              remedy: Run "minikv status", and bring back or replace the volume that is down or slow.
   - name: MinikvWorkerFailing
     interval: 1m
     input_series:
