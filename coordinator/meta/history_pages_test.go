@@ -109,3 +109,19 @@ func TestTrimOfTimes(t *testing.T) {
 	require.False(t, h.shows(b.Name, early))
 	require.Equal(t, []string{"a", "b"}, h.listAll(object.Alias(b.Name, object.MomentText(h.time-1000)), ""))
 }
+
+// A bucket keeps nothing while it has an origin. Its history begins when the origin ends.
+func TestHistoryBeginsWhenTheOriginEnds(t *testing.T) {
+	h, b := keepingHarness(t)
+	h.setOrigin(b, "there")
+	h.put(b, "a", 1)
+	during := hex.EncodeToString(h.moment())
+	h.remove(b, "a")
+	require.Zero(t, h.rows(tablePast))
+	h.put(b, "b", 1)
+	h.setOrigin(b, "")
+	after := hex.EncodeToString(h.moment())
+	h.remove(b, "b")
+	require.False(t, h.shows(b.Name, during))
+	require.Equal(t, []string{"b"}, h.listAll(object.Alias(b.Name, after), ""))
+}

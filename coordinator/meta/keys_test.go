@@ -31,7 +31,7 @@ func TestKeysGolden(t *testing.T) {
 		{"inline", "69 1122334455667788 99aa bbcc", inlineKey(version)},
 		{"queue", "71 0000000000000007 00000002", queueKey(queuePosition(7, 2))},
 		{"missing", "6d" + idHex + "00000003", missingKey(id, 3)},
-		{"missing counts", "4d 00000001 000000ff 00000003", missingCountKey(1, 255, 3)},
+		{"missing counts", "4d 00000001 000100ff 00000003", missingCountKey(1<<16|255, 3)},
 		{"completed", "64" + idHex, completedKey(id)},
 		{"expiry", "65 0000018bcfe56800" + idHex, expiryKey(1_700_000_000_000, id)},
 		{"cluster", "43", clusterKey},

@@ -1,8 +1,11 @@
 package faults
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,4 +55,29 @@ func TestUndoGivesWayOnAFullDisk(t *testing.T) {
 	t.Logf("%v for three quarters, with %d refusals; %v are kept", time.Since(began), refused, harness.Metric(t, n, "minikv_soft_delete_objects"))
 	require.Positive(t, harness.Metric(t, n, "minikv_soft_delete_evicted_total"))
 	require.Contains(t, n.Ask(t, "status").Out, "cut the soft delete period")
+}
+
+// Small objects are kept in the metadata, which has a limit of its own: a tenth of the disk.
+func TestUndoLimitsItsMetadata(t *testing.T) {
+	testenv.Part(t, "undo")
+	const disk, size, keys = 640 << 20, 4000, 200
+	n := harness.Start(t, harness.Options{Data: filepath.Join(mountSmall(t, disk), "data"),
+		Args: []string{"--volume.reserve=16MiB", "--ballast.size=16MiB", "--staging.mode=off", "--inline.max=4KiB"}})
+	puts := make([]string, keys)
+	for i := range puts {
+		puts[i] = fmt.Sprintf(`{"op":"put","key":"%d","value":"%s"}`, i, strings.Repeat("v", size))
+	}
+	harness.Eventually(t, 2*time.Minute, "that writes push out kept objects", func() error {
+		harness.RESTAsRoot(t, n, http.MethodPost, "/batch", "["+strings.Join(puts, ",")+"]")
+		if harness.Metric(t, n, "minikv_soft_delete_evicted_total") == 0 {
+			return errors.New("none yet")
+		}
+		return nil
+	})
+	harness.Eventually(t, time.Minute, "the limit", func() error {
+		if kept := harness.Metric(t, n, "minikv_soft_delete_metadata_bytes"); kept > disk/10*1.1 || kept < disk/20 {
+			return fmt.Errorf("%v bytes are kept", kept)
+		}
+		return nil
+	})
 }
