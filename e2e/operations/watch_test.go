@@ -1,0 +1,198 @@
+package operations
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/minio/minio-go/v7"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/changestream"
+	"minikv/internal/testenv"
+)
+
+// startPrinting starts a program that runs until the test ends, and returns a function that waits for
+// its next line of output.
+func startPrinting(t *testing.T, env []string, program string, args ...string) (next func() string) {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = append(env, "HOME="+t.TempDir())
+	out, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { cancel(); _ = cmd.Wait() })
+	lines := bufio.NewScanner(out)
+	return func() string {
+		t.Helper()
+		require.True(t, lines.Scan(), "%s has ended", program)
+		return lines.Text()
+	}
+}
+
+func startWatch(t *testing.T, n *harness.Node, args ...string) (next func() changestream.Change) {
+	env := []string{"MINIKV_ENDPOINT=" + n.REST, "MINIKV_ACCESS_KEY=" + harness.RootUser, "MINIKV_SECRET_KEY=" + harness.RootPassword}
+	line := startPrinting(t, env, harness.Binary(t), append([]string{"watch", "--json"}, args...)...)
+	return func() (c changestream.Change) {
+		t.Helper()
+		require.NoError(t, json.Unmarshal([]byte(line()), &c))
+		return c
+	}
+}
+
+// watchedBucket creates a bucket, and returns the beginning of its feed.
+func watchedBucket(t *testing.T, n *harness.Node, bucket string) (position string) {
+	_, err := n.AWS(harness.Retries).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
+	require.NoError(t, err)
+	return regexp.MustCompile(`--after (\S+)`).FindStringSubmatch(undoCLI(t, n, 0, "watch", bucket, "--no-follow"))[1]
+}
+
+func awaitStreams(t *testing.T, n *harness.Node, want float64) {
+	harness.Eventually(t, time.Minute, "watch streams", func() error {
+		if got := harness.Metric(t, n, "minikv_watch_streams"); got != want {
+			return fmt.Errorf("%v are open", got)
+		}
+		return nil
+	})
+}
+
+// minikv watch and minio-go follow a bucket. The command also survives a crash and a shutdown.
+func TestWatch(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{})
+	ctx, c, start := t.Context(), n.AWS(), watchedBucket(t, n, "photos")
+	next := startWatch(t, n, "photos/2026/", "--after", start)
+	expect := func(kind, key string) changestream.Change {
+		t.Helper()
+		change := next()
+		require.Equal(t, kind+" "+key, change.Kind+" "+change.Key)
+		return change
+	}
+	listening, leave := context.WithCancel(ctx)
+	events := n.Minio(t).ListenBucketNotification(listening, "photos", "2026/", ".jpg", []string{"s3:ObjectRemoved:*", "s3:ObjectCreated:*", "s3:ObjectAccessed:*"})
+	awaitStreams(t, n, 2)
+
+	const key = "2026/a b+\n%41.jpg"
+	putAll(t, c, "photos", map[string]string{"2025/old.jpg": "x"})
+	putAll(t, c, "photos", map[string]string{"2026/notes.txt": "x"})
+	_, err := n.Minio(t).PutObject(ctx, "photos", key, strings.NewReader("cat"), 3, minio.PutObjectOptions{ContentType: "image/jpeg"})
+	require.NoError(t, err)
+	deleteAll(t, c, "photos", key)
+	expect("put", "2026/notes.txt")
+	put := expect("put", key)
+	require.Equal(t, []any{uint64(3), *harness.ETagOf("cat"), "image/jpeg", harness.RootUser}, []any{*put.Size, `"` + put.ETag + `"`, put.ContentType, put.AccessKey})
+	expect("delete", key)
+	for _, name := range []string{"s3:ObjectCreated:Put", "s3:ObjectRemoved:Delete"} {
+		info := <-events
+		require.NoError(t, info.Err)
+		require.Equal(t, name+" "+key, info.Records[0].EventName+" "+info.Records[0].S3.Object.Key)
+	}
+	leave()
+	require.Regexp(t, `^\S+Z\tdelete\t"2026/a b\+\\n%41.jpg"\t-\t\w+\.4\n$`, n.CLI(t, "watch", "photos", "--after", put.ID, "--no-follow").Out)
+
+	n.Kill()
+	n.Run()
+	putAll(t, n.AWS(), "photos", map[string]string{"2026/after a crash": "x"})
+	expect("put", "2026/after a crash")
+	require.NoError(t, n.Stop(), "a stream does not hold up a shutdown")
+	n.Set("--changes.keep=1s")
+	n.Run()
+	awaitStreams(t, n, 1)
+	putAll(t, n.AWS(), "photos", map[string]string{"2026/after a shutdown": "x"})
+	last := expect("put", "2026/after a shutdown")
+
+	harness.Eventually(t, time.Minute, "trimming", func() error {
+		if r := n.CLI(t, "watch", "photos", "--after", start, "--no-follow"); r.Code != 1 || !strings.Contains(r.Err, "410 Gone") {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	})
+	undoCLI(t, n, 0, "watch", "photos", "--after", last.ID, "--no-follow")
+	require.Contains(t, undoCLI(t, n, 2, "watch", "photos", "--after", "yesterday"), "not the id of a change")
+}
+
+// A watcher of a cluster misses and repeats nothing when the leader and its own gateway are killed.
+func TestWatchInACluster(t *testing.T) {
+	testenv.Part(t, "watch")
+	cluster := harness.StartCluster(t, 3, nil)
+	leader, followers := cluster.Roles()
+	own, writer := followers[0], followers[1].AWS(harness.Retries)
+	start := watchedBucket(t, own, "photos")
+	next, written, last := startWatch(t, own, "photos", "--after", start), 0, changestream.Change{}
+	write := func() {
+		for range 20 {
+			harness.Eventually(t, time.Minute, "a put", func() error {
+				_, err := writer.PutObject(t.Context(), &s3.PutObjectInput{Bucket: new("photos"), Key: new(fmt.Sprint(written)), IfNoneMatch: new("*")})
+				if status, _ := harness.Status(err); status == http.StatusPreconditionFailed {
+					return nil // an earlier attempt has taken effect
+				}
+				return err
+			})
+			written++
+		}
+	}
+	seen := 0
+	expectAll := func() {
+		for ; seen < written; seen++ {
+			last = next()
+			require.Equal(t, fmt.Sprint(seen), last.Key)
+		}
+	}
+	write()
+	leader.Kill()
+	write()
+	expectAll()
+	leader.Run()
+	own.Kill()
+	write()
+	require.Equal(t, 20, strings.Count(leader.Ask(t, "watch", "photos", "--after", last.ID, "--no-follow").Out, "\n"), "another gateway")
+	own.Run()
+	write()
+	expectAll()
+}
+
+// MinIO's own mc watches a bucket, and mirrors it.
+func TestWatchWithMinIOClient(t *testing.T) {
+	testenv.Part(t, "watch")
+	mc, err := exec.LookPath("mc")
+	require.NoError(t, err)
+	n, config := harness.Start(t, harness.Options{}), t.TempDir()
+	aliases := fmt.Sprintf(`{"version":"10","aliases":{"s":{"url":%q,"accessKey":%q,"secretKey":%q,"api":"S3v4","path":"auto"}}}`, n.S3, harness.RootUser, harness.RootPassword)
+	require.NoError(t, os.WriteFile(filepath.Join(config, "config.json"), []byte(aliases), 0o600))
+	c := n.AWS()
+	for _, bucket := range []string{"photos", "copy"} {
+		_, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
+		require.NoError(t, err)
+	}
+	next := startPrinting(t, nil, mc, "--config-dir", config, "--json", "watch", "s/photos")
+	startPrinting(t, nil, mc, "--config-dir", config, "mirror", "--watch", "--remove", "s/photos", "s/copy")
+	awaitStreams(t, n, 2)
+	mirrored := func(want error) {
+		harness.Eventually(t, time.Minute, "mc mirror", func() error {
+			_, err := c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: new("copy"), Key: new("dir/a b+c")})
+			if (err == nil) != (want == nil) {
+				return errors.Join(err, want)
+			}
+			return nil
+		})
+	}
+	putAll(t, c, "photos", map[string]string{"dir/a b+c": "cat"})
+	require.Contains(t, next(), `"size":3,"path":"`+n.S3+`/photos/dir/a b+c","type":"s3:ObjectCreated:Put"`)
+	mirrored(nil)
+	deleteAll(t, c, "photos", "dir/a b+c")
+	require.Contains(t, next(), `"type":"s3:ObjectRemoved:Delete"`)
+	mirrored(io.EOF)
+}
