@@ -21,6 +21,8 @@ const (
 const (
 	// watchedKeep is how long a feed stays on after its last watcher. Gateways renew it hourly.
 	watchedKeep = 24 * time.Hour
+	// shortKeep leaves connected watchers their changes while space is short.
+	shortKeep = time.Minute
 	// trimSlack is the part of its period by which a feed may be overdue, so that each trim drops
 	// many changes.
 	trimSlack = 16
@@ -32,8 +34,9 @@ func (c *Coordinator) feedDuty() upkeep.Duty {
 	}}
 }
 
-// trimFeeds drops the changes that are too old, and ends the feeds that nobody uses. Above the space
-// limit it drops delivered changes first. A full disk takes all delivered changes.
+// trimFeeds drops the changes that are too old, and ends the feeds that nobody uses. If space is
+// short, delivered changes go after shortKeep. Above the limit, the largest feeds then lose their
+// oldest changes, delivered or not.
 func (c *Coordinator) trimFeeds(ctx context.Context) error {
 	if c.node.Cluster().GetLevel() < object.LevelChanges {
 		return nil
@@ -43,54 +46,51 @@ func (c *Coordinator) trimFeeds(ctx context.Context) error {
 	if err != nil || len(feeds) == 0 {
 		return err
 	}
-	now, keep := c.expiryTime(), min(c.cfg.ChangesKeep, c.cfg.ChangesUnsent)
-	ago := func(d time.Duration) int64 { return now.Add(-d).UnixMilli() }
-	trim := func(s *metapb.FeedState, bytes uint64, unsent bool) (uint64, error) {
-		r, err := upkeep.Propose(ctx, c, "coordinator.TrimFeed", &metapb.Command{Op: &metapb.Command_TrimFeed{TrimFeed: &metapb.TrimFeed{
-			BucketId: s.BucketId, BeforeMs: ago(keep), UnsentBeforeMs: ago(c.cfg.ChangesUnsent),
-			WatchedBeforeMs: ago(max(watchedKeep, keep)), Bytes: bytes, Unsent: unsent,
-		}}})
-		s.Feed.FloorOffset += r.GetTrimmed().GetMetadataBytes()
-		return r.GetTrimmed().GetMetadataBytes(), err
+	_, disk, err := c.cfg.Space()
+	if err != nil {
+		return err
 	}
 	size := func(s *metapb.FeedState) uint64 {
 		return s.Feed.HeadOffset - min(s.Feed.HeadOffset, s.Feed.FloorOffset)
 	}
-	total := uint64(0)
+	total, limit := uint64(0), cmp.Or(c.cfg.ChangesLimit, disk/10)
+	for _, s := range feeds {
+		total += size(s)
+	}
+	now, keep := c.expiryTime(), min(c.cfg.ChangesKeep, c.cfg.ChangesUnsent)
+	ago := func(d time.Duration) int64 { return now.Add(-d).UnixMilli() }
+	watchedBefore := ago(max(watchedKeep, keep))
+	if full, _ := c.space.state(); full || total > limit {
+		keep = min(keep, shortKeep)
+	}
+	trim := func(s *metapb.FeedState, bytes uint64) error {
+		r, err := upkeep.Propose(ctx, c, "coordinator.TrimFeed", &metapb.Command{Op: &metapb.Command_TrimFeed{TrimFeed: &metapb.TrimFeed{
+			BucketId: s.BucketId, BeforeMs: ago(keep), UnsentBeforeMs: ago(c.cfg.ChangesUnsent), WatchedBeforeMs: watchedBefore,
+			Bytes: bytes, Unsent: bytes > 0,
+		}}})
+		freed := min(size(s), r.GetTrimmed().GetMetadataBytes())
+		s.Feed.FloorOffset, total = s.Feed.FloorOffset+freed, total-freed
+		return err
+	}
+
 	for _, s := range feeds {
 		period := keep
 		if s.Sent <= s.Feed.Floor {
 			period = c.cfg.ChangesUnsent
 		}
-		if s.OldestMs != 0 && s.OldestMs < ago(period+keep/trimSlack) || meta.FeedUnused(s, ago(keep), ago(max(watchedKeep, keep))) {
-			if _, err := trim(s, 0, false); err != nil {
+		if s.OldestMs != 0 && s.OldestMs < ago(period+keep/trimSlack) || meta.FeedUnused(s, ago(keep), watchedBefore) {
+			if err := trim(s, 0); err != nil {
 				return err
 			}
 		}
-		total += size(s)
 	}
-
-	_, disk, err := c.cfg.Space()
-	if err != nil {
-		return err
-	}
-	limit := cmp.Or(c.cfg.ChangesLimit, disk/10)
-	full, _ := c.space.state()
-	for _, unsent := range []bool{false, true} {
-		goal := limit
-		if full && !unsent {
-			goal = 0
+	slices.SortFunc(feeds, func(a, b *metapb.FeedState) int { return cmp.Compare(size(b), size(a)) })
+	for _, s := range feeds {
+		if total <= limit {
+			break
 		}
-		slices.SortFunc(feeds, func(a, b *metapb.FeedState) int { return cmp.Compare(size(b), size(a)) })
-		for _, s := range feeds {
-			if total <= goal || size(s) == 0 || !unsent && s.Sent <= s.Feed.Floor {
-				continue
-			}
-			freed, err := trim(s, total-goal, unsent)
-			if err != nil {
-				return err
-			}
-			total -= min(total, freed)
+		if err := trim(s, total-limit); err != nil {
+			return err
 		}
 	}
 	return nil

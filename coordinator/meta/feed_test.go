@@ -177,13 +177,17 @@ func TestChangesSayWhatHappened(t *testing.T) {
 	form.By, form.Client = "AK ann:1", &metapb.Client{Address: "192.0.2.1", Form: true}
 	short := newObject("t", 3)
 	short.TtlMs = 1
-	h.apply( // one entry
+	entry := []*metapb.Command{
 		form, copyCommand(copyOp(b, "a", "b")), renameCommand(renameOp(b, "b", "c")),
 		batchCommand(b, batchDelete("a"), batchMove("absent", "x")), // refused as a whole
 		deleteCommand(b, &metapb.DeleteKey{Key: "absent"}, &metapb.DeleteKey{Key: "c"}),
 		&metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: "a"}}},
 		putCommand(b, "t", short, inlined("abc"), nil),
-	)
+	}
+	for _, c := range entry {
+		h.stamped(c)
+	}
+	h.apply(entry...)
 	h.reopen()
 	h.do(expireDueCommand(h.time+hourMs, 0))
 	var got []string
@@ -263,13 +267,13 @@ func TestWorkersOutliveTheirBucket(t *testing.T) {
 		require.Equal(t, "b rules", a.Feed.Deleted.Name+" "+a.Documents[0].Name)
 		require.False(t, h.sendUpTo(b, "w", 2).Failed)
 		if keepS > 0 {
-			h.do(startRestore("b", b.Id, &metapb.RestoreSpec{Undelete: true}))
+			job := h.do(startRestore("b", b.Id, &metapb.RestoreSpec{To: stamp(h.index, 0, 0), Undelete: true})).GetRestore()
+			h.do(&metapb.Command{Op: &metapb.Command_InterruptRestore{InterruptRestore: &metapb.InterruptRestore{Job: job.Id, End: true}}})
 			a = read()
 			require.Nil(t, a.Feed.Deleted)
 			require.NotNil(t, a.Worker, "a bucket that comes back has its workers")
 			h.do(remove)
 			require.NotNil(t, read().Feed)
-			h.do(trimCommand(b.Id, 0, 0))
 			h.do(&metapb.Command{Op: &metapb.Command_PurgeHistory{PurgeHistory: new(metapb.PurgeHistory)}})
 			h.do(trimCommand(b.Id, h.time+hourMs, 0))
 		}

@@ -149,6 +149,29 @@ groups:
           summary: A background worker, such as the mover of staged objects, keeps failing.
           remedy: >-
             "minikv status" names the worker and its error. Start or enlarge the volumes.
+      - alert: MinikvDeliveryFailing
+        expr: max by (job, bucket, worker) (minikv_worker_failing{job=~".*minikv.*"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Changes of a bucket cannot be delivered to a notification or replication target.
+          remedy: >-
+            "minikv worker ls" shows the error. The changes wait for the time of changes.unsent.
+      - alert: MinikvDeliveryLagging
+        expr: max by (job, bucket, worker) (minikv_worker_lag_seconds{job=~".*minikv.*"}) > 900
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A notification or replication target is more than 15 minutes behind its bucket.
+          remedy: >-
+            Check the target's speed, any bandwidth limit, and that a gateway runs the worker.
+      - alert: MinikvChangesLost
+        expr: max by (job, bucket, worker) (minikv_worker_lost_changes{job=~".*minikv.*"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Changes of a bucket were dropped before they were delivered to a target.
+          remedy: >-
+            Bring the target up to date, and then run "minikv worker ack BUCKET".
       - alert: MinikvStagingBacklog
         # Half of the default of staging.backlog, at which gateways stop staging.
         expr: max by (job) (min_over_time(minikv_staged_bytes{job=~".*minikv.*"}[5m])) > 128 * 2^20

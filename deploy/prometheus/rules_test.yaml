@@ -290,6 +290,57 @@ tests:
               summary: A background worker, such as the mover of staged objects, keeps failing.
               remedy: >-
                 "minikv status" names the worker and its error. Start or enlarge the volumes.
+  - name: MinikvDeliveryFailing
+    interval: 1m
+    input_series:
+      - series: 'minikv_worker_failing{job="minikv",instance="n1",bucket="b",worker="w"}'
+        values: 1x200
+      - series: 'minikv_worker_failing{job="minikv",instance="n1",bucket="healthy",worker="w"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvDeliveryFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, bucket: b, worker: w}
+            exp_annotations:
+              summary: >-
+                Changes of a bucket cannot be delivered to a notification or replication target.
+              remedy: >-
+                "minikv worker ls" shows the error. The changes wait for the time of changes.unsent.
+  - name: MinikvDeliveryLagging
+    interval: 1m
+    input_series:
+      - series: 'minikv_worker_lag_seconds{job="minikv",instance="n1",bucket="b",worker="w"}'
+        values: 1000x200
+      - series: 'minikv_worker_lag_seconds{job="minikv",instance="n1",bucket="healthy",worker="w"}'
+        values: 3x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvDeliveryLagging
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, bucket: b, worker: w}
+            exp_annotations:
+              summary: >-
+                A notification or replication target is more than 15 minutes behind its bucket.
+              remedy: >-
+                Check the target's speed, any bandwidth limit, and that a gateway runs the worker.
+  - name: MinikvChangesLost
+    interval: 1m
+    input_series:
+      - series: 'minikv_worker_lost_changes{job="minikv",instance="n1",bucket="b",worker="w"}'
+        values: 5x200
+      - series: 'minikv_worker_lost_changes{job="minikv",instance="n1",bucket="healthy",worker="w"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvChangesLost
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv, bucket: b, worker: w}
+            exp_annotations:
+              summary: >-
+                Changes of a bucket were dropped before they were delivered to a target.
+              remedy: >-
+                Bring the target up to date, and then run "minikv worker ack BUCKET".
   - name: MinikvStagingBacklog
     interval: 1m
     input_series:

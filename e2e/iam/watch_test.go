@@ -102,7 +102,9 @@ func TestRevokedRightsEndAWatch(t *testing.T) {
 		func() {
 			x.Expect(x.Owner, "204", `PUT /bkt?policy {"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:ListBucket","Resource":"arn:aws:s3:::bkt"}]}`)
 		},
-		func() { require.Empty(t, x.IAM(x.Owner, nil, "DeleteAccessKey", "UserName", "ann", "AccessKeyId", x.Ann.Key)) },
+		func() {
+			require.Empty(t, x.IAM(x.Owner, nil, "DeleteAccessKey", "UserName", "ann", "AccessKeyId", x.Ann.Key))
+		},
 	} {
 		x.Give(inproc.AllowsAll)
 		x.Expect(x.Owner, "204", "DELETE /bkt?policy")
@@ -129,9 +131,9 @@ func TestRefusedWatches(t *testing.T) {
 	_, start := changesAfter(x, x.Owner, "")
 	feed, _, _ := strings.Cut(start, ".")
 	for request, want := range map[string]string{
-		"GET REST/watch?after=":                                  "400 InvalidRequest",
-		"GET REST/watch?after=7":                                 "400 InvalidRequest",
-		"GET REST/watch?follow=no":                               "400 InvalidRequest",
+		"GET REST/watch?after=":                                  "400 InvalidArgument",
+		"GET REST/watch?after=7":                                 "400 InvalidArgument",
+		"GET REST/watch?follow=no":                               "400 InvalidArgument",
 		"GET REST/watch?prefix=" + strings.Repeat("p", 1025):     "400 InvalidArgument",
 		"GET REST/watch?bucket=":                                 "400 InvalidBucketName",
 		"GET REST/watch?bucket=absent":                           "404 NoSuchBucket",

@@ -175,7 +175,10 @@ func asListing(ask objects.Ask, prefix string) objects.Ask {
 
 func (s *Stream) begin(after *changestream.ID) (err error) {
 	o := s.port.objects
-	if s.Bucket, err = o.Bucket(s.ctx, s.ask); err == nil && !s.Bucket.Feed && after == nil {
+	if s.Bucket, err = o.Bucket(s.ctx, s.ask); err == nil && !s.Bucket.Feed {
+		if after != nil {
+			return ErrGone
+		}
 		s.Bucket, err = o.OpenFeed(s.ctx, s.ask)
 	}
 	if err != nil {

@@ -101,7 +101,7 @@ func (m *mirroring) mirror(ctx context.Context, args []string) error {
 // would empty the target.
 func (m *mirroring) prepare(ctx context.Context, source, target string) (err error) {
 	if m.watch {
-		return errors.New("mc mirror --watch is not supported: minikv sends no events; `minikv import --follow` keeps up with another store")
+		return errors.New("mc mirror --watch is not supported: use MinIO's own mc; `minikv import --follow` keeps up with another store")
 	}
 	if slices.Contains(m.exclude, "") { // MinIO's mc would exclude everything
 		return errors.New("--exclude is empty; give a pattern or leave the flag out")
