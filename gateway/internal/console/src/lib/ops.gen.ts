@@ -2,6 +2,10 @@
 
 export interface Operations {
   "status": { request: None; response: StatusAnswer };
+  "disk/list": { request: None; response: DiskListAnswer };
+  "disk/add": { request: DiskAddRequest; response: DiskListAnswer };
+  "disk/drain": { request: DiskRequest; response: DiskListAnswer };
+  "disk/remove": { request: DiskRequest; response: DiskListAnswer };
   "node/list": { request: None; response: NodeListAnswer };
   "node/add": { request: NodeRequest; response: NodeListAnswer };
   "node/drain": { request: NodeRequest; response: NodeListAnswer };
@@ -9,6 +13,12 @@ export interface Operations {
   "node/set-weight": { request: NodeWeightRequest; response: NodeListAnswer };
   "pool/list": { request: None; response: PoolListAnswer };
   "pool/set-replication": { request: PoolReplicationRequest; response: PoolListAnswer };
+  "pool/add": { request: PoolAddRequest; response: PoolListAnswer };
+  "pool/remove": { request: PoolRemoveRequest; response: PoolListAnswer };
+  "storage/show": { request: StorageShowRequest; response: StorageAnswer };
+  "storage/set": { request: StorageSetRequest; response: StorageAnswer };
+  "storage/usage": { request: StorageUsageRequest; response: StorageUsageAnswer };
+  "storage/stat": { request: StorageStatRequest; response: StorageUsageAnswer };
   "rebalance/start": { request: None; response: RebalanceAnswer };
   "rebalance/pause": { request: None; response: RebalanceAnswer };
   "rebalance/resume": { request: None; response: RebalanceAnswer };
@@ -33,7 +43,9 @@ export interface Operations {
   "origin/copy": { request: OriginCopyRequest; response: OriginCopied };
   "origin/end": { request: OriginEndRequest; response: OriginEnded };
   "origin/record": { request: OriginRecordRequest; response: None };
-  "undo/status": { request: UndoBucket; response: UndoStatusAnswer };
+  "undo/deleted": { request: DeletedRequest; response: DeletedAnswer };
+  "snapshot/list": { request: SnapshotListRequest; response: SnapshotListAnswer };
+  "undo/status": { request: UndoStatusRequest; response: UndoStatusAnswer };
   "undo/diff": { request: DiffRequest; response: DiffAnswer };
   "undo/plan": { request: RestoreRequest; response: RestorePlan };
   "undo/restore": { request: RestoreRequest; response: RestoreJobs };
@@ -43,6 +55,22 @@ export interface Operations {
   "undo/purge": { request: UndoPurgeRequest; response: UndoPurgeAnswer };
   "snapshot/add": { request: SnapshotRequest; response: Snapshot };
   "snapshot/remove": { request: SnapshotRequest; response: Snapshot };
+  "worker/list": { request: WorkerRequest; response: WorkersAnswer };
+  "worker/skip": { request: WorkerRequest; response: WorkersAnswer };
+  "worker/acknowledge": { request: WorkerRequest; response: WorkersAnswer };
+  "remote/add": { request: RemoteAddRequest; response: Remote };
+  "remote/set": { request: RemoteSetRequest; response: Remote };
+  "remote/list": { request: ReplicationScope; response: RemoteListAnswer };
+  "remote/remove": { request: ReplicationScope; response: None };
+  "replicate/add": { request: ReplicateAddRequest; response: ReplicateAdded };
+  "replicate/list": { request: ReplicationScope; response: ReplicationRules };
+  "replicate/remove": { request: ReplicateRemoveRequest; response: ReplicationRules };
+  "replicate/status": { request: ReplicationScope; response: ReplicationAnswer };
+  "replicate/wait": { request: ReplicateWaitRequest; response: ReplicationAnswer };
+  "replicate/verify": { request: ReplicateVerifyRequest; response: ReplicaReport };
+  "replicate/resync": { request: ReplicateResyncRequest; response: ReplicationAnswer };
+  "replicate/skip": { request: ReplicateSkipRequest; response: ReplicateSkipped };
+  "replicate/resume": { request: ReplicationScope; response: ReplicationAnswer };
   "job/start": { request: JobStartRequest; response: JobInfo };
   "job/list": { request: JobListRequest; response: JobListAnswer };
   "job/cancel": { request: JobCancelRequest; response: JobInfo };
@@ -70,6 +98,8 @@ export type BucketState = {
   seconds: number;
   own: boolean;
   oldest_ms?: number;
+  oldest?: string;
+  origin?: boolean;
   objects: number;
   bytes: number;
   metadata_bytes: number;
@@ -77,7 +107,17 @@ export type BucketState = {
   shortened?: boolean;
   deleted_ms?: number;
   snapshot_count: number;
-  snapshots?: Array<Snapshot>;
+};
+
+export type BucketWorker = {
+  bucket: string;
+  worker: string;
+  node: string;
+  lag_changes: number;
+  lag_seconds: number;
+  error?: string;
+  lost: number;
+  skipped: number;
 };
 
 export type Change = {
@@ -139,6 +179,29 @@ export type ContentsRequest = {
   bytes_per_second: number;
 };
 
+export type DeletedAnswer = {
+  objects: Array<DeletedObject>;
+  prefixes: Array<string>;
+  next?: string;
+};
+
+export type DeletedObject = {
+  key: string;
+  size: number;
+  deleted_ms: number;
+  access_key?: string;
+  user?: string;
+  alias: string;
+};
+
+export type DeletedRequest = {
+  bucket: string;
+  prefix?: string;
+  delimiter?: string;
+  token?: string;
+  limit?: number;
+};
+
 export type DiffAnswer = {
   changes: Array<Change>;
   next?: DiffRequest;
@@ -150,6 +213,41 @@ export type DiffRequest = {
   from: string;
   to?: string;
   after?: string;
+};
+
+export type Disk = {
+  number: number;
+  id?: string;
+  node: string;
+  path: string;
+  health: string;
+  cause?: string;
+  state?: string;
+  full: boolean;
+  metadata: boolean;
+  shards: number;
+  capacity: number;
+  used: number;
+  free: number;
+  replaced_by?: number;
+  unlisted?: boolean;
+  advice?: string;
+};
+
+export type DiskAddRequest = {
+  path: string;
+  node?: string;
+  replace?: number;
+};
+
+export type DiskListAnswer = {
+  disks: Array<Disk>;
+  lost?: LostBlobs;
+};
+
+export type DiskRequest = {
+  disk: string;
+  force?: boolean;
 };
 
 export type FormatAnswer = {
@@ -389,6 +487,12 @@ export type OriginRequest = {
   secret_key?: string;
 };
 
+export type ParkedKey = {
+  key: string;
+  error: string;
+  since_ms: number;
+};
+
 export type Pool = {
   pool: number;
   replication: number;
@@ -401,11 +505,32 @@ export type Pool = {
   too_many: number;
   moving: number;
   kept: number;
+  code: string;
+  default: boolean;
+  overhead: number;
+  stripes?: number;
+  bytes?: number;
+  usable_bytes: number;
+  degraded: number;
+  whole: PoolSurvival;
+  present: PoolSurvival;
+};
+
+export type PoolAddRequest = {
+  code: string;
+  default?: boolean;
+  yes?: boolean;
 };
 
 export type PoolListAnswer = {
   pools: Array<Pool>;
   warnings?: Array<string>;
+  notes?: Array<string>;
+  suggested?: string;
+};
+
+export type PoolRemoveRequest = {
+  code: string;
 };
 
 export type PoolReplicationRequest = {
@@ -413,6 +538,13 @@ export type PoolReplicationRequest = {
   replication: number;
   yes?: boolean;
   force?: boolean;
+};
+
+export type PoolSurvival = {
+  disks: number;
+  nodes: number;
+  zones: number;
+  text: string;
 };
 
 export type RaftAddRequest = {
@@ -521,6 +653,52 @@ export type RebalanceVolume = {
   share_percent: number;
 };
 
+export type Remote = {
+  bucket: string;
+  arn: string;
+  name?: string;
+  endpoint?: string;
+  remote_bucket?: string;
+  region?: string;
+  access_key?: string;
+  bandwidth?: number;
+  ca_cert?: string;
+  virtual_host?: boolean;
+  allow_unencrypted?: boolean;
+  allow_unversioned?: boolean;
+};
+
+export type RemoteAddRequest = {
+  bucket: string;
+  name?: string;
+  endpoint?: string;
+  remote_bucket?: string;
+  region?: string;
+  access_key?: string;
+  bandwidth?: number;
+  ca_cert?: string;
+  virtual_host?: boolean;
+  allow_unencrypted?: boolean;
+  allow_unversioned?: boolean;
+  secret_key?: string;
+};
+
+export type RemoteListAnswer = {
+  remotes: Array<Remote>;
+};
+
+export type RemoteSetRequest = {
+  bucket?: string;
+  remote?: string;
+  access_key?: string;
+  secret_key?: string;
+  bandwidth?: number;
+  ca_cert?: string;
+  virtual_host?: boolean;
+  allow_unencrypted?: boolean;
+  allow_unversioned?: boolean;
+};
+
 export type RepairAnswer = {
   missing: number;
   copied: number;
@@ -543,6 +721,144 @@ export type RepairMissing = {
 
 export type RepairRequest = {
   dry_run: boolean;
+};
+
+export type ReplicaDifference = {
+  remote: string;
+  key: string;
+  kind: string;
+  detail?: string;
+};
+
+export type ReplicaReport = {
+  keys: number;
+  differences: number;
+  kept: number;
+  first?: Array<ReplicaDifference>;
+};
+
+export type ReplicateAddRequest = {
+  bucket: string;
+  name?: string;
+  endpoint?: string;
+  remote_bucket?: string;
+  region?: string;
+  access_key?: string;
+  bandwidth?: number;
+  ca_cert?: string;
+  virtual_host?: boolean;
+  allow_unencrypted?: boolean;
+  allow_unversioned?: boolean;
+  secret_key?: string;
+  id?: string;
+  prefix?: string;
+  storage_class?: string;
+  kms_key?: string;
+  no_deletes?: boolean;
+  no_existing?: boolean;
+};
+
+export type ReplicateAdded = {
+  rule: ReplicationRule;
+  created?: boolean;
+};
+
+export type ReplicateRemoveRequest = {
+  bucket?: string;
+  remote?: string;
+  id?: string;
+  all?: boolean;
+};
+
+export type ReplicateResyncRequest = {
+  bucket?: string;
+  remote?: string;
+  delete?: boolean;
+};
+
+export type ReplicateSkipRequest = {
+  bucket?: string;
+  remote?: string;
+  key?: string;
+  all?: boolean;
+};
+
+export type ReplicateSkipped = {
+  changes: number;
+  omitted: number;
+  lost: number;
+};
+
+export type ReplicateVerifyRequest = {
+  bucket?: string;
+  remote?: string;
+  deep?: boolean;
+};
+
+export type ReplicateWaitRequest = {
+  bucket?: string;
+  remote?: string;
+  timeout_ms?: number;
+};
+
+export type Replication = {
+  bucket: string;
+  remote: string;
+  arn: string;
+  url: string;
+  state: string;
+  node?: string;
+  pending: number;
+  lag_seconds: number;
+  error?: string;
+  sent_objects: number;
+  sent_bytes: number;
+  bandwidth?: number;
+  parked: number;
+  parked_keys?: Array<ParkedKey>;
+  skipped: number;
+  lost: number;
+  omitted: number;
+  omitted_key?: string;
+  omitted_reason?: string;
+  scan?: ReplicationScan;
+};
+
+export type ReplicationAnswer = {
+  replications: Array<Replication>;
+};
+
+export type ReplicationRule = {
+  bucket: string;
+  id: string;
+  enabled: boolean;
+  priority: number;
+  remote: string;
+  url: string;
+  prefix?: string;
+  tags?: Record<string, string>;
+  deletes: boolean;
+  delete_versions: boolean;
+  existing: boolean;
+  storage_class?: string;
+};
+
+export type ReplicationRules = {
+  rules: Array<ReplicationRule>;
+};
+
+export type ReplicationScan = {
+  started_ms: number;
+  ended_ms?: number;
+  examined: number;
+  cursor?: string;
+  resync?: boolean;
+  delete?: boolean;
+};
+
+export type ReplicationScope = {
+  bucket?: string;
+  remote?: string;
 };
 
 export type RestoreCounts = {
@@ -572,6 +888,7 @@ export type RestoreJob = {
 export type RestoreJobs = {
   jobs: Array<RestoreJob>;
   skipped?: Array<SkippedBucket>;
+  notes?: Array<string>;
 };
 
 export type RestoreJobsRequest = {
@@ -581,11 +898,13 @@ export type RestoreJobsRequest = {
 export type RestorePlan = {
   buckets: Array<BucketPlan>;
   skipped?: Array<SkippedBucket>;
+  notes?: Array<string>;
 };
 
 export type RestoreRequest = {
   bucket?: string;
   prefix?: string;
+  exact?: boolean;
   to?: string;
   until?: string;
   access_key?: string;
@@ -636,6 +955,14 @@ export type Snapshot = {
   time_ms?: number;
 };
 
+export type SnapshotListAnswer = {
+  snapshots: Array<Snapshot>;
+};
+
+export type SnapshotListRequest = {
+  bucket: string;
+};
+
 export type SnapshotRequest = {
   bucket: string;
   name: string;
@@ -658,6 +985,7 @@ export type StatusAnswer = {
   shards: number;
   replication: number;
   blob_size: number;
+  pools?: Array<StatusPool>;
   expiry_paused?: boolean;
   collection_paused?: boolean;
   waiting?: Array<string>;
@@ -669,10 +997,12 @@ export type StatusAnswer = {
   coordinators: Array<StatusCoordinator>;
   volumes: Array<StatusVolume>;
   nodes: Array<StatusNode>;
+  disks?: Array<Disk>;
   rebalance?: RebalanceAnswer;
   soft_delete?: StatusSoftDelete;
   staging: boolean;
   failing_workers?: Array<StatusWorker>;
+  bucket_workers?: Array<BucketWorker>;
 };
 
 export type StatusCertificate = {
@@ -775,6 +1105,14 @@ export type StatusNode = {
   clock_ahead_seconds?: number;
   certificates?: Array<StatusCertificate>;
   keyring?: string;
+  metadata_copies_wanted?: number;
+};
+
+export type StatusPool = {
+  code: string;
+  default: boolean;
+  stripes: number;
+  bytes: number;
 };
 
 export type StatusSoftDelete = {
@@ -784,6 +1122,7 @@ export type StatusSoftDelete = {
   metadata_bytes: number;
   snapshot_bytes: number;
   restore_jobs: number;
+  evicted?: number;
   shortened?: number;
 };
 
@@ -815,6 +1154,59 @@ export type StatusWorker = {
   name: string;
   node: string;
   error: string;
+};
+
+export type StorageAnswer = {
+  settings: Array<StorageSetting>;
+};
+
+export type StoragePool = {
+  code: string;
+  bytes: number;
+  raw_bytes: number;
+};
+
+export type StorageSetRequest = {
+  bucket?: string;
+  class?: string;
+  code?: string;
+  compress?: string;
+};
+
+export type StorageSetting = {
+  bucket?: string;
+  class?: string;
+  code: string;
+  own_code: boolean;
+  removed_code?: string;
+  compress: string;
+  own_compress: boolean;
+};
+
+export type StorageShowRequest = {
+  bucket?: string;
+};
+
+export type StorageStatRequest = {
+  bucket: string;
+  key: string;
+  version?: string;
+};
+
+export type StorageUsageAnswer = {
+  objects: number;
+  bytes: number;
+  compressed_objects: number;
+  uncompressed_bytes: number;
+  compressed_bytes: number;
+  inline_bytes: number;
+  raw_bytes: number;
+  pools: Array<StoragePool>;
+};
+
+export type StorageUsageRequest = {
+  bucket: string;
+  prefix?: string;
 };
 
 export type StreamDropped = {
@@ -915,10 +1307,6 @@ export type TracedRequest = {
   recent?: boolean;
 };
 
-export type UndoBucket = {
-  bucket?: string;
-};
-
 export type UndoPurgeAnswer = {
   objects: number;
   bytes: number;
@@ -938,6 +1326,13 @@ export type UndoSetRequest = {
 export type UndoStatusAnswer = {
   default_seconds: number;
   buckets: Array<BucketState>;
+  next?: string;
+};
+
+export type UndoStatusRequest = {
+  bucket?: string;
+  deleted?: boolean;
+  after?: string;
 };
 
 export type VerifyAnswer = {
@@ -980,6 +1375,17 @@ export type VerifyRequest = {
   deep: boolean;
   repair: boolean;
   bytes_per_second: number;
+};
+
+export type WorkerRequest = {
+  bucket?: string;
+  worker?: string;
+  all?: boolean;
+};
+
+export type WorkersAnswer = {
+  workers: Array<BucketWorker>;
+  changes?: number;
 };
 
 export type WrongContent = {
