@@ -19,6 +19,7 @@ import (
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/console"
 	"minikv/gateway/internal/feed"
+	"minikv/gateway/internal/notify"
 	"minikv/gateway/internal/replication"
 	"minikv/gateway/internal/watch"
 	"minikv/gateway/keyring"
@@ -50,6 +51,7 @@ type Gateway struct {
 	rest    *rest.Server
 	console *console.Server // nil if it is off
 	issuers *oidc.Verifier
+	notify  *notify.Service
 	feed    *feed.Hub
 
 	s3Watches, restWatches *watch.Port // nil without the gateway role

@@ -17,6 +17,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
 	"minikv/internal/monitor"
+	"minikv/internal/notifyconfig"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -90,6 +91,11 @@ type Options struct {
 
 	// ReachAllow are the private networks in which origins and OIDC issuers may be called.
 	ReachAllow []netip.Prefix
+
+	// NotifyTargets can receive bucket notifications.
+	NotifyTargets []notifyconfig.Target
+	// S3URL is the public URL of the S3 API, for events. It may be empty.
+	S3URL string
 
 	Log     *zap.Logger          // may be nil
 	Metrics *prometheus.Registry // takes the gateway's metrics and is served at /metrics; may be nil

@@ -36,6 +36,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 		First: g.warnAboutKeys,
 	})
 	g.openObjects(meta, backend)
+	g.openNotify(meta)
 	g.feed = feed.NewHub(feed.Config{Meta: meta, Node: opt.Node, Every: opt.WorkerInterval, Log: g.log.Named("feed")})
 	g.s3Watches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.S3))
 	g.restWatches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.REST))
@@ -91,7 +92,7 @@ func (g *Gateway) runWorkers(ctx context.Context) {
 	}
 	worker.Run(ctx, worker.Config{
 		Meta: g.Origins, Node: g.opt.Node, Every: g.opt.WorkerInterval, Log: g.log.Named("workers"),
-		Tasks: []worker.Task{g.Objects.Mover(), g.feed.Task(g.replication.Kind())},
+		Tasks: []worker.Task{g.Objects.Mover(), g.feed.Task(g.notify.Kind()), g.feed.Task(g.replication.Kind())},
 	})
 }
 

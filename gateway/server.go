@@ -21,6 +21,7 @@ import (
 	"minikv/gateway/door"
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
+	"minikv/gateway/internal/notify"
 	"minikv/gateway/internal/replication"
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/internal/watch"
@@ -79,6 +80,8 @@ type Config struct {
 	requests   *monitor.Requests
 	operations ops.Caller
 	watches    *watch.Port
+
+	notify *notify.Service // set by Open; nil: there are no notification targets
 }
 
 // Server is the S3 port alone, over parts that the caller has built. Most programs want Open, which
@@ -101,7 +104,7 @@ func New(cfg Config) (*Server, error) {
 		Region:   cmp.Or(cfg.Region, "us-east-1"), Domains: normalizeDomains(cfg.Domains), CORS: documents.OpenTo(cfg.CORS),
 		TrustedProxies: cfg.TrustedProxies, IdleTimeout: cfg.IdleTimeout, ComesBack: cfg.ComesBack, SharesConsoleOrigin: cfg.sharesConsoleOrigin,
 		Log: cmp.Or(cfg.Log, zap.NewNop()), Audit: cfg.Audit, AccessLog: cfg.AccessLog, Rates: cfg.Rates, Metrics: cfg.Metrics,
-		Requests: cfg.requests, Operations: cfg.operations,
+		Requests: cfg.requests, Operations: cfg.operations, Notify: cfg.notify,
 	}
 	if port.Callers == nil {
 		port.Callers = callers.New(cfg.Directory)

@@ -57,6 +57,7 @@ var types = []Type{
 	{EncryptionName, "", "s3:PutEncryptionConfiguration", s3.CodeServerSideEncryptionConfigurationNotFoundError, parseEncryption},
 	{"accelerate", "", "s3:PutAccelerateConfiguration", "", parseAccelerate},
 	{"replication", "", "s3:PutReplicationConfiguration", s3.CodeReplicationConfigurationNotFoundError, parseReplication},
+	{NotificationName, "", "s3:PutBucketNotification", "", parseNotification},
 	{ImportRecordName, "", iam.PutBucketPolicy, "", parseImportRecord},
 }
 

@@ -97,6 +97,10 @@ func (o *Objects) SetDocument(ctx context.Context, p Permit, t *documents.Type, 
 	if rules, ok := d.(documents.Lifecycle); ok && err == nil && rules.HasTransitions() {
 		err = o.raiseLevel(ctx, object.LevelLimits) // older gateways cannot read the document
 	}
+	var workers *metapb.WorkerSet
+	if t.Name == documents.NotificationName && err == nil {
+		workers, err = o.notificationWorkers(ctx, p.bucket.BucketRow, d)
+	}
 	if err != nil {
 		return err
 	}
@@ -106,13 +110,25 @@ func (o *Objects) SetDocument(ctx context.Context, p Permit, t *documents.Type, 
 			return nil // it never had any
 		}
 		return &metapb.Command{Op: &metapb.Command_SetBucketConfig{SetBucketConfig: &metapb.SetBucketConfig{
-			Bucket: p.ref(), Name: t.Name, Document: text, Expires: d != nil && t.Name == lifecycleName, Bound: bound,
+			Bucket: p.ref(), Name: t.Name, Document: text, Expires: d != nil && t.Name == lifecycleName, Bound: bound, Workers: workers,
 		}}}
 	}, &p)
 	if err == nil && res.GetBucket() != nil {
 		o.recent.note(object.Bucket(res.GetBucket().Name), res.GetBucket(), asked)
 	}
 	return err
+}
+
+// notificationWorkers returns the workers that a notification configuration needs; d is nil for an
+// empty one. That does not raise the format level: below it, no bucket has workers.
+func (o *Objects) notificationWorkers(ctx context.Context, bucket *metapb.BucketRow, d documents.Document) (*metapb.WorkerSet, error) {
+	if n, ok := d.(*documents.Notification); ok {
+		return &metapb.WorkerSet{Kind: documents.NotificationWorkers, Names: n.Targets}, o.raiseLevel(ctx, object.LevelChanges)
+	}
+	if bucket.Feed || o.HasLevel(object.LevelChanges) {
+		return &metapb.WorkerSet{Kind: documents.NotificationWorkers}, nil
+	}
+	return nil, nil
 }
 
 // parsedBytes is about what a text takes at most once it is parsed: each value in a list and each

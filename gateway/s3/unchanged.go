@@ -22,13 +22,7 @@ var unchangedWrites = map[string]struct {
 	root    string
 	content func(x *XMLReader) error
 }{
-	"PutBucketNotificationConfiguration": {"NotificationConfiguration", (*XMLReader).nothing},
-	"PutBucketAbac":                      {"AbacStatus", (*XMLReader).disabled},
-}
-
-// nothing wants an element without children.
-func (x *XMLReader) nothing() error {
-	return x.Children(func(name string) error { return notImplemented(name) })
+	"PutBucketAbac": {"AbacStatus", (*XMLReader).disabled},
 }
 
 // disabled wants a Status that says so.

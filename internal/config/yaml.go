@@ -89,7 +89,9 @@ func explainYAML(b []byte, err error) error {
 		return fmt.Errorf("%w; put a value that starts with @, %% or ` in quotes", err)
 	case strings.Contains(text, "mapping values are not allowed"):
 		return fmt.Errorf(`%w; check the indentation of this line and the space after the colon in the line above, and put a value that contains ": " in quotes`, err)
-	case strings.Contains(text, "alphabetic or numeric character"), strings.Contains(text, "unknown anchor"):
+	case strings.Contains(text, "unknown anchor"): // the parser's text has the value, which may be a secret
+		return errors.New("yaml: unknown anchor; put a value that starts with * or & in quotes")
+	case strings.Contains(text, "alphabetic or numeric character"):
 		return fmt.Errorf("%w; put a value that starts with * or & in quotes", err)
 	case strings.Contains(text, "UTF-8"):
 		return fmt.Errorf("%w; save the file as UTF-8", err)

@@ -1,5 +1,6 @@
 // Package monitor records what happens on a node, and answers the admin operations that collect
-// those records from all nodes: jobs, metrics history, settings, trace, top and log.
+// those records from all nodes: jobs, metrics history, settings, notification targets, trace, top
+// and log.
 //
 // The node that receives an operation asks every node, itself included, with short calls. Streams
 // repeat their call several times a second, so no node waits for a slow client.
@@ -13,13 +14,14 @@ package monitor
 import (
 	"context"
 	"encoding/json"
+	"sync/atomic"
 	"time"
 
 	"minikv/internal/errs"
 	"minikv/internal/ops"
 )
 
-// Monitor holds the records of one node. All fields are required.
+// Monitor holds the records of one node. All exported fields are required.
 type Monitor struct {
 	Node     string // name of this node
 	Requests *Requests
@@ -27,6 +29,8 @@ type Monitor struct {
 	History  *History
 	Jobs     *Jobs
 	Settings func() []ops.SettingInfo // with this node's values
+
+	notifier atomic.Pointer[Notifier]
 }
 
 // nodeCall is a call that one node answers from its own records. Its name and the JSON of its types
@@ -74,6 +78,7 @@ func (m *Monitor) Operations(cluster Cluster, next ops.Caller) ops.Caller {
 	o.table = ops.NewTable(
 		ops.JobStart.Handle(o.startJob), ops.JobList.Handle(o.listJobs), ops.JobCancel.Handle(o.cancelJob),
 		ops.MetricsHistory.Handle(o.history), ops.Settings.Handle(o.settings),
+		ops.NotifyTargets.Handle(o.notifyTargets), ops.NotifyTest.Handle(o.notifyTest),
 		ops.Trace.Handle(o.trace), ops.Top.Handle(o.top),
 		ops.Log.Handle(o.log), ops.LogLevel.Handle(o.setLogLevel), ops.LogLevels.Handle(o.logLevels),
 	)

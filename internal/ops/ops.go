@@ -79,6 +79,7 @@ var all = []Spec{
 	RemoteAdd.Spec, RemoteSet.Spec, RemoteList.Spec, RemoteRemove.Spec,
 	ReplicateAdd.Spec, ReplicateList.Spec, ReplicateRemove.Spec, ReplicateStatus.Spec, ReplicateWait.Spec, ReplicateVerify.Spec,
 	ReplicateResync.Spec, ReplicateSkip.Spec, ReplicateResume.Spec,
+	NotifyTargets.Spec, NotifyTest.Spec,
 	JobStart.Spec, JobList.Spec, JobCancel.Spec,
 	MetricsHistory.Spec, Settings.Spec,
 	Trace.Spec, Top.Spec, Log.Spec, LogLevel.Spec, LogLevels.Spec,

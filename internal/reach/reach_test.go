@@ -123,3 +123,14 @@ func TestANameThatChangesItsMind(t *testing.T) {
 	require.ErrorIs(t, err, ErrForbidden)
 	require.Equal(t, []string{"1.1.1.1:80"}, n.dialed)
 }
+
+func TestPrivateExcludesMetadataServices(t *testing.T) {
+	c := New(Options{Private: true})
+	for address, want := range map[string]bool{
+		"10.0.0.1": true, "127.0.0.1": true, "::1": true, "fd12::1": true, "100.64.0.1": true, "0.0.0.0": true,
+		"169.254.169.254": false, "::ffff:169.254.169.254": false, "64:ff9b::a9fe:a9fe": false, "fe80::1": false,
+		"fd00:ec2::254": false, "100.100.100.200": false, "168.63.129.16": false, "224.0.0.1": false,
+	} {
+		require.Equal(t, want, c.may(netip.MustParseAddr(address)), address)
+	}
+}

@@ -55,6 +55,8 @@ var storeOperations = map[string]string{
 	"undo/cancel":     "Stops restore jobs. What they have done stays.",
 	"undo/set":        "Sets the soft delete period of a bucket, or the store's default.",
 	"undo/purge":      "Erases what soft delete keeps, except for snapshots. This cannot be undone.",
+	"notify/targets":  "Returns the notification targets of all gateways, with their ARNs and without secrets.",
+	"notify/test":     "Sends a test event to a notification target from each gateway.",
 	"snapshot/add":    "Creates a named snapshot of a bucket.",
 	"snapshot/remove": "Removes a snapshot of a bucket.",
 

@@ -54,7 +54,7 @@ var s3Notes = map[string]string{
 		"The storage classes `GLACIER` and `DEEP_ARCHIVE` return 501.",
 
 	"PutBucketAccelerateConfiguration":   "Stored, but has no effect.",
-	"PutBucketNotificationConfiguration": "Accepts only an empty configuration.",
+	"PutBucketNotificationConfiguration": "Sends events to webhooks, SQS, NATS, Kafka and AMQP ([guide](../guides/notifications.md)). `EventBridgeConfiguration` returns 501.",
 	"PutBucketRequestPayment":            "Other accounts must send `x-amz-request-payer`. Nothing is billed.",
 	"PutBucketLifecycleConfiguration": "A transition changes only the name of the storage class. Transitions to `GLACIER` and " +
 		"`DEEP_ARCHIVE` return 501.",

@@ -120,7 +120,7 @@ func newRoot(e *env) *cobra.Command {
 		newDoctor(e), newBench(e),
 		newImport(e), newExport(e),
 		newAccounts(e), newUsers(e), newGroups(e), newKeys(e), newRoles(e), newUsage(e), newQuota(e), newKeyring(e), newKMS(e),
-		newOrigin(e), newReplicate(e), newRemote(e),
+		newOrigin(e), newNotify(e), newReplicate(e), newRemote(e),
 		newJobs(e), newMetrics(e), newSettings(e), newTrace(e), newTop(e), newLog(e),
 		newVolume(e), newPolicy(e), newCert(e), newVersion(e),
 	)

@@ -1,6 +1,7 @@
 package minio
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -23,6 +24,8 @@ type plan struct {
 	file     map[string]string // the same in minikv's configuration file
 	fromFile map[string]bool   // settings that stay out of the environment, so that SIGHUP can change them
 	notes    []string          // for the log
+
+	authorities string // folder of certificates whose CAs notification targets trust; may be empty
 }
 
 // The paths that images of MinIO keep data in. The second one is there only if
@@ -157,6 +160,11 @@ func (p *plan) tls(certs, configDir string) (err error) {
 	}
 	if p.certs, err = p.vars.Certificates(certs); err != nil {
 		return usageError{err}
+	}
+	home, _ := os.UserHomeDir() // there may be none
+	p.authorities = cmp.Or(certs, p.vars["MINIO_CERTS_DIR"], p.certs, filepath.Join(home, ".minio", "certs"))
+	if !exists(filepath.Join(p.authorities, "CAs")) {
+		p.authorities = ""
 	}
 	if p.certs != "" {
 		p.settings["MINIKV_TLS_CERT"], p.settings["MINIKV_TLS_KEY"] = filepath.Join(p.certs, env.CertFile), filepath.Join(p.certs, env.KeyFile)

@@ -64,7 +64,6 @@ func TestNotes(t *testing.T) {
 		"MINIO_PORT=tcp://10.0.0.1:9000 MINIO_PORT_9000_TCP_ADDR=10.0.0.1 MINIO_SERVICE_PORT_API=9000 MINIO_DOMAIN= OTHER=1"))
 	require.NoError(t, err)
 	require.Equal(t, []string{
-		"MINIO_NOTIFY_WEBHOOK_ENABLE: minikv does not send event notifications",
 		"ignoring MinIO settings that do not apply to minikv: MINIO_UPDATE",
 		"ignoring unknown variables: MINIO_SOMETHING",
 	}, p.notes)

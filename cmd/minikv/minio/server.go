@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/cmd/minikv/command"
+	"minikv/cmd/minikv/minio/env"
 	"minikv/internal/buildinfo"
 	"minikv/internal/errs"
 	"minikv/internal/telemetry"
@@ -55,7 +56,7 @@ func serve(args []string) int {
 		if p.fromFile[name] {
 			continue
 		}
-		if own := p.vars[name]; own != "" { // minikv's own win
+		if own := p.vars[name]; own != "" && env.Own(name) { // minikv's own win
 			p.settings[name], value = own, own
 		}
 		if err := os.Setenv(name, value); err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"minikv/cmd/minikv/minio/env"
+	"minikv/internal/notifyconfig"
 	"minikv/internal/object"
 )
 
@@ -21,7 +22,6 @@ var links = regexp.MustCompile(`^MINIO_([A-Z0-9_]+_)?(SERVICE_(HOST|PORT)(_[A-Z0
 
 // missed are settings of MinIO whose effect somebody will miss, with what to do instead.
 var missed = []struct{ prefix, instead string }{
-	{"MINIO_NOTIFY_", "minikv does not send event notifications"},
 	{"MINIO_KMS_", "minikv generates its own encryption keys (docs/guides/encryption.md)"},
 	{"MINIO_IDENTITY_OPENID_", "for single sign-on, set MINIKV_CONSOLE_OIDC_ISSUER and create roles (docs/guides/console.md)"},
 	{"MINIO_IDENTITY_", "users and identity providers are configured with `minikv` or `aws iam` (docs/guides/temporary-credentials.md)"},
@@ -71,6 +71,11 @@ func (p *plan) translate() {
 		case v[name] == "":
 		case env.Own(name): // it may come from MINIO_CONFIG_ENV_FILE
 			set[name] = v[name]
+		case strings.HasPrefix(name, notifyconfig.MinIOPrefix) && !links.MatchString(name): // the server reads it
+			set[name] = v[name]
+			if p.authorities != "" {
+				set["MINIO_CERTS_DIR"] = p.authorities
+			}
 		case used.MatchString(name), links.MatchString(name):
 		case why != "":
 			byReason[why] = append(byReason[why], name)

@@ -66,6 +66,7 @@ type Node struct {
 	logLines *monitor.Log
 	monitor  *monitor.Monitor
 	reloaded atomic.Pointer[config.Config] // nil before the first reload
+	notifier notifier
 
 	storage  backend
 	accounts *gateway.Accounts

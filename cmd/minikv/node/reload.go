@@ -13,7 +13,7 @@ import (
 )
 
 // live are the settings that a running node takes; certificates are read anew by themselves.
-var live = []string{"log-level", "users", "root-user", "root-password", "root-user-old", "root-password-old", "rates"}
+var live = []string{"log-level", "users", "root-user", "root-password", "root-user-old", "root-password-old", "rates", "notify.targets"}
 
 // reloads reads the configuration again whenever it is asked to.
 func (n *Node) reloads(ctx context.Context, self *about) {
@@ -60,6 +60,7 @@ func (n *Node) reload(before *config.Config, self *about) *config.Config {
 	n.accounts.Replace(users)
 	self.setUsers(users)
 	n.reloaded.Store(next)
+	n.updateNotifyTargets(nil)
 	if !slices.Equal(next.Rates, before.Rates) {
 		n.rates.Set(ratesOf(next))
 	}

@@ -58,7 +58,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 			Max: c.StagingMax, InlineMax: c.InlineMaxWhileStaging(), BacklogBytes: uint64(c.StagingBacklog),
 		},
 		Compression: compression,
-		Node:        cmp.Or(c.Node, "local"), ReachAllow: c.ReachAllow,
+		Node:        cmp.Or(c.Node, "local"), ReachAllow: c.ReachAllow, NotifyTargets: c.NotifyTargets, S3URL: c.S3URL,
 
 		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates, Requests: n.monitor.Requests,
 		Audit: n.audit, AuditBucket: c.AuditBucket, LogInterval: c.AccessLogsInterval,
@@ -93,6 +93,8 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 		},
 		Attach: func(g *gateway.Gateway) {
 			self.ring.Store(g.Ring)
+			n.monitor.SetNotifier(g)
+			n.updateNotifyTargets(g)
 			store.serves(g.Objects)
 			n.behind.Store(&n.storage)
 			operator.Adds(g.Operations())

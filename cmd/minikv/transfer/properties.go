@@ -179,7 +179,7 @@ func init() { // the functions in the table use the table
 		{name: propertyBucketACL, title: "the bucket's ACL", lacks: productMinIO, setting: &setting{
 			read: (*S3).readBucketACL, write: (*S3).writeBucketACL, canonical: strings.TrimSpace, obstacle: (*run).aclObstacle,
 		}},
-		bound("notification", "the event notifications", "NotificationConfiguration", productMinikv),
+		bound("notification", "the event notifications", "NotificationConfiguration", 0),
 		bound("replication", "the replication rules", "ReplicationConfiguration", productMinikv),
 		bound("inventory", "the inventory configurations", "ListInventoryConfigurationsResult", productMinikv|productMinIO),
 		bound("analytics", "the analytics configurations", "ListBucketAnalyticsConfigurationResult", productMinikv|productMinIO),

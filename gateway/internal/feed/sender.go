@@ -15,6 +15,8 @@ type Kind struct {
 	Name string
 	// HasWork reports work other than changes, so that a dead holder is replaced. It may be nil.
 	HasWork func(*metapb.WorkerRow) bool
+	// CanRun is that of worker.Task. It may be nil.
+	CanRun func(*metapb.WorkerRow) error
 	// Open begins to serve a worker. An error shows in the worker's row, and Open is called again
 	// later, perhaps on another gateway.
 	Open func(ctx context.Context, d *Delivery) (Sender, error)
@@ -76,7 +78,7 @@ func (h *Hub) Task(k Kind) worker.Task {
 	h.kinds[k.Name] = counts
 	h.mu.Unlock()
 	return worker.Task{
-		Name: k.Name,
+		Name: k.Name, CanRun: k.CanRun,
 		HasWork: func(row *metapb.WorkerRow, _ *metapb.WorkersAnswer) bool {
 			return row.Node == "" || row.Node == h.cfg.Node || row.Head > object.PositionNumber(row.Position) || k.busy(row)
 		},

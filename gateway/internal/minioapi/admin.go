@@ -113,10 +113,13 @@ func (c *call) Handle() error {
 	if remoteCalls[name] != "" {
 		return c.remoteCall(name, query, body)
 	}
+	if name == setConfigCall {
+		c.Operation = "MinIOAdmin:" + name
+		return c.setConfig(body)
+	}
 	how, known := minioCalls[name]
 	if !known {
-		return s3.Errorf(s3.CodeNotImplemented, "minikv does not implement the call %s of MinIO's admin API. Change settings in its configuration, "+
-			"and check its health with `minikv status`.", name)
+		return notImplemented(name)
 	}
 	c.Operation = "MinIOAdmin:" + name
 	if how.reads != (c.HTTP.Method == http.MethodGet) {

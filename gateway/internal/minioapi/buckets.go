@@ -1,7 +1,6 @@
 package minioapi
 
 import (
-	"bytes"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
 	"minikv/gateway/internal/bucketconfig"
+	"minikv/gateway/internal/notify"
 	"minikv/gateway/internal/request"
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/minioadmin"
@@ -47,18 +47,8 @@ var bucketFiles = []bucketFile{
 	{name: "lifecycle.xml", status: "lifecycle", document: "lifecycle"},
 	{name: "cors.xml", status: "cors", document: "cors"},
 	{name: "quota.json", status: "quota", set: (*call).setQuotaFile, get: (*call).quotaFile},
-	{name: "notification.xml", status: "notification", set: absentFile("Notifications are")},
+	{name: "notification.xml", status: "notification", document: documents.NotificationName},
 	{name: "replication.xml", status: "replication", document: "replication", set: (*call).setReplicationFile},
-}
-
-// absentFile refuses what is not there, unless it is empty.
-func absentFile(what string) func(*call, object.Bucket, []byte) error {
-	return func(_ *call, _ object.Bucket, text []byte) error {
-		if bytes.Count(text, []byte("<")) <= 2 {
-			return nil
-		}
-		return s3.Errorf(s3.CodeNotImplemented, "%s not implemented.", what)
-	}
 }
 
 // expiryTime is what MinIO adds to lifecycle rules.
@@ -235,6 +225,9 @@ func (c *call) setDocumentOf(bucket object.Bucket, t *documents.Type, text []byt
 	d, err := t.Parse(expiryTime.ReplaceAll(text, nil))
 	if err == nil {
 		err = bucketconfig.Prepare(c.HTTP.Context(), c.Port.Identities, bucket, d)
+	}
+	if n, ok := d.(*documents.Notification); ok && err == nil {
+		err = c.Port.Notify.Prepare(c.HTTP.Context(), n, notify.Request{Bucket: permit.Bucket(), SkipTest: true})
 	}
 	if err != nil {
 		return err

@@ -80,6 +80,11 @@ func (c *call) setDocument(t *documents.Type, read func() (documents.Document, e
 			return err
 		}
 	}
+	if n, ok := d.(*documents.Notification); ok {
+		if err := c.prepareNotification(n, permit.Bucket()); err != nil {
+			return err
+		}
+	}
 	if t.Name == "tagging" { // a condition may ask for them
 		c.sentTags, _ = d.(documents.Tagging)
 		c.tagsRead = true

@@ -22,6 +22,7 @@ import (
 	"minikv/gateway/door"
 	"minikv/gateway/iam"
 	"minikv/gateway/identity"
+	"minikv/gateway/internal/notify"
 	"minikv/gateway/internal/replication"
 	"minikv/gateway/internal/request"
 	"minikv/gateway/objects"
@@ -76,6 +77,7 @@ type Config struct {
 	Log       *zap.Logger
 	Audit     *audit.Log            // optional
 	AccessLog *accesslog.Log        // optional
+	Notify    *notify.Service       // optional
 	Rates     *rates.Limits         // optional
 	Metrics   prometheus.Registerer // optional
 

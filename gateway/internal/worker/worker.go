@@ -26,6 +26,7 @@ import (
 // Timing of workers, in multiples of Config.Every.
 const (
 	staleAfter = 15 // a holder with work that has not advanced for so long loses its worker
+	leaveFor   = 3  // a gateway that cannot run a worker waits so much longer than those that can
 	backoffMax = 10 // the longest pause after failures; the first is a quarter
 )
 
@@ -44,6 +45,9 @@ type Task struct {
 	Store bool
 	// HasWork is called with every reading of the rows, on every gateway.
 	HasWork func(row *metapb.WorkerRow, all *metapb.WorkersAnswer) bool
+	// CanRun returns why this gateway cannot run a worker, which it then leaves to others. If none
+	// takes it, the reason shows in its row. CanRun may be nil.
+	CanRun func(row *metapb.WorkerRow) error
 	// Run does the work that is there, and advances the turn at least every 10 s while it does. It
 	// is called again when there is work, or after a pause if it has failed.
 	Run func(ctx context.Context, t *Turn) error
@@ -160,18 +164,35 @@ func (r *runner) consider(ctx context.Context, task Task, row *metapb.WorkerRow,
 		s.turn.row = row // it has what became of commands whose answers were lost
 	}
 	mine := row.Node == "" || row.Node == r.Node || now.Sub(s.since) >= staleAfter*r.Every
-	if !hasWork || !mine || now.Before(s.retry) {
+	var unable error
+	if task.CanRun != nil {
+		unable = task.CanRun(row)
+	}
+	if !hasWork || !mine || now.Before(s.retry) && unable == nil || unable != nil && !r.isOrphan(row, now.Sub(s.since), unable) {
 		return
 	}
 	s.busy = make(chan struct{})
 	r.running.Go(func() {
 		defer close(s.busy)
-		r.work(ctx, task, row, s)
+		r.work(ctx, task, row, s, unable)
 	})
 }
 
-// work claims a worker if necessary, runs its task once, and records a failure in its row.
-func (r *runner) work(ctx context.Context, task Task, row *metapb.WorkerRow, s *state) {
+// isOrphan reports whether a gateway that cannot run a worker should say so in its row, because no
+// other has taken it and the row does not explain why.
+func (r *runner) isOrphan(row *metapb.WorkerRow, idle time.Duration, why error) bool {
+	switch row.Node {
+	case r.Node:
+		return true
+	case "":
+		return row.Error != errs.Message(why) && idle >= leaveFor*r.Every
+	}
+	return row.Error == "" && idle >= (staleAfter+leaveFor)*r.Every
+}
+
+// work claims a worker if necessary, runs its task once, and records a failure in its row. If this
+// gateway is unable to run it, it records that and releases the worker.
+func (r *runner) work(ctx context.Context, task Task, row *metapb.WorkerRow, s *state, unable error) {
 	if s.turn == nil {
 		res, err := r.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
 			BucketId: row.BucketId, Name: row.Name, Node: r.Node, Beat: row.Beat,
@@ -182,6 +203,13 @@ func (r *runner) work(ctx context.Context, task Task, row *metapb.WorkerRow, s *
 		s.turn = &Turn{meta: r.Meta, row: res.GetWorker()}
 	}
 	t := s.turn
+	if unable != nil {
+		op := t.Progress(nil)
+		op.Release, s.turn = true, nil
+		SetError(op, unable)
+		_ = t.propose(ctx, op) // otherwise the next reading finds it again
+		return
+	}
 	err := task.Run(ctx, t)
 	switch {
 	case ctx.Err() != nil:

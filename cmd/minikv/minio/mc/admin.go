@@ -28,7 +28,7 @@ func (s *session) admin() *cobra.Command {
 			}
 			return err
 		})),
-		refused("config", "settings of minikv are variables, flags or a file (docs/guides/configuration.md)"),
+		s.adminConfig(),
 		refused("prometheus", "metrics are at /metrics of the REST port (docs/guides/monitoring.md)"),
 		refused("heal", "minikv repairs by itself; `minikv verify` checks, `minikv repair` waits"),
 		refused("trace", "use `minikv trace`, or MinIO's own mc"),

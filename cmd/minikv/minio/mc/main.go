@@ -87,12 +87,12 @@ func (s *session) root() *cobra.Command {
 	root.PersistentPreRunE = func(*cobra.Command, []string) error { return s.network.parse() }
 	root.AddCommand(
 		s.aliasCommand(), s.configCommand(), s.readyCommand(), s.pingCommand(),
-		s.mb(), s.rb(), s.anonymous(), s.version(), s.tag(), s.quota(), s.ilm(), s.retention(), s.encrypt(),
+		s.mb(), s.rb(), s.anonymous(), s.version(), s.tag(), s.quota(), s.ilm(), s.retention(), s.encrypt(), s.event(),
 		s.ls(), s.cat(), s.head(), s.pipe(), s.stat(), s.rm(), s.du(), s.find(), s.cp(), s.mv(), s.mirror(), s.share(),
 		s.admin(),
 	)
 	for name, why := range map[string]string{
-		"event": "minikv sends no events", "watch": "use `minikv watch`, or MinIO's own mc", "replicate": "minikv does not replicate buckets to other stores; `minikv import --follow` there does",
+		"watch": "use `minikv watch`, or MinIO's own mc", "replicate": "minikv does not replicate buckets to other stores; `minikv import --follow` there does",
 		"support": "this is a service of MinIO, Inc.", "license": "minikv needs none (Apache License 2.0)", "update": "minikv is updated as it was installed",
 		"batch": "minikv has no batch jobs", "idp": "identity providers are set up with `aws iam` (docs/guides/temporary-credentials.md)",
 		"sql": "minikv reads no objects for queries", "undo": "use `aws s3api delete-object --version-id`",

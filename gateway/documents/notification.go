@@ -1,0 +1,291 @@
+package documents
+
+import (
+	"encoding/hex"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/minio/sha256-simd"
+
+	"minikv/gateway/s3"
+	"minikv/internal/object"
+)
+
+// NotificationName is the name of the document's type, and NotificationWorkers the kind of the
+// workers that deliver its events.
+const (
+	NotificationName    = "notification"
+	NotificationWorkers = "notify"
+)
+
+// Bounds of a configuration.
+const (
+	notificationRulesMax  = 100 // as in AWS
+	notificationEventsMax = 64  // of a rule: more than there are
+	notificationTextMax   = 255 // characters of an ID, an ARN and an event
+)
+
+// Notification says which events of a bucket go to which targets. It has at least one rule.
+// Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_NotificationConfiguration.html
+type Notification struct {
+	Rules []NotificationRule
+	// Targets are the targets of the rules as NAME:TYPE. They are set before the document is stored,
+	// and become the bucket's workers.
+	Targets []string
+}
+
+// NotificationRule sends some events to one target.
+type NotificationRule struct {
+	Element string // of the ARN: Queue, Topic or CloudFunction
+	ID, ARN string
+	Events  []string
+	Filters []NotificationFilter // as the client wrote them, since some compare what they read
+
+	// TargetName is from the ARN. Only MinIO's ARNs have a TargetType.
+	TargetName, TargetType string
+}
+
+// NotificationFilter is a prefix or a suffix of keys.
+type NotificationFilter struct{ Name, Value string }
+
+// notificationServices are the services in the ARNs of each element.
+var notificationServices = map[string]string{"Queue": "sqs", "Topic": "sns", "CloudFunction": "lambda"}
+
+// Names reports whether the rule's ARN names a target.
+func (r *NotificationRule) Names(name, targetType string) bool {
+	return r.TargetName == name && (r.TargetType == "" || r.TargetType == targetType)
+}
+
+func (r *NotificationRule) isMinIO() bool { return r.TargetType != "" }
+
+func (r *NotificationRule) filter(name string) string {
+	for _, f := range r.Filters {
+		if strings.EqualFold(f.Name, name) {
+			return f.Value
+		}
+	}
+	return ""
+}
+
+// MatchesKey applies the filters. With an ARN of AWS, a value may also be URL-encoded. With one of
+// MinIO, a * in it stands for any text.
+func (r *NotificationRule) MatchesKey(key string) bool {
+	prefix, suffix := r.filter("prefix"), r.filter("suffix")
+	if r.isMinIO() {
+		start, inner, _ := strings.Cut(prefix, "*")
+		rest, ok := strings.CutPrefix(key, start)
+		if !ok || !strings.Contains(rest, inner) {
+			return false
+		}
+		inner, end, wild := strings.Cut(suffix, "*")
+		if !wild {
+			inner, end = "", suffix
+		}
+		rest, ok = strings.CutSuffix(key, end)
+		return ok && strings.Contains(rest, inner)
+	}
+	has := func(at func(s, part string) bool, value string) bool {
+		decoded, err := url.QueryUnescape(value)
+		return at(key, value) || err == nil && at(key, decoded)
+	}
+	return has(strings.HasPrefix, prefix) && has(strings.HasSuffix, suffix)
+}
+
+// AppendXML implements Document.
+func (n *Notification) AppendXML(dst []byte) []byte {
+	dst = s3.AppendRoot(dst, "NotificationConfiguration")
+	for i := range n.Rules {
+		dst = n.Rules[i].appendXML(dst)
+	}
+	return s3.AppendClose(dst, "NotificationConfiguration")
+}
+
+func (r *NotificationRule) appendXML(dst []byte) []byte {
+	dst = s3.AppendOpen(dst, r.Element+"Configuration")
+	dst = appendAll(dst, "Id", r.ID)
+	dst = s3.AppendElement(dst, r.Element, r.ARN)
+	dst = appendList(dst, "Event", r.Events)
+	if len(r.Filters) > 0 {
+		dst = append(dst, "<Filter><S3Key>"...)
+		for _, f := range r.Filters {
+			dst = s3.AppendElement(s3.AppendOpen(dst, "FilterRule"), "Name", f.Name)
+			dst = s3.AppendClose(s3.AppendElement(dst, "Value", f.Value), "FilterRule")
+		}
+		dst = append(dst, "</S3Key></Filter>"...)
+	}
+	return s3.AppendClose(dst, r.Element+"Configuration")
+}
+
+// parseNotification does not judge the names of events and targets: which exist depends on the
+// gateway's version and settings, and a stored document must stay readable.
+func parseNotification(body []byte) (Document, error) {
+	n := new(Notification)
+	err := s3.ParseXML(body, "NotificationConfiguration", func(x *s3.XMLReader) error {
+		return x.Children(func(name string) error {
+			element, ok := strings.CutSuffix(name, "Configuration")
+			switch {
+			case name == "EventBridgeConfiguration":
+				return s3.NewError(s3.CodeNotImplemented, "EventBridgeConfiguration is not implemented. Use a QueueConfiguration with a target of the setting notify.targets.")
+			case !ok || notificationServices[element] == "":
+				return s3.MalformedXML()
+			case len(n.Rules) == notificationRulesMax:
+				return s3.Errorf(s3.CodeInvalidArgument, "A notification configuration has at most %d rules.", notificationRulesMax)
+			}
+			r := NotificationRule{Element: element}
+			err := r.parse(x)
+			n.Rules = append(n.Rules, r)
+			return err
+		})
+	})
+	if err != nil || len(n.Rules) == 0 {
+		return nil, err
+	}
+	for i := range n.Rules {
+		if r := &n.Rules[i]; r.ID == "" && !r.isMinIO() { // the same whenever the rule comes again
+			sum := sha256.Sum256(r.appendXML(nil))
+			r.ID = hex.EncodeToString(sum[:12])
+		}
+	}
+	if err := n.checkPairs(); err != nil {
+		return nil, err
+	}
+	return n, nil
+}
+
+func (r *NotificationRule) parse(x *s3.XMLReader) error {
+	filtered := false
+	err := x.Children(func(name string) error {
+		if name == "Filter" && !filtered {
+			filtered = true
+			return r.parseFilter(x)
+		}
+		text, err := x.Trimmed()
+		switch {
+		case err != nil:
+			return err
+		case utf8.RuneCountInString(text) > notificationTextMax:
+			return s3.Errorf(s3.CodeInvalidArgument, "A notification rule's %.64s has more than %d characters.", name, notificationTextMax)
+		case name == "Id" && r.ID == "":
+			r.ID = text
+		case name == r.Element && r.ARN == "":
+			r.ARN = text
+		case name == "Event" && len(r.Events) < notificationEventsMax:
+			r.Events = append(r.Events, text)
+		default:
+			return s3.MalformedXML()
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return err
+	case r.ARN == "" || len(r.Events) == 0:
+		return s3.Errorf(s3.CodeMalformedXML, "A %sConfiguration needs a %s and at least one Event.", r.Element, r.Element)
+	}
+	return r.parseARN()
+}
+
+func (r *NotificationRule) parseFilter(x *s3.XMLReader) error {
+	return x.Children(func(name string) error {
+		if name != "S3Key" {
+			return s3.MalformedXML()
+		}
+		return x.Children(func(name string) error {
+			if name != "FilterRule" {
+				return s3.MalformedXML()
+			}
+			var f NotificationFilter
+			err := x.Children(func(name string) (err error) {
+				switch {
+				case name == "Name" && f.Name == "":
+					f.Name, err = x.Trimmed()
+				case name == "Value" && f.Value == "":
+					f.Value, err = x.Text()
+				default:
+					err = s3.MalformedXML()
+				}
+				return err
+			})
+			kind := strings.ToLower(f.Name)
+			switch {
+			case err != nil:
+				return err
+			case kind != "prefix" && kind != "suffix":
+				return s3.InvalidArgument("FilterRule.Name", f.Name[:min(len(f.Name), 64)], "The name of a filter rule must be either prefix or suffix.")
+			case slices.ContainsFunc(r.Filters, func(o NotificationFilter) bool { return strings.ToLower(o.Name) == kind }):
+				return s3.InvalidArgument("FilterRule.Name", f.Name, "Cannot specify more than one "+kind+" rule in a filter.")
+			case len(f.Value) > object.KeyBytesMax:
+				return s3.Errorf(s3.CodeInvalidArgument, "The %s of a filter rule has %d bytes; at most %d are allowed.", kind, len(f.Value), object.KeyBytesMax)
+			}
+			r.Filters = append(r.Filters, f)
+			return nil
+		})
+	})
+}
+
+// parseARN finds the target's name. The region and the account do not matter.
+func (r *NotificationRule) parseARN() error {
+	service := notificationServices[r.Element]
+	p := strings.Split(r.ARN, ":")
+	switch {
+	case len(p) < 6 || p[0] != "arn" || p[2] != service:
+	case p[1] == "minio" && len(p) == 6 && p[5] != "":
+		r.TargetName, r.TargetType = p[4], p[5]
+	case p[1] != "aws" && !strings.HasPrefix(p[1], "aws-"):
+	case service != "lambda" && len(p) == 6:
+		r.TargetName = p[5]
+	case service == "lambda" && p[5] == "function" && (len(p) == 7 || len(p) == 8): // with a version
+		r.TargetName = p[6]
+	}
+	if r.TargetName == "" {
+		name := map[bool]string{true: "function:NAME", false: "NAME"}[service == "lambda"]
+		return s3.InvalidArgument(r.Element, r.ARN, "The ARN could not be parsed. A "+r.Element+" is arn:aws:"+service+":REGION:ACCOUNT:"+name+
+			" or arn:minio:"+service+"::NAME:TYPE; `minikv notify status` lists the targets.")
+	}
+	for _, f := range r.Filters {
+		if r.isMinIO() && strings.Count(f.Value, "*") > 1 {
+			return s3.InvalidArgument("FilterRule.Value", f.Value, "A prefix or suffix can not have more than one wildcard.")
+		}
+	}
+	return nil
+}
+
+// checkPairs refuses rules that overlap, as AWS does. Rules with MinIO's ARNs may overlap, but not
+// repeat one another.
+func (n *Notification) checkPairs() error {
+	for i := range n.Rules {
+		a := &n.Rules[i]
+		for _, b := range n.Rules[:i] {
+			switch {
+			case !a.isMinIO() && !b.isMinIO() && a.overlaps(&b):
+				return s3.NewError(s3.CodeInvalidArgument, "Configuration is ambiguously defined. Cannot have overlapping suffixes in two rules "+
+					"if the prefixes are overlapping for the same event type.")
+			case a.ID != "" && a.ID == b.ID:
+				return s3.InvalidArgument("Id", a.ID, "Same ID used for multiple configurations. IDs must be unique.")
+			case a.repeats(&b): // mc event add --ignore-existing looks for these words
+				return s3.NewError(s3.CodeInvalidArgument, "An object key name filtering rule defined with overlapping prefixes, overlapping suffixes, or "+
+					"overlapping combinations of prefixes and suffixes for the same event types: the same rule appears twice.")
+			}
+		}
+	}
+	return nil
+}
+
+func (r *NotificationRule) overlaps(o *NotificationRule) bool {
+	either := func(has func(s, part string) bool, a, b string) bool { return has(a, b) || has(b, a) }
+	covers := func(event, pattern string) bool {
+		group, all := strings.CutSuffix(pattern, "*")
+		return event == pattern || all && strings.HasPrefix(event, group)
+	}
+	return either(strings.HasPrefix, r.filter("prefix"), o.filter("prefix")) && either(strings.HasSuffix, r.filter("suffix"), o.filter("suffix")) &&
+		slices.ContainsFunc(r.Events, func(a string) bool {
+			return slices.ContainsFunc(o.Events, func(b string) bool { return either(covers, a, b) })
+		})
+}
+
+func (r *NotificationRule) repeats(o *NotificationRule) bool {
+	return r.ARN == o.ARN && r.filter("prefix") == o.filter("prefix") && r.filter("suffix") == o.filter("suffix") &&
+		slices.Equal(slices.Sorted(slices.Values(r.Events)), slices.Sorted(slices.Values(o.Events)))
+}

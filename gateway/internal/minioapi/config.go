@@ -1,0 +1,61 @@
+package minioapi
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	"minikv/gateway/minioadmin"
+	"minikv/gateway/s3"
+	"minikv/internal/notifyconfig"
+)
+
+// setConfig answers `mc admin config set`. Settings cannot be changed through the API. For a
+// notification target, the error names the variables to set; once they are set, the call succeeds,
+// so that the script that makes it can stay.
+func (c *call) setConfig(body []byte) error {
+	switch {
+	case c.HTTP.Method != http.MethodPut:
+		return s3.NewError(s3.CodeMethodNotAllowed, "")
+	case !c.Account.Operator(): // success confirms a secret
+		return s3.NewError(s3.CodeNotImplemented, "minikv cannot change settings through MinIO's admin API. Define notification targets with "+
+			notifyconfig.MinIOPrefix+"* variables, such as MINIO_NOTIFY_WEBHOOK_ENABLE and MINIO_NOTIFY_WEBHOOK_ENDPOINT.")
+	}
+	line, _, err := minioadmin.Open(c.HTTP.Context(), c.Found.Secret, nil, body)
+	if errors.Is(err, minioadmin.ErrSealed) {
+		return notImplemented(setConfigCall)
+	}
+	if err != nil {
+		return err
+	}
+	command, ok := notifyconfig.ParseMinIOCommand(string(line))
+	switch {
+	case !ok:
+		return notImplemented(setConfigCall)
+	case command.Variables == nil:
+		return s3.Errorf(s3.CodeNotImplemented, "minikv has no notification targets of the type %s. It has %s: see the setting notify.targets.",
+			command.Type, strings.Join(notifyconfig.Types, ", "))
+	}
+	if targets, _ := notifyconfig.FromMinIO(command.Variables); len(targets) == 1 && c.Port.Notify.Has(targets[0]) {
+		c.Set("x-minio-config-applied", "true") // no restart is needed
+		c.SendEmpty(http.StatusOK)
+		return nil
+	}
+	names := command.Variables
+	for i := 1; i < len(names); i++ { // the first one is ENABLE=on; the others may be secret
+		names[i], _, _ = strings.Cut(names[i], "=")
+	}
+	if len(names) == 1 && command.Type == notifyconfig.Webhook {
+		names = append(names, notifyconfig.MinIOVariable(command.Type, "ENDPOINT", command.ID))
+	}
+	return s3.Errorf(s3.CodeNotImplemented, "minikv reads notification targets from its environment. Start the server with the variables %s, "+
+		"set to the values of this command. The ARN is then arn:minio:sqs::%s:%s, and no `mc admin service restart` is needed.",
+		strings.Join(names, ", "), command.ID, command.Type)
+}
+
+const setConfigCall = "set-config-kv"
+
+func notImplemented(call string) error {
+	return s3.Errorf(s3.CodeNotImplemented, "minikv does not implement the call %s of MinIO's admin API. Change settings in its configuration, "+
+		"and check its health with `minikv status`.", call)
+}

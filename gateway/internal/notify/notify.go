@@ -1,0 +1,181 @@
+// Package notify implements S3 bucket notifications: it checks a bucket's configuration against the
+// gateway's targets, and turns the changes of the bucket's feed into messages for them.
+//
+// Targets are settings, so the gateways of a cluster may differ. A bucket has one worker for each
+// target, named after it, and a gateway that has the target runs that worker.
+package notify
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/internal/event"
+	"minikv/gateway/internal/notify/sender"
+	"minikv/gateway/metadata"
+	"minikv/internal/errs"
+	"minikv/internal/notifyconfig"
+	"minikv/internal/ops"
+)
+
+// Config of a Service.
+type Config struct {
+	Meta     metadata.Store
+	Accounts *iam.Directory
+	Region   string         // of buckets that name none
+	Endpoint string         // the public URL of the S3 API; may be empty
+	Allowed  []netip.Prefix // private networks that any target may be in
+	Log      *zap.Logger
+}
+
+// Service has the targets of a gateway. Safe for concurrent use. A nil Service has none, and only
+// Prepare and Has may be called on it.
+type Service struct {
+	Config
+	targets atomic.Pointer[targets] // never nil
+
+	mu     sync.Mutex // orders SetTargets and Close
+	closed bool
+}
+
+// targets are those of one reading of the settings.
+type targets struct {
+	all      []*sender.Sender
+	replaced chan struct{} // closed when they are
+}
+
+// New returns a Service without targets.
+func New(cfg Config) *Service {
+	s := &Service{Config: cfg}
+	s.targets.Store(&targets{replaced: make(chan struct{})})
+	return s
+}
+
+func (s *Service) senders() []*sender.Sender {
+	if s == nil {
+		return nil
+	}
+	return s.targets.Load().all
+}
+
+// target finds a target by NAME:TYPE; nil: this gateway does not have it.
+func (s *Service) target(id string) *sender.Sender {
+	name, targetType, _ := strings.Cut(id, ":")
+	for _, t := range s.senders() {
+		if t.Name == name && t.Type == targetType {
+			return t
+		}
+	}
+	return nil
+}
+
+// SetTargets replaces the targets. Those that have not changed keep their connections.
+func (s *Service) SetTargets(targets []notifyconfig.Target) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.replace(targets)
+	}
+}
+
+// Close ends all connections. Call it after the workers have stopped.
+func (s *Service) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	s.replace(nil)
+}
+
+func (s *Service) replace(defined []notifyconfig.Target) {
+	old, next := s.senders(), make([]*sender.Sender, len(defined))
+	for i, t := range defined {
+		if next[i] = s.target(t.ID()); next[i] == nil || !reflect.DeepEqual(next[i].Target, t) {
+			next[i] = sender.New(t, s.Allowed)
+			s.Log.Info("notification target", zap.String("arn", minioARN(&t)), zap.String("address", t.Address()))
+		}
+	}
+	close(s.targets.Swap(&targets{next, make(chan struct{})}).replaced)
+	for _, t := range old {
+		if !slices.Contains(next, t) {
+			t.Close()
+		}
+	}
+}
+
+// Has reports whether the gateway has exactly this target.
+func (s *Service) Has(t notifyconfig.Target) bool {
+	own := s.target(t.ID())
+	if own == nil {
+		return false
+	}
+	if t.CAFile == "" {
+		t.CAFile = own.CAFile // MinIO's directory of certificates
+	}
+	return reflect.DeepEqual(own.Target, t)
+}
+
+func minioARN(t *notifyconfig.Target) string { return "arn:minio:sqs::" + t.ID() }
+
+// Targets describes the targets, without their secrets.
+func (s *Service) Targets(rootAccountID string) []ops.NotifyTarget {
+	var all []ops.NotifyTarget
+	for _, t := range s.senders() {
+		d := ops.NotifyTarget{
+			ID: t.ID(), Name: t.Name, Type: t.Type, Address: t.Address(), Format: t.Format, Accounts: t.Accounts,
+			Source: "notify.targets", MinIOARN: minioARN(&t.Target),
+		}
+		if t.FromMinIO {
+			d.Source = notifyconfig.MinIOPrefix + "*"
+		}
+		if len(s.named(t.Name, "")) == 1 {
+			d.ARN = "arn:aws:sqs:" + s.Region + ":" + rootAccountID + ":" + t.Name
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+// named returns the targets with a name, and with a type unless that is empty.
+func (s *Service) named(name, targetType string) (found []*sender.Sender) {
+	for _, t := range s.senders() {
+		if t.Name == name && (targetType == "" || t.Type == targetType) {
+			found = append(found, t)
+		}
+	}
+	return found
+}
+
+// mayUse reports whether the buckets of an account may send to a target.
+func (s *Service) mayUse(owner string, t *sender.Sender) bool {
+	a := s.Accounts.ByID(owner)
+	return slices.Contains(t.Accounts, notifyconfig.AnyAccount) || a != nil && (a.Root || slices.Contains(t.Accounts, a.AccountID))
+}
+
+// Test sends a test event to the target NAME:TYPE. errs.NoSuchKey: this gateway does not have it.
+func (s *Service) Test(ctx context.Context, id string) error {
+	t := s.target(id)
+	if t == nil {
+		return errs.E("notify.Test", errs.NoSuchKey, "this gateway does not have the target")
+	}
+	return t.Send(ctx, testEvent("", rand.Text(), ""))
+}
+
+// testEvent is the message with which AWS checks a destination.
+// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
+func testEvent(bucket, requestID, hostID string) *sender.Message {
+	const name = "s3:TestEvent"
+	body, _ := json.Marshal(struct{ Service, Event, Time, Bucket, RequestId, HostId string }{ // strings only
+		"Amazon S3", name, time.Now().UTC().Format(event.TimeFormat), bucket, requestID, hostID,
+	})
+	return &sender.Message{ID: rand.Text(), Bucket: bucket, Event: name, Body: body}
+}

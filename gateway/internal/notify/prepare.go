@@ -1,0 +1,141 @@
+package notify
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/internal/event"
+	"minikv/gateway/internal/notify/sender"
+	"minikv/gateway/s3"
+	"minikv/internal/errs"
+	"minikv/internal/notifyconfig"
+	"minikv/proto/metapb"
+)
+
+// testTimeout is how long a request waits for the targets to take their test events.
+const testTimeout = 10 * time.Second
+
+// notValidated starts the messages about destinations, as in AWS.
+const notValidated = "Unable to validate the following destination configurations: "
+
+// readEvents never happen here. They are accepted beside others, since mc adds them by default.
+const readEvents = "s3:ObjectAccessed:"
+
+// absentEvents start the events that AWS or MinIO have, and minikv has not.
+var absentEvents = []string{
+	readEvents, "s3:ObjectRestore:", "s3:Replication:", "s3:IntelligentTiering", "s3:ReducedRedundancyLostObject", "s3:ObjectAnnotation:",
+	"s3:ObjectTransition:", "s3:Scanner:", "s3:BucketCreated", "s3:BucketRemoved", "s3:LifecycleDelMarkerExpiration:", "s3:ObjectRemoved:NoOP",
+	"s3:ObjectRemoved:DeleteAllVersions",
+}
+
+// onlyMinIO matches the events that have no message in the format of AWS.
+var onlyMinIO = regexp.MustCompile(`^s3:(ObjectTransition:|ObjectCreated:(PutTagging|DeleteTagging|PutRetention|PutLegalHold))`)
+
+// Request is the request that stores a configuration.
+type Request struct {
+	Bucket     *metapb.BucketRow
+	SkipTest   bool // send no test events
+	ID, HostID string
+}
+
+// Prepare checks the events and the targets of a configuration, sends the test events, and sets
+// n.Targets. Its refusals are S3 errors.
+func (s *Service) Prepare(ctx context.Context, n *documents.Notification, q Request) error {
+	for i := range n.Rules {
+		if err := checkEvents(n.Rules[i].Events); err != nil {
+			return err
+		}
+	}
+	for i := range n.Rules {
+		id, err := s.resolve(ctx, &n.Rules[i], q.Bucket)
+		if err != nil {
+			return err
+		}
+		t, events := s.target(id), n.Rules[i].Events
+		if at := slices.IndexFunc(events, onlyMinIO.MatchString); at >= 0 && t != nil && t.Format != notifyconfig.FormatMinIO {
+			return s3.InvalidArgument("Event", events[at], fmt.Sprintf("The event %s exists only for targets with the format minio, and %s has the format %s. "+
+				"Use the events of AWS, such as s3:ObjectTagging:*.", events[at], id, t.Format))
+		}
+		if !slices.Contains(n.Targets, id) {
+			n.Targets = append(n.Targets, id)
+		}
+	}
+	if q.SkipTest {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, testTimeout)
+	defer cancel()
+	var tests errgroup.Group
+	for _, id := range n.Targets {
+		if t := s.target(id); t != nil && t.Format == notifyconfig.FormatAWS && s.mayUse(q.Bucket.Owner, t) {
+			tests.Go(func() error { return s.test(ctx, n, t, q) })
+		}
+	}
+	return tests.Wait()
+}
+
+func checkEvents(events []string) error {
+	for _, e := range events {
+		switch {
+		case event.Known(e):
+		case strings.HasPrefix(e, readEvents) && slices.ContainsFunc(events, event.Known):
+		case slices.ContainsFunc(absentEvents, func(start string) bool { return strings.HasPrefix(e, start) }):
+			return s3.Errorf(s3.CodeNotImplemented, "The event %s is not implemented. Events exist for changes of objects, such as s3:ObjectCreated:* and s3:ObjectRemoved:*.", e)
+		default:
+			return s3.InvalidArgument("Event", e, fmt.Sprintf("The event is not supported for notifications: %q. Examples are s3:ObjectCreated:* and s3:ObjectRemoved:Delete.", e))
+		}
+	}
+	return nil
+}
+
+// resolve returns a rule's target as NAME:TYPE. A target that the bucket already uses may stay even
+// if this gateway lacks it, so that other rules can be changed without losing its pending events.
+func (s *Service) resolve(ctx context.Context, r *documents.NotificationRule, bucket *metapb.BucketRow) (string, error) {
+	found := slices.DeleteFunc(s.named(r.TargetName, r.TargetType), func(t *sender.Sender) bool { return !s.mayUse(bucket.Owner, t) })
+	if len(found) == 1 {
+		return found[0].ID(), nil
+	}
+	if len(found) > 1 {
+		return "", s3.InvalidArgument(r.ARN, "The ARN is ambiguous", fmt.Sprintf("%s%s names %d targets. Use an ARN with a type, such as %s.",
+			notValidated, r.ARN, len(found), minioARN(&found[0].Target)))
+	}
+	if s != nil && bucket.Feed {
+		a, err := s.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{BucketId: bucket.Id}}})
+		if err != nil {
+			return "", errs.Wrap("notify.Prepare", err)
+		}
+		for _, w := range a.GetWorkers().GetWorkers() {
+			id, ours := strings.CutPrefix(w.Name, documents.NotificationWorkers+"/")
+			if name, targetType, _ := strings.Cut(id, ":"); ours && r.Names(name, targetType) {
+				return id, nil
+			}
+		}
+	}
+	how := "the setting notify.targets"
+	if notifyconfig.IsMinIOType(r.TargetType) && notifyconfig.ValidName(r.TargetName) {
+		how += ", or with " + notifyconfig.MinIOVariable(r.TargetType, "ENABLE", r.TargetName) + " and its related variables"
+	}
+	return "", s3.InvalidArgument(r.ARN, "The destination does not exist", fmt.Sprintf(
+		"%s%s is not a target of this gateway that the bucket's account may use. Define it with %s; `minikv notify status` lists the targets.", notValidated, r.ARN, how))
+}
+
+func (s *Service) test(ctx context.Context, n *documents.Notification, t *sender.Sender, q Request) error {
+	err := t.Send(ctx, testEvent(q.Bucket.Name, q.ID, q.HostID))
+	if err == nil {
+		return nil
+	}
+	why := "the operator can see why with `minikv notify test`" // it may name internal addresses
+	if a := s.Accounts.ByID(q.Bucket.Owner); a != nil && a.Root {
+		why = errs.Message(err)
+	}
+	arn := n.Rules[slices.IndexFunc(n.Rules, func(r documents.NotificationRule) bool { return r.Names(t.Name, t.Type) })].ARN
+	return s3.InvalidArgument(arn, "The destination did not accept the test event", fmt.Sprintf(
+		"%s%s did not accept the test event: %s. To skip this test, set x-amz-skip-destination-validation: true.", notValidated, arn, why))
+}

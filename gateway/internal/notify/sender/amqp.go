@@ -1,0 +1,128 @@
+package sender
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"minikv/internal/notifyconfig"
+)
+
+// amqpChannelsMax bounds the messages on their way: one for each lane of a worker.
+const amqpChannelsMax = 64
+
+// amqpConnection publishes with confirms. A channel has one message at a time, so a returned
+// message or an exception belongs to that one.
+type amqpConnection struct {
+	target *notifyconfig.Target
+	conn   *amqp.Connection
+	slots  chan struct{}
+	idle   chan *amqpChannel
+}
+
+type amqpChannel struct {
+	*amqp.Channel
+	returned chan amqp.Return
+	closed   chan *amqp.Error
+}
+
+func openAMQP(ctx context.Context, t *notifyconfig.Target, dial dialer) (connection, error) {
+	uri, err := amqp.ParseURI(t.URL)
+	if err != nil {
+		return nil, errors.New("the URL is not a valid AMQP URL") // err would show it
+	}
+	files := *t // the URL's query may name them, too
+	files.CAFile, files.CertFile, files.KeyFile = cmp.Or(uri.CACertFile, t.CAFile), cmp.Or(uri.CertFile, t.CertFile), cmp.Or(uri.KeyFile, t.KeyFile)
+	tlsc, err := tlsConfig(&files)
+	if err != nil {
+		return nil, err
+	}
+	tlsc.ServerName = uri.ServerName
+	properties := amqp.NewConnectionProperties()
+	properties.SetClientConnectionName(clientName)
+	conn, err := amqp.DialConfig(t.URL, amqp.Config{Dial: dial.until(ctx), TLSClientConfig: tlsc, Properties: properties})
+	if err != nil {
+		return nil, err
+	}
+	return &amqpConnection{t, conn, make(chan struct{}, amqpChannelsMax), make(chan *amqpChannel, amqpChannelsMax)}, nil
+}
+
+func (c *amqpConnection) broken() bool { return c.conn.IsClosed() }
+func (c *amqpConnection) close()       { _ = c.conn.CloseDeadline(time.Now()) } // the socket is closed anyway
+
+// channel returns an idle channel, or opens one.
+func (c *amqpConnection) channel() (*amqpChannel, error) {
+	select {
+	case ch := <-c.idle:
+		if !ch.IsClosed() {
+			return ch, nil
+		}
+	default:
+	}
+	ch, err := c.conn.Channel()
+	if err != nil {
+		return nil, err
+	}
+	if t := c.target; t.ExchangeType != "" {
+		err = ch.ExchangeDeclare(t.Exchange, t.ExchangeType, t.Durable, t.AutoDelete, t.Internal, false, nil)
+	}
+	if err == nil {
+		err = ch.Confirm(false)
+	}
+	if err != nil {
+		return nil, err // the broker has closed the channel
+	}
+	return &amqpChannel{ch, ch.NotifyReturn(make(chan amqp.Return, 1)), ch.NotifyClose(make(chan *amqp.Error, 1))}, nil
+}
+
+func (c *amqpConnection) send(ctx context.Context, m *Message) error {
+	select {
+	case c.slots <- struct{}{}:
+		defer func() { <-c.slots }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	ch, err := c.channel()
+	if err != nil {
+		return err
+	}
+	t := c.target
+	p := amqp.Publishing{MessageId: m.ID, ContentType: "application/json", DeliveryMode: amqp.Persistent, Body: m.Body}
+	if t.Transient {
+		p.DeliveryMode = amqp.Transient
+	}
+	if t.Format == notifyconfig.FormatMinIO {
+		p.Headers = amqp.Table{"minio-bucket": m.Bucket, "minio-event": m.Event}
+	}
+	confirm, err := ch.PublishWithDeferredConfirmWithContext(ctx, t.Exchange, t.RoutingKey, !t.DropUnroutable, false, p)
+	if err != nil {
+		return err
+	}
+	acknowledged, err := confirm.WaitContext(ctx)
+	if err != nil {
+		return err // the Sender closes the connection
+	}
+	select {
+	case r, open := <-ch.returned: // it arrives before the confirm
+		if open {
+			err = fmt.Errorf("the broker returned the message (%s): no queue is bound to the exchange %q for the routing key %q", r.ReplyText, t.Exchange, t.RoutingKey)
+		}
+	default:
+	}
+	if !acknowledged {
+		err = errors.New("the broker did not accept the message")
+		select {
+		case why := <-ch.closed:
+			if why != nil {
+				err = why
+			}
+		default:
+		}
+	}
+	c.idle <- ch // it has room: there are no more channels than slots
+	return err
+}

@@ -1,0 +1,103 @@
+package sender
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"minikv/internal/notifyconfig"
+)
+
+// natsConnection publishes to a subject. JetStream acknowledges that a message is stored. Without
+// it, a flush shows only that the server has read the message.
+type natsConnection struct {
+	subject string
+	conn    *nats.Conn
+	stream  jetstream.JetStream // nil without JetStream
+}
+
+// natsDialer also keeps the last error, which the client replaces with "no servers available".
+type natsDialer struct {
+	dial func(network, address string) (net.Conn, error)
+	err  error
+}
+
+func (d *natsDialer) Dial(network, address string) (conn net.Conn, _ error) {
+	conn, d.err = d.dial(network, address)
+	return conn, d.err
+}
+
+func openNATS(ctx context.Context, t *notifyconfig.Target, dial dialer) (connection, error) {
+	tlsc, err := tlsConfig(t)
+	if err != nil {
+		return nil, err
+	}
+	d := &natsDialer{dial: dial.until(ctx)}
+	options := []nats.Option{
+		nats.Name(clientName), nats.SetCustomDialer(d), nats.SkipHostLookup(), nats.NoReconnect(), nats.Timeout(connectTimeout / 2),
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // the default prints to standard error
+		func(o *nats.Options) error {
+			o.User, o.Password, o.Token = t.Username, t.Password, t.Token
+			o.TLSConfig, o.TLSHandshakeFirst = tlsc, t.TLSHandshakeFirst
+			o.Secure = t.TLS || t.TLSHandshakeFirst // also if the URL or the server asks for it
+			return nil
+		},
+	}
+	if t.PingInterval > 0 {
+		options = append(options, nats.PingInterval(t.PingInterval))
+	}
+	if t.CredentialsFile != "" {
+		options = append(options, nats.UserCredentials(t.CredentialsFile))
+	}
+	if t.NKeySeedFile != "" {
+		seed, err := nats.NkeyOptionFromSeed(t.NKeySeedFile)
+		if err != nil { // the "path" may be the seed itself
+			return nil, errors.New("cannot load the NKey seed: the setting must be the path of a readable file with a user's seed")
+		}
+		options = append(options, seed)
+	}
+	c := &natsConnection{subject: t.Subject}
+	if c.conn, err = nats.Connect(strings.Join(t.Servers, ","), options...); err != nil {
+		if d.err != nil {
+			err = d.err
+		}
+		return nil, err
+	}
+	if t.JetStream {
+		if c.stream, err = jetstream.New(c.conn); err != nil {
+			c.conn.Close()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// broken includes errors that the server reports on its own, such as a missing permission.
+func (c *natsConnection) broken() bool { return c.conn.IsClosed() || c.conn.LastError() != nil }
+func (c *natsConnection) close()       { c.conn.Close() }
+
+func (c *natsConnection) send(ctx context.Context, m *Message) error {
+	if c.stream == nil {
+		err := c.conn.Publish(c.subject, m.Body)
+		if err == nil {
+			err = c.conn.FlushWithContext(ctx)
+		}
+		if refused := c.conn.LastError(); refused != nil {
+			return refused
+		}
+		return err
+	}
+	_, err := c.stream.Publish(ctx, c.subject, m.Body, jetstream.WithMsgID(m.ID))
+	if errors.Is(err, jetstream.ErrNoStreamResponse) {
+		return fmt.Errorf("no JetStream stream stores the subject %s; create one, or turn JetStream off for this target", c.subject)
+	}
+	if refused := c.conn.LastError(); err != nil && refused != nil {
+		return refused
+	}
+	return err
+}

@@ -1,0 +1,227 @@
+// Package sender delivers messages to one notification target: a webhook, an SQS queue, or a NATS,
+// Kafka or AMQP broker.
+//
+// Send returns nil only after the target has acknowledged the message. It neither buffers nor
+// retries: the caller does, which keeps the order. All connections pass the guard of package reach,
+// including those to the further brokers that a cluster announces.
+package sender
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"minikv/internal/errs"
+	"minikv/internal/notifyconfig"
+	"minikv/internal/reach"
+)
+
+const (
+	connectTimeout = 10 * time.Second // with TLS and authentication
+	sendTimeout    = 30 * time.Second
+	errorBytesMax  = 512 // a target's own text can be of any length
+	secretBytesMin = 4   // hiding shorter texts would only garble messages
+	clientName     = "minikv"
+)
+
+// Message is one event.
+type Message struct {
+	ID          string // the same for each repetition, so that targets can drop duplicates
+	Bucket, Key string
+	Event       string
+	Body        []byte // JSON
+}
+
+// connection is an open client of one protocol. Safe for concurrent use.
+type connection interface {
+	send(ctx context.Context, m *Message) error
+	broken() bool // it must be replaced
+	close()       // also ends the sends that are stuck
+}
+
+// dialer opens a network connection through the guard.
+type dialer func(ctx context.Context, network, address string) (net.Conn, error)
+
+// protocols open connections. ctx ends when the connection is to be closed or takes too long.
+var protocols = map[string]func(ctx context.Context, t *notifyconfig.Target, dial dialer) (connection, error){
+	notifyconfig.Webhook: openWebhook,
+	notifyconfig.SQS:     openSQS,
+	notifyconfig.NATS:    openNATS,
+	notifyconfig.Kafka:   openKafka,
+	notifyconfig.AMQP:    openAMQP,
+}
+
+// Sender connects to its target when it first has a message, and again after a failure. Safe for
+// concurrent use.
+type Sender struct {
+	notifyconfig.Target
+	guard   *reach.Client
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	current *session // nil before the first message
+	closed  bool
+}
+
+// session is one attempt to connect, and the life of its connection.
+type session struct {
+	ctx   context.Context
+	end   context.CancelFunc
+	ready chan struct{} // closed once conn or err is set
+	conn  connection
+	err   error
+}
+
+// New returns a Sender. allowed are the private networks that any target may be in.
+func New(t notifyconfig.Target, allowed []netip.Prefix) *Sender {
+	return &Sender{Target: t, guard: reach.New(reach.Options{Allowed: allowed, Private: t.FromMinIO})}
+}
+
+// Send delivers a message. Its error has none of the target's secrets.
+func (s *Sender) Send(ctx context.Context, m *Message) error {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	err := s.send(ctx, m)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		err = errors.New("the target did not acknowledge the message in time")
+	}
+	return errs.E("notify.Send", errs.Unavailable, "%s", s.describe(err))
+}
+
+func (s *Sender) send(ctx context.Context, m *Message) error {
+	session := s.session()
+	if session == nil {
+		return errors.New("the target's settings have changed")
+	}
+	select {
+	case <-session.ready:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if session.err != nil {
+		return session.err
+	}
+	// A connection with an unanswered message may be dead, and not every client can cancel a write.
+	defer context.AfterFunc(ctx, session.end)()
+	return session.conn.send(ctx, m)
+}
+
+// session returns the current session, or starts one. It returns nil after Close.
+func (s *Sender) session() *session {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return nil
+	}
+	if c := s.current; c != nil {
+		select {
+		case <-c.ready:
+			if c.err == nil && c.ctx.Err() == nil && !c.conn.broken() {
+				return c
+			}
+			c.end()
+		default:
+			return c
+		}
+	}
+	c := &session{ready: make(chan struct{})}
+	c.ctx, c.end = context.WithCancel(context.Background())
+	s.current = c
+	s.running.Go(func() {
+		defer c.end()
+		late := time.AfterFunc(connectTimeout, c.end)
+		c.conn, c.err = protocols[s.Type](c.ctx, &s.Target, s.guard.Dial)
+		if !late.Stop() && c.err != nil {
+			c.err = fmt.Errorf("the target did not answer within %v", connectTimeout)
+		}
+		close(c.ready)
+		if c.err == nil {
+			<-c.ctx.Done()
+			c.conn.close()
+		}
+	})
+	return c
+}
+
+// Close ends the connection. Messages that are on their way to a broker fail.
+func (s *Sender) Close() {
+	s.mu.Lock()
+	if s.closed = true; s.current != nil {
+		s.current.end()
+	}
+	s.mu.Unlock()
+	s.running.Wait()
+}
+
+// describe makes one line of an error, without secrets: a target may repeat what it was sent.
+func (s *Sender) describe(err error) string {
+	text := err.Error()
+	for _, secret := range s.Secrets() {
+		if len(secret) >= secretBytesMin {
+			text = strings.ReplaceAll(text, secret, "(hidden)")
+		}
+	}
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, strings.ToValidUTF8(text[:min(len(text), errorBytesMax)], ""))
+}
+
+// until returns a dial function for clients without contexts. Its connections close when ctx ends.
+func (dial dialer) until(ctx context.Context) func(network, address string) (net.Conn, error) {
+	return func(network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err == nil {
+			context.AfterFunc(ctx, func() { _ = conn.Close() }) // the client may have closed it
+		}
+		return conn, err
+	}
+}
+
+// tlsConfig reads the target's files, so a new connection uses renewed certificates.
+func tlsConfig(t *notifyconfig.Target) (*tls.Config, error) {
+	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: t.SkipVerify}
+	if t.CertFile != "" {
+		pair, err := tls.LoadX509KeyPair(t.CertFile, t.KeyFile)
+		if err != nil {
+			return nil, fmt.Errorf("cannot load the client certificate: %w", err)
+		}
+		c.Certificates = []tls.Certificate{pair}
+	}
+	if t.CAFile == "" {
+		return c, nil
+	}
+	if c.RootCAs, _ = x509.SystemCertPool(); c.RootCAs == nil {
+		c.RootCAs = x509.NewCertPool()
+	}
+	if entries, err := os.ReadDir(t.CAFile); err == nil {
+		for _, e := range entries {
+			pem, _ := os.ReadFile(filepath.Join(t.CAFile, e.Name())) // a directory may hold anything
+			c.RootCAs.AppendCertsFromPEM(pem)
+		}
+		return c, nil
+	}
+	pem, err := os.ReadFile(t.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("cannot load the CA certificates: %w", err)
+	}
+	if !c.RootCAs.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("cannot load the CA certificates: %s has no certificate in PEM format", t.CAFile)
+	}
+	return c, nil
+}

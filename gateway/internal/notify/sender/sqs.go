@@ -1,0 +1,72 @@
+package sender
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/xml"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"time"
+
+	"minikv/internal/notifyconfig"
+	"minikv/sigv4"
+)
+
+// sqs calls SendMessage in the query protocol, which AWS and all compatible servers accept.
+// Source: https://docs.aws.amazon.com/AWSSimpleQueueService/latest/APIReference/API_SendMessage.html
+type sqs struct {
+	*httpConnection
+	signer sigv4.Signer
+}
+
+// sqsRegion finds the region in the URL of a queue of AWS, also behind a VPC endpoint.
+var sqsRegion = regexp.MustCompile(`^https?://(?:[^/]+\.)?sqs(?:-fips)?\.([a-z0-9-]+)\.(?:vpce\.)?(?:amazonaws\.com|api\.aws)`)
+
+func openSQS(_ context.Context, t *notifyconfig.Target, dial dialer) (connection, error) {
+	region := "us-east-1"
+	if m := sqsRegion.FindStringSubmatch(t.URL); m != nil {
+		region = m[1]
+	}
+	c, err := openHTTP(t, dial)
+	return sqs{c, sigv4.Signer{AccessKey: t.AccessKey, SecretKey: t.SecretKey, Region: cmp.Or(t.Region, region), Service: "sqs"}}, err
+}
+
+func (q sqs) send(ctx context.Context, m *Message) error {
+	t := q.target
+	form := url.Values{"Action": {"SendMessage"}, "Version": {"2012-11-05"}, "QueueUrl": {t.URL}, "MessageBody": {string(m.Body)}}
+	if strings.HasSuffix(strings.TrimRight(t.URL, "/"), ".fifo") {
+		form.Set("MessageGroupId", hexSHA256([]byte(m.Bucket+"/"+m.Key))) // a key is too long for it
+		form.Set("MessageDeduplicationId", m.ID)
+	}
+	body := []byte(form.Encode())
+	status, answer, err := q.post(ctx, body, func(r *http.Request) (err error) {
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
+		if t.SessionToken != "" {
+			r.Header.Set("X-Amz-Security-Token", t.SessionToken)
+		}
+		if t.AccessKey != "" {
+			delete(r.Header, "Idempotency-Key") // it would be signed, but not sent
+			_, err = q.signer.Sign(r, hexSHA256(body), time.Now())
+			r.Header["Idempotency-Key"] = nil
+		}
+		return err
+	})
+	if err != nil || status == http.StatusOK {
+		return err
+	}
+	var refusal struct{ Error struct{ Code string } } // its Message may repeat the request
+	if xml.Unmarshal(answer, &refusal) == nil && refusal.Error.Code != "" {
+		return fmt.Errorf("%w: %s", statusError(status), refusal.Error.Code)
+	}
+	return statusError(status)
+}
+
+func hexSHA256(b []byte) string {
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:])
+}

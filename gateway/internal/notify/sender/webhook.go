@@ -1,0 +1,98 @@
+package sender
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"minikv/internal/notifyconfig"
+)
+
+const (
+	httpIdleMax      = 64 // connections: one for each lane of a worker
+	responseBytesMax = 64 << 10
+)
+
+// httpConnection is what webhooks and SQS share. It follows no redirect and uses no proxy.
+type httpConnection struct {
+	target    *notifyconfig.Target
+	transport *http.Transport
+	failed    atomic.Bool
+}
+
+func openHTTP(t *notifyconfig.Target, dial dialer) (*httpConnection, error) {
+	tlsc, err := tlsConfig(t)
+	return &httpConnection{target: t, transport: &http.Transport{
+		DialContext: dial, TLSClientConfig: tlsc, TLSHandshakeTimeout: connectTimeout, ForceAttemptHTTP2: true, DisableCompression: true,
+		MaxIdleConnsPerHost: httpIdleMax, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: responseBytesMax,
+	}}, err
+}
+
+func (c *httpConnection) broken() bool { return c.failed.Load() }
+func (c *httpConnection) close()       { c.transport.CloseIdleConnections() }
+
+// post sends a body, after prepare has completed the request, and returns the start of the answer.
+func (c *httpConnection) post(ctx context.Context, body []byte, prepare func(*http.Request) error) (status int, answer []byte, err error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.target.URL, bytes.NewReader(body))
+	if err != nil {
+		return 0, nil, errors.New("the URL is not valid") // err would show it
+	}
+	r.Header.Set("User-Agent", clientName)
+	r.Header["Idempotency-Key"] = nil // not sent: it permits a retry if an idle connection was closed
+	if err := prepare(r); err != nil {
+		return 0, nil, err
+	}
+	a, err := c.transport.RoundTrip(r) // unlike a Client's, its errors do not show the URL
+	if err != nil {
+		c.failed.Store(true)
+		if errors.Is(err, io.EOF) {
+			err = errors.New("the target closed the connection without a response")
+		}
+		return 0, nil, err
+	}
+	defer a.Body.Close()
+	answer, _ = io.ReadAll(io.LimitReader(a.Body, responseBytesMax)) // the status decides
+	return a.StatusCode, answer, nil
+}
+
+func statusError(status int) error {
+	text := fmt.Sprintf("the target responded with %d %s", status, http.StatusText(status))
+	if status/100 == 3 {
+		text += "; redirects are not followed"
+	}
+	return errors.New(text)
+}
+
+// webhook posts each message. Any 2xx status acknowledges it.
+type webhook struct{ *httpConnection }
+
+func openWebhook(_ context.Context, t *notifyconfig.Target, dial dialer) (connection, error) {
+	c, err := openHTTP(t, dial)
+	return webhook{c}, err
+}
+
+func (w webhook) send(ctx context.Context, m *Message) error {
+	status, _, err := w.post(ctx, m.Body, func(r *http.Request) error {
+		r.Header.Set("Content-Type", "application/json")
+		switch token, user := strings.TrimSpace(w.target.Token), r.URL.User; {
+		case strings.Contains(token, " "):
+			r.Header.Set("Authorization", token)
+		case token != "":
+			r.Header.Set("Authorization", "Bearer "+token)
+		case user != nil:
+			password, _ := user.Password()
+			r.SetBasicAuth(user.Username(), password)
+		}
+		return nil
+	})
+	if err == nil && status/100 != 2 {
+		err = statusError(status)
+	}
+	return err
+}

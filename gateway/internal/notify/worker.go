@@ -1,0 +1,116 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/internal/event"
+	"minikv/gateway/internal/feed"
+	"minikv/gateway/internal/notify/sender"
+	"minikv/internal/errs"
+	"minikv/internal/notifyconfig"
+	"minikv/proto/metapb"
+)
+
+// Kind returns the kind of the workers that deliver notifications.
+func (s *Service) Kind() feed.Kind {
+	return feed.Kind{
+		Name: documents.NotificationWorkers,
+		CanRun: func(row *metapb.WorkerRow) error {
+			if _, id, _ := strings.Cut(row.Name, "/"); s.target(id) == nil {
+				return missing(id)
+			}
+			return nil
+		},
+		Open: func(_ context.Context, d *feed.Delivery) (feed.Sender, error) {
+			w := &worker{service: s, id: d.Target()}
+			return feed.Sender{Configure: w.configure, Send: w.send, Run: w.whileDefined}, nil
+		},
+	}
+}
+
+// worker sends the events of one bucket to one target.
+type worker struct {
+	service *Service
+	id      string // of the target
+	config  atomic.Pointer[workerConfig]
+}
+
+type workerConfig struct {
+	bucket *metapb.BucketRow
+	rules  []documents.NotificationRule // those that name the target
+}
+
+func missing(id string) error {
+	return errs.E("notify", errs.Unsupported, "no running gateway has the target %s; define it in notify.targets or "+
+		"MINIO_NOTIFY_* variables, or remove the bucket's rule", id)
+}
+
+// whileDefined ends the run when a reload removes the target, so that another gateway takes over.
+func (w *worker) whileDefined(ctx context.Context) error {
+	for {
+		changed := w.service.targets.Load().replaced
+		if w.service.target(w.id) == nil {
+			return missing(w.id)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (w *worker) configure(b *feed.Bucket) error {
+	c := &workerConfig{bucket: b.Row}
+	if text := b.Document(documents.NotificationName); text != nil {
+		set := documents.Set{}
+		if err := set.Stored(documents.NotificationName, text); err != nil {
+			return err
+		}
+		name, targetType, _ := strings.Cut(w.id, ":")
+		c.rules = slices.DeleteFunc(set[documents.NotificationName].(*documents.Notification).Rules,
+			func(r documents.NotificationRule) bool { return !r.Names(name, targetType) })
+	}
+	w.config.Store(c)
+	return nil
+}
+
+// send delivers a change once, for the first rule that matches it.
+func (w *worker) send(ctx context.Context, change feed.Change) error {
+	s, c, row := w.service, w.config.Load(), change.ChangeRow
+	t := s.target(w.id) // a reload may have replaced it
+	if t == nil {
+		return missing(w.id)
+	}
+	awsName := event.Name(row)
+	name, encode := awsName, event.AWSMessage
+	if t.Format == notifyconfig.FormatMinIO {
+		name, encode = event.MinIOName(row), event.MinIOMessage
+	}
+	i := slices.IndexFunc(c.rules, func(r documents.NotificationRule) bool {
+		return r.MatchesKey(row.Key) && slices.ContainsFunc(r.Events, func(pattern string) bool {
+			return event.Matches(pattern, name) || event.Matches(pattern, awsName)
+		})
+	})
+	if i < 0 {
+		return feed.Ignored
+	}
+	if !s.mayUse(c.bucket.Owner, t) {
+		return errs.E("notify", errs.AccessDenied, "the bucket's account may not use the target %s; add it to the target's accounts, or remove the bucket's rule", w.id)
+	}
+	id := sha256.Sum256(fmt.Appendf(nil, "%s %x %x %d %d", w.id, c.bucket.Id, row.Stamp, row.Number, row.TimeMs))
+	return t.Send(ctx, &sender.Message{
+		ID: hex.EncodeToString(id[:16]), Bucket: c.bucket.Name, Key: row.Key, Event: name,
+		Body: encode(row, event.Source{
+			Region: cmp.Or(c.bucket.Region, s.Region), Bucket: c.bucket.Name, Owner: c.bucket.Owner, ConfigurationID: c.rules[i].ID, Endpoint: s.Endpoint,
+		}),
+	})
+}

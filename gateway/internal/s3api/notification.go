@@ -1,0 +1,21 @@
+package s3api
+
+import (
+	"strings"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/internal/notify"
+	"minikv/gateway/s3"
+	"minikv/proto/metapb"
+)
+
+const skipValidationHeader = "X-Amz-Skip-Destination-Validation"
+
+// prepareNotification checks the targets of a configuration that the caller may store.
+func (c *call) prepareNotification(n *documents.Notification, bucket *metapb.BucketRow) error {
+	skip := strings.ToLower(c.Get(skipValidationHeader))
+	if skip != "" && skip != "true" && skip != "false" {
+		return s3.InvalidArgument(strings.ToLower(skipValidationHeader), skip, "x-amz-skip-destination-validation must be true or false.")
+	}
+	return c.Port.Notify.Prepare(c.HTTP.Context(), n, notify.Request{Bucket: bucket, SkipTest: skip == "true", ID: c.ID, HostID: c.Port.HostID()})
+}

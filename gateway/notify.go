@@ -1,0 +1,33 @@
+package gateway
+
+import (
+	"context"
+
+	"minikv/gateway/internal/notify"
+	"minikv/gateway/metadata"
+	"minikv/internal/notifyconfig"
+	"minikv/internal/ops"
+)
+
+func (g *Gateway) openNotify(meta metadata.Store) {
+	opt := &g.opt
+	g.notify = notify.New(notify.Config{
+		Meta: meta, Accounts: opt.Accounts.directory, Region: opt.Region, Endpoint: opt.S3URL, Allowed: opt.ReachAllow, Log: g.log.Named("notify"),
+	})
+	g.notify.SetTargets(opt.NotifyTargets)
+	g.onClose(g.notify.Close)
+}
+
+// SetNotifyTargets replaces Options.NotifyTargets. Like the two methods below, it needs the gateway
+// role.
+func (g *Gateway) SetNotifyTargets(targets []notifyconfig.Target) { g.notify.SetTargets(targets) }
+
+// NotifyTargets describes the notification targets, without their secrets.
+func (g *Gateway) NotifyTargets() []ops.NotifyTarget {
+	return g.notify.Targets(g.opt.Accounts.Root().AccountID)
+}
+
+// TestNotifyTarget sends a test event to the target NAME:TYPE.
+func (g *Gateway) TestNotifyTarget(ctx context.Context, id string) error {
+	return g.notify.Test(ctx, id)
+}

@@ -1,0 +1,60 @@
+package notifyconfig
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+)
+
+var (
+	configTarget = regexp.MustCompile(`^\s*notify_([a-z]{1,32})(?::([\w.-]{1,80}))?(?:\s|$)`)
+	configKey    = regexp.MustCompile(`\s([a-z_]+)=`)
+)
+
+// MinIOCommand is the argument of `mc admin config set` for a target, such as
+// "notify_webhook:ID endpoint=URL".
+type MinIOCommand struct {
+	Type, ID string
+	// Variables are the same settings as lines NAME=value. There are none unless IsMinIOType(Type).
+	Variables []string
+}
+
+// ParseMinIOCommand reports false if the line is not about a notification target.
+func ParseMinIOCommand(line string) (MinIOCommand, bool) {
+	m := configTarget.FindStringSubmatch(line)
+	if m == nil {
+		return MinIOCommand{}, false
+	}
+	c := MinIOCommand{Type: m[1], ID: cmp.Or(m[2], DefaultID)}
+	if !IsMinIOType(c.Type) {
+		return c, true
+	}
+	// A value may have spaces, so it ends only where a known key begins.
+	keys, values := []string{"ENABLE"}, map[string]string{"ENABLE": "on"}
+	key, from := "", 0
+	finish := func(end int) {
+		if value := strings.Trim(strings.TrimSpace(line[from:end]), `"'`); key != "" && value != "" {
+			if values[key] == "" {
+				keys = append(keys, key)
+			}
+			values[key] = value
+		}
+	}
+	for _, at := range configKey.FindAllStringSubmatchIndex(line, -1) {
+		next := strings.ToUpper(line[at[2]:at[3]])
+		if strings.HasPrefix(next, "COMPRESSION_") {
+			next = "PRODUCER_" + next
+		}
+		if cmp.Or(commonKeys[next], minioKeys[c.Type][next]) != "" {
+			finish(at[0])
+			key, from = next, at[1]
+		}
+	}
+	finish(len(line))
+	for _, key := range keys {
+		if !strings.HasPrefix(cmp.Or(commonKeys[key], minioKeys[c.Type][key]), noEffect) && key != "COMMENT" {
+			c.Variables = append(c.Variables, MinIOVariable(c.Type, key, c.ID)+"="+values[key])
+		}
+	}
+	return c, true
+}
