@@ -148,6 +148,7 @@ func (o *options) run(ctx context.Context) error {
 	case o.memory != "":
 		return peakMemory(ctx, own[0], o.dir, o.memory)
 	}
+	defer startWebhooks(own)()
 	stopCollector := startCollector(own)
 	return errors.Join(o.compare(ctx, own), stopCollector())
 }

@@ -45,6 +45,7 @@ type spec struct {
 	name, bin  string
 	flags, env []string
 	disks      int                                 // of one minikv process, as directories of one file system; 0: one
+	webhook    string                              // the kind of the webhook that gets its events: see startWebhooks
 	peer       func(context.Context, *store) error // starts another server; nil: minikv
 }
 
@@ -77,6 +78,9 @@ func (s *store) start(ctx context.Context, nodes int) error {
 	}
 	if err == nil {
 		err = retry(ctx, func() error { return s.tryPut(ctx) })
+	}
+	if err == nil && s.webhook != "" {
+		err = s.addNotificationRule(ctx)
 	}
 	if err != nil {
 		log, _ := os.ReadFile(s.logFile(0))

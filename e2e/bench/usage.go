@@ -84,6 +84,9 @@ func (s *store) catchUp(ctx context.Context) error {
 	// The first wait covers commit hints. Later ones grow, since each scrape costs CPU time.
 	for wait := 100 * time.Millisecond; pace.Sleep(ctx, wait) == nil; wait = min(wait*3/2, time.Second) {
 		m, err := s.metrics(ctx)
+		if s.webhook == webhookDiscards && m["minikv_worker_lag_changes"] > 0 {
+			continue
+		}
 		if err != nil || !slices.ContainsFunc(backlog, func(name string) bool { return m[name] > 0 }) {
 			return err
 		}

@@ -22,6 +22,7 @@ func (n *Node) Operate(name string, request, answer any) error {
 	}
 	req.SetBasicAuth(RootUser, RootPassword)
 	client := n.HTTPClient()
+	defer client.CloseIdleConnections()
 	client.Timeout = 30 * time.Second
 	resp, err := client.Do(req)
 	if err != nil {

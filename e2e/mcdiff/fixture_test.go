@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,6 +33,7 @@ var fileTime = time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // side is one mc program with its own two stores.
 type side struct {
+	hook          string // the URL of the first store's webhook targets, one and two
 	bin, setupBin string // directories with a program named mc
 	store, other  *harness.Node
 }
@@ -44,7 +47,13 @@ func newSide(t *testing.T, program string) *side {
 		return dir
 	}
 	quiet := []string{"--log-level", "warn"}
-	return &side{link(program), link(harness.Binary(t)), harness.Start(t, harness.Options{Args: quiet}), harness.Start(t, harness.Options{Args: quiet, TLS: true})}
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(hook.Close)
+	targets := map[string]string{}
+	for _, id := range []string{"one", "two"} {
+		targets["MINIO_NOTIFY_WEBHOOK_ENABLE_"+id], targets["MINIO_NOTIFY_WEBHOOK_ENDPOINT_"+id] = "on", hook.URL
+	}
+	return &side{hook.URL, link(program), link(harness.Binary(t)), harness.Start(t, harness.Options{Args: quiet, Env: targets}), harness.Start(t, harness.Options{Args: quiet, TLS: true})}
 }
 
 // result is what a line printed, and the state before and after it.
@@ -77,7 +86,7 @@ func (s *side) run(t *testing.T, name string, r row, line string) result {
 		"HOME=" + home, "TZ=UTC", "MINIO_UPDATE=off", "MC_HOST_s=" + host(s.store.S3), "MC_HOST_o=" + host(s.other.S3),
 		"MC_HOST_l=" + host(strings.Replace(s.store.S3, "127.0.0.1", "localhost", 1)),
 		"N=" + name, "B=s/" + name, "O=o/" + name, "L=l/" + name, "V=" + version,
-		"S=" + s.store.S3, "KEY=" + harness.RootUser, "SECRET=" + harness.RootPassword,
+		"HOOK=" + s.hook, "S=" + s.store.S3, "KEY=" + harness.RootUser, "SECRET=" + harness.RootPassword,
 	}
 	for _, alias := range []string{"local", "play", "s3", "gcs"} { // by default, these lead to servers outside the test
 		env = append(env, "MC_HOST_"+alias+"="+host(s.store.S3))

@@ -32,6 +32,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 //	$O    a bucket of the same name in another store, which has TLS
 //	$V    the version id of the first object of the fixture
 //	$S    the URL of the first store; $KEY and $SECRET are its credentials
+//	$HOOK the URL of its webhook targets
 type row struct {
 	line string
 	real string // the line for MinIO's mc, if it has dropped this spelling
@@ -53,7 +54,7 @@ type row struct {
 }
 
 func rows() []row {
-	return slices.Concat(copyRows, moveRows, mirrorRows, removeRows, printRows, bucketRows, anonymousRows, ruleRows, adminRows, clientRows)
+	return slices.Concat(copyRows, moveRows, mirrorRows, removeRows, printRows, bucketRows, anonymousRows, ruleRows, eventRows, adminRows, clientRows)
 }
 
 // TestRows runs the rows that state their own result.

@@ -159,6 +159,11 @@ func settingsState(t *testing.T, n *harness.Node, c *s3.Client, bucket string) (
 			add("rule", rule)
 		}
 	}
+	if out, err := c.GetBucketNotificationConfiguration(ctx, &s3.GetBucketNotificationConfigurationInput{Bucket: &bucket}); found(err) {
+		for _, rule := range out.QueueConfigurations {
+			add("event", rule)
+		}
+	}
 	if out, err := c.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &bucket}); found(err) {
 		lines = append(lines, policyState(t, *out.Policy)...)
 	}

@@ -68,6 +68,13 @@ var shapes = []shape{
 			require.NoError(t, err)
 			require.Equal(t, "application/json", *head.ContentType)
 		}},
+	{name: "compose: a webhook for events",
+		env: "MINIO_CONFIG_ENV_FILE=/config/env", command: "docker-entrypoint.sh server /data",
+		files: map[string]string{"/config/env": "MINIO_NOTIFY_WEBHOOK_ENABLE_APP=on\nMINIO_NOTIFY_WEBHOOK_ENDPOINT_APP=http://minio:9000/events\nMINIO_NOTIFY_WEBHOOK_QUEUE_DIR_APP=/q\n"},
+		setup: `set -e; mc alias set minio http://minio:9000 minioadmin minioadmin; mc mb minio/app
+			mc admin config set minio notify_webhook:APP endpoint=http://minio:9000/events; mc admin service restart minio
+			mc event add minio/app arn:minio:sqs::APP:webhook --event put --prefix unused/; mc event ls minio/app | grep APP:webhook`,
+		bucket: "app", says: "ignoring MINIO_NOTIFY_WEBHOOK_QUEUE_DIR_APP"},
 	{name: "compose: credentials in files of Docker",
 		env:     "MINIO_ROOT_USER_FILE=/secrets/user MINIO_ROOT_PASSWORD_FILE=/secrets/password",
 		files:   map[string]string{"/secrets/user": "from-file\n", "/secrets/password": "secret/of+file\n"},

@@ -1,7 +1,9 @@
 package s3
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -9,7 +11,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -30,7 +34,16 @@ func TestOpenTofu(t *testing.T) {
 		testenv.Missing(t, "the AWS provider in "+plugins+" (conda-forge's terraform-provider-aws)")
 	}
 	t.Parallel()
-	n, dir := harness.Start(t, harness.Options{}), t.TempDir()
+	var events atomic.Int32
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), `"key":"images/a.jpg"`) {
+			events.Add(1)
+		}
+	}))
+	defer hook.Close()
+	n, dir := harness.Start(t, harness.Options{Args: []string{"--reach.allow", "127.0.0.1"}, Env: map[string]string{
+		"MINIKV_NOTIFY_TARGETS": fmt.Sprintf("[{name: uploads, type: webhook, url: %q}]", hook.URL),
+	}}), t.TempDir()
 	c := n.AWS()
 	_, err = c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: aws.String("state")})
 	require.NoError(t, err)
@@ -69,6 +82,13 @@ func TestOpenTofu(t *testing.T) {
 	tofu("apply", "-auto-approve")
 	require.Equal(t, "hello", string(harness.Get(t, c, "tf-data", "docs/read me.txt")))
 	require.Contains(t, string(harness.Get(t, c, "state", "project.tfstate")), "tf-data")
+	require.NoError(t, harness.PutKey(t.Context(), c, "tf-data", "images/a.jpg", nil))
+	harness.Eventually(t, time.Minute, "the event arrives", func() error {
+		if events.Load() == 0 {
+			return errors.New("it has not")
+		}
+		return nil
+	})
 	tofu("plan", "-detailed-exitcode")
 	tofu("destroy", "-auto-approve")
 	left, err := c.ListBuckets(t.Context(), &s3.ListBucketsInput{Prefix: aws.String("tf-")})

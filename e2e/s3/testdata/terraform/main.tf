@@ -139,3 +139,22 @@ resource "aws_iam_user_policy_attachment" "app" {
   user       = aws_iam_user.app.name
   policy_arn = aws_iam_policy.read.arn
 }
+
+resource "aws_s3_bucket_notification" "data" {
+  bucket = aws_s3_bucket.data.id
+  queue {
+    queue_arn     = "arn:aws:sqs:us-east-1:${data.aws_caller_identity.current.account_id}:uploads"
+    events        = ["s3:ObjectCreated:*"]
+    filter_prefix = "images/"
+    filter_suffix = ".jpg"
+  }
+  topic {
+    topic_arn = "arn:aws:sns:us-east-1:${data.aws_caller_identity.current.account_id}:uploads"
+    events    = ["s3:ObjectRemoved:*", "s3:LifecycleExpiration:*"]
+  }
+  lambda_function {
+    id                  = "tags"
+    lambda_function_arn = "arn:aws:lambda:us-east-1:${data.aws_caller_identity.current.account_id}:function:uploads"
+    events              = ["s3:ObjectTagging:Put"]
+  }
+}

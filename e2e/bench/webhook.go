@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"time"
+
+	"minikv/sigv4"
+)
+
+// webhookVariable, among the variables of a store, gives its bucket a notification rule for a
+// webhook in this process. That takes all events, or never answers.
+const (
+	webhookVariable = "MINIO_NOTIFY_WEBHOOK_ENDPOINT="
+	webhookDiscards = "discard"
+	webhookStalls   = "stall"
+)
+
+// startWebhooks points the stores that have webhookVariable at their webhooks.
+func startWebhooks(stores []spec) (stop func()) {
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if r.URL.Path == "/"+webhookStalls {
+			<-r.Context().Done()
+		}
+	}))
+	for i := range stores {
+		s := &stores[i]
+		for j, v := range s.env {
+			if kind, ok := strings.CutPrefix(v, webhookVariable); ok && (kind == webhookDiscards || kind == webhookStalls) {
+				s.webhook, s.env[j] = kind, webhookVariable+server.URL+"/"+kind
+			}
+		}
+		if s.webhook != "" {
+			s.env = append(s.env, "MINIO_NOTIFY_WEBHOOK_ENABLE=on")
+		}
+	}
+	return server.Close
+}
+
+func (s *store) addNotificationRule(ctx context.Context) error {
+	const rule = "<NotificationConfiguration><QueueConfiguration><Queue>arn:minio:sqs::_:webhook</Queue>" +
+		"<Event>s3:ObjectCreated:*</Event></QueueConfiguration></NotificationConfiguration>"
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, s.s3[0]+"/minikv?notification", strings.NewReader(rule))
+	if err != nil {
+		return err
+	}
+	signer := sigv4.Signer{AccessKey: accessKey, SecretKey: secretKey, Region: "us-east-1"}
+	if _, err := signer.Sign(req, sigv4.UnsignedPayload, time.Now()); err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("add the notification rule: status %d: %.300s", resp.StatusCode, body)
+	}
+	return nil
+}

@@ -1,0 +1,189 @@
+package operations
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/assert"
+
+	"minikv/e2e/harness"
+)
+
+// notification is a message of either format, or a test event.
+type notification struct {
+	Event, Bucket  string // of a test event
+	EventName, Key string // in MinIO's format
+	Records        []struct {
+		EventName, EventSource string
+		S3                     struct {
+			ConfigurationID string
+			Bucket          struct{ Name string }
+			Object          struct {
+				Key, Sequencer, ETag string
+				Size                 int
+			}
+		}
+	}
+}
+
+// String is "EVENT KEY", with the key as the message has it.
+func (n notification) String() string {
+	if len(n.Records) == 0 {
+		return n.Event + " " + n.Bucket
+	}
+	return n.Records[0].EventName + " " + n.Records[0].S3.Object.Key
+}
+
+// inbox has the messages that a target has taken.
+type inbox struct {
+	t  *testing.T
+	mu sync.Mutex
+	// refuse, if set, decides whether a message is refused.
+	refuse func(notification) bool
+	all    []notification
+}
+
+func (b *inbox) add(body []byte) (taken bool) {
+	var n notification
+	assert.NoError(b.t, json.Unmarshal(body, &n), "%s", body)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.refuse != nil && b.refuse(n) {
+		return false
+	}
+	b.all = append(b.all, n)
+	return true
+}
+
+func (b *inbox) setRefuse(refuse func(notification) bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.refuse = refuse
+}
+
+func (b *inbox) messages() []notification {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.all)
+}
+
+func (b *inbox) lines() (all []string) {
+	for _, n := range b.messages() {
+		if !slices.Contains(all, n.String()) {
+			all = append(all, n.String())
+		}
+	}
+	return all
+}
+
+// await waits for a message, and returns the first such.
+func (b *inbox) await(line string) (found notification) {
+	b.t.Helper()
+	harness.Eventually(b.t, time.Minute, "the target receives "+line, func() error {
+		for _, found = range b.messages() {
+			if found.String() == line {
+				return nil
+			}
+		}
+		return fmt.Errorf("it has %q", b.lines())
+	})
+	return found
+}
+
+const hookToken = "hook-t0ps3cret"
+
+// startWebhook runs a webhook that requires hookToken.
+func startWebhook(t *testing.T) (*inbox, *httptest.Server) {
+	b := &inbox{t: t}
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		switch {
+		case r.Header.Get("Authorization") != "Bearer "+hookToken:
+			http.Error(w, r.Header.Get("Authorization"), http.StatusUnauthorized)
+		case err != nil || r.Header.Get("Content-Type") != "application/json" || !b.add(body):
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	t.Cleanup(s.Close)
+	return b, s
+}
+
+const (
+	sqsPath   = "/123456789012/events.fifo"
+	sqsKeys   = "access_key: sqs-key, secret_key: sqs-t0ps3cret, session_token: session-t0ps3cret, region: eu-north-1"
+	sqsDenied = "<ErrorResponse><Error><Code>SignatureDoesNotMatch</Code><Message>%s</Message></Error></ErrorResponse>"
+)
+
+// startSQS runs a FIFO queue at sqsPath, which verifies signatures with the SDK of AWS.
+func startSQS(t *testing.T) (*inbox, *httptest.Server) {
+	b := &inbox{t: t}
+	var bodies sync.Map // by deduplication id
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			w.WriteHeader(http.StatusBadRequest)
+			return
+		}
+		again, _ := http.NewRequest(r.Method, "http://"+r.Host+r.URL.Path, bytes.NewReader(body))
+		for _, name := range []string{"Content-Type", "X-Amz-Content-Sha256"} {
+			again.Header.Set(name, r.Header.Get(name))
+		}
+		at, _ := time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date"))
+		sum := sha256.Sum256(body)
+		keys := aws.Credentials{AccessKeyID: "sqs-key", SecretAccessKey: "sqs-t0ps3cret", SessionToken: "session-t0ps3cret"}
+		assert.NoError(t, v4.NewSigner().SignHTTP(r.Context(), keys, again, hex.EncodeToString(sum[:]), "sqs", "eu-north-1", at))
+		if again.Header.Get("Authorization") != r.Header.Get("Authorization") {
+			http.Error(w, fmt.Sprintf(sqsDenied, r.Header), http.StatusForbidden)
+			return
+		}
+		form, err := url.ParseQuery(string(body))
+		assert.NoError(t, err)
+		assert.Equal(t, "SendMessage "+sqsPath, form.Get("Action")+" "+r.URL.Path)
+		assert.Regexp(t, `^\w{1,128} \w{1,128}$`, form.Get("MessageGroupId")+" "+form.Get("MessageDeduplicationId"))
+		if first, seen := bodies.LoadOrStore(form.Get("MessageDeduplicationId"), form.Get("MessageBody")); seen {
+			assert.Equal(t, first, form.Get("MessageBody"), "two messages have the same deduplication id")
+		}
+		if !b.add([]byte(form.Get("MessageBody"))) {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	t.Cleanup(s.Close)
+	return b, s
+}
+
+// queueRule is a rule with events, separated by spaces, and a prefix.
+func queueRule(arn, events, prefix string) types.QueueConfiguration {
+	r := types.QueueConfiguration{QueueArn: &arn}
+	for e := range strings.FieldsSeq(events) {
+		r.Events = append(r.Events, types.Event(e))
+	}
+	if prefix != "" {
+		r.Filter = &types.NotificationConfigurationFilter{Key: &types.S3KeyFilter{FilterRules: []types.FilterRule{{Name: "prefix", Value: &prefix}}}}
+	}
+	return r
+}
+
+func putRules(t *testing.T, c *s3.Client, bucket string, skipTest bool, rules ...types.QueueConfiguration) error {
+	_, err := c.PutBucketNotificationConfiguration(t.Context(), &s3.PutBucketNotificationConfigurationInput{
+		Bucket: &bucket, SkipDestinationValidation: &skipTest, NotificationConfiguration: &types.NotificationConfiguration{QueueConfigurations: rules},
+	})
+	return err
+}
+
+func queueARN(name string) string { return "arn:aws:sqs:us-east-1:123456789012:" + name }

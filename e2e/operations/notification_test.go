@@ -1,0 +1,223 @@
+package operations
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+const bothEvents = "s3:ObjectCreated:* s3:ObjectRemoved:*"
+
+func awaitWorkers(t *testing.T, n *harness.Node, what string, ok func([]ops.BucketWorker) bool) (all []ops.BucketWorker) {
+	t.Helper()
+	harness.Eventually(t, 2*time.Minute, what, func() error {
+		harness.Pause(t.Context(), 100*time.Millisecond) // each call opens a connection
+		var a ops.WorkersAnswer
+		if err := n.Operate(ops.WorkerList.Name, ops.WorkerRequest{}, &a); err != nil {
+			return err
+		}
+		if all = a.Workers; !ok(all) {
+			return fmt.Errorf("the workers are %+v", all)
+		}
+		return nil
+	})
+	return all
+}
+
+func TestNotifications(t *testing.T) {
+	t.Parallel()
+	hook, hookServer := startWebhook(t)
+	minio, minioServer := startWebhook(t)
+	queue, queueServer := startSQS(t)
+	n := harness.Start(t, harness.Options{
+		Args: []string{"--config", harness.WriteConfig(t, fmt.Sprintf(`
+reach.allow: 127.0.0.1
+users: [{access_key: tenant, secret_key: tenant-secret, account_id: "000000000007"}]
+notify:
+  targets:
+    - {name: hook, type: webhook, url: "%s/t0ps3cret?key=t0ps3cret", token: %s}
+    - {name: queue, type: sqs, url: "%s", accounts: [000000000007], %s}
+    - {name: denied, type: webhook, url: "%[1]s/t0ps3cret", token: wrong-t0ps3cret}
+    - {name: unsigned, type: sqs, url: "%[3]s", access_key: a, secret_key: wrong-t0ps3cret, session_token: wrong-t0ps3cret}
+`, hookServer.URL, hookToken, queueServer.URL+sqsPath, sqsKeys))},
+		Env: map[string]string{
+			"MINIO_NOTIFY_WEBHOOK_ENABLE_PRIMARY": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_PRIMARY": minioServer.URL,
+			"MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_PRIMARY": hookToken, "MINIO_NOTIFY_REDIS_PASSWORD": "t0ps3cret",
+		},
+	})
+	require.Contains(t, n.Log(), "ignoring MINIO_NOTIFY_REDIS_PASSWORD")
+	c, bucket, ctx := n.AWS(), n.Bucket(t), t.Context()
+	var printed strings.Builder // all that an operator or a client gets to see
+
+	for want, rules := range map[string][]types.QueueConfiguration{
+		"400 is not a target of this gateway": {queueRule(queueARN("unknown"), bothEvents, "")},
+		"400 ARN could not be parsed":         {queueRule("hook", bothEvents, "")},
+		"400 event is not supported":          {queueRule(queueARN("hook"), "s3:ObjectCreated", "")},
+		"400 only for targets with the":       {queueRule(queueARN("hook"), "s3:ObjectCreated:PutTagging", "")},
+		"501 s3:ObjectRestore:* is not":       {queueRule(queueARN("hook"), "s3:ObjectRestore:*", "")},
+		"400 ambiguously defined":             {queueRule(queueARN("hook"), bothEvents, "a"), queueRule(queueARN("queue"), "s3:ObjectCreated:Put", "ab")},
+		"400 401 Unauthorized":                {queueRule(queueARN("denied"), bothEvents, "")},
+		"400 SignatureDoesNotMatch":           {queueRule(queueARN("unsigned"), bothEvents, "")},
+	} {
+		err := putRules(t, c, bucket, false, rules...)
+		status, _ := harness.Status(err)
+		require.Equal(t, want[:3], fmt.Sprint(status), "%s: %v", want, err)
+		require.ErrorContains(t, err, want[4:])
+		fmt.Fprintln(&printed, err)
+	}
+	require.NoError(t, putRules(t, c, bucket, true, queueRule(queueARN("denied"), bothEvents, "")))
+
+	// Another account can use only the targets that name it.
+	tenant := n.AWSAs("tenant", "tenant-secret")
+	_, err := tenant.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: aws.String("tenant")})
+	require.NoError(t, err)
+	require.ErrorContains(t, putRules(t, tenant, "tenant", true, queueRule(queueARN("hook"), bothEvents, "")), "account may use")
+	require.NoError(t, putRules(t, tenant, "tenant", true, queueRule(queueARN("queue"), bothEvents, "")))
+	require.NoError(t, putRules(t, tenant, "tenant", false))
+
+	require.NoError(t, harness.PutKey(ctx, c, bucket, "a/before", nil))
+	rules := []types.QueueConfiguration{
+		queueRule(queueARN("hook"), bothEvents, "a/"), queueRule(queueARN("queue"), "s3:ObjectCreated:Put", "b/"),
+		queueRule("arn:minio:sqs::PRIMARY:webhook", "s3:ObjectCreated:* s3:ObjectAccessed:*", ""),
+	}
+	rules[0].Id = aws.String("first")
+	require.NoError(t, putRules(t, c, bucket, false, rules...))
+	require.Equal(t, []string{"s3:TestEvent " + bucket}, hook.lines())
+	require.Equal(t, hook.lines(), queue.lines())
+	require.Empty(t, minio.lines())
+	stored, err := c.GetBucketNotificationConfiguration(ctx, &s3.GetBucketNotificationConfigurationInput{Bucket: &bucket})
+	require.NoError(t, err)
+	require.NotEmpty(t, stored.QueueConfigurations[1].Id)
+	rules[1].Id = stored.QueueConfigurations[1].Id
+	require.Equal(t, rules, stored.QueueConfigurations)
+
+	hook.setRefuse(func(n notification) bool { return strings.HasSuffix(n.String(), "a/refused") })
+	for _, key := range []string{"a/refused", "a/x y+é", "b/x"} {
+		require.NoError(t, harness.PutKey(ctx, c, bucket, key, []byte("12345")))
+	}
+	_, err = c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String("a/x y+é")})
+	require.NoError(t, err)
+	hook.await("ObjectRemoved:Delete a/x+y%2B%C3%A9")
+	require.Equal(t, []string{"ObjectCreated:Put a/x+y%2B%C3%A9", "ObjectRemoved:Delete a/x+y%2B%C3%A9"}, hook.lines()[1:])
+	r := hook.await("ObjectCreated:Put a/x+y%2B%C3%A9").Records[0]
+	require.Equal(t, []any{"aws:s3", "first", bucket, 5, strings.Trim(*harness.ETagOf("12345"), `"`)},
+		[]any{r.EventSource, r.S3.ConfigurationID, r.S3.Bucket.Name, r.S3.Object.Size, r.S3.Object.ETag})
+	queue.await("ObjectCreated:Put b/x")
+	require.Len(t, queue.lines(), 2)
+	m := minio.await("s3:ObjectCreated:Put b%2Fx")
+	require.Equal(t, "s3:ObjectCreated:Put "+bucket+"/b/x", m.EventName+" "+m.Key)
+
+	// The refused event is visible until it is skipped.
+	awaitWorkers(t, n, "the refusal shows", func(all []ops.BucketWorker) bool {
+		return len(all) == 3 && all[1].Worker == "notify/hook:webhook" && strings.Contains(all[1].Error, "503")
+	})
+	for _, step := range []struct {
+		line, want string
+		code       int
+	}{
+		{"notify status", "the target responded with 503", 0},
+		{"notify status --json", `"arn:minio:sqs::PRIMARY:webhook"`, 0},
+		{"notify test hook", "delivered", 0},
+		{"notify test denied", "401 Unauthorized", 1},
+		{"settings", "notify.targets", 0},
+		{"notify skip " + bucket + " unknown", "hook:webhook", 1},
+		{"notify skip " + bucket + " hook", "skipped: 1", 0},
+	} {
+		ran := n.CLI(t, strings.Fields(step.line)...)
+		require.Equal(t, step.code, ran.Code, "%s: %+v", step.line, ran)
+		require.Contains(t, ran.Out+ran.Err, step.want, step.line)
+		printed.WriteString(ran.Out + ran.Err)
+	}
+	require.NotContains(t, printed.String()+n.Log(), "t0ps3cret")
+
+	require.NoError(t, putRules(t, c, bucket, false))
+	awaitWorkers(t, n, "the workers are gone", func(all []ops.BucketWorker) bool { return len(all) == 0 })
+}
+
+// Targets of the settings need reach.allow for a private address; those of MinIO's variables do not.
+func TestNotificationTargetsPassTheGuard(t *testing.T) {
+	t.Parallel()
+	var connections atomic.Int32
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	server.Config.ConnState = func(net.Conn, http.ConnState) { connections.Add(1) }
+	server.Start()
+	defer server.Close()
+	n := harness.Start(t, harness.Options{Env: map[string]string{
+		"MINIKV_NOTIFY_TARGETS": strings.ReplaceAll(`
+- {name: webhook, type: webhook, url: "http://ADDRESS"}
+- {name: sqs, type: sqs, url: "http://ADDRESS/1/q"}
+- {name: nats, type: nats, servers: "ADDRESS", subject: s}
+- {name: kafka, type: kafka, servers: "ADDRESS", topic: t}
+- {name: amqp, type: amqp, url: "amqp://user:t0ps3cret@ADDRESS", routing_key: q}`, "ADDRESS", server.Listener.Addr().String()),
+		"MINIO_NOTIFY_WEBHOOK_ENABLE": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT": server.URL,
+	}})
+	test := func(target string) string {
+		var a ops.NotifyTestAnswer
+		require.NoError(t, n.Operate(ops.NotifyTest.Name, ops.NotifyTestRequest{Target: target}, &a))
+		return a.Results[0].Error
+	}
+	for _, target := range []string{"webhook", "sqs", "nats", "kafka", "amqp"} {
+		require.Contains(t, test(target), "reach.allow", target)
+	}
+	require.Zero(t, connections.Load())
+	require.Empty(t, test("arn:minio:sqs::_:webhook"))
+	require.NotContains(t, n.Log(), "t0ps3cret")
+}
+
+// Events wait while no gateway has their target, and a reload moves the worker to one that has.
+func TestNotificationTargetsDifferBetweenGateways(t *testing.T) {
+	testenv.Part(t, "brokers")
+	t.Parallel()
+	hook, server := startWebhook(t)
+	target := fmt.Sprintf("[{name: hook, type: webhook, url: %q, token: %s}]", server.URL, hookToken)
+	files := map[string]string{"n1": harness.WriteConfig(t, target), "g1": harness.WriteConfig(t, "[]")}
+	f := harness.StartFleet(t, harness.Plan{Nodes: 1, Gateways: 1, Args: []string{"--reach.allow", "127.0.0.1", "--replication", "1"},
+		Change: func(name string, o *harness.Options) { o.Env["MINIKV_NOTIFY_TARGETS"] = files[name] }})
+	n, g := f.Nodes["n1"], f.Nodes["g1"]
+	reload := func(node *harness.Node, targets string) {
+		require.NoError(t, os.WriteFile(files[node.Name], []byte(targets), 0o600))
+		require.NoError(t, syscall.Kill(node.Pid(), syscall.SIGHUP))
+	}
+	c, bucket, rule := g.AWS(harness.Retries), n.Bucket(t), queueRule(queueARN("hook"), bothEvents, "")
+	require.ErrorContains(t, putRules(t, c, bucket, false, rule), "not a target of this gateway")
+	require.NoError(t, putRules(t, n.AWS(), bucket, false, rule))
+	require.NoError(t, putRules(t, c, bucket, false, rule), "a target that is in use may stay")
+	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "first", nil))
+	hook.await("ObjectCreated:Put first")
+	harness.Eventually(t, time.Minute, "the status shows the difference", func() error {
+		if out := g.Ask(t, "notify", "status").Out; !strings.Contains(out, "warning: only n1 of the gateways g1, n1 define hook:webhook") {
+			return fmt.Errorf("it is %s", out)
+		}
+		return nil
+	})
+	ran := g.Ask(t, "notify", "test", "hook", "--json")
+	var tested ops.NotifyTestAnswer
+	require.NoError(t, json.Unmarshal([]byte(ran.Out), &tested), ran.Err)
+	require.Equal(t, []any{1, "this gateway does not have the target", ""}, []any{ran.Code, tested.Results[0].Error, tested.Results[1].Error})
+
+	reload(n, "[]")
+	awaitWorkers(t, n, "no gateway has the target", func(all []ops.BucketWorker) bool {
+		return all[0].Node == "" && strings.Contains(all[0].Error, "no running gateway has the target hook:webhook")
+	})
+	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "second", nil))
+	reload(g, target)
+	hook.await("ObjectCreated:Put second")
+	awaitWorkers(t, n, "the other gateway has taken over", func(all []ops.BucketWorker) bool { return all[0].Node == "g1" && all[0].Error == "" })
+}
