@@ -21,3 +21,4 @@ rest: 127.0.0.1:5000
 #   [Service]
 #   Environment=MINIKV_DATA=/srv/minikv
 #   ReadWritePaths=/srv/minikv
+# For several disks, set Environment=MINIKV_DISKS_PATHS=/mnt/disk1,/mnt/disk2 there instead.

@@ -70,6 +70,20 @@ groups:
         annotations:
           summary: A disk is full and rejects writes.
           remedy: Delete objects and run "minikv compact", enlarge the disk, or add a node.
+      - alert: MinikvDiskDown
+        expr: minikv_disk_up{job=~".*minikv.*"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A disk has failed or is missing.
+          remedy: Run "minikv disk list", which says how to bring it back or replace it.
+      - alert: MinikvMetadataCopiesLow
+        expr: minikv_disk_metadata_copies{job=~".*minikv.*"} < minikv_disk_metadata_copies_wanted
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Too few disks of a server have a copy of the metadata.
+          remedy: Run "minikv disk list", and replace failed disks or free space on full ones.
       - alert: MinikvDiskFillingUp
         expr: predict_linear(minikv_volume_free_bytes{job=~".*minikv.*"}[6h], 4 * 86400) < 0
         for: 1h

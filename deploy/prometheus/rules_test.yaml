@@ -125,6 +125,40 @@ tests:
             exp_annotations:
               summary: A disk is full and rejects writes.
               remedy: Delete objects and run "minikv compact", enlarge the disk, or add a node.
+  - name: MinikvDiskDown
+    interval: 1m
+    input_series:
+      - series: 'minikv_disk_up{job="minikv",instance="n1"}'
+        values: 0x200
+      - series: 'minikv_disk_up{job="minikv-healthy",instance="n1"}'
+        values: 1x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvDiskDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv, instance: n1}
+            exp_annotations:
+              summary: A disk has failed or is missing.
+              remedy: Run "minikv disk list", which says how to bring it back or replace it.
+  - name: MinikvMetadataCopiesLow
+    interval: 1m
+    input_series:
+      - series: 'minikv_disk_metadata_copies{job="minikv",instance="n1"}'
+        values: 2x200
+      - series: 'minikv_disk_metadata_copies_wanted{job="minikv",instance="n1"}'
+        values: 3x200
+      - series: 'minikv_disk_metadata_copies{job="minikv-healthy",instance="n1"}'
+        values: 3x200
+      - series: 'minikv_disk_metadata_copies_wanted{job="minikv-healthy",instance="n1"}'
+        values: 3x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvMetadataCopiesLow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: Too few disks of a server have a copy of the metadata.
+              remedy: Run "minikv disk list", and replace failed disks or free space on full ones.
   - name: MinikvDiskFillingUp
     interval: 1m
     input_series:

@@ -44,7 +44,10 @@ var notRun = map[string]string{
 	"MINIKV_REACH_ALLOW":                    "likewise",
 	"aws --endpoint-url https://localhost ": "needs nginx; TestNginx runs it",
 	"curl --cacert tls/ca.crt ":             "needs nginx; TestNginx runs it",
-	"minikv node remove":                    "waits until the node is empty; TestClusterGrowsAndShrinks does",
+	"minikv serve --data /mnt/":             "needs several disks; TestEachLoopDiskFails does",
+	"minikv disk ":                          "needs several disks; the tests in e2e/moves do",
+	"minikv restore /backup/minikv --data /mnt/": "likewise",
+	"minikv node remove":                         "waits until the node is empty; TestClusterGrowsAndShrinks does",
 }
 
 // TestDocumentedCommands runs what the README and the pages of docs/ tell readers to type,

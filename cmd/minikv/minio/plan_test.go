@@ -117,3 +117,19 @@ func TestClaim(t *testing.T) {
 		require.Equal(t, buckets, again)
 	}
 }
+
+func TestParity(t *testing.T) {
+	for _, c := range []struct {
+		disks       int
+		value, want string
+	}{
+		{4, "EC:2", "2+2"}, {4, "EC:1", "2+1"}, {8, "EC:2", "5+2"}, {8, "EC:4", "4+4"}, {16, "EC:4", "6+4"}, {16, "EC:8", "6+4"},
+		{4, "EC:0", "off"}, {2, "EC:1", "off"}, {0, "EC:2", ""}, {4, "EC:3", "refused"}, {4, "2", "refused"},
+	} {
+		p := &plan{vars: map[string]string{parityVariable: c.value}, disks: make([]string, c.disks), settings: map[string]string{}}
+		if p.translateParity() != nil {
+			p.settings["MINIKV_CODE"] = "refused"
+		}
+		require.Equal(t, c.want, p.settings["MINIKV_CODE"], "%+v", c)
+	}
+}
