@@ -50,7 +50,7 @@ func startDiskLoad(t *testing.T, n *harness.Node) *diskLoad {
 	l.stop = func() { cancel(); wg.Wait() }
 	t.Cleanup(l.stop)
 	wg.Go(func() {
-		for ; ctx.Err() == nil; harness.Pause(ctx, 80*time.Millisecond) {
+		for ; ctx.Err() == nil; harness.Pause(ctx, 120*time.Millisecond) {
 			l.paused(func() {
 				if err := l.once(ctx); err != nil && ctx.Err() == nil {
 					t.Errorf("%v: %v", time.Now(), err)

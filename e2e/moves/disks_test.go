@@ -65,7 +65,7 @@ func TestTheFirstDiskIsLost(t *testing.T) {
 // TestAStoreGrowsFromOneDisk: the second disk counts from the next start, the others at once. Disks
 // that the flags do not name are found.
 func TestAStoreGrowsFromOneDisk(t *testing.T) {
-	testenv.Part(t, "drives")
+	testenv.Part(t, "growth")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--disks.shared", "--shards", "16", "--ballast.size", "1MiB"}})
 	load := newDiskLoad(t, n)
@@ -107,7 +107,7 @@ func TestAStoreGrowsFromOneDisk(t *testing.T) {
 
 // TestRestoreOnSeveralDisks: a backup, or the metadata of one disk, becomes the only current copy.
 func TestRestoreOnSeveralDisks(t *testing.T) {
-	testenv.Part(t, "drives")
+	testenv.Part(t, "growth")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 4})
 	load := newDiskLoad(t, n)
@@ -135,7 +135,7 @@ func TestRestoreOnSeveralDisks(t *testing.T) {
 
 // TestADamagedCopyOfTheMetadata: the start goes on with the next copy.
 func TestADamagedCopyOfTheMetadata(t *testing.T) {
-	testenv.Part(t, "drives")
+	testenv.Part(t, "growth")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 3})
 	load := newDiskLoad(t, n)
@@ -151,7 +151,7 @@ func TestADamagedCopyOfTheMetadata(t *testing.T) {
 // TestDisksOfAClusterNode: a node outlives the disk with its first copy of the metadata, and another
 // node changes its disks.
 func TestDisksOfAClusterNode(t *testing.T) {
-	testenv.Part(t, "drives")
+	testenv.Part(t, "growth")
 	t.Parallel()
 	c := harness.StartClusterWithDisks(t, 3, 2, "--shards", "24")
 	n1, n2 := c.Nodes[0], c.Nodes[1]

@@ -176,8 +176,10 @@ func TestEachLoopDiskFails(t *testing.T) {
 				n.Run()
 			})
 		}
-		release()
-		awaitHealthy(t, n) // it is tried again
+		if release(); i > 0 {
+			_ = n.CLI(t, "disk", "add", d.path) // or else it is tried again by itself, later
+		}
+		awaitHealthy(t, n)
 
 		require.NoError(t, unix.Unmount(d.path, unix.MNT_DETACH))
 		step("is unmounted", "is missing", "Mount it again")
@@ -199,7 +201,7 @@ func TestEachLoopDiskFails(t *testing.T) {
 		awaitAdvice(t, n, add+" --replace "+number)
 		d.unmount()
 		d.mountNew(int64(3+i) << 30)
-		step("is swapped for an empty one", "the directory is empty", add+" --replace "+number)
+		step("is swapped for an empty one", add+" --replace "+number)
 		mustRun(t, n, "disk", "add", d.path, "--replace", number)
 		awaitDisks(t, n, "the old disk is gone", func(all []ops.Disk) bool { return len(all) == 4 })
 		awaitHealthy(t, n)

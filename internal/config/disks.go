@@ -49,7 +49,9 @@ var diskSettings = []*setting{
 		set:     to(func(c *Config) *string { return &c.Disks.Code }, parseCode)},
 }
 
-func init() { settings = append(settings, diskSettings...) }
+func init() {
+	settings = slices.Insert(settings, slices.IndexFunc(settings, func(s *setting) bool { return s.group == groupStore }), diskSettings...)
+}
 
 // DataPaths returns all data directories.
 func (c *Config) DataPaths() []string {
@@ -125,6 +127,11 @@ func (c *Config) settleDisks(data []string, sources []source) {
 			}
 		}
 		return n
+	}
+	for _, s := range sources[:max(last(dataKey)-1, 0)] {
+		if len(dataList(s.values.Get(dataKey))) > 1 {
+			c.warn("data: the list of disks in %s is not used, because data is set by %s", s.name, c.sources[dataKey])
+		}
 	}
 	switch paths := c.Disks.Paths; {
 	case len(paths) > 0 && last(pathsKey) >= last(dataKey):

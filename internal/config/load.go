@@ -129,6 +129,9 @@ func (c *Config) apply(sources ...source) error {
 			}
 		}
 		t, ok := text(value)
+		if _, list := value.([]any); list && s.key == dataKey { // with an entry that is no path
+			ok, typed = false, nil
+		}
 		if typed != nil {
 			t, ok = c.fromFile(s, t, ok, typed)
 		}

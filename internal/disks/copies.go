@@ -331,6 +331,10 @@ func (s *Set) improveCopies() bool {
 	case add:
 		d := spare[0]
 		s.postpone(d) // also on success: a copy that is dropped again and again would hold up writes
+		if u, err := d.FS.GetDiskUsage(d.Path); err != nil ||
+			int64(u.AvailBytes)+d.tree(MetadataDir).size() < current[0].disk.tree(MetadataDir).size() {
+			break // an attempt would take the space that its volume needs for deletes
+		}
 		if err := m.renew(s.ctx, d); err == nil && s.Record().Metadata {
 			s.opt.Logf("%s has a new copy of the metadata", d.Path)
 		} else if err != nil && s.ctx.Err() == nil && m.err() == nil {

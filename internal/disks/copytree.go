@@ -57,6 +57,19 @@ func (t tree) list() (map[string]vfs.FileInfo, error) {
 	return all, walk(".")
 }
 
+// size returns the bytes of all files, counting each table once. It is 0 if they cannot be listed.
+func (t tree) size() (bytes int64) {
+	all, _ := t.list()
+	tables := map[string]bool{}
+	for name, info := range all {
+		if !info.IsDir() && !tables[path.Base(name)] {
+			bytes += info.Size()
+			tables[path.Base(name)] = isTable(name)
+		}
+	}
+	return bytes
+}
+
 // sameShape reports whether two trees have the same names and file sizes.
 func sameShape(a, b tree) bool {
 	x, errA := a.list()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/bits"
 	"math/rand/v2"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,7 @@ type cut struct {
 // subset of the disks then has every acknowledged write and the key, or refuses. Where no disk was
 // out of use, any one may be lost. Use -crash.every 1 for every write.
 func TestPowerCuts(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // each start allocates more than stays alive
 	for _, disks := range []int{2, 3, 4} {
 		t.Run(fmt.Sprint(disks, " disks"), func(t *testing.T) {
 			seed := rand.Uint64()

@@ -262,7 +262,9 @@ func (s *Set) format(d *Disk, replaces uint32) error {
 		return errs.E("", errs.Invalid, "%s cannot be added: %s", d.Path, errs.Plain(err))
 	}
 	if s.adopting {
-		own := s.InUse()[0]
+		s.mu.Lock()
+		own := s.open[r.Disks[0].ID]
+		s.mu.Unlock()
 		if err := own.initialize(&s.opt, r.Disks[0].ID, r); err != nil {
 			return err
 		}

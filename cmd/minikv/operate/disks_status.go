@@ -56,7 +56,11 @@ func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.St
 	}
 	for _, row := range l.GetVolumes() {
 		if (row.State != meta.VolumeRemoved || shards[row.Number] > 0) && !slices.ContainsFunc(all, func(d ops.Disk) bool { return d.Number == row.Number }) {
-			add(ops.Disk{Node: cmp.Or(row.Node, Alone)}, row)
+			d := ops.Disk{Node: cmp.Or(row.Node, Alone)}
+			if slices.ContainsFunc(all, func(o ops.Disk) bool { return o.Node == d.Node && o.Path != "" && o.Health == ops.DiskUp }) {
+				d.Health, d.Cause = ops.DiskMissing, "its node no longer has it"
+			}
+			add(d, row)
 		}
 	}
 	for i := range all {
@@ -81,12 +85,12 @@ func shellWord(s string) string {
 
 // diskAdvice says what is going on with a disk and what to do; nothing if all is well.
 func diskAdvice(d *ops.Disk) string {
-	handle, place, add := cmp.Or(d.ID, d.Path), d.Path, "minikv disk add "+shellWord(d.Path)
+	handle, place, add := cmp.Or(d.ID, d.Path), cmp.Or(d.Path, "unknown path"), "minikv disk add "+shellWord(cmp.Or(d.Path, "PATH"))
 	if d.Number != 0 {
 		handle = strconv.Itoa(int(d.Number))
 	}
 	if d.Node != Alone {
-		place, add = strings.TrimSpace(d.Path+" on "+d.Node), add+" --node "+d.Node
+		place, add = place+" on "+d.Node, add+" --node "+d.Node
 	}
 	name := fmt.Sprintf("disk %s (%s)", handle, place)
 	trouble := fmt.Sprintf("%s is missing: %s", name, d.Cause)
@@ -146,7 +150,7 @@ func noteDisks(volumes []ops.NodeVolume, disks []ops.Disk) {
 func judgeDisks(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
 	for _, d := range a.Disks {
 		switch {
-		case d.Advice == "" || d.Health == ops.DiskUnreachable || d.ID == "" && d.Health == ops.DiskUp: // see judgeVolumes
+		case d.Advice == "" || d.Health == ops.DiskUnreachable || d.ID == "" && d.Number != 0: // see judgeVolumes
 		case d.Health == ops.DiskFailed || d.Health == ops.DiskMissing || d.Full:
 			worse(ops.Degraded, "%s", d.Advice)
 		default:
