@@ -15,10 +15,10 @@ import (
 // pool of disks moves.
 func TestRegistered(t *testing.T) {
 	node := &coordpb.JoinRequest{Node: "n", Zone: "z"}
-	row := func(change func(*metapb.VolumeRow)) *metapb.VolumeRow {
+	row := func(change func(*metapb.VolumeRow)) *metapb.Layout {
 		r := &metapb.VolumeRow{Node: "n", Zone: "z", Address: "a:1", Capacity: 64 << 30}
 		change(r)
-		return r
+		return &metapb.Layout{Volumes: []*metapb.VolumeRow{r}}
 	}
 	says := func(total uint64) *coordpb.NodeVolume { return &coordpb.NodeVolume{Address: "a:1", DiskTotal: total} }
 	same := row(func(*metapb.VolumeRow) {})

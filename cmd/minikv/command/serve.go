@@ -30,7 +30,7 @@ func newServe(e *env) *cobra.Command {
 			"or in the file:\n" +
 			secretSettings(),
 		Example: "  minikv serve --data ./data\n" +
-			"  minikv serve --data /mnt/disk1 --data /mnt/disk2 --data /mnt/disk3 --data /mnt/disk4\n" +
+			"  minikv serve --data /mnt/disk1 --data /mnt/disk2 --data /mnt/disk3\n" +
 			"  minikv serve --dev\n" +
 			"  minikv serve --config /etc/minikv/minikv.yaml",
 		Args: func(cmd *cobra.Command, args []string) error {

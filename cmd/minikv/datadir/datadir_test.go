@@ -64,7 +64,7 @@ func TestNewerFormatIsRefusedAndUnchanged(t *testing.T) {
 	_, err := Open(vfs.OS(), path)
 	require.True(t, errs.Is(err, errs.Unsupported), "%v", err)
 	require.Contains(t, err.Error(), "99")
-	require.Contains(t, err.Error(), "up to 1")
+	require.Contains(t, err.Error(), "up to 2")
 	b, err := os.ReadFile(marker)
 	require.NoError(t, err)
 	require.Equal(t, `{"format": 99}`, string(b))

@@ -254,7 +254,7 @@ func (c *cluster) operatorParts() operate.Parts {
 func (c *cluster) setVolumes(all []*volumePart) {
 	served := make([]rpc.LocalVolume, len(all))
 	for i, v := range all {
-		served[i] = rpc.LocalVolume{Volume: v.Server, Care: &careHere{v, c.care()}, Number: v.number.Load, Incarnation: v.incarnation(), Stats: v.statsReply}
+		served[i] = rpc.LocalVolume{Volume: v.blobs(), Care: &careHere{v, c.care()}, Number: v.number.Load, Incarnation: v.incarnation(), Stats: v.statsReply}
 	}
 	c.local.Store(&all)
 	c.served.Store(&served)

@@ -36,6 +36,7 @@ type volumePart struct {
 
 	disk        *disks.Disk // nil: the process has one disk
 	usage       atomic.Pointer[vfs.DiskUsage]
+	calls       atomic.Int64 // of diskVolume
 	measuring   atomic.Bool
 	stopReports context.CancelFunc
 }

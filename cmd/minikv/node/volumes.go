@@ -156,7 +156,7 @@ func (v *volumes) client(number uint32) (*rpc.VolumeClient, error) {
 // Volume finds a volume by its number.
 func (v *volumes) Volume(number uint32) (objects.Volume, bool) {
 	if own := v.here(number); own != nil {
-		return own, true
+		return own.blobs(), true
 	}
 	c, err := v.client(number)
 	return c, err == nil
