@@ -11,6 +11,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/placement"
+	"minikv/internal/layout"
 	"minikv/proto/metapb"
 )
 
@@ -36,7 +37,7 @@ func layoutOf(shards, replication uint32, rows ...*metapb.VolumeRow) *metapb.Lay
 // carryOut applies moves as join and flip do.
 func carryOut(l *metapb.Layout, moves []Move) {
 	for _, m := range moves {
-		row := l.Shards[m.Shard]
+		row := layout.Shard(l, m.Shard)
 		row.Members = slices.DeleteFunc(append(row.Members, m.Joining...), func(v uint32) bool { return slices.Contains(m.Leaving, v) })
 		slices.Sort(row.Members)
 		row.Epoch += 2

@@ -4,6 +4,7 @@
  *
  * .ci/model does that; then with each of the mutations below (-DMUTATE_...), which must all be refuted, and with each of the states
  * (-DREACH_...), which must all be found. publish.pml has what surrounds this: sessions, hints, orphans, deletions.
+ * rebuild.pml has the moves and rebuilds of erasure-coded pieces.
  *
  * The world is one process that picks, again and again, any step that is possible; see publish.pml. There are
  *
