@@ -49,13 +49,16 @@ func (c *simCoord) open() {
 				s.t.Errorf("%s: %v", c.name, err)
 			}
 		},
-		Pool:         coordinator.Pool{Shards: simShards, Replication: simNodes, BlobSize: simBlob},
+		Pool:         coordinator.Pool{Shards: simShards, Replication: simNodes, BlobSize: uint32(s.blob)},
 		BallastBytes: -1, Space: func() (uint64, uint64, error) { return 1 << 40, 1 << 40, nil },
 		KV: kv.Options{CacheBytes: 1 << 20, MemTableBytes: 256 << 10}, QueueDelay: time.Second, EpochInterval: 10 * time.Second, Day: s.day,
 		DownAfter: 1000 * time.Hour, OutAfter: 2000 * time.Hour, Blobs: simBlobs{s, c.name}, SoftDelete: s.softDelete,
 	}
 	for _, v := range s.vols {
 		cfg.Volumes = append(cfg.Volumes, &metapb.VolumeRow{Number: v.number, Id: []byte(v.name), Node: v.name})
+	}
+	if s.coded != nil {
+		s.coded.configure(s, c.name, &cfg)
 	}
 	cfg.Raft.SegmentBytes, cfg.Raft.SnapshotEveryBytes, cfg.Raft.TrailingEntries = 64<<10, s.snapshotBytes, s.trailing
 	cfg.Raft.Transport, cfg.Raft.Confirmer = c.transport, simConfirmer{s, c.name}

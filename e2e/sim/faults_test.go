@@ -36,7 +36,7 @@ func (s *sim) faults(ctx context.Context) (n int) {
 func (s *sim) fault(ctx context.Context) (undo func()) {
 	c := s.coords[simName("c", s.random(simNodes))]
 	other := simName("c", s.random(simNodes))
-	v := s.vols[uint32(1+s.random(simNodes))]
+	v := s.vols[uint32(1+s.random(len(s.vols)))]
 	switch s.random(14) {
 	case 0:
 		c.crash()

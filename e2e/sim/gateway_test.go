@@ -59,7 +59,9 @@ func (m *simMeta) Propose(ctx context.Context, cmd *metapb.Command) (res *metapb
 			if coord == nil {
 				return errs.E("sim", errs.NotProposed, "down")
 			}
-			res, err = coord.Propose(ctx, cmd)
+			if res, err = coord.Propose(ctx, cmd); err == nil && !res.Failed && m.s.coded != nil {
+				m.s.coded.check(m.s.t, cmd.GetPutObject().GetWritten())
+			}
 			return err
 		})
 		switch {
@@ -113,7 +115,7 @@ func (r simRuns) RunStates(ctx context.Context, bases []object.RunBase) ([]objec
 	for i, st := range a.GetRunStates().GetStates() {
 		out[i].Life = []object.RunLife{object.RunNone, object.RunDying, object.RunAlive}[st.State]
 		for _, c := range st.Ranges {
-			out[i].Ranges = append(out[i].Ranges, object.CounterRange{First: c.First, Count: c.Count})
+			out[i].Ranges = append(out[i].Ranges, object.CounterRange{First: c.First, Count: c.Count, Pool: uint8(c.Pool)})
 		}
 	}
 	return out, a.GetRunStates().GetHorizon(), nil
@@ -155,6 +157,9 @@ func (x simVolume) Prepare(ctx context.Context, id object.BlobID, ep object.Epoc
 		stored, err = v.Prepare(ctx, id, ep, copied)
 		return err
 	})
+	if err == nil && stored && id.Coded() {
+		x.v.s.coded.confirm(id, x.v.number)
+	}
 	return stored, err
 }
 

@@ -34,6 +34,9 @@ type sim struct {
 	versions      bool            // in the bucket of histories
 	encrypt       bool            // all objects, in half of the clusters
 	trailing      uint64          // entries that stay behind one: few, so that snapshots travel
+	blob          int             // the blob size
+	sizeMax       int             // of objects
+	coded         *simStripes     // nil: there is no erasure-coded pool
 	coords        map[string]*simCoord
 	vols          map[uint32]*simVol
 	gates         []*simGate
@@ -70,7 +73,7 @@ func openSim(t *testing.T, seed uint64, change ...func(*sim)) *sim {
 	s := &sim{
 		t: t, rng: rng, cut: map[linkOf]bool{}, forgotten: map[linkOf]bool{}, life: map[string]int{}, agreed: newAgreed(t),
 		coords: map[string]*simCoord{}, vols: map[uint32]*simVol{}, inlineMax: []int{0, 0, 0, object.InlineMax}[rng.IntN(4)],
-		snapshotBytes: uint64(2<<10 + rng.IntN(30<<10)), trailing: uint64(1 + rng.IntN(20)),
+		snapshotBytes: uint64(2<<10 + rng.IntN(30<<10)), trailing: uint64(1 + rng.IntN(20)), blob: simBlob, sizeMax: 150_000,
 	}
 	if s.inlineMax == 0 && seed%3 > 0 { // a fifth of the small values stays inline, and the backlog is reached
 		s.staging = objects.Staging{NewStores: true, Max: object.InlineMax, InlineMax: 128, BacklogBytes: 16 << 10}
@@ -85,8 +88,10 @@ func openSim(t *testing.T, seed uint64, change ...func(*sim)) *sim {
 		s.vols[v.number] = v
 	}
 	var voters []consensus.Member
+	for n := range uint32(len(s.vols)) {
+		s.vols[n+1].open()
+	}
 	for i := range simNodes {
-		s.vols[uint32(i+1)].open()
 		c := s.coords[simName("c", i)]
 		c.open()
 		voters = append(voters, consensus.Member{ID: c.now().ID(), Address: c.name, Voter: true})

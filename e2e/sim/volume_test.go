@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"minikv/internal/vfs"
@@ -15,6 +16,7 @@ type simVol struct {
 	s      *sim
 	name   string
 	number uint32
+	lost   atomic.Bool // for good
 
 	mu  sync.Mutex // guards what follows
 	fs  *vfs.Mem
@@ -30,7 +32,7 @@ func (v *simVol) now() *volume.Server {
 func (v *simVol) open() {
 	vol, err := volume.Open("/volume", volume.Config{CollectEvery: 500 * time.Millisecond, Store: store.Options{
 		FS: v.fs, Reserve: -1, Ballast: -1, SmallSegment: 256 << 10, LargeSegment: 512 << 10, FirstSegment: 128 << 10,
-		LargeBlob: 32 << 10, GroupBytes: 64 << 10, BlobMax: simBlob,
+		LargeBlob: 32 << 10, GroupBytes: 64 << 10, BlobMax: v.s.blob,
 	}})
 	if err == nil {
 		err = vol.Shards(simShards)
@@ -67,7 +69,7 @@ func (v *simVol) restart() {
 func (v *simVol) ask(ctx context.Context, from string, do func(*volume.Server) error) error {
 	_, err := v.s.call(ctx, from, v.name, func() error {
 		vol := v.now()
-		if vol == nil {
+		if vol == nil || v.lost.Load() {
 			return errLost
 		}
 		return do(vol)

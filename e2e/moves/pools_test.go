@@ -1,0 +1,309 @@
+package moves
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// striped is a bucket of objects that are large enough to be erasure-coded.
+type striped struct {
+	t       *testing.T
+	gateway *harness.Node
+	bucket  string
+	count   int
+}
+
+func stripedBody(i int) []byte { return harness.Noise(uint64(i), 140_000+i%16*30_011) }
+
+func (s *striped) put(n int) {
+	for range n {
+		err := harness.PutKey(s.t.Context(), s.gateway.AWS(harness.Retries), s.bucket, fmt.Sprint("k", s.count), stripedBody(s.count))
+		if err != nil {
+			s.t.Errorf("PUT k%d: %v", s.count, err)
+			return
+		}
+		s.count++
+	}
+}
+
+// during keeps writing while do runs.
+func (s *striped) during(do func()) {
+	ctx, stop := context.WithCancel(s.t.Context())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stop()
+	wg.Go(func() {
+		for ; ctx.Err() == nil; harness.Pause(ctx, 150*time.Millisecond) {
+			s.put(1)
+		}
+	})
+	do()
+}
+
+// read returns the first error. Wrong bytes fail the test.
+func (s *striped) read(from *harness.Node) error {
+	client := from.AWS(once)
+	for i := range s.count {
+		out, err := client.GetObject(s.t.Context(), &s3.GetObjectInput{Bucket: &s.bucket, Key: new(fmt.Sprint("k", i))})
+		if err != nil {
+			return err
+		}
+		got, err := io.ReadAll(out.Body)
+		_ = out.Body.Close()
+		require.True(s.t, bytes.HasPrefix(stripedBody(i), got) && (err != nil || len(got) == len(stripedBody(i))), "k%d has other bytes", i)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *striped) readable(what string) {
+	s.t.Helper()
+	harness.Eventually(s.t, 2*time.Minute, what, func() error { return s.read(s.gateway) })
+}
+
+func (s *striped) run(code int, args ...string) string {
+	s.t.Helper()
+	r := s.gateway.Ask(s.t, args...)
+	require.Equal(s.t, code, r.Code, "%v: %s%s", args, r.Out, r.Err)
+	return r.Out + r.Err
+}
+
+func (s *striped) await(what string, ok func(ops.Pool) bool) {
+	s.t.Helper()
+	harness.Eventually(s.t, 3*time.Minute, what, func() error {
+		var a ops.PoolListAnswer
+		err := s.gateway.Operate("pool/list", ops.None{}, &a)
+		if err == nil && !ok(a.Pools[1]) {
+			err = fmt.Errorf("%+v; %+v", a, harness.Rebalance(s.t, s.gateway, "rebalance/status", ops.None{}))
+		}
+		return err
+	})
+}
+
+func (s *striped) sound() {
+	s.t.Helper()
+	harness.Eventually(s.t, 2*time.Minute, "a sound store", func() error {
+		if a, problems, _ := harness.Verify(s.t, s.gateway, "--deep"); !a.Sound {
+			return fmt.Errorf("%v %+v", problems, a)
+		}
+		return nil
+	})
+}
+
+// codedFleet has one coordinator, one gateway and so many volumes. The horizon is 10 s behind.
+func codedFleet(t *testing.T, volumes int, change func(string, *harness.Options), args ...string) (*harness.Fleet, *striped) {
+	testenv.Part(t, "pools")
+	t.Parallel()
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: volumes, Gateways: 1, Change: change, Args: append([]string{
+		"--shards", "8", "--epoch.interval", "1s", "--epoch.lag", "10", "--collect.interval", "1s", "--queue.delay", "1s",
+	}, args...)})
+	return f, &striped{t: t, gateway: f.Nodes["g1"], bucket: f.Nodes["g1"].Bucket(t)}
+}
+
+// TestCodedClusterRebuildsGrowsAndDrains, while it takes writes. At the end its pool is removed.
+func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
+	f, s := codedFleet(t, 5, nil, "--rebalance.delay", "10s", "--soft-delete.period", "0")
+	g := s.gateway
+	require.Contains(t, s.run(2, "pool", "add", "2+3"), "M from 1 to 4 and at most K")
+	require.Contains(t, s.run(1, "pool", "add", "4+2"), "needs 6 disks, but 5")
+	require.Contains(t, s.run(1, "pool", "add", "3+1"), "--yes")
+	require.Contains(t, s.run(0, "pool", "add", "--default"), "2+2 (default): 2 raw bytes for each byte of data")
+	require.Contains(t, s.run(0, "pool", "list"), "survives the loss of any 2 disks or any 2 nodes")
+	harness.Eventually(t, time.Minute, "the gateway writes stripes", func() error {
+		if s.put(1); !strings.Contains(s.run(0, "pool", "list", "--json"), `"stripes"`) {
+			return fmt.Errorf("only replicas")
+		}
+		return nil
+	})
+	s.put(40)
+
+	f.Nodes["v1"].Kill()
+	s.readable("reads without a volume")
+	require.Contains(t, g.CLI(t, "status").Out, "its pieces are rebuilt after out-after, or at once after minikv node remove")
+	s.await("one failure is left", func(p ops.Pool) bool { return p.Present.Disks == 1 && p.Whole.Disks == 2 })
+	s.during(func() {
+		s.run(0, "node", "remove", "v1", "--force")
+		s.await("the rebuild", func(p ops.Pool) bool { return p.Degraded == 0 && p.Moving == 0 })
+	})
+	s.sound()
+	require.EqualValues(t, 2, harness.Metric(t, f.Nodes["c1"], `minikv_pool_tolerated_failures{code="2+2"}`))
+	require.Contains(t, s.run(1, "node", "drain", "v2"), "no spare disk")
+
+	s.during(func() {
+		f.Join("v6", "volume")
+		harness.AwaitVolumes(t, g, "the new volume gets its share", func(all map[string]ops.NodeVolume) bool { return all["v6"].Shards > 190 })
+		s.run(0, "node", "drain", "v2")
+		harness.AwaitVolumes(t, g, "the drain", func(all map[string]ops.NodeVolume) bool { return all["v2"].Shards == 0 })
+	})
+	harness.AwaitVolumes(t, g, "the drained volume is empty", func(all map[string]ops.NodeVolume) bool { return all["v2"].Blobs == 0 })
+	s.run(0, "node", "remove", "v2")
+	s.sound()
+	f.Nodes["v3"].Kill()
+	f.Nodes["v4"].Kill()
+	s.readable("reads from rebuilt and moved pieces")
+	f.Nodes["v3"].Run()
+	f.Nodes["v4"].Run()
+
+	require.Contains(t, s.run(1, "pool", "remove", "2+2"), "still holds")
+	for i := range s.count {
+		_, err := g.AWS(harness.Retries).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &s.bucket, Key: new(fmt.Sprint("k", i))})
+		require.NoError(t, err)
+	}
+	s.await("the stripes are deleted", func(p ops.Pool) bool { return p.Stripes == 0 })
+	require.Contains(t, s.run(0, "pool", "remove", "2+2"), "replicas (default)")
+	harness.AwaitVolumes(t, g, "no piece is left", func(all map[string]ops.NodeVolume) bool {
+		return all["v3"].Blobs+all["v4"].Blobs+all["v5"].Blobs+all["v6"].Blobs == 0
+	})
+	s.count = 0
+	s.put(2)
+	s.readable("replicas again")
+}
+
+// TestRestoreAfterEverySlotHasMoved: the restored layout names only volumes that have forgotten their
+// pieces. The volumes that have them keep them, beyond the horizon, until repair has brought them back.
+func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
+	f, s := codedFleet(t, 4, nil, "--rebalance.auto=false")
+	g, c := s.gateway, f.Nodes["c1"]
+	s.run(0, "pool", "add", "2+2", "--default")
+	g.Restart() // so that it knows the pool
+	s.put(20)
+	s.await("stripes", func(p ops.Pool) bool { return p.Stripes == 20 })
+	backup := filepath.Join(t.TempDir(), "backup")
+	s.run(0, "backup", backup)
+
+	for _, name := range []string{"v5", "v6", "v7", "v8"} {
+		f.Join(name, "volume")
+	}
+	blobsOn := func(all map[string]ops.NodeVolume, names ...string) (n uint64) {
+		for _, name := range names {
+			n += all[name].Blobs
+		}
+		return n
+	}
+	s.run(0, "rebalance", "pause")
+	for _, name := range []string{"v1", "v2", "v3", "v4"} {
+		harness.Eventually(t, time.Minute, "the drain of "+name, func() error {
+			if r := g.Ask(t, "node", "drain", name); r.Code != 0 {
+				return fmt.Errorf("%s", r.Err)
+			}
+			return nil
+		})
+	}
+	s.run(0, "rebalance", "resume")
+	harness.AwaitVolumes(t, g, "all pieces have moved", func(all map[string]ops.NodeVolume) bool {
+		return blobsOn(all, "v1", "v2", "v3", "v4") == 0 && blobsOn(all, "v5", "v6", "v7", "v8") == 80
+	})
+
+	c.Kill()
+	require.NoError(t, os.RemoveAll(filepath.Join(c.Data, "coordinator")))
+	r := harness.Command(t, nil, "restore", backup, "--data", c.Data)
+	require.Zero(t, r.Code, r.Err)
+	c.Run()
+	harness.StatusShows(t, g, "the restored store", func(st ops.StatusAnswer) bool { return st.CollectionPaused })
+	s.run(0, "resume")
+	harness.AwaitVolumes(t, g, "the pieces are back, and only then forgotten", func(all map[string]ops.NodeVolume) bool {
+		return len(all) == 8 && blobsOn(all, "v1", "v2", "v3", "v4") == 80 && blobsOn(all, "v5", "v6", "v7", "v8") == 0
+	})
+	s.readable("reads after the restore")
+	s.sound()
+}
+
+// TestLostSegmentsOfPieces: m volumes that lose their data are repaired. With one more, reads fail,
+// verify names the objects, and the last pieces stay.
+func TestLostSegmentsOfPieces(t *testing.T) {
+	f, s := codedFleet(t, 4, nil)
+	s.run(0, "pool", "add", "2+2", "--default")
+	s.gateway.Restart()
+	s.put(5)
+	wipe := func(names ...string) {
+		for _, name := range names {
+			f.Nodes[name].Kill()
+			files, err := filepath.Glob(filepath.Join(f.Nodes[name].Data, "volume-1", "*"))
+			require.NoError(t, err)
+			for _, file := range slices.DeleteFunc(files, func(file string) bool { return filepath.Base(file) == "VOLUME" }) {
+				require.NoError(t, os.Remove(file))
+			}
+		}
+		for _, name := range names {
+			f.Nodes[name].Run()
+		}
+	}
+	wipe("v1", "v2")
+	s.sound()
+	wipe("v3", "v4")
+	s.sound()
+	s.readable("reads of pieces that were all rebuilt")
+
+	wipe("v1", "v2", "v3")
+	require.Error(t, s.read(s.gateway))
+	harness.Eventually(t, time.Minute, "verify names the objects", func() error {
+		if a, problems, _ := harness.Verify(t, s.gateway); a.Lost != 5 || problems["lost"] != 5 {
+			return fmt.Errorf("%v %+v", problems, a)
+		}
+		return nil
+	})
+	require.Contains(t, s.run(1, "verify"), `lost: object "k3" of bucket `+s.bucket)
+	require.EqualValues(t, 5, harness.VolumesByNode(t, s.gateway)["v4"].Blobs)
+}
+
+// TestLastReleaseBesideAPool: its volume gets no slots, its gateway gives no wrong byte, its
+// coordinator is refused, and it does not open a volume with pieces.
+func TestLastReleaseBesideAPool(t *testing.T) {
+	f, s := codedFleet(t, 5, func(name string, o *harness.Options) { o.Release = name == "v5" || name[0] == 'o' })
+	require.Contains(t, s.run(0, "pool", "add", "2+2", "--default"), "on v5 runs an older version")
+	s.gateway.Restart()
+	s.put(10)
+	require.Contains(t, s.run(1, "node", "drain", "v1"), "no spare disk")
+
+	old := f.Join("old-gateway", "gateway")
+	require.Error(t, s.read(old))
+	require.NoError(t, harness.PutKey(t.Context(), old.AWS(harness.Retries), s.bucket, "old", stripedBody(1)))
+	require.Equal(t, stripedBody(1), harness.Get(t, s.gateway.AWS(), s.bucket, "old"))
+
+	refuses := func(n *harness.Node, text string) {
+		n.Kill()
+		n.SetRelease(true)
+		require.NoError(t, n.Launch())
+		harness.Eventually(t, time.Minute, text, func() error {
+			if !strings.Contains(n.Log(), text) {
+				return fmt.Errorf("%s", n.Log())
+			}
+			return nil
+		})
+		n.Kill()
+		n.SetRelease(false)
+		n.Run()
+	}
+	refuses(f.Nodes["v1"], "VOLUME has format version 2")
+	refuses(f.Nodes["c1"], "level 14")
+
+	written := harness.StatusShows(t, s.gateway, "a leader", func(st ops.StatusAnswer) bool { return st.Leader != "" }).Epoch
+	harness.Eventually(t, 2*time.Minute, "the horizon passes", func() error {
+		var st ops.StatusAnswer
+		if err := s.gateway.Operate("status", ops.None{}, &st); err != nil || st.Horizon <= written+2 {
+			return fmt.Errorf("horizon %d: %v", st.Horizon, err)
+		}
+		return nil
+	})
+	s.sound()
+	s.readable("reads")
+	s.await("nothing is missing", func(p ops.Pool) bool { return p.Stripes == 10 && p.Degraded == 0 })
+}
