@@ -120,7 +120,7 @@ func codedFleet(t *testing.T, volumes int, change func(string, *harness.Options)
 
 // TestCodedClusterRebuildsGrowsAndDrains, while it takes writes. At the end its pool is removed.
 func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
-	f, s := codedFleet(t, 5, nil, "--rebalance.delay", "10s", "--soft-delete.period", "0")
+	f, s := codedFleet(t, 5, nil, "--rebalance.delay", "10s", "--soft-delete.period", "off")
 	g := s.gateway
 	require.Contains(t, s.run(2, "pool", "add", "2+3"), "M from 1 to 4 and at most K")
 	require.Contains(t, s.run(1, "pool", "add", "4+2"), "needs 6 disks, but 5")
@@ -255,12 +255,12 @@ func TestLostSegmentsOfPieces(t *testing.T) {
 	wipe("v1", "v2", "v3")
 	require.Error(t, s.read(s.gateway))
 	harness.Eventually(t, time.Minute, "verify names the objects", func() error {
-		if a, problems, _ := harness.Verify(t, s.gateway); a.Lost != 5 || problems["lost"] != 5 {
-			return fmt.Errorf("%v %+v", problems, a)
+		r := s.gateway.CLI(t, "verify")
+		if r.Code == 0 || strings.Count(r.Out, "lost: object") != 5 || !strings.Contains(r.Out, `"k3" of bucket `+s.bucket) {
+			return fmt.Errorf("%+v", r)
 		}
 		return nil
 	})
-	require.Contains(t, s.run(1, "verify"), `lost: object "k3" of bucket `+s.bucket)
 	require.EqualValues(t, 5, harness.VolumesByNode(t, s.gateway)["v4"].Blobs)
 }
 

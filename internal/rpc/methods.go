@@ -80,7 +80,7 @@ var rules = map[string]rule{
 	methodStats:   {roles: gateway | volume | coordinator, timeout: 5 * time.Second, idempotent: true},
 	methodFetch:   {roles: coordinator, timeout: 2 * time.Minute, idempotent: true},
 	methodFence:   {roles: coordinator, timeout: 40 * time.Second, idempotent: true},
-	methodCheck:   {roles: coordinator, timeout: 2 * time.Minute, idempotent: true},
+	methodCheck:   {roles: volume | coordinator, timeout: 2 * time.Minute, idempotent: true}, // volumes ask before they forget pieces
 	methodDigests: {roles: coordinator, timeout: 2 * time.Minute, idempotent: true},
 	methodCompact: {roles: coordinator, timeout: time.Hour, idempotent: true},
 
