@@ -141,6 +141,30 @@ groups:
           summary: Shards need to move and cannot, because volumes are down, full or too few.
           remedy: >-
             "minikv rebalance status" gives the reason. Start the volumes, or add a node.
+      - alert: MinikvPoolDegraded
+        expr: minikv_pool_degraded_groups{job=~".*minikv.*"} > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: An erasure-coded pool has lacked a disk or pieces for hours.
+          remedy: >-
+            "minikv status" says what to do. Start the volume, or add a disk to rebuild on.
+      - alert: MinikvPoolWithoutRedundancy
+        expr: minikv_pool_tolerated_failures{job=~".*minikv.*"} <= 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: An erasure-coded pool cannot lose another disk, or has unreadable data.
+          remedy: >-
+            Start the volumes that are down, and stop no others. See "minikv pool list".
+      - alert: MinikvStripesFallBack
+        expr: rate(minikv_gateway_stripe_fallbacks_total{job=~".*minikv.*"}[15m]) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: New objects are stored as replicas instead of erasure-coded, and take more space.
+          remedy: >-
+            "minikv status" names the volumes that are down or slow. Start them, or add a disk.
       - alert: MinikvVolumeSlow
         expr: minikv_rebalance_volume_slow{job=~".*minikv.*"} == 1
         for: 15m

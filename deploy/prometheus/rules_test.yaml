@@ -277,6 +277,54 @@ tests:
               summary: Shards need to move and cannot, because volumes are down, full or too few.
               remedy: >-
                 "minikv rebalance status" gives the reason. Start the volumes, or add a node.
+  - name: MinikvPoolDegraded
+    interval: 1m
+    input_series:
+      - series: 'minikv_pool_degraded_groups{job="minikv",instance="n1",code="4+2"}'
+        values: 9x500
+      - series: 'minikv_pool_degraded_groups{job="minikv-healthy",instance="n1",code="4+2"}'
+        values: 0x500
+    alert_rule_test:
+      - eval_time: 7h
+        alertname: MinikvPoolDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1, code: 4+2}
+            exp_annotations:
+              summary: An erasure-coded pool has lacked a disk or pieces for hours.
+              remedy: >-
+                "minikv status" says what to do. Start the volume, or add a disk to rebuild on.
+  - name: MinikvPoolWithoutRedundancy
+    interval: 1m
+    input_series:
+      - series: 'minikv_pool_tolerated_failures{job="minikv",instance="n1",code="4+2"}'
+        values: 0x500
+      - series: 'minikv_pool_tolerated_failures{job="minikv-healthy",instance="n1",code="4+2"}'
+        values: 1x500
+    alert_rule_test:
+      - eval_time: 7h
+        alertname: MinikvPoolWithoutRedundancy
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv, instance: n1, code: 4+2}
+            exp_annotations:
+              summary: An erasure-coded pool cannot lose another disk, or has unreadable data.
+              remedy: >-
+                Start the volumes that are down, and stop no others. See "minikv pool list".
+  - name: MinikvStripesFallBack
+    interval: 1m
+    input_series:
+      - series: 'minikv_gateway_stripe_fallbacks_total{job="minikv",instance="n1"}'
+        values: 0+5x500
+      - series: 'minikv_gateway_stripe_fallbacks_total{job="minikv-healthy",instance="n1"}'
+        values: 7x500
+    alert_rule_test:
+      - eval_time: 7h
+        alertname: MinikvStripesFallBack
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, instance: n1}
+            exp_annotations:
+              summary: New objects are stored as replicas instead of erasure-coded, and take more space.
+              remedy: >-
+                "minikv status" names the volumes that are down or slow. Start them, or add a disk.
   - name: MinikvVolumeSlow
     interval: 1m
     input_series:

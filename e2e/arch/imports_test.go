@@ -71,7 +71,7 @@ var protocols = []string{
 // pure packages know nothing of transports, logs, Raft and disks, not even indirectly.
 var pure = []string{
 	"minikv/internal/object", "minikv/internal/errs", "minikv/internal/digest", "minikv/internal/lifecycle", "minikv/gateway/s3", "minikv/gateway/iam", "minikv/gateway/iam/policy", "minikv/gateway/documents",
-	"minikv/internal/stripe", "minikv/gateway/internal/frame", "minikv/sigv4", "minikv/gateway/seal", "minikv/coordinator/placement", "minikv/coordinator/register", "minikv/coordinator/lists", "minikv/volume/record", "minikv/volume/index",
+	"minikv/internal/stripe", "minikv/internal/layout", "minikv/gateway/internal/frame", "minikv/sigv4", "minikv/gateway/seal", "minikv/coordinator/placement", "minikv/coordinator/register", "minikv/coordinator/lists", "minikv/volume/record", "minikv/volume/index",
 }
 
 var impure = []string{
