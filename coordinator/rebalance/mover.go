@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
@@ -66,6 +67,7 @@ const (
 	stepEvery             = time.Second
 	retryAfter            = 2 * time.Second // a move that failed is tried again
 	clearPages            = 16              // of missing rows looked at in one step
+	releasesMax           = 64              // proposed at once, so that they share entries of the log
 	clearPage             = 1000
 )
 
@@ -270,20 +272,26 @@ func (m *Mover) begin(ctx context.Context, f *facts) error {
 		m.cfg.Log.Info("the shards are balanced")
 		return err
 	}
+	var g errgroup.Group // they are of different shards and groups, and share entries of the log
 	for _, move := range moves[:min(len(moves), max(0, m.cfg.MovesMax-moving))] {
-		r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_JoinShard{JoinShard: &metapb.JoinShard{
-			Shard: move.Shard, Epoch: move.Epoch, Joining: move.Joining, Leaving: move.Leaving,
-		}}})
-		if errs.Is(err, errs.Conflict) { // it was planned by what was so
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		m.cfg.Log.Debug("a shard move has started", zap.Uint32("shard", move.Shard), zap.Uint32s("joining", move.Joining),
-			zap.Uint32s("leaving", move.Leaving), zap.String("reason", move.Reason.Detail))
-		m.start(ctx, l, r.GetShard())
+		g.Go(func() error { return m.join(ctx, l, move) })
 	}
+	return g.Wait()
+}
+
+func (m *Mover) join(ctx context.Context, l *metapb.Layout, move Move) error {
+	r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_JoinShard{JoinShard: &metapb.JoinShard{
+		Shard: move.Shard, Epoch: move.Epoch, Joining: move.Joining, Leaving: move.Leaving,
+	}}})
+	if errs.Is(err, errs.Conflict) { // it was planned by what was so
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	m.cfg.Log.Debug("a shard move has started", zap.Uint32("shard", move.Shard), zap.Uint32s("joining", move.Joining),
+		zap.Uint32s("leaving", move.Leaving), zap.String("reason", move.Reason.Detail))
+	m.start(ctx, l, r.GetShard())
 	return nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
@@ -37,6 +39,8 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 	for _, v := range l.Volumes {
 		removed[v.Number] = v.State == meta.VolumeRemoved
 	}
+	var g errgroup.Group
+	g.SetLimit(releasesMax)
 	for _, row := range layout.All(l) {
 		volumes := gone(row)
 		if len(volumes) == 0 || meta.Moving(row) {
@@ -52,14 +56,17 @@ func (m *Mover) release(ctx context.Context, f *facts) error {
 		if len(volumes) == 0 {
 			continue
 		}
-		_, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_ReleaseShard{ReleaseShard: &metapb.ReleaseShard{
-			Shard: row.Shard, Epoch: row.Epoch, Volumes: volumes, Early: early,
-		}}})
-		if err != nil && !errs.Is(err, errs.Conflict) && !errs.Is(err, errs.Unavailable) { // the row has changed: next time
+		g.Go(func() error {
+			_, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_ReleaseShard{ReleaseShard: &metapb.ReleaseShard{
+				Shard: row.Shard, Epoch: row.Epoch, Volumes: volumes, Early: early,
+			}}})
+			if errs.Is(err, errs.Conflict) || errs.Is(err, errs.Unavailable) { // the row has changed: next time
+				return nil
+			}
 			return err
-		}
+		})
 	}
-	return nil
+	return g.Wait()
 }
 
 // keptNotes names the volumes that only an older format level keeps from freeing space.

@@ -21,6 +21,9 @@ import (
 	"minikv/internal/testenv"
 )
 
+// movesMax is enough for a thousand moves of slots on a machine under load.
+const movesMax = 6 * time.Minute
+
 // striped is a bucket of objects that are large enough to be erasure-coded.
 type striped struct {
 	t       *testing.T
@@ -88,13 +91,24 @@ func (s *striped) run(code int, args ...string) string {
 
 func (s *striped) await(what string, ok func(ops.Pool) bool) {
 	s.t.Helper()
-	harness.Eventually(s.t, 3*time.Minute, what, func() error {
+	harness.Eventually(s.t, movesMax, what, func() error {
 		var a ops.PoolListAnswer
 		err := s.gateway.Operate("pool/list", ops.None{}, &a)
 		if err == nil && !ok(a.Pools[1]) {
 			err = fmt.Errorf("%+v; %+v", a, harness.Rebalance(s.t, s.gateway, "rebalance/status", ops.None{}))
 		}
 		return err
+	})
+}
+
+func (s *striped) awaitVolumes(what string, ok func(map[string]ops.NodeVolume) bool) {
+	s.t.Helper()
+	harness.Eventually(s.t, movesMax, what, func() error {
+		if all := harness.VolumesByNode(s.t, s.gateway); !ok(all) {
+			harness.Pause(s.t.Context(), 500*time.Millisecond)
+			return fmt.Errorf("%+v", all)
+		}
+		return nil
 	})
 }
 
@@ -149,11 +163,11 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 
 	s.during(func() {
 		f.Join("v6", "volume")
-		harness.AwaitVolumes(t, g, "the new volume gets its share", func(all map[string]ops.NodeVolume) bool { return all["v6"].Shards > 190 })
+		s.awaitVolumes("the new volume gets its share", func(all map[string]ops.NodeVolume) bool { return all["v6"].Shards > 190 })
 		s.run(0, "node", "drain", "v2")
-		harness.AwaitVolumes(t, g, "the drain", func(all map[string]ops.NodeVolume) bool { return all["v2"].Shards == 0 })
+		s.awaitVolumes("the drain", func(all map[string]ops.NodeVolume) bool { return all["v2"].Shards == 0 })
 	})
-	harness.AwaitVolumes(t, g, "the drained volume is empty", func(all map[string]ops.NodeVolume) bool { return all["v2"].Blobs == 0 })
+	s.awaitVolumes("the drained volume is empty", func(all map[string]ops.NodeVolume) bool { return all["v2"].Blobs == 0 })
 	s.run(0, "node", "remove", "v2")
 	s.sound()
 	f.Nodes["v3"].Kill()
@@ -169,7 +183,7 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 	}
 	s.await("the stripes are deleted", func(p ops.Pool) bool { return p.Stripes == 0 })
 	require.Contains(t, s.run(0, "pool", "remove", "2+2"), "replicas (default)")
-	harness.AwaitVolumes(t, g, "no piece is left", func(all map[string]ops.NodeVolume) bool {
+	s.awaitVolumes("no piece is left", func(all map[string]ops.NodeVolume) bool {
 		return all["v3"].Blobs+all["v4"].Blobs+all["v5"].Blobs+all["v6"].Blobs == 0
 	})
 	s.count = 0
@@ -208,7 +222,7 @@ func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 		})
 	}
 	s.run(0, "rebalance", "resume")
-	harness.AwaitVolumes(t, g, "all pieces have moved", func(all map[string]ops.NodeVolume) bool {
+	s.awaitVolumes("all pieces have moved", func(all map[string]ops.NodeVolume) bool {
 		return blobsOn(all, "v1", "v2", "v3", "v4") == 0 && blobsOn(all, "v5", "v6", "v7", "v8") == 80
 	})
 
@@ -219,7 +233,7 @@ func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	c.Run()
 	harness.StatusShows(t, g, "the restored store", func(st ops.StatusAnswer) bool { return st.CollectionPaused })
 	s.run(0, "resume")
-	harness.AwaitVolumes(t, g, "the pieces are back, and only then forgotten", func(all map[string]ops.NodeVolume) bool {
+	s.awaitVolumes("the pieces are back, and only then forgotten", func(all map[string]ops.NodeVolume) bool {
 		return len(all) == 8 && blobsOn(all, "v1", "v2", "v3", "v4") == 80 && blobsOn(all, "v5", "v6", "v7", "v8") == 0
 	})
 	s.readable("reads after the restore")

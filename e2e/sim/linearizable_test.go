@@ -77,7 +77,7 @@ func simCluster(t *testing.T, seed uint64, histories int) (recorded []*hist.Hist
 
 func simHistory(t *testing.T, s *sim, gates []*simGate, seed uint64) (h *hist.History, faults int) {
 	w := hist.Workload{
-		Seed: seed, Prefix: fmt.Sprintf("%x/", seed), SizeMax: s.sizeMax, Ops: simOps, Pause: 200 * time.Millisecond, Timeout: simPatience,
+		Seed: seed, Prefix: fmt.Sprintf("%x/", seed), SizeMax: 150_000, Ops: simOps, Pause: 200 * time.Millisecond, Timeout: simPatience,
 		UnknownMax: simUnknownMax,
 	}
 	if seed%2 == 1 {

@@ -35,7 +35,6 @@ type sim struct {
 	encrypt       bool            // all objects, in half of the clusters
 	trailing      uint64          // entries that stay behind one: few, so that snapshots travel
 	blob          int             // the blob size
-	sizeMax       int             // of objects
 	coded         *simStripes     // nil: there is no erasure-coded pool
 	coords        map[string]*simCoord
 	vols          map[uint32]*simVol
@@ -73,7 +72,7 @@ func openSim(t *testing.T, seed uint64, change ...func(*sim)) *sim {
 	s := &sim{
 		t: t, rng: rng, cut: map[linkOf]bool{}, forgotten: map[linkOf]bool{}, life: map[string]int{}, agreed: newAgreed(t),
 		coords: map[string]*simCoord{}, vols: map[uint32]*simVol{}, inlineMax: []int{0, 0, 0, object.InlineMax}[rng.IntN(4)],
-		snapshotBytes: uint64(2<<10 + rng.IntN(30<<10)), trailing: uint64(1 + rng.IntN(20)), blob: simBlob, sizeMax: 150_000,
+		snapshotBytes: uint64(2<<10 + rng.IntN(30<<10)), trailing: uint64(1 + rng.IntN(20)), blob: simBlob,
 	}
 	if s.inlineMax == 0 && seed%3 > 0 { // a fifth of the small values stays inline, and the backlog is reached
 		s.staging = objects.Staging{NewStores: true, Max: object.InlineMax, InlineMax: 128, BacklogBytes: 16 << 10}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math"
@@ -56,7 +57,7 @@ func TestSimulatedStripes(t *testing.T) {
 
 func codedCluster(t *testing.T, seed uint64) (recorded []*hist.History) {
 	s := openSim(t, seed, func(s *sim) {
-		s.coded, s.blob, s.sizeMax = &simStripes{acked: map[object.BlobID][]uint32{}}, 4*simBlob, 700_000
+		s.coded, s.blob = &simStripes{acked: map[object.BlobID][]uint32{}}, 4*simBlob
 		s.encrypt = s.rng.IntN(2) == 1
 		for n := uint32(simNodes + 1); n <= codedVolumes+codedHistories; n++ {
 			s.vols[n] = &simVol{s: s, name: fmt.Sprint("v", n), number: n, fs: vfs.NewMem()}
@@ -65,6 +66,7 @@ func codedCluster(t *testing.T, seed uint64) (recorded []*hist.History) {
 	defer s.close()
 	gates := s.openGates()
 	operator, last := &simMeta{s: s, from: "operator"}, uint32(codedVolumes)
+	var large []int // acknowledged
 	for i := range codedHistories {
 		in := slices.DeleteFunc(s.layout(operator).Volumes, func(v *metapb.VolumeRow) bool { return v.State != meta.VolumeIn })
 		lost := in[s.random(len(in))]
@@ -78,15 +80,34 @@ func codedCluster(t *testing.T, seed uint64) (recorded []*hist.History) {
 				s.replace(operator, lost, last)
 			}
 		})
+		ctx, stop := context.WithCancel(t.Context())
+		failure.Go(func() { // the values of histories are mostly too small for stripes
+			for ; ctx.Err() == nil; harness.Pause(ctx, 100*time.Millisecond) {
+				if n := s.random(1 << 30); (simStore{gates[n%len(gates)]}).Put(t.Context(), fmt.Sprint("large/", n), largeBody(n), hist.Condition{}) == nil {
+					large = append(large, n)
+				}
+			}
+		})
 		h, _ := simHistory(t, s, gates, seed+uint64(i))
 		recorded = append(recorded, h)
+		stop()
 		failure.Wait()
 		s.mended(operator)
 	}
+	for _, n := range large {
+		s.readable(simStore{gates[0]}, fmt.Sprint("large/", n))
+		got, err := simStore{gates[0]}.Get(t.Context(), fmt.Sprint("large/", n))
+		require.NoError(t, err)
+		require.True(t, bytes.Equal(largeBody(n), got.Body), "large/%d has other bytes", n)
+	}
+	s.coded.mu.Lock()
+	defer s.coded.mu.Unlock()
 	require.Positive(t, s.coded.published, "no stripe was written")
 	t.Logf("%d stripes were published, and %d pieces rebuilt", s.coded.published, s.coded.rebuilt)
 	return recorded
 }
+
+func largeBody(n int) []byte { return harness.Noise(uint64(n), 4*simBlob+n%(5*simBlob)) }
 
 // simStripes watches the pieces of a cluster with an erasure-coded pool.
 type simStripes struct {
