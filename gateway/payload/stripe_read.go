@@ -156,10 +156,16 @@ func (r *stripeRead) reconstruct(ctx context.Context, slot, off int, dst []byte)
 	defer out.release()
 	for ; from < to; from += len(out.buf) {
 		blocks := out.buf[:min(len(out.buf), to-from)]
+		n, whole := len(blocks), off == from && len(dst) >= len(blocks)
+		if whole {
+			blocks = dst[:n]
+		}
 		if err := r.step(ctx, slot, from, blocks); err != nil {
 			return err
 		}
-		n := copy(dst, blocks[off-from:])
+		if !whole {
+			n = copy(dst, blocks[off-from:])
+		}
 		dst, off = dst[n:], off+n
 	}
 	r.s.counts.degradedReads.Add(1)

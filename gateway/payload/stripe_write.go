@@ -144,7 +144,7 @@ func (a *attempt) runStripe(ctx context.Context) error {
 	defer cancel()
 	for slot, p := range a.pieces {
 		data := b.pieces[slot]
-		w.s.wg.Go(func() { p.prepareData(calls, p.lanes[0], data) })
+		w.s.wg.Go(func() { p.prepareData(b.shape.WithSums(calls, slot, data), p.lanes[0], data) })
 	}
 	begin := time.Now()
 	var late <-chan time.Time

@@ -6,6 +6,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/stripe"
 	"minikv/internal/tracing"
 	"minikv/volume/index"
 	"minikv/volume/record"
@@ -26,7 +27,7 @@ var sumsPool = sync.Pool{New: func() any {
 func (st *Store) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error) {
 	sums := sumsPool.Get().(*[]uint32)
 	defer sumsPool.Put(sums)
-	it, durable, err := st.admit(id, ep, data, sums)
+	it, durable, err := st.admit(ctx, id, ep, data, sums)
 	if it.h.Type != record.Blob {
 		return durable, err
 	}
@@ -39,7 +40,7 @@ func (st *Store) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs
 
 // admit returns the record of a blob that is to be appended; the blob is then in flight. Otherwise
 // the item is empty, and durable and err are the answer to the prepare. sums is a buffer.
-func (st *Store) admit(id object.BlobID, ep object.Epochs, data [][]byte, sums *[]uint32) (it item, durable bool, err error) {
+func (st *Store) admit(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte, sums *[]uint32) (it item, durable bool, err error) {
 	const op = "store.Prepare"
 	length := 0
 	for _, d := range data {
@@ -51,7 +52,14 @@ func (st *Store) admit(id object.BlobID, ep object.Epochs, data [][]byte, sums *
 	if h := st.horizon.Load(); ep.Cluster < h {
 		return it, false, errs.E(op, errs.StaleEpoch, "epoch %d is below the horizon %d", ep.Cluster, h)
 	}
-	*sums = st.sumsOf((*sums)[:0], data, length)
+	if *sums = (*sums)[:0]; id.Coded() {
+		*sums = stripe.AppendKnownSums(ctx, *sums, data)
+	}
+	if known := len(*sums) * record.BlockLen; known > 0 {
+		*sums = record.Sums(*sums, between(nil, data, known, length))
+	} else {
+		*sums = st.sumsOf(*sums, data, length)
+	}
 	for !st.flights.start(id) {
 	}
 	e, known, err := st.lookup(id)

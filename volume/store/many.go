@@ -17,7 +17,7 @@ func (st *Store) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []
 	var sums []uint32
 	durable, appended := true, int64(0)
 	for i, id := range ids {
-		it, stored, err := st.admit(id, epochs[i], data[i:i+1], &sums)
+		it, stored, err := st.admit(ctx, id, epochs[i], data[i:i+1], &sums)
 		if err != nil {
 			return false, err
 		}

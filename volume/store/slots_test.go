@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"minikv/internal/object"
+	"minikv/internal/stripe"
 	"minikv/internal/vfs"
 	"minikv/volume/record"
 	"minikv/volume/segment"
@@ -56,6 +57,28 @@ func TestAnIndexOfVersion1WithArbitraryIDsIsRebuilt(t *testing.T) {
 		must(t, st.Close())
 		if rebuilt != 1 {
 			t.Fatalf("the index was rebuilt %d times, not once", rebuilt)
+		}
+	}
+}
+
+func TestAPieceIsStoredWithTheChecksumsOfItsWriter(t *testing.T) {
+	st, err := Open("/v", Options{FS: vfs.NewMem(), Reserve: -1, Ballast: -1, FirstSegment: 4 << 20, SmallSegment: 4 << 20, BlobMax: 1 << 20})
+	must(t, err)
+	defer st.Close()
+	for i, length := range []int{2 * stripe.BlockBytes, 3*stripe.BlockBytes + 1, 4*stripe.BlockBytes - 2} {
+		shape := stripe.Of(0x21, length)
+		pieces := shape.Encode([][]byte{testData(i, length)}, [][]byte{make([]byte, shape.ParityLen())})
+		ctx := shape.WithSums(t.Context(), 2, pieces[2])
+		if n := len(stripe.AppendKnownSums(ctx, nil, pieces[2])); n != 1 {
+			t.Fatalf("%d known checksums", n)
+		}
+		for slot, piece := range pieces { // the others must not take them
+			id, got := testID(i).Run().Piece(0x21, 0, slot), make([]byte, shape.PieceLen())
+			_, err := st.Prepare(ctx, id, object.Epochs{}, piece)
+			must(t, err)
+			_, err = st.ReadAt(ctx, id, got, 0)
+			must(t, err)
+			must(t, shape.Check(slot, got))
 		}
 	}
 }
