@@ -53,9 +53,15 @@ func (w *Write) compress(ctx context.Context, f *filler) (*framer, error) {
 	if f.size >= 0 {
 		class = min(class, classFor(int(min(f.size, chunkLarge))))
 	}
-	paid, err := z.memory.acquire(ctx, &z.holder, int64(chunkSizes[class]))
-	if err != nil {
-		return nil, err
+	paid, ok := z.memory.try(&z.holder, int64(chunkSizes[class]))
+	if !ok {
+		if f.small() {
+			return nil, nil // it does not wait behind large bodies (P6)
+		}
+		var err error
+		if paid, err = z.memory.acquire(ctx, &z.holder, int64(chunkSizes[class])); err != nil {
+			return nil, err
+		}
 	}
 	z.chunk = newChunk(class, paid)
 	first, err := z.readFrame()

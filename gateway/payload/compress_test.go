@@ -62,6 +62,14 @@ func TestBodiesThatAreStoredUnchanged(t *testing.T) {
 	require.Less(t, run.Frames.Length, uint64(100), "frames are never inline, however short")
 }
 
+// P6.
+func TestASmallBodyDoesNotWaitForCompression(t *testing.T) {
+	s := codedStore(t, newCluster(1, 1, 4, 1<<20), Options{})
+	defer s.framing.force(s.framing.limit).release()
+	_, run := put(t, s, text(chunkSmall), WriteOptions{Compress: true})
+	require.Nil(t, run.Frames)
+}
+
 func TestCompressionChecksTheLengthOfTheBody(t *testing.T) {
 	s := codedStore(t, newCluster(1, 1, 4, 64<<10), Options{})
 	broken := errors.New("bad trailer")

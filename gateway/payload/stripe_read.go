@@ -1,6 +1,7 @@
 package payload
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -186,7 +187,7 @@ func (r *stripeRead) step(ctx context.Context, want, off int, dst []byte) error 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	n, k := len(r.slots), r.shape.Code.Data()
-	chunks, have, answered := make([]*chunk, n), make([][]byte, n), make([]bool, n)
+	chunks, answered := make([]*chunk, n), make([]bool, n)
 	defer func() {
 		for slot, c := range chunks {
 			if answered[slot] {
@@ -221,8 +222,15 @@ func (r *stripeRead) step(ctx context.Context, want, off int, dst []byte) error 
 				copy(dst, chunks[want].buf)
 				return nil
 			}
-			if have[a.slot], good = chunks[a.slot].buf[:len(dst)], good+1; good == k {
-				return r.shape.Reconstruct(dst, want, off, have, a.sums) // I24
+			// Only pieces with the same checksums are of one stripe (I24).
+			have, agree := make([][]byte, n), 0
+			for slot, state := range r.slots {
+				if answered[slot] && state.err == nil && bytes.Equal(state.sums, a.sums) {
+					have[slot], agree = chunks[slot].buf[:len(dst)], agree+1
+				}
+			}
+			if good = max(good, agree); good == k {
+				return r.shape.Reconstruct(dst, want, off, have, a.sums)
 			}
 		case <-slow.C:
 			if ctx.Err() != nil || time.Since(asked) > r.s.opt.VolumeTimeout {

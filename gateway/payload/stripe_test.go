@@ -282,15 +282,19 @@ func TestWrongParityGivesNoWrongBytes(t *testing.T) {
 	v, id := pieceOf(c, run, 0)
 	delete(v.blobs, id)
 	v, id = pieceOf(c, run, 2)
+	other := bytes.Clone(b)
+	other[70_000] ^= 1
+	foreign, own := stripe.Of(0x22, len(b)).Pieces(other), v.blobs[id]
+	v.blobs[id] = foreign[2] // it matches its own checksums
+	requireRange(t, s, run, b, 0, len(b))
+	v.blobs[id] = own
 	v.blobs[id][70_000] ^= 1
 	requireRange(t, s, run, b, 0, len(b))
 	require.EqualValues(t, 0b101, reported.Load())
-	require.EqualValues(t, 1, s.Counts().DegradedReads)
+	require.EqualValues(t, 2, s.Counts().DegradedReads)
 
 	v, id = pieceOf(c, run, 3)
-	other := bytes.Clone(b)
-	other[70_000] ^= 1
-	v.blobs[id] = stripe.Of(0x22, len(b)).Pieces(other)[3] // it matches its own checksums
+	v.blobs[id] = foreign[3]
 	_, err := get(s, run, 0, len(b))
 	require.True(t, errs.Is(err, errs.Corrupt), "%v", err)
 }

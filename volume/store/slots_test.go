@@ -62,7 +62,7 @@ func TestAnIndexOfVersion1WithArbitraryIDsIsRebuilt(t *testing.T) {
 }
 
 func TestAPieceIsStoredWithTheChecksumsOfItsWriter(t *testing.T) {
-	st, err := Open("/v", Options{FS: vfs.NewMem(), Reserve: -1, Ballast: -1, FirstSegment: 4 << 20, SmallSegment: 4 << 20, BlobMax: 1 << 20})
+	st, err := Open("/v", Options{FS: vfs.NewMem(), Reserve: -1, Ballast: -1, FirstSegment: 4 << 20, SmallSegment: 4 << 20, GroupBytes: 1 << 20, BlobMax: 1 << 20})
 	must(t, err)
 	defer st.Close()
 	for i, length := range []int{2 * stripe.BlockBytes, 3*stripe.BlockBytes + 1, 4*stripe.BlockBytes - 2} {
