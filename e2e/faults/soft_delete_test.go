@@ -57,15 +57,15 @@ func TestUndoGivesWayOnAFullDisk(t *testing.T) {
 	require.Contains(t, n.Ask(t, "status").Out, "cut the soft delete period")
 }
 
-// Small objects are kept in the metadata, which has a limit of its own: a tenth of the disk.
+// Keys and small objects are kept in the metadata, which has its own limit: a tenth of the disk.
 func TestUndoLimitsItsMetadata(t *testing.T) {
 	testenv.Part(t, "undo")
-	const disk, size, keys = 640 << 20, 4000, 200
+	const disk, keys = 640 << 20, 500
 	n := harness.Start(t, harness.Options{Data: filepath.Join(mountSmall(t, disk), "data"),
-		Args: []string{"--volume.reserve=16MiB", "--ballast.size=16MiB", "--staging.mode=off", "--inline.max=4KiB"}})
+		Args: []string{"--volume.reserve=16MiB", "--ballast.size=16MiB"}})
 	puts := make([]string, keys)
 	for i := range puts {
-		puts[i] = fmt.Sprintf(`{"op":"put","key":"%d","value":"%s"}`, i, strings.Repeat("v", size))
+		puts[i] = fmt.Sprintf(`{"op":"put","key":"%d%s","value":"v"}`, i, strings.Repeat("k", 900))
 	}
 	harness.Eventually(t, 2*time.Minute, "that writes push out kept objects", func() error {
 		harness.RESTAsRoot(t, n, http.MethodPost, "/batch", "["+strings.Join(puts, ",")+"]")
