@@ -23,12 +23,14 @@ type WorkersAnswer struct {
 
 // BucketWorker delivers the changes of one bucket to one target.
 type BucketWorker struct {
-	Bucket     string  `json:"bucket"`          // name of the bucket
-	Worker     string  `json:"worker"`          // the kind of the worker, a slash, and its target
-	Node       string  `json:"node"`            // gateway that runs it; empty if none does
-	LagChanges uint64  `json:"lag_changes"`     // changes from the oldest undelivered one to the newest
-	LagSeconds float64 `json:"lag_seconds"`     // age of the oldest undelivered change; 0 if there is none
-	Error      string  `json:"error,omitempty"` // why deliveries fail; absent if they do not
-	Lost       uint64  `json:"lost"`            // changes that were dropped before delivery, until that is acknowledged
-	Skipped    uint64  `json:"skipped"`         // changes that an operator has skipped
+	Bucket     string  `json:"bucket"`            // name of the bucket
+	Worker     string  `json:"worker"`            // the kind of the worker, a slash, and its target
+	Node       string  `json:"node"`              // gateway that runs it; empty if none does
+	LagChanges uint64  `json:"lag_changes"`       // changes from the oldest undelivered one to the newest
+	LagSeconds float64 `json:"lag_seconds"`       // age of the oldest undelivered change; 0 if there is none
+	Error      string  `json:"error,omitempty"`   // why deliveries fail; absent if they do not
+	Lost       uint64  `json:"lost"`              // changes that were dropped before delivery, until that is acknowledged
+	Skipped    uint64  `json:"skipped"`           // changes that an operator has skipped
+	Parked     uint64  `json:"parked,omitempty"`  // of replication: changes that are retried apart from the others
+	Omitted    uint64  `json:"omitted,omitempty"` // of replication: objects that were left out
 }

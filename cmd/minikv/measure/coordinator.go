@@ -141,6 +141,7 @@ func countSamples(n *metapb.StatsAnswer) []telemetry.Sample {
 		telemetry.MetaSessions.Sample(float64(n.Sessions)),
 	}
 	out = append(out, feedSamples(n)...)
+	out = append(out, replicationSamples(n)...)
 	return append(out, expiredSamples(n.Walk)...)
 }
 

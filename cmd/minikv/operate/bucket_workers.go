@@ -26,6 +26,10 @@ func describeWorkers(rows []*metapb.WorkerRow) []ops.BucketWorker {
 		all[i] = ops.BucketWorker{
 			Bucket: w.Bucket, Worker: w.Name, Node: w.Node, LagChanges: changes, LagSeconds: age.Seconds(),
 			Error: w.Error, Lost: w.Lost, Skipped: w.Skipped,
+			Parked: w.Replication.GetParked(), Omitted: w.Replication.GetOmitted(),
+		}
+		if _, replicates := object.RemoteOf(w.Name); replicates && w.Restored {
+			all[i].Error = object.ReplicationPaused
 		}
 	}
 	slices.SortStableFunc(all, func(a, b ops.BucketWorker) int {
@@ -41,6 +45,12 @@ func judgeBucketWorkers(a *ops.StatusAnswer, worse func(ops.Health, string, ...a
 			if losing++; losing <= workerReasonsMax {
 				worse(ops.Degraded, "%d changes of bucket %s were dropped before %s delivered them; acknowledge that with minikv worker ack %s",
 					w.Lost, w.Bucket, w.Worker, w.Bucket)
+			}
+		}
+		if w.Parked+w.Omitted > 0 {
+			if failing++; failing <= workerReasonsMax {
+				worse(ops.Degraded, "the worker %s of bucket %s has parked %d changes and left out %d objects: see minikv replicate status %[2]s",
+					w.Worker, w.Bucket, w.Parked, w.Omitted)
 			}
 		}
 		if w.Error != "" {

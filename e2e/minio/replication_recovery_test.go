@@ -1,0 +1,144 @@
+package minio
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// outage puts a proxy in front of the remote, which refuses everything while the result is true.
+func (r *replicated) outage() *atomic.Bool {
+	down := new(atomic.Bool)
+	r.through(func(*http.Request) int {
+		if down.Load() {
+			return http.StatusServiceUnavailable
+		}
+		return 0
+	})
+	return down
+}
+
+func (r *replicated) untilKeys(c *s3.Client, want ...string) {
+	r.t.Helper()
+	harness.Eventually(r.t, time.Minute, "the keys", func() error {
+		if keys := harness.ListKeys(r.t, c, r.bucket); !slices.Equal(keys, want) {
+			return fmt.Errorf("%q", keys)
+		}
+		return nil
+	})
+}
+
+// Lifecycle removes nothing that the remote still needs, and what it removes stays at the remote.
+func TestReplicationHoldsUpLifecycle(t *testing.T) {
+	t.Parallel()
+	testenv.Part(t, "replication")
+	r := newReplicated(t, startSource(t, "--lifecycle.day", "1s"), harness.Start(t, harness.Options{}))
+	down := r.outage()
+	r.put(r.here, "sent", "sent")
+	r.add()
+	r.wait()
+	down.Store(true)
+	r.put(r.here, "later/unsent", "unsent")
+	r.until("the failure", func(s ops.Replication) bool { return s.LagSeconds > 2 }) // by then it is due as well
+	_, err := r.here.PutBucketLifecycleConfiguration(t.Context(), &s3.PutBucketLifecycleConfigurationInput{
+		Bucket: &r.bucket, LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
+			Status: "Enabled", Filter: &types.LifecycleRuleFilter{Prefix: aws.String("")}, Expiration: &types.LifecycleExpiration{Days: aws.Int32(1)},
+		}}},
+	})
+	require.NoError(t, err)
+	r.untilKeys(r.here, "later/unsent")
+	down.Store(false)
+	r.untilKeys(r.here)
+	r.wait()
+	r.untilKeys(r.there, "later/unsent", "sent")
+}
+
+// Changes that the feed has dropped are counted, and a walk sends their objects.
+func TestReplicationAfterLostChanges(t *testing.T) {
+	t.Parallel()
+	testenv.Part(t, "replication")
+	r := newReplicated(t, startSource(t, "--changes.keep", "1s", "--changes.unsent", "1s"), harness.Start(t, harness.Options{}))
+	down := r.outage()
+	r.put(r.here, "overwritten", "first")
+	r.put(r.here, "deleted", "deleted")
+	r.add()
+	r.wait()
+	down.Store(true)
+	r.put(r.here, "overwritten", "again")
+	r.put(r.here, "new", "new")
+	r.remove(r.here, "deleted")
+	r.until("the loss", func(s ops.Replication) bool { return s.Lost == 3 })
+	down.Store(false)
+	require.Contains(t, r.replicate(8, "wait"), "changes lost: 3")
+	require.Equal(t, map[string]string{"deleted": "extra"}, r.differences("--deep"))
+	r.replicate(0, "skip", "--all")
+	r.wait()
+}
+
+// A restored store sends nothing until it is resumed, and then does not replace newer replicas. The
+// secret of the remote survives a rotation of the key ring, and the remote has a private CA.
+func TestReplicationAfterARestore(t *testing.T) {
+	t.Parallel()
+	testenv.Part(t, "replication")
+	to := harness.Start(t, harness.Options{TLS: true})
+	r := newReplicated(t, startSource(t), to)
+	require.Contains(t, r.replicate(1, "add", append([]string{to.S3}, rootKeys...)...), "certificate")
+	r.add("--remote-ca-cert", to.CertFile())
+	r.run(0, "keyring", "rotate")
+	r.wait()
+	to.Kill()
+	r.put(r.here, "key", "in the backup")
+	file := filepath.Join(t.TempDir(), "backup")
+	r.run(0, "backup", file)
+	to.Run()
+	r.put(r.here, "key", "after the backup")
+	r.wait()
+
+	require.NoError(t, r.from.Stop())
+	require.NoError(t, os.RemoveAll(filepath.Join(r.from.Data, "coordinator")))
+	ran := harness.Command(t, nil, "restore", file, "--data", r.from.Data)
+	require.Zero(t, ran.Code, ran.Err)
+	r.from.Run()
+	r.put(r.here, "new", "new")
+	require.Contains(t, r.replicate(8, "wait"), "minikv replicate resume")
+	require.Contains(t, r.run(8, "status"), "minikv replicate resume")
+	require.Contains(t, r.replicate(1, "resync"), "resume first")
+	require.Equal(t, map[string]string{"key": "content", "new": "missing"}, r.differences())
+	r.replicate(0, "resume")
+	r.wait()
+	require.Equal(t, map[string]string{"key": "content"}, r.differences())
+	require.Equal(t, "after the backup", string(harness.Get(t, r.there, r.bucket, "key")))
+}
+
+// Only the account's root and those with the admin actions manage its remotes.
+func TestReplicationRights(t *testing.T) {
+	t.Parallel()
+	testenv.Part(t, "replication")
+	r := newReplicated(t, startSource(t, "--user", "other:other-secret-0123456789"), harness.Start(t, harness.Options{}))
+	r.add()
+	other := map[string]string{"MINIKV_ENDPOINT": r.from.REST, "MINIKV_ACCESS_KEY": "other", "MINIKV_SECRET_KEY": "other-secret-0123456789"}
+	for _, args := range [][]string{{"replicate", "status", r.bucket}, {"replicate", "rm", r.bucket, "--all"}, append([]string{"remote", "add", r.bucket, r.to.S3}, rootKeys...)} {
+		require.Equal(t, 6, harness.Command(t, other, args...).Code, args)
+	}
+	_, err := r.from.AWSAs("other", other["MINIKV_SECRET_KEY"]).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: aws.String("theirs")})
+	require.NoError(t, err)
+	ran := harness.Command(t, other, append([]string{"replicate", "add", "theirs", r.to.S3}, rootKeys...)...)
+	require.Zero(t, ran.Code, ran.Err)
+	listed := harness.Command(t, other, "replicate", "ls").Out
+	require.True(t, strings.Contains(listed, "theirs") && !strings.Contains(listed, r.bucket), listed)
+}
