@@ -128,13 +128,10 @@ func (t *txn) startRules(w *metapb.WorkerRow, rules []*metapb.RuleSelector) {
 	}
 }
 
-// startWalk begins a pass over all keys, which counts anew what is left out. A resync that it
-// replaces goes on in it, but it deletes only if it is asked to. The caller stores w.
+// startWalk begins a pass over all keys, which counts anew what is left out. It replaces the one that
+// runs, and does not inherit its permission to overwrite or delete. The caller stores w.
 func (t *txn) startWalk(w *metapb.WorkerRow, overwrite, delete bool) {
 	s := w.Replication
-	if !overwrite && object.Walking(w) && s.Walk.Overwrite {
-		overwrite = true
-	}
 	s.Walk = &metapb.ReplicationWalk{Id: t.index, Overwrite: overwrite, Delete: delete, StartedMs: t.now()}
 	s.Missed, s.Omitted, s.OmittedKey, s.OmittedReason = w.LostTotal+w.Skipped, 0, "", ""
 }

@@ -203,6 +203,16 @@ groups:
           summary: A notification or replication target is more than 15 minutes behind its bucket.
           remedy: >-
             Check the target's speed, any bandwidth limit, and that a gateway runs the worker.
+      - alert: MinikvReplicationIncomplete
+        expr: >-
+          max by (job, bucket, worker) (minikv_replication_parked_changes{job=~".*minikv.*"}
+          + minikv_replication_omitted_objects{job=~".*minikv.*"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A remote of a replicated bucket refuses some keys, or objects were left out.
+          remedy: >-
+            "minikv replicate status" names the keys and the reasons.
       - alert: MinikvChangesLost
         expr: max by (job, bucket, worker) (minikv_worker_lost_changes{job=~".*minikv.*"}) > 0
         labels: {severity: critical}

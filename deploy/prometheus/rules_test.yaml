@@ -406,6 +406,26 @@ tests:
                 A notification or replication target is more than 15 minutes behind its bucket.
               remedy: >-
                 Check the target's speed, any bandwidth limit, and that a gateway runs the worker.
+  - name: MinikvReplicationIncomplete
+    interval: 1m
+    input_series:
+      - series: 'minikv_replication_parked_changes{job="minikv",bucket="b",worker="w"}'
+        values: 2x200
+      - series: 'minikv_replication_omitted_objects{job="minikv",bucket="b",worker="w"}'
+        values: 0x200
+      - series: 'minikv_replication_parked_changes{job="minikv",bucket="healthy",worker="w"}'
+        values: 0x200
+      - series: 'minikv_replication_omitted_objects{job="minikv",bucket="healthy",worker="w"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvReplicationIncomplete
+        exp_alerts:
+          - exp_labels: {severity: warning, job: minikv, bucket: b, worker: w}
+            exp_annotations:
+              summary: A remote of a replicated bucket refuses some keys, or objects were left out.
+              remedy: >-
+                "minikv replicate status" names the keys and the reasons.
   - name: MinikvChangesLost
     interval: 1m
     input_series:

@@ -27,15 +27,17 @@ import (
 )
 
 type options struct {
-	bin, old, dir string
-	rows, peers   string
-	grow, memory  string
-	stores        []spec // of -store
-	turn          time.Duration
-	rounds        int
-	counts        bool
-	limits, disks bool
-	profiles      string
+	bin, old, dir  string
+	rows, peers    string
+	grow, memory   string
+	replication    string
+	replicationFor time.Duration
+	stores         []spec // of -store
+	turn           time.Duration
+	rounds         int
+	counts         bool
+	limits, disks  bool
+	profiles       string
 }
 
 func main() {
@@ -54,6 +56,8 @@ func main() {
 	flag.StringVar(&o.profiles, "profile", "", "directory for a CPU profile of each minikv store and row")
 	flag.StringVar(&o.grow, "grow", "", "only fill one process with small objects, and report at these counts, such as 100000,3000000")
 	flag.StringVar(&o.memory, "memory", "", "only fill one process with `OBJECTS:SIZE`, read, list and restart it, and report its peak memory")
+	flag.StringVar(&o.replication, "replication", "", "only measure the lag of bucket replication, for objects of these `SIZES`, such as 1KiB,1MiB")
+	flag.DurationVar(&o.replicationFor, "replication-for", 20*time.Second, "how long clients write with -replication")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -127,6 +131,13 @@ func (o *options) run(ctx context.Context) error {
 			return errors.New("-disks has stores of its own: it takes no -store, -grow or -memory, and no -peers but none")
 		}
 		return o.compareDisks(ctx)
+	}
+	if o.replication != "" {
+		of := append(o.stores, spec{name: newStore, bin: o.bin})[0]
+		if err := of.locate(); err != nil {
+			return err
+		}
+		return replicationLag(ctx, of, o.dir, o.replication, o.replicationFor)
 	}
 	own := o.stores
 	if own == nil {

@@ -118,7 +118,7 @@ var s3Permissions = map[string]answers{
 	"PutBucketNotificationConfiguration":               private("200"),
 	"PutBucketOwnershipControls":                       private("200"),
 	"PutBucketPolicy":                                  private("204"),
-	"PutBucketReplication":                             missing,
+	"PutBucketReplication":                             private("400 MissingRequestBodyError"),
 	"PutBucketRequestPayment":                          private("200"),
 	"PutBucketTagging":                                 private("204"),
 	"PutBucketVersioning":                              private("400 MissingRequestBodyError"),

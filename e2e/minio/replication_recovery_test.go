@@ -129,7 +129,8 @@ func TestReplicationAfterARestore(t *testing.T) {
 func TestReplicationRights(t *testing.T) {
 	t.Parallel()
 	testenv.Part(t, "replication")
-	r := newReplicated(t, startSource(t, "--user", "other:other-secret-0123456789"), harness.Start(t, harness.Options{}))
+	config := harness.WriteConfig(t, "users:\n  - {access_key: other, secret_key: other-secret-0123456789}\n")
+	r := newReplicated(t, startSource(t, "--config", config), harness.Start(t, harness.Options{}))
 	r.add()
 	other := map[string]string{"MINIKV_ENDPOINT": r.from.REST, "MINIKV_ACCESS_KEY": "other", "MINIKV_SECRET_KEY": "other-secret-0123456789"}
 	for _, args := range [][]string{{"replicate", "status", r.bucket}, {"replicate", "rm", r.bucket, "--all"}, append([]string{"remote", "add", r.bucket, r.to.S3}, rootKeys...)} {

@@ -120,6 +120,9 @@ func TestReplicationSurvivesKills(t *testing.T) {
 			for _, versioned := range []bool{false, true} {
 				r := newReplicated(t, from, to.Node)
 				if versioned {
+					r.bucket += "-v"
+					_, err := r.here.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &r.bucket})
+					require.NoError(t, err)
 					versioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
 				}
 				r.put(r.here, "empty", "")
@@ -164,7 +167,7 @@ func TestReplicationSurvivesKills(t *testing.T) {
 
 func testLocksAndVersions(t *testing.T, from, to *harness.Node) {
 	r := newReplicated(t, from, to)
-	r.bucket += "-locked"
+	r.bucket = "locked"
 	_, err := r.here.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &r.bucket, ObjectLockEnabledForBucket: aws.Bool(true)})
 	require.NoError(t, err)
 	r.add()
@@ -232,8 +235,8 @@ func TestReplicationInACluster(t *testing.T) {
 	r.wait()
 	var holder *harness.Node
 	name := r.status().Node
-	for _, n := range c.Nodes {
-		if n.Name == name {
+	for i, n := range c.Nodes {
+		if fmt.Sprint("n", i+1) == name {
 			holder = n
 		} else {
 			r.from, r.here = n, n.AWS(harness.Retries)

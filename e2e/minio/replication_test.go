@@ -191,7 +191,7 @@ func TestReplicateToMinikv(t *testing.T) {
 	r.put(r.here, "overwritten", "second")
 	r.tag(r.here, "large", "added", "later")
 	r.remove(r.here, "deleted")
-	_, err := r.here.RenameObject(t.Context(), &s3.RenameObjectInput{Bucket: &r.bucket, Key: aws.String("overwritten"), RenameSource: aws.String(r.bucket + "/renamed")})
+	_, err := r.here.RenameObject(t.Context(), &s3.RenameObjectInput{Bucket: &r.bucket, Key: aws.String("overwritten"), RenameSource: aws.String("renamed")})
 	require.NoError(t, err)
 	r.wait()
 	r.requireEqual()

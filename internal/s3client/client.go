@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
@@ -46,6 +47,7 @@ type Client struct {
 	cfg     Config
 	aws     bool     // the server is AWS, where each region has its own host
 	regions sync.Map // by bucket
+	signer  atomic.Pointer[signer]
 }
 
 // New returns a client without contacting the server. Open also finds the server's region.

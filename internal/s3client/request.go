@@ -108,9 +108,7 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 	}
 	if keys, err := c.cfg.Credentials.Retrieve(ctx); err == nil && keys.HasKeys() {
 		req.Header.Set("X-Amz-Content-Sha256", payload)
-		// A signer must not be shared: it caches its signing key by access key, whatever the secret.
-		signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-		if err := signer.SignHTTP(ctx, keys, req, payload, "s3", region, time.Now()); err != nil {
+		if err := c.signerFor(keys.SecretAccessKey).SignHTTP(ctx, keys, req, payload, "s3", region, time.Now()); err != nil {
 			return nil, err
 		}
 	}
@@ -120,6 +118,21 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 	}
 	defer resp.Body.Close()
 	return nil, c.errorOf(resp)
+}
+
+// signer is the SDK's signer for one secret. It caches its signing key by access key alone.
+type signer struct {
+	*v4.Signer
+	secret string
+}
+
+func (c *Client) signerFor(secret string) *signer {
+	s := c.signer.Load()
+	if s == nil || s.secret != secret {
+		s = &signer{v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }), secret}
+		c.signer.Store(s)
+	}
+	return s
 }
 
 // errorCode matches the codes of S3 servers. Callers print a code without quoting it.

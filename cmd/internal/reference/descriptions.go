@@ -64,7 +64,20 @@ var storeOperations = map[string]string{
 	"worker/skip":        "Gives up the oldest change that a failing worker has not delivered, or all of them.",
 	"worker/acknowledge": "Acknowledges that changes were lost, so that they no longer degrade the store.",
 
-	"format/raise": "Raises the metadata to the newest format level. This cannot be undone.",
+	"format/raise":     "Raises the metadata to the newest format level. This cannot be undone.",
+	"remote/add":       "Adds a remote to a bucket: a bucket on another S3 server that replication rules can name.",
+	"remote/set":       "Changes the credentials, the bandwidth limit or other settings of a remote.",
+	"remote/list":      "Lists remotes, without their secret keys.",
+	"remote/remove":    "Removes a remote that no rule names.",
+	"replicate/add":    "Adds a replication rule, and with an endpoint also its remote.",
+	"replicate/list":   "Lists replication rules.",
+	"replicate/remove": "Removes replication rules, and the remotes that only they have used.",
+	"replicate/status": "Returns the state, the lag and the parked keys of each replication.",
+	"replicate/wait":   "Waits until the changes so far have been replicated, or waiting does not help.",
+	"replicate/verify": "Compares a bucket with its remotes, and reports the keys that differ.",
+	"replicate/resync": "Starts a scan that overwrites the objects that differ at a remote.",
+	"replicate/skip":   "Gives up parked changes.",
+	"replicate/resume": "Resumes replication, which is paused after a restore.",
 	"origin/list": "Lists the buckets that have an origin: a bucket on another S3 server whose objects they serve " +
 		"until those are copied.",
 	"origin/set":    "Sets the origin of a bucket, and creates the bucket if it does not exist.",
@@ -88,14 +101,16 @@ var storeOperations = map[string]string{
 
 // jobEvents names the type in package ops of the events that each long-running operation streams.
 var jobEvents = map[string]string{
-	"verify":          "VerifyEvent",
-	"verify/contents": "ContentsEvent",
-	"repair":          "RepairEvent",
-	"compact":         "CompactVolume",
-	"origin/copy":     "OriginCopied",
-	"trace":           "TraceEvent",
-	"top":             "TopEvent",
-	"log":             "LogEvent",
+	"verify":           "VerifyEvent",
+	"verify/contents":  "ContentsEvent",
+	"repair":           "RepairEvent",
+	"compact":          "CompactVolume",
+	"origin/copy":      "OriginCopied",
+	"replicate/wait":   "Replication",
+	"replicate/verify": "ReplicaEvent",
+	"trace":            "TraceEvent",
+	"top":              "TopEvent",
+	"log":              "LogEvent",
 }
 
 // verb is an operation of package identity.

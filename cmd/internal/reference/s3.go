@@ -43,7 +43,7 @@ var s3Notes = map[string]string{
 	"PutBucketAcl":          "The canned ACL `aws-exec-read` returns 501.",
 	"PutObjectAcl":          "The canned ACL `aws-exec-read` returns 501.",
 	"PutBucketLogging":      "Server access logs. `TargetGrants` returns 501.",
-	"PutBucketReplication":  "There is no bucket replication. `minikv import --follow` copies buckets continuously.",
+	"PutBucketReplication":  "The destination must be a [remote](../guides/replication.md#rules) of the bucket.",
 	"PutBucketVersioning":   "`MfaDelete` returns 501.",
 	"PutBucketWebsite":      "Websites are served under the setting `website-domain`.",
 	"PutObjectRetention":    "`GOVERNANCE` and `COMPLIANCE` modes. Event holds return 501.",

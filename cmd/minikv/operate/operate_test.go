@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/coordinator"
+	"minikv/gateway"
 	"minikv/internal/errs"
 	"minikv/internal/monitor"
 	"minikv/internal/ops"
@@ -17,6 +18,7 @@ import (
 func TestEveryOperationIsDone(t *testing.T) {
 	done := maps.Clone(New(Parts{Coordinator: new(coordinator.Coordinator)}).table)
 	maps.Copy(done, NewGateway(nil).table)
+	maps.Copy(done, ops.NewTable(new(gateway.Gateway).Operations()...))
 	var all []string
 	monitored := new(monitor.Monitor).Operations(nil, NewGateway(&Operator{}))
 	for _, s := range ops.All() {

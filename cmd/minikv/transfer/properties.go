@@ -180,7 +180,7 @@ func init() { // the functions in the table use the table
 			read: (*S3).readBucketACL, write: (*S3).writeBucketACL, canonical: strings.TrimSpace, obstacle: (*run).aclObstacle,
 		}},
 		bound("notification", "the event notifications", "NotificationConfiguration", 0),
-		bound("replication", "the replication rules", "ReplicationConfiguration", productMinikv),
+		bound("replication", "the replication rules", "ReplicationConfiguration", 0),
 		bound("inventory", "the inventory configurations", "ListInventoryConfigurationsResult", productMinikv|productMinIO),
 		bound("analytics", "the analytics configurations", "ListBucketAnalyticsConfigurationResult", productMinikv|productMinIO),
 		bound("metrics", "the metrics configurations", "ListMetricsConfigurationsResult", productMinikv|productMinIO),

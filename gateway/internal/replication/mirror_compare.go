@@ -213,8 +213,7 @@ func (m *mirror) setProperties(ctx context.Context, key string, obj *objects.Obj
 	}
 	lock := obj.Row.Lock
 	if err == nil && lacksRetention(lock, there) {
-		mode, until := retentionOf(there)
-		err = set(http.MethodPut, "retention", s3.AppendRetention(nil, s3.ObjectLock{Mode: max(mode, lock.Mode), UntilMS: max(until, lock.UntilMs)}))
+		err = set(http.MethodPut, "retention", s3.AppendRetention(nil, s3.ObjectLock{Mode: lock.Mode, UntilMS: lock.UntilMs}))
 	}
 	if err == nil && holdDiffers(lock, there) {
 		err = set(http.MethodPut, "legal-hold", s3.AppendLegalHold(nil, s3.ObjectLock{Hold: lock.Hold}))

@@ -93,7 +93,8 @@ func (k *known) status(key string, row *metapb.ObjectRow, parked []*metapb.Parke
 
 func (l *link) statusAt(w *metapb.WorkerRow, rule *documents.ReplicationRule, key string, row *metapb.ObjectRow, parked []*metapb.ParkedRow) string {
 	failed := slices.ContainsFunc(parked, func(p *metapb.ParkedRow) bool {
-		return p.Worker == w.Name && (!p.Skipped && p.Number == 0 || string(p.Version) == string(row.Version))
+		byWalk := p.Number == 0 && (!p.Skipped || row.ModifiedMs <= p.SinceMs) // such a row names no version
+		return p.Worker == w.Name && (byWalk || string(p.Version) == string(row.Version))
 	})
 	switch {
 	case failed || l.unsendable(row, rule) != "":

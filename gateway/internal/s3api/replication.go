@@ -3,6 +3,7 @@ package s3api
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
 
 	"minikv/gateway/documents"
 	"minikv/gateway/internal/replication"
@@ -39,10 +40,15 @@ func (c *call) setReplication() error {
 	case rules != nil:
 		err = errNoReplication
 	}
-	if err == nil {
-		c.SendEmpty(c.op.Status())
+	if err != nil {
+		return err
 	}
-	return err
+	status := c.op.Status()
+	if strings.Contains(c.HTTP.UserAgent(), " minio-go/") { // it takes the 204 of a DELETE for an error
+		status = http.StatusOK
+	}
+	c.SendEmpty(status)
+	return nil
 }
 
 // checkReplicationSource refuses replicas for a bucket that must not take them.

@@ -32,7 +32,7 @@ func (s *session) admin() *cobra.Command {
 		refused("prometheus", "metrics are at /metrics of the REST port (docs/guides/monitoring.md)"),
 		refused("heal", "minikv repairs by itself; `minikv verify` checks, `minikv repair` waits"),
 		refused("trace", "use `minikv trace`, or MinIO's own mc"),
-		refused("logs", "use `minikv log`, or MinIO's own mc"), refused("replicate", "`minikv import --follow` keeps up with another store"),
+		refused("logs", "use `minikv log`, or MinIO's own mc"), refused("replicate", "there is no site replication; `minikv replicate` replicates buckets"),
 		refused("kms", "keys are those of `minikv keyring`"), refused("decommission", "`minikv node drain` empties a node"),
 		refused("rebalance", "minikv does it by itself; see `minikv rebalance`"),
 	)

@@ -92,7 +92,7 @@ func (s *session) root() *cobra.Command {
 		s.admin(),
 	)
 	for name, why := range map[string]string{
-		"watch": "use `minikv watch`, or MinIO's own mc", "replicate": "minikv does not replicate buckets to other stores; `minikv import --follow` there does",
+		"watch": "use `minikv watch`, or MinIO's own mc", "replicate": "use `minikv replicate`, or MinIO's own mc",
 		"support": "this is a service of MinIO, Inc.", "license": "minikv needs none (Apache License 2.0)", "update": "minikv is updated as it was installed",
 		"batch": "minikv has no batch jobs", "idp": "identity providers are set up with `aws iam` (docs/guides/temporary-credentials.md)",
 		"sql": "minikv reads no objects for queries", "undo": "use `aws s3api delete-object --version-id`",

@@ -1,0 +1,29 @@
+package replication
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// A mark is valid only for the bucket and key that it was written for.
+func FuzzMark(f *testing.F) {
+	row := &metapb.ObjectRow{Version: bytes.Repeat([]byte{1}, object.VersionLen), Since: bytes.Repeat([]byte{2}, object.VersionLen)}
+	text := formatMark("source", row, "bucket", "key")
+	require.Equal(f, mark{"source", string(row.Version), string(row.Since)}, parseMark(text, "bucket", "key"))
+	f.Add(text)
+	f.Add("source null null " + place("bucket", "key"))
+	f.Fuzz(func(t *testing.T, text string) {
+		m := parseMark(text, "bucket", "key")
+		if m == (mark{}) {
+			return
+		}
+		require.Equal(t, text, formatMark(m.source, &metapb.ObjectRow{Version: []byte(m.version), Since: []byte(m.changed)}, "bucket", "key"))
+		require.Zero(t, parseMark(text, "bucket", "other"))
+		require.Zero(t, parseMark(text, "other", "key"))
+	})
+}
