@@ -26,8 +26,8 @@ type frameOffsets struct {
 	list  []byte
 }
 
-// frames plans a read of at most n bytes of a compressed run into limit bytes. It ends where a frame
-// does, if it can, so that no frame is decompressed twice.
+// frames plans a read of at most n bytes of a compressed run into limit bytes. It ends where a
+// frame does, if it can, so that no frame is decompressed twice.
 func (p *plan) frames(ctx context.Context, n uint64, limit int) (piece, error) {
 	within := p.off % object.FrameBytes
 	n = min(n, uint64(limit), max(1, uint64(limit)/object.FrameBytes)*object.FrameBytes-within)

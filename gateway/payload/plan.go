@@ -108,8 +108,8 @@ func (p *plan) piece(ctx context.Context, limit int) (out piece, err error) {
 	return out, err
 }
 
-// piece plans a read of at most n bytes from off on, into limit bytes. Pieces do not cross blobs, and
-// when they hold whole blocks they end at multiples of limit within a blob, so that no block is
+// piece plans a read of at most n bytes from off on, into limit bytes. Pieces do not cross blobs,
+// and when they hold whole blocks they end at multiples of limit within a blob, so that no block is
 // verified twice. Offsets only rise from call to call.
 func (b *blobs) piece(off, n uint64, limit int) (piece, error) {
 	index, within := off/b.size, off%b.size

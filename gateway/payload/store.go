@@ -120,8 +120,8 @@ func NewStore(p Placement, opt Options) *Store {
 	return s
 }
 
-// Close sends the hints that wait, and waits for the goroutines (but see P7). Writes and reads must have ended,
-// and the volumes must still be open.
+// Close sends the hints that wait, and waits for the goroutines (but see P7). Writes and reads must
+// have ended, and the volumes must still be open.
 func (s *Store) Close() {
 	s.wg.Wait()
 	s.hints.close()

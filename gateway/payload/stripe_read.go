@@ -92,8 +92,9 @@ func (s *Store) readSlot(ctx context.Context, volumes []uint32, id object.BlobID
 	return v.error(id, err)
 }
 
-// direct reads segments from their own pieces, those on avoided volumes only if all is set. It waits
-// at most hedgeAfter. A read that is still running then keeps c, so another chunk is returned.
+// direct reads segments from their own pieces, those on avoided volumes only if all is set. It
+// waits at most hedgeAfter. A read that is still running then keeps c, so another chunk is
+// returned.
 func (r *stripeRead) direct(ctx context.Context, segments []segment, c *chunk, all bool) *chunk {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -180,9 +181,9 @@ type blocksRead struct {
 	err  error
 }
 
-// step fills dst with whole blocks of a slot's piece. It reads the same blocks of k other pieces, of
-// one more for each that fails, and of all when one is slow. That includes the wanted piece, unless
-// it has failed: a slow piece is still better than none.
+// step fills dst with whole blocks of a slot's piece. It reads the same blocks of k other pieces,
+// of one more for each that fails, and of all when one is slow. That includes the wanted piece,
+// unless it has failed: a slow piece is still better than none.
 func (r *stripeRead) step(ctx context.Context, want, off int, dst []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -247,8 +248,8 @@ func (r *stripeRead) step(ctx context.Context, want, off int, dst []byte) error 
 	return r.failure(false)
 }
 
-// candidates orders the pieces that have not failed: those on avoided volumes last, and of those the
-// wanted one first, since it is enough by itself.
+// candidates orders the pieces that have not failed: those on avoided volumes last, and of those
+// the wanted one first, since it is enough by itself.
 func (r *stripeRead) candidates(want int) []int {
 	var slots []int
 	for slot := range r.slots {

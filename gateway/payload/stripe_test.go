@@ -202,8 +202,8 @@ func TestEverySubsetOfLostPiecesAtEveryBorder(t *testing.T) {
 	everySubset(t, true)
 }
 
-// everySubset reads a stripe with each subset of up to m+1 slots lost. Unless all is set, the subsets
-// of the widest code take turns with the kinds of loss, and all subsets with the borders.
+// everySubset reads a stripe with each subset of up to m+1 slots lost. Unless all is set, the
+// subsets of the widest code take turns with the kinds of loss, and all subsets with the borders.
 func everySubset(t *testing.T, all bool) {
 	forms := map[string]WriteOptions{"plain": {}, "encrypted": {Key: storageKey}, "compressed": {Compress: true}}
 	if all {

@@ -133,8 +133,8 @@ func (w *Write) chooseStripe(t table, b *blob) (*attempt, error) {
 	return nil, nil
 }
 
-// runStripe prepares all pieces side by side. It succeeds when all are confirmed (I23), and fails as
-// soon as one fails or is late.
+// runStripe prepares all pieces side by side. It succeeds when all are confirmed (I23), and fails
+// as soon as one fails or is late.
 func (a *attempt) runStripe(ctx context.Context) error {
 	w, b := a.w, a.b
 	if b.pieces == nil {
@@ -185,8 +185,8 @@ func (a *attempt) stalled(took time.Duration) error {
 	return err
 }
 
-// giveUpStripe abandons a stripe that failed with err. Unless it returns an error, the blob is tried
-// again under a new counter.
+// giveUpStripe abandons a stripe that failed with err. Unless it returns an error, the blob is
+// tried again under a new counter.
 func (w *Write) giveUpStripe(ctx context.Context, a *attempt, err error) error {
 	defer a.abandon()
 	switch b := a.b; errs.KindOf(err) {

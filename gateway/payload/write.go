@@ -20,8 +20,8 @@ type WriteOptions struct {
 	Size    int64  // in bytes; -1: unknown
 	SizeMax uint64 // more is errs.EntityTooLarge; 0: no bound
 	Digests digest.Options
-	// InlineMax is how many bytes may stay in memory, for the decision to carry them, instead of going
-	// to volumes; 0: none.
+	// InlineMax is how many bytes may stay in memory, for the decision to carry them, instead of
+	// going to volumes; 0: none.
 	InlineMax int
 	// Key seals the body. nil: it is stored as it is.
 	Key *seal.Key
@@ -31,9 +31,9 @@ type WriteOptions struct {
 	Compress bool
 	// Account is who pays for the memory: each may hold its share. "": nobody in particular.
 	Account string
-	// Interrupt makes a read of the body that waits, or the next one, fail soon. It is called when the
-	// body has stood still for stallAfter while others wait for its memory. It must not block. nil:
-	// such a body is left alone.
+	// Interrupt makes a read of the body that waits, or the next one, fail soon. It is called when
+	// the body has stood still for stallAfter while others wait for its memory. It must not block.
+	// nil: such a body is left alone.
 	Interrupt func()
 }
 

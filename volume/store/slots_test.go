@@ -14,8 +14,8 @@ import (
 	"minikv/volume/segment"
 )
 
-// Programs that use the store as a library have ids of any bytes. An index of version 1 has those in
-// the order of another hash, so it is not used.
+// Programs that use the store as a library have ids of any bytes. An index of version 1 has those
+// in the order of another hash, so it is not used.
 func TestAnIndexOfVersion1WithArbitraryIDsIsRebuilt(t *testing.T) {
 	mem, rebuilt := vfs.NewMem(), 0
 	o := tiny(mem)
