@@ -1,0 +1,85 @@
+package operations
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// I18: a target that refuses changes degrades the store until they are skipped. Changes that exceed
+// the limits of the feed are counted as lost, until that is acknowledged.
+func TestWorkersShowFailuresAndLosses(t *testing.T) {
+	testenv.Part(t, "watch")
+	var taken sync.Map
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if _, key, _ := strings.Cut(string(body), `"key":"`); strings.HasPrefix(key, "bad") {
+			w.WriteHeader(http.StatusBadRequest)
+		} else {
+			taken.Store(strings.Split(key, `"`)[0], true)
+		}
+	}))
+	defer hook.Close()
+	n := harness.Start(t, harness.Options{
+		Args: []string{"--changes.limit=8KiB", "--reach.allow=127.0.0.0/8"},
+		Env:  map[string]string{"MINIKV_NOTIFY_TARGETS": fmt.Sprintf("[{name: hook, type: webhook, url: %q}]", hook.URL)},
+	})
+	c := n.AWS()
+	_, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("inbox")})
+	require.NoError(t, err)
+	_, err = c.PutBucketNotificationConfiguration(t.Context(), &s3.PutBucketNotificationConfigurationInput{
+		Bucket: new("inbox"), NotificationConfiguration: &types.NotificationConfiguration{QueueConfigurations: []types.QueueConfiguration{{
+			QueueArn: new("arn:minio:sqs::hook:webhook"), Events: []types.Event{"s3:ObjectCreated:*"},
+		}}},
+	})
+	require.NoError(t, err)
+	await := func(what string, health ops.Health, wanted func(ops.BucketWorker) bool) ops.BucketWorker {
+		t.Helper()
+		return harness.StatusShows(t, n, what, func(st ops.StatusAnswer) bool {
+			return len(st.BucketWorkers) == 1 && wanted(st.BucketWorkers[0]) && st.Health == health
+		}).BucketWorkers[0]
+	}
+	inStep := func(w ops.BucketWorker) bool { return w.LagChanges == 0 && w.Error == "" }
+	metric := func(name string, w ops.BucketWorker) float64 {
+		return harness.Metric(t, n, fmt.Sprintf(`%s{bucket="inbox",worker=%q}`, name, w.Worker))
+	}
+
+	putAll(t, c, "inbox", map[string]string{"bad": "x"})
+	putAll(t, c, "inbox", map[string]string{"good": "x"})
+	w := await("the failure", ops.Degraded, func(w ops.BucketWorker) bool { return w.Error != "" && w.LagChanges == 2 })
+	require.Equal(t, []float64{1, 2}, []float64{metric("minikv_worker_failing", w), metric("minikv_worker_lag_changes", w)})
+	require.Positive(t, metric("minikv_worker_lag_seconds", w))
+	require.Regexp(t, `\ninbox +`+w.Worker+` +\S+ +2 +\d+s +0 +0 +.*400`, undoCLI(t, n, 8, "status"))
+	require.Equal(t, "skipped 1 change\n", undoCLI(t, n, 0, "worker", "skip", "inbox", w.Worker))
+	require.EqualValues(t, 1, await("the skip", ops.Healthy, inStep).Skipped)
+	_, arrived := taken.Load("good")
+	require.True(t, arrived)
+
+	const refused = 100
+	for i := range refused {
+		putAll(t, c, "inbox", map[string]string{fmt.Sprint("bad", i): "x"})
+	}
+	await("the loss to changes.limit", ops.Degraded, func(w ops.BucketWorker) bool {
+		return w.Lost > 0 && w.Lost+w.LagChanges == refused && harness.Metric(t, n, "minikv_feed_bytes") <= 8<<10
+	})
+	require.NoError(t, n.Stop())
+	n.Set("--changes.unsent=1s")
+	n.Run()
+	w = await("the loss to changes.unsent", ops.Degraded, inStep)
+	require.Equal(t, []float64{refused, refused}, []float64{float64(w.Lost), metric("minikv_worker_lost_changes", w)})
+	require.Contains(t, undoCLI(t, n, 8, "status"), "minikv worker ack inbox")
+	require.Equal(t, "acknowledged the loss of 100 changes\n", undoCLI(t, n, 0, "worker", "ack", "inbox"))
+	await("the acknowledgement", ops.Healthy, inStep)
+}
