@@ -139,7 +139,8 @@ func WorkerLag(w *metapb.WorkerRow, now time.Time) (changes uint64, age time.Dur
 }
 
 // describeWorkers adds to the counters the size of the feeds, and the workers that most need
-// attention. The error of the mover is obsolete once the objects that it could not move are deleted.
+// attention. The error of the mover is obsolete once the objects that it could not move are
+// deleted.
 func (v *view) describeWorkers(stats *metapb.StatsAnswer) error {
 	a, err := v.workers(nil)
 	if err != nil {

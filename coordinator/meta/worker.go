@@ -86,7 +86,8 @@ func (t *txn) storeWorker(row *metapb.WorkerRow, res *metapb.Result) error {
 	return t.store(workerKey(row.BucketId, row.Name), row)
 }
 
-// workers reads the workers of a bucket, or all of them, and the counters that say whether they have work.
+// workers reads the workers of a bucket, or all of them, and the counters that say whether they
+// have work.
 func (v *view) workers(bucket []byte) (*metapb.WorkersAnswer, error) {
 	stats := new(metapb.StatsAnswer)
 	if _, err := load(v.s, statsKey, stats); err != nil {

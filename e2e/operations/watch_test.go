@@ -25,8 +25,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// startPrinting starts a program that runs until the test ends, and returns a function that waits for
-// its next line of output.
+// startPrinting starts a program that runs until the test ends, and returns a function that waits
+// for its next line of output.
 func startPrinting(t *testing.T, env []string, program string, args ...string) (next func() string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	cmd := exec.CommandContext(ctx, program, args...)

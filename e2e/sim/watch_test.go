@@ -69,7 +69,8 @@ type simWatcher struct {
 
 var errCaughtUp = errors.New("caught up")
 
-// read reads one stream, and reports whether the server has ended it because it has sent everything.
+// read reads one stream, and reports whether the server has ended it because it has sent
+// everything.
 func (w *simWatcher) read(ctx context.Context, client *http.Client, follow bool) bool {
 	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint("http://gateway/watch?follow=", follow), nil)
 	r.SetBasicAuth(simRoot.key, simRoot.secret)

@@ -47,7 +47,7 @@ func TestErrorTable(t *testing.T) {
 		{404, "NoSuchKey", "GET", "/none", "", nil},
 		{404, "NoSuchKey", "PUT", "/none", "x", []string{"If-Match", tag("x")}},
 		{404, "NoSuchKey", "DELETE", "/none", "", []string{"If-Match", tag("x")}},
-		{404, "ReservedPath", "GET", "/watch", "", nil},
+		{404, "ReservedPath", "GET", "/watch/x", "", nil},
 		{404, "NotFound", "GET", "/metrics", "", nil},
 		{405, "MethodNotAllowed", "PATCH", "/k", "", nil},
 		{405, "MethodNotAllowed", "PUT", "/range", "x", nil},

@@ -61,8 +61,8 @@ func watchChanges(c *call) error {
 	return nil
 }
 
-// streamChanges writes events until the client leaves or the stream ends. Unless it follows, it ends
-// with the change that was the newest when it began.
+// streamChanges writes events until the client leaves or the stream ends. Unless it follows, it
+// ends with the change that was the newest when it began.
 func (c *call) streamChanges(s *watch.Stream, follow bool) {
 	send := func(text []byte) bool {
 		_, err := c.w.Write(text)

@@ -15,8 +15,8 @@ import (
 // watchSilenceMax is after how long without a message a stream counts as broken.
 const watchSilenceMax = 3 * changestream.PingEvery
 
-// Watch reads one stream of GET /watch, and calls each for its changes and positions. It returns nil
-// if the server has ended the stream because the query does not follow.
+// Watch reads one stream of GET /watch, and calls each for its changes and positions. It returns
+// nil if the server has ended the stream because the query does not follow.
 func (c *Client) Watch(ctx context.Context, query url.Values, each func(changestream.Event) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

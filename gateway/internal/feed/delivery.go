@@ -34,7 +34,8 @@ const (
 // Timing, in multiples of Config.Every, which is also the time between two checkpoints.
 const (
 	beatEvery = 5 // a holder with work shows that it is alive, and every holder reads its row
-	// A holder that has only failed for so long lets another gateway try: that one may reach the target.
+	// A holder that has only failed for so long lets another gateway try: that one may reach the
+	// target.
 	giveUpAfter = 120
 )
 

@@ -117,8 +117,8 @@ func pass(d time.Duration) {
 	synctest.Wait()
 }
 
-// gateway runs workers over the store. While it is cut off, its calls fail; with lossy, some answers
-// are lost.
+// gateway runs workers over the store. While it is cut off, its calls fail; with lossy, some
+// answers are lost.
 type gateway struct {
 	*store
 	hub        *Hub

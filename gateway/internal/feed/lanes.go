@@ -22,8 +22,8 @@ const (
 // Config.Every. A connection that is reset now and then does not degrade the store.
 const failingAfter = 3
 
-// LaneOf returns the lane of a key: its FNV-1a hash, folded. It must never change, because a standby
-// keeps the order of each lane.
+// LaneOf returns the lane of a key: its FNV-1a hash, folded. It must never change, because a
+// standby keeps the order of each lane.
 func LaneOf(key string) int {
 	h := uint32(2166136261)
 	for i := range len(key) {
@@ -53,8 +53,8 @@ type item struct {
 	failedAt  uint64 // Delivery.begun at the first failure
 }
 
-// InLane calls f while nothing else runs in the lane of a key, also between the attempts of a change
-// that fails.
+// InLane calls f while nothing else runs in the lane of a key, also between the attempts of a
+// change that fails.
 func (d *Delivery) InLane(ctx context.Context, key string, f func(ctx context.Context, lane int) error) error {
 	n := LaneOf(key)
 	select {

@@ -12,7 +12,8 @@ import (
 // userAgentMax bounds the User-Agent that each change in a feed keeps.
 const userAgentMax = 128
 
-// acting is who makes a request that may change something. It does not change once a context has it.
+// acting is who makes a request that may change something. It does not change once a context has
+// it.
 type acting struct {
 	found    *callers.Found // nil: anonymous
 	http     *http.Request

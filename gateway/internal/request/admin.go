@@ -111,8 +111,8 @@ func (r *Request) BeginStream(ctx context.Context) (done func()) {
 	}
 }
 
-// StillAuthenticated reports whether the credentials of a long request are still valid. It keeps the
-// previous decision if the metadata cannot be read.
+// StillAuthenticated reports whether the credentials of a long request are still valid. It keeps
+// the previous decision if the metadata cannot be read.
 func (r *Request) StillAuthenticated(ctx context.Context, accounts *iam.Directory) bool {
 	if f := r.Found; f != nil && !f.Stored() {
 		secret, ok := accounts.Secret(f.AccessKey)

@@ -16,7 +16,8 @@ import (
 	"minikv/sigv4"
 )
 
-// listenOperation is MinIO's stream of a bucket's events, which mc watch and mc mirror --watch read.
+// listenOperation is MinIO's stream of a bucket's events, which mc watch and mc mirror --watch
+// read.
 var listenOperation = &s3.Operation{
 	Name: "MinIOListen", Method: http.MethodGet, Level: s3.LevelBucket, Query: "events", State: s3.Supported, Action: iam.ListBucket,
 }
@@ -27,8 +28,8 @@ const (
 	listenEventsMax   = 100  // each change is compared with all of them
 )
 
-// silentEvents begin the names of MinIO's events that never happen here. Clients ask for them beside
-// others.
+// silentEvents begin the names of MinIO's events that never happen here. Clients ask for them
+// beside others.
 var silentEvents = []string{
 	"s3:ObjectAccessed:", "s3:BucketCreated", "s3:BucketRemoved", "s3:Replication:", "s3:ObjectRestore:", "s3:ObjectTransition:",
 	"s3:Scanner:", "s3:LifecycleDelMarkerExpiration:", "s3:ObjectRemoved:NoOP", "s3:ObjectRemoved:DeleteAllVersions",
