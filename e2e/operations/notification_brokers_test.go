@@ -129,7 +129,8 @@ func startBroker(t *testing.T, address string, env []string, program string, arg
 
 // startRabbitMQ runs Debian's RabbitMQ and an epmd of its own, which listen only on loopback.
 func startRabbitMQ(t *testing.T) (address string) {
-	server, dir := testenv.Need(t, "/usr/lib/rabbitmq/bin/rabbitmq-server"), t.TempDir()
+	// Debian's program in PATH is a wrapper that changes the user.
+	server, dir := testenv.Need(t, "rabbitmq-server", "/usr/lib/rabbitmq/bin/rabbitmq-server"), t.TempDir()
 	port := func(address string) string { return address[strings.IndexByte(address, ':')+1:] }
 	address, epmd := harness.FreePort(t), harness.FreePort(t)
 	for name, text := range map[string]string{

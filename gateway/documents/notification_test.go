@@ -79,6 +79,9 @@ func FuzzNotification(f *testing.F) {
 	for _, c := range notificationCases {
 		f.Add(c.rules)
 	}
+	for _, text := range []string{"&#13;", " a&#13;\t\n", "&#1;", "\x01", "&#xFFFE;", "&#xD800;", "\uFFFD", "]]&gt;"} {
+		f.Add(queueRule(awsQueue+text, text, "prefix", text))
+	}
 	f.Fuzz(func(t *testing.T, rules string) {
 		d, err := notificationOf(rules)
 		if err != nil || d == nil {

@@ -10,7 +10,7 @@ func TestNotifyTargets(t *testing.T) {
 	targets, err := parseNotifyTargets(`[{"name": "a", "type": "nats", "servers": ["a:1", "b:2"], "subject": "s", "token": 0123, "ca_file": "ca"}]`)
 	require.NoError(t, err)
 	a := targets[0]
-	require.Equal(t, []any{"a:1,b:2", "0123", true, true, "aws"}, []any{a.Address(), a.Token, a.JetStream, a.TLS, a.Format})
+	require.Equal(t, []any{"nats://a:1,nats://b:2", "0123", true, true, "aws"}, []any{a.Address(), a.Token, a.JetStream, a.TLS, a.Format})
 
 	const hook = `{name: a, type: webhook, url: "http://a"`
 	for text, want := range map[string]string{

@@ -64,9 +64,9 @@ func TestVariablesWithoutEffectAreNamed(t *testing.T) {
 
 func TestAddressesHaveNoSecrets(t *testing.T) {
 	for want, target := range map[string]Target{
-		"https://hook:8443":    {Type: Webhook, URL: "https://u:s3cret@hook:8443/s3cret?s3cret"},
-		"amqps://rabbit/vhost": {Type: AMQP, URL: "amqps://u:s3cret@rabbit/vhost?s3cret"},
-		"nats://a:1,b:2":       {Type: NATS, Servers: []string{"nats://s3cret@a:1", "u:s3cret@b:2"}},
+		"https://hook:8443":     {Type: Webhook, URL: "https://u:s3cret@hook:8443/s3cret?s3cret"},
+		"amqps://rabbit/vhost":  {Type: AMQP, URL: "amqps://u:s3cret@rabbit/vhost?s3cret"},
+		"nats://a:1,nats://b:2": {Type: NATS, Servers: []string{"nats://s3cret@a:1", "u:s3cret@b:2"}},
 	} {
 		require.Equal(t, want, target.Address())
 		require.Contains(t, target.Secrets(), "s3cret")

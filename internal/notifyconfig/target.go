@@ -82,10 +82,8 @@ func (t *Target) Address() string {
 	}
 	all := slices.Clone(t.Servers)
 	for i, s := range all {
-		if strings.Contains(s, "://") {
-			all[i] = publicURL(s, false)
-		} else {
-			all[i] = s[strings.LastIndexByte(s, '@')+1:]
+		if t.Type == NATS {
+			all[i] = publicURL(withScheme(s, NATS), false)
 		}
 	}
 	return strings.Join(all, ",")

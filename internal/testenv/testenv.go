@@ -36,6 +36,10 @@ var sources = map[string]string{
 	"s3cmd":          "apt install s3cmd",
 	"tofu":           "conda-forge's opentofu and terraform-provider-aws",
 	"versitygw":      "go build in e2e/versitygw",
+
+	"brokers":         "go build in e2e/brokers",
+	"epmd":            "apt install rabbitmq-server",
+	"rabbitmq-server": "apt install rabbitmq-server",
 }
 
 // Need returns the path of a program in PATH, under its name or one of its other names. If there is

@@ -159,27 +159,26 @@ func (s *session) eventRemove() *cobra.Command {
 	var (
 		f     eventFlags
 		force bool
-		c     *cobra.Command
 	)
-	c = command("remove ALIAS/BUCKET [ARN]", "Remove the rules of a target, or all rules", 1, 2, func(ctx context.Context, args []string) error {
+	c := command("remove ALIAS/BUCKET [ARN]", "Remove the rule that has this ARN and these flags, or all rules", 1, 2, func(ctx context.Context, args []string) error {
 		arn := strings.Join(args[1:], "")
 		if arn == "" && !force {
 			return errors.New("--force is required to remove all notification rules of a bucket")
 		}
-		one := c.Flags().Changed("event") || f.prefix+f.suffix != ""
 		return s.each(ctx, args[:1], "disable notification on", func(ctx context.Context, p place) error {
 			err := p.changeEventRules(ctx, func(all []eventRule) ([]eventRule, error) {
 				if arn == "" {
 					return nil, nil
 				}
+				if f == (eventFlags{}) { // --event ""
+					return slices.DeleteFunc(all, func(o eventRule) bool { return o.arn == arn }), nil
+				}
 				r, err := f.rule(arn)
 				switch i := slices.IndexFunc(all, r.equals); {
 				case err != nil:
 					return nil, err
-				case !one:
-					return slices.DeleteFunc(all, func(o eventRule) bool { return o.arn == arn }), nil
 				case i < 0:
-					return nil, errors.New("no rule has this ARN with exactly these events, this prefix and this suffix")
+					return nil, errors.New("no notification configuration matched; give the rule's --event, --prefix and --suffix, which mc event ls shows")
 				default:
 					return slices.Delete(all, i, i+1), nil
 				}
