@@ -173,3 +173,23 @@ func TestDisksOfAClusterNode(t *testing.T) {
 	awaitHealthy(t, n2)
 	load.checkAll()
 }
+
+// TestAStoreGrowsFromOneDiskToThree: directories in the flags are used only after disk add (I27), and
+// each then brings a replica.
+func TestAStoreGrowsFromOneDiskToThree(t *testing.T) {
+	testenv.Part(t, "growth")
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--disks.shared", "--shards", "16", "--ballast.size", "1MiB"}})
+	load := newDiskLoad(t, n)
+	load.write(5)
+	more := []string{emptyDir(t, n.Data, "second"), emptyDir(t, n.Data, "third")}
+	n.Set("--data", more[0], "--data", more[1])
+	n.Restart()
+	for _, path := range more {
+		awaitAdvice(t, n, path+" is not used: the directory is empty")
+		mustRun(t, n, "disk", "add", path)
+	}
+	n.Restart()
+	harness.AwaitPool(t, n, "three replicas", harness.SteadyAt(3))
+	load.checkAll()
+}

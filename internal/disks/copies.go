@@ -305,7 +305,9 @@ func (s *Set) improveCopies() bool {
 	if m.err() != nil {
 		return false
 	}
+	m.changing.Lock() // the change that woke this goroutine may not be finished
 	current := m.current()
+	m.changing.Unlock()
 	for _, r := range current {
 		if err := r.disk.FS.Err(); err != nil {
 			return m.drop(r, err) == nil

@@ -115,10 +115,12 @@ func (d *Disk) describe(store string) error {
 	case d.blank():
 		return errEmpty
 	case r != nil:
-		return fmt.Errorf("the directory holds the removed disk %s", d.ID)
+		return errRemoved(d.ID)
 	}
 	return fmt.Errorf("the directory is not empty (it contains %q)", d.other[0])
 }
+
+func errRemoved(id string) error { return fmt.Errorf("the directory holds the removed disk %s", id) }
 
 var errEmpty = errors.New("the directory is empty")
 

@@ -309,7 +309,7 @@ func (s *Set) Remove(id string) error {
 		s.mu.Lock()
 		delete(s.open, id)
 		s.mu.Unlock()
-		s.reject(d, d.describe(s.Record().Store))
+		s.reject(d, errRemoved(id))
 	}
 	return err
 }

@@ -141,7 +141,7 @@ func (c *cluster) settleDisks() {
 		}
 		for _, e := range c.set.Record().Disks {
 			if e.Added && rowWithID(l, e.Volume) != nil {
-				if err := c.settleAdded(l, e); err != nil && c.ctx.Err() == nil {
+				if err := c.settleAdded(c.Known(), e); err != nil && c.ctx.Err() == nil {
 					c.log.Warn("cannot finish adding a disk", zap.String("disk", e.Path), zap.Error(err))
 					_ = pace.Sleep(c.ctx, c.cfg.Disks.Timeout) // the loop sees the end
 				}
