@@ -40,8 +40,8 @@ func requireStartRefused(t *testing.T, n *harness.Node, why string) {
 	require.Contains(t, n.Log(), why)
 }
 
-// TestTheFirstDiskIsLost (I26, I27): objects, metadata and the encryption key survive, and the empty
-// directory is left alone.
+// TestTheFirstDiskIsLost (I26, I27): objects, metadata and the encryption key survive, and the
+// empty directory is left alone.
 func TestTheFirstDiskIsLost(t *testing.T) {
 	if harness.Tiers() {
 		t.Skip("of one process")
@@ -148,8 +148,8 @@ func TestADamagedCopyOfTheMetadata(t *testing.T) {
 	awaitHealthy(t, n)
 }
 
-// TestDisksOfAClusterNode: a node outlives the disk with its first copy of the metadata, and another
-// node changes its disks.
+// TestDisksOfAClusterNode: a node outlives the disk with its first copy of the metadata, and
+// another node changes its disks.
 func TestDisksOfAClusterNode(t *testing.T) {
 	testenv.Part(t, "growth")
 	t.Parallel()
@@ -174,8 +174,8 @@ func TestDisksOfAClusterNode(t *testing.T) {
 	load.checkAll()
 }
 
-// TestAStoreGrowsFromOneDiskToThree: directories in the flags are used only after disk add (I27), and
-// each then brings a replica.
+// TestAStoreGrowsFromOneDiskToThree: directories in the flags are used only after disk add (I27),
+// and each then brings a replica.
 func TestAStoreGrowsFromOneDiskToThree(t *testing.T) {
 	testenv.Part(t, "growth")
 	t.Parallel()

@@ -21,8 +21,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// inMountNamespace runs the test again in a process with its own mounts, and reports whether this is
-// that process. Its mounts and loop devices go away with it.
+// inMountNamespace runs the test again in a process with its own mounts, and reports whether this
+// is that process. Its mounts and loop devices go away with it.
 func inMountNamespace(t *testing.T) bool {
 	const inside = "MINIKV_TEST_MOUNT_NAMESPACE"
 	if os.Getenv(inside) != "" {
@@ -132,9 +132,9 @@ func (d *loopDisk) requireEmpty() {
 	require.Empty(d.t, entries, "the mount point (I27)")
 }
 
-// TestEachLoopDiskFails (I26, I27): with the code 2+2 on four real file systems under load, each disk
-// in turn fails, hangs, is unmounted, fills up and is replaced. Nothing that was acknowledged is
-// lost, encrypted objects open, and the status says what to do.
+// TestEachLoopDiskFails (I26, I27): with the code 2+2 on four real file systems under load, each
+// disk in turn fails, hangs, is unmounted, fills up and is replaced. Nothing that was acknowledged
+// is lost, encrypted objects open, and the status says what to do.
 func TestEachLoopDiskFails(t *testing.T) {
 	testenv.Part(t, "drives")
 	if !inMountNamespace(t) {
@@ -214,7 +214,8 @@ func TestEachLoopDiskFails(t *testing.T) {
 	require.Zero(t, code, "%v", problems)
 }
 
-// TestMinIOServerOnLoopDisks: MinIO's command line uses all disks, with the parity that it asks for.
+// TestMinIOServerOnLoopDisks: MinIO's command line uses all disks, with the parity that it asks
+// for.
 func TestMinIOServerOnLoopDisks(t *testing.T) {
 	testenv.Part(t, "drives")
 	if !inMountNamespace(t) {

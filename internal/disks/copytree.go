@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -58,16 +59,16 @@ func (t tree) list() (map[string]vfs.FileInfo, error) {
 }
 
 // size returns the bytes of all files, counting each table once. It is 0 if they cannot be listed.
-func (t tree) size() (bytes int64) {
+func (t tree) size() (total int64) {
 	all, _ := t.list()
 	tables := map[string]bool{}
 	for name, info := range all {
 		if !info.IsDir() && !tables[path.Base(name)] {
-			bytes += info.Size()
+			total += info.Size()
 			tables[path.Base(name)] = isTable(name)
 		}
 	}
-	return bytes
+	return total
 }
 
 // sameShape reports whether two trees have the same names and file sizes.
@@ -213,17 +214,35 @@ func (c *copier) file(ctx context.Context, name string, info vfs.FileInfo) error
 }
 
 // existing returns the path of an equal file on the target's disk, or "". A table that Pebble uses
-// was synced on all current copies, so its name and size identify it there.
+// was synced on all current copies, so its name, size and end identify it there.
 func (c *copier) existing(name string, info vfs.FileInfo, id inode) string {
 	if other, ok := c.inodes[id]; ok {
 		return c.to.path(other)
 	}
 	if c.former.fs != nil && (isTable(name) || name == ballastName) {
 		if old, err := c.former.fs.Stat(c.former.path(name)); err == nil && old.Size() == info.Size() {
-			return c.former.path(name)
+			a, errA := c.from.tail(name, info.Size())
+			b, errB := c.former.tail(name, info.Size())
+			if errA == nil && errB == nil && bytes.Equal(a, b) {
+				return c.former.path(name)
+			}
 		}
 	}
 	return ""
+}
+
+// tail returns the end of a file, where a table has its index and checksums.
+func (t tree) tail(name string, size int64) ([]byte, error) {
+	f, err := t.fs.Open(t.path(name))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b := make([]byte, min(size, 4096))
+	if n, err := f.ReadAt(b, size-int64(len(b))); n < len(b) {
+		return nil, err
+	}
+	return b, nil
 }
 
 // syncEvery bounds the unsynced bytes of a copy, so that no sync outlasts the disk's timeout.

@@ -27,8 +27,8 @@ func (s *Set) ReadFile(name string) ([]byte, error) {
 	return s.distribute(name)
 }
 
-// WriteFile creates one of Options.Files on every disk in use. A disk that is absent gets it when it
-// comes back.
+// WriteFile creates one of Options.Files on every disk in use. A disk that is absent gets it when
+// it comes back.
 func (s *Set) WriteFile(name string, content []byte) error {
 	s.joining.Lock()
 	defer s.joining.Unlock()
@@ -46,8 +46,8 @@ func (s *Set) distributeFiles() error {
 	return nil
 }
 
-// distribute finds the content that most sound disks have, and puts it on the others. The disks that
-// are not sound may have one that was never used.
+// distribute finds the content that most sound disks have, and puts it on the others. The disks
+// that are not sound may have one that was never used.
 func (s *Set) distribute(name string) (content []byte, problem error) {
 	votes, most := map[string]int{}, 0
 	for _, d := range s.InUse() {

@@ -338,8 +338,8 @@ func (s *Set) settleSound() error {
 	return nil
 }
 
-// Adopt makes the directory of a store with one disk, which the caller has locked and goes on using,
-// the first disk of a Set. Other disks can then be added for the next start.
+// Adopt makes the directory of a store with one disk, which the caller has locked and goes on
+// using, the first disk of a Set. Other disks can then be added for the next start.
 func Adopt(path, volume string, metadata bool, opt Options) (*Set, error) {
 	s := newSet([]string{path}, opt)
 	d := s.inspectAll(s.listed)[0]

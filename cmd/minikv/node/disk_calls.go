@@ -8,8 +8,8 @@ import (
 	"minikv/internal/rpc"
 )
 
-// stalledCallsMax bounds the reads and writes inside a volume whose disk does not answer. Each keeps
-// its buffer until the disk answers or is taken out of use.
+// stalledCallsMax bounds the reads and writes inside a volume whose disk does not answer. Each
+// keeps its buffer until the disk answers or is taken out of use.
 const stalledCallsMax = 64
 
 // diskVolume is the volume of one of several disks, as gateways use it.

@@ -67,8 +67,8 @@ func openVolume(cfg *config.Config, fs vfs.FS, dir string, log *zap.Logger) (*vo
 	return v, nil
 }
 
-// failed reports whether the volume's disk is out of use. The volume then takes everything on it for
-// damaged, so nobody asks it any more.
+// failed reports whether the volume's disk is out of use. The volume then takes everything on it
+// for damaged, so nobody asks it any more.
 func (v *volumePart) failed() bool { return v.disk != nil && v.disk.FS.Err() != nil }
 
 // measure reads the size of the file system. Without a size, every volume weighs the same.
@@ -82,8 +82,8 @@ func (v *volumePart) measure() {
 	}
 }
 
-// diskUsage returns the size of the file system. With several disks it is that of the previous call,
-// so that one that hangs does not delay the heartbeat of the others.
+// diskUsage returns the size of the file system. With several disks it is that of the previous
+// call, so that one that hangs does not delay the heartbeat of the others.
 func (v *volumePart) diskUsage() vfs.DiskUsage {
 	if v.disk == nil {
 		v.measure()
