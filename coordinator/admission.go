@@ -62,6 +62,15 @@ func admissionOf(c *metapb.Command) admission {
 	case *metapb.Command_ChangeIdentity, *metapb.Command_SetBucketConfig, *metapb.Command_PutAcl, *metapb.Command_SetRing:
 		return metered
 
+	case *metapb.Command_SetPair:
+		return admitted
+	case *metapb.Command_AmendReplica:
+		if op.AmendReplica.GetRemove() || len(c.Replica.GetVersion().GetTags()) == 0 {
+			return admitted
+		}
+		return refused
+	case *metapb.Command_SaveVersions:
+		return refused
 	case *metapb.Command_SetSnapshot:
 		if op.SetSnapshot.GetRemove() {
 			return admitted

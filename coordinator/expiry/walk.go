@@ -13,6 +13,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/lifecycle"
+	"minikv/internal/object"
 	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
@@ -100,7 +101,7 @@ func (w *Walker) page(ctx context.Context, now time.Time) error {
 		Bucket: w.walk.Bucket, Names: []string{meta.ExpiresName},
 	}}})
 	docs := a.GetGetConfig().GetDocuments()
-	if errs.Is(err, errs.NoSuchBucket) || err == nil && len(docs) == 0 {
+	if errs.Is(err, errs.NoSuchBucket) || err == nil && len(docs) == 0 || object.ReadOnly(a.GetGetConfig().GetBucket()) != "" {
 		return w.leave(ctx, now)
 	}
 	if err != nil {

@@ -31,6 +31,11 @@ func (t *txn) bucket(ref *metapb.BucketRef) (*metapb.BucketRow, error) {
 	if b.Revision != ref.GetRevision() {
 		return nil, refuse(errs.StaleIAM, "bucket %q is at revision %d, and the request was authorized at %d", b.Name, b.Revision, ref.GetRevision())
 	}
+	if b.Pair != nil || t.c.Replica != nil {
+		if err := t.admit(b, ref); err != nil {
+			return nil, err
+		}
+	}
 	return b, nil
 }
 
@@ -117,6 +122,9 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 	}
 	if b.System {
 		return refuse(errs.InvalidRequest, "bucket %q is bound to the native API", b.Name)
+	}
+	if err := notPaired(b, "be deleted"); err != nil {
+		return err
 	}
 	for _, table := range []byte{tableObjects, tableVersions, tableStacks} {
 		if some, err := t.any(tableKey(table, b.Id)); err != nil {

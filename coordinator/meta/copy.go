@@ -140,6 +140,9 @@ func (t *txn) amend(bucket *metapb.BucketRef, name, version string, res *metapb.
 		t.arrives(b, p.row)
 		t.wrote(0, pastRowBytes+2*len(name)+proto.Size(was))
 	}
+	if t.c.GetPutAcl() == nil { // ACLs are not replicated
+		t.noteAmended(b, p.row)
+	}
 	res.Value = &metapb.Result_Put{Put: putResult(b, p.row)}
 	return cmpErr(t.store(p.object, p.row), t.record(b, t.amendKind(), name, p.row, p.top))
 }

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/minio/sha256-simd"
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -96,7 +98,12 @@ func (t *txn) expireDue(op *metapb.ExpireDue, res *metapb.Result) error {
 		if e.b == nil || !bytes.Equal(e.b.Id, row.BucketId) {
 			continue
 		}
-		if err := e.spare(e.object(row.Key, c.key[len(c.key)-versionLen:], nil)); err != nil {
+		if version := c.key[len(c.key)-versionLen:]; object.ReadOnly(e.b) != "" {
+			err = t.dueAgain(e.b, row, version, op.BeforeMs)
+		} else {
+			err = e.spare(e.object(row.Key, version, nil))
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -110,7 +117,29 @@ func (t *txn) due(b *metapb.BucketRow, key string, o *metapb.ObjectRow) error {
 	if o.ExpiresMs == 0 {
 		return nil
 	}
-	return t.store(dueKey(o), &metapb.DueRow{Bucket: b.Name, BucketId: b.Id, Key: key})
+	at := dueKey(o)
+	if b.Pair != nil {
+		at = pairDueKey(b, o.ExpiresMs, o.Version)
+	}
+	return t.store(at, &metapb.DueRow{Bucket: b.Name, BucketId: b.Id, Key: key})
+}
+
+// pairDueKey is dueKey in a pair, whose ids are not unique in the store. Such a row stays until its
+// time.
+func pairDueKey(b *metapb.BucketRow, ms int64, version []byte) []byte {
+	return slices.Concat(binary.BigEndian.AppendUint64([]byte{tableDue}, uint64(ms)), b.Id, version)
+}
+
+// dueAgainMs is how long an object that is due in a read-only bucket waits for the next look.
+const dueAgainMs = 60_000
+
+// dueAgain leaves an object to the primary, and keeps it due in case this site takes over.
+func (t *txn) dueAgain(b *metapb.BucketRow, row *metapb.DueRow, version []byte, nowMs int64) error {
+	cur, err := t.current(b.Id, row.Key)
+	if err != nil || !bytes.Equal(cur.GetVersion(), version) {
+		return err
+	}
+	return t.store(pairDueKey(b, nowMs+dueAgainMs, version), row)
 }
 
 // dropDue removes the due row of a version that is gone. Below object.LevelLimits the row stays

@@ -159,7 +159,7 @@ func (t *txn) record(b *metapb.BucketRow, kind metapb.ChangeKind, key string, o 
 		Versioned: b.Versioning != metapb.Versioning_UNVERSIONED, Version: o.Version, NullVersion: o.NullVersion,
 		DeleteMarker: o.DeleteMarker, Size: o.Size, Etag: o.Etag, EtagParts: o.EtagParts, Attributes: o.Attributes,
 		SealKind: o.Seal.GetKind(), By: t.by, Client: t.c.Client,
-		Lifecycle: t.c.GetExpire() != nil || t.c.GetExpireDue() != nil, Origin: t.brought() != nil,
+		Lifecycle: t.c.GetExpire() != nil || t.c.GetExpireDue() != nil, Origin: t.brought() != nil, Replica: t.c.Replica != nil,
 	}
 	if o.Owner != b.Owner {
 		c.Owner = o.Owner

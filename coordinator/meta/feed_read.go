@@ -58,6 +58,7 @@ func (v *view) changes(q *metapb.ChangesQuery) (*metapb.ChangesAnswer, error) {
 			return a, err
 		}
 		w.Bucket, w.Head = f.Bucket, f.Head
+		showPair(w, a.Bucket)
 		a.Worker, after = w, max(after, object.PositionNumber(w.Position))
 	}
 	if after >= f.Head || q.Limit == 0 {
@@ -126,7 +127,7 @@ func (v *view) describeLag(w *metapb.WorkerRow) error {
 	}
 	w.Bucket, w.Head = f.Bucket, f.Head
 	w.OldestMs, err = v.timeAfter(w.BucketId, f, object.PositionNumber(w.Position))
-	return err
+	return cmpErr(err, v.describePair(w))
 }
 
 // WorkerLag returns how many changes a bucket's worker in an answer is behind, and the age of the

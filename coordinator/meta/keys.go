@@ -66,6 +66,7 @@ import (
 //	 E | bucket id (8) | number (8)                  ChangeRow
 //	 F | bucket id (8) | worker, escaped | 'p' | key, escaped | number (8)  ParkedRow  replication retries it
 //	 F | bucket id (8) | worker, escaped | 's' | key ParkedRow     the last one that was skipped
+//	 z | bucket id (8) | lane (1)                    LaneRow       of a standby
 //
 //	cluster
 //	 C |                                             ClusterRow
@@ -129,6 +130,7 @@ const (
 	tableFeeds         = 'l'
 	tableChanges       = 'E'
 	tableParked        = 'F'
+	tableLanes         = 'z'
 )
 
 // Lengths of ids in keys, in bytes.

@@ -81,6 +81,8 @@ func Weight(c *metapb.Command) int {
 		return len(op.MoveStaged.GetItems())
 	case *metapb.Command_PutBack:
 		return len(op.PutBack.GetItems())
+	case *metapb.Command_SaveVersions:
+		return len(op.SaveVersions.GetVersions())
 	case *metapb.Command_TrimHistory:
 		return trimRowsMax
 	case *metapb.Command_CompleteUpload, *metapb.Command_TrimFeed, *metapb.Command_CreatePool, *metapb.Command_DropPool:

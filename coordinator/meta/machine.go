@@ -329,6 +329,12 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 		return t.putBack(op.PutBack, res)
 	case *metapb.Command_InterruptRestore:
 		return t.interruptRestore(op.InterruptRestore, res)
+	case *metapb.Command_SetPair:
+		return t.setPair(op.SetPair, res)
+	case *metapb.Command_AmendReplica:
+		return t.amendReplica(op.AmendReplica)
+	case *metapb.Command_SaveVersions:
+		return t.saveVersions(op.SaveVersions)
 	case *metapb.Command_ReleaseParts:
 		return t.releaseParts(op.ReleaseParts, res)
 	case *metapb.Command_CollectRuns:

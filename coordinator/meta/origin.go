@@ -33,6 +33,9 @@ func (t *txn) setOrigin(b *metapb.BucketRow, has bool) error {
 		}
 		return t.forgetGone(b.Id)
 	}
+	if err := notPaired(b, "have an origin"); err != nil {
+		return err
+	}
 	if b.Snapshots > 0 {
 		return refuse(errs.InvalidBucketState, "a bucket with snapshots can have no origin")
 	}

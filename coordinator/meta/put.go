@@ -65,9 +65,6 @@ func (t *txn) writeObject(b *metapb.BucketRow, key string, c *metapb.Conditions,
 	object.SetRun(row, w.GetRun())
 	if o.TtlMs > 0 {
 		row.ExpiresMs = t.now() + o.TtlMs
-		if err := t.due(b, key, row); err != nil {
-			return nil, err
-		}
 	}
 	if row.Inline {
 		err = t.storeInline(row.Version, w.Inline)
@@ -77,5 +74,8 @@ func (t *txn) writeObject(b *metapb.BucketRow, key string, c *metapb.Conditions,
 	if err != nil {
 		return nil, err
 	}
-	return row, t.publish(b, key, row, old)
+	if err := t.publish(b, key, row, old); err != nil {
+		return nil, err
+	}
+	return row, t.due(b, key, row) // by the id that publish has given it
 }

@@ -233,6 +233,8 @@ func (v *view) bucketOrAlias(name string) (*metapb.BucketRow, error) {
 // levelToRead is the level that a gateway must know to authorize requests to a bucket correctly.
 func levelToRead(b *metapb.BucketRow) uint32 {
 	switch {
+	case b.GetPair() != nil:
+		return object.LevelChanges
 	case b.GetShared(): // other accounts may own objects, although the bucket has no ownership controls
 		return object.LevelLimits
 	case b.GetOrigin() > 0:

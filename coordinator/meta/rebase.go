@@ -99,6 +99,9 @@ func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 	if err == nil {
 		err = releaseWorkers(db, b)
 	}
+	if err == nil {
+		err = rebasePairs(db, b, id, epoch<<entriesBits)
+	}
 	if err != nil {
 		b.Close()
 		return errs.Wrap(op, err)

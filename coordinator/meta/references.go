@@ -131,6 +131,10 @@ func (t *txn) current(bucket []byte, key string) (*metapb.ObjectRow, error) {
 // A bucket that was never versioned has one version per key, the null version: the old one goes.
 // Others keep it: see versions.go.
 func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) error {
+	if t.c.Replica != nil {
+		return t.publishReplica(b, key, row)
+	}
+	t.addTerm(b, row)
 	t.arrives(b, row)
 	t.wrote(0, rowBytesWritten(key, row))
 	if row.Staged {
@@ -188,6 +192,7 @@ func (t *txn) countObject(b *metapb.BucketRow, key string, o *metapb.ObjectRow, 
 // marker is a new delete marker.
 func (t *txn) marker(b *metapb.BucketRow) *metapb.ObjectRow {
 	row := &metapb.ObjectRow{Version: t.version(), DeleteMarker: true, ModifiedMs: t.now(), Owner: b.Owner}
+	t.addTerm(b, row)
 	t.arrives(b, row)
 	return row
 }

@@ -40,6 +40,9 @@ func (t *txn) startRestore(op *metapb.StartRestore, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
+	if err := writable(b); err != nil {
+		return err
+	}
 	spec, impossible, err := past.reachable(b, h, op.Spec)
 	switch {
 	case err != nil:
@@ -134,7 +137,7 @@ func (t *txn) putBack(op *metapb.PutBack, res *metapb.Result) error {
 	if job.Cursor != op.After || h.Deleted != nil || !t.keeps(b) || before(op.Seen, floorOf(t.m.cluster, b, h).Stamp) {
 		return refuse(errs.Conflict, "the job or the history has changed since the step was planned")
 	}
-	if err := checkPutBack(op); err != nil {
+	if err := cmpErr(writable(b), checkPutBack(op)); err != nil {
 		return err
 	}
 	t.by = RestoreActor(job.Id)
@@ -265,7 +268,7 @@ func (t *txn) republish(b *metapb.BucketRow, key string, row, cur *metapb.Object
 		return err
 	}
 	row.Version, row.InlineOf, row.ModifiedMs, row.ReplacedMs = t.version(), nil, t.now(), 0
-	row.Lock, row.LockClockMs, row.LockAheadMs = nil, 0, 0
+	row.Lock, row.LockClockMs, row.LockAheadMs, row.Stored, row.Amended = nil, 0, 0, nil, nil
 	return t.publish(b, key, row, cur)
 }
 
@@ -287,23 +290,31 @@ func (t *txn) insert(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow
 	if err := t.addBody(row); err != nil {
 		return nil, false, err
 	}
-	if onTop {
+	row.ReplacedMs = 0
+	t.noteAmended(b, row)
+	cur, err = t.slot(b, key, s, row, cur)
+	return cur, true, err
+}
+
+// slot puts a version in its place by its id, and returns the key's current object.
+func (t *txn) slot(b *metapb.BucketRow, key string, s *metapb.StackRow, row, cur *metapb.ObjectRow) (*metapb.ObjectRow, error) {
+	if top := cmp.Or(cur, s.Marker); top == nil || bytes.Compare(row.Version, top.Version) > 0 {
 		if row.ReplacedMs = 0; row.DeleteMarker {
-			return nil, true, t.cover(b, key, s, row, cur)
+			return nil, t.cover(b, key, s, row, cur)
 		}
 		t.arrives(b, row)
-		return row, true, t.cover(b, key, s, row, cur)
+		return row, t.cover(b, key, s, row, cur)
 	}
 	if err := t.recordAdded(b, key, row, false); err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	if row.ReplacedMs = t.now(); row.NullVersion {
+	if row.ReplacedMs = cmp.Or(row.ReplacedMs, t.now()); row.NullVersion {
 		s.Null = row.Version
 	}
 	if !row.DeleteMarker {
 		if err := cmpErr(t.countObject(b, key, row, 1), t.settles(b, key, row, 1)); err != nil {
-			return nil, false, err
+			return nil, err
 		}
 	}
-	return cur, true, cmpErr(t.store(versionKey(b.Id, key, row.Version), row), t.storeStack(b.Id, key, s))
+	return cur, cmpErr(t.store(versionKey(b.Id, key, row.Version), row), t.storeStack(b.Id, key, s))
 }

@@ -211,7 +211,7 @@ func (l *planner) versions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.Obj
 	var all []removed
 	err := w.each(pastVersion, l.spec.To, func(at []byte, row *metapb.PastRow) bool {
 		was := row.Was
-		if l.meant(at, row.By) && (l.spec.Undelete && !was.DeleteMarker || !l.spec.Undelete && !l.meant(was.Version, was.By)) {
+		if l.meant(at, row.By) && (l.spec.Undelete && !was.DeleteMarker || !l.spec.Undelete && !l.meant(object.StoredAt(was), was.By)) {
 			all = append(all, removed{at, was.Version, was.NullVersion, proto.Size(was)})
 		}
 		return true

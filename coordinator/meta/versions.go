@@ -307,6 +307,9 @@ func (t *txn) setVersioning(op *metapb.SetVersioning, res *metapb.Result) error 
 	if old.ObjectLock && op.To != metapb.Versioning_ENABLED {
 		return refuse(errs.InvalidBucketState, "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.")
 	}
+	if err := notPaired(old, "suspend versioning"); err != nil && op.To != metapb.Versioning_ENABLED {
+		return err
+	}
 	if err := t.announceLevel(); err != nil {
 		return err
 	}

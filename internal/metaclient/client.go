@@ -186,7 +186,7 @@ func (c *Client) RefreshLayout(ctx context.Context) error {
 }
 
 // asker says that this gateway heeds the documents of buckets.
-var asker = &metapb.Asker{Level: object.LevelSoftDelete}
+var asker = &metapb.Asker{Level: object.LevelChanges}
 
 // Read answers q linearizably, trying again while no coordinator leads. It notes in q who asks.
 //

@@ -1,0 +1,217 @@
+package meta
+
+import (
+	"bytes"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/pairing"
+	"minikv/proto/metapb"
+)
+
+// A bucket and its standby in another store are a pair. Each change of a bucket's part in the pair
+// moves its revision, so a write that was authorized under another role is refused.
+
+// setPair changes the role of a bucket.
+func (t *txn) setPair(op *metapb.SetPair, res *metapb.Result) error {
+	old, err := t.bucket(op.Bucket)
+	if err != nil {
+		return err
+	}
+	if len(op.Random) != 2*pairing.IDLen || max(len(op.Remote), len(op.SavedIn)) > workerNameMax {
+		return refuse(errs.Invalid, "a change of roles needs %d random bytes, and names of at most %d", 2*pairing.IDLen, workerNameMax)
+	}
+	b := proto.CloneOf(old)
+	switch {
+	case op.Action == metapb.PairAction_PAIR_PRIMARY, op.Action == metapb.PairAction_PAIR_STANDBY:
+		err = t.beginPair(b, op)
+	case b.Pair == nil:
+		err = refuse(errs.InvalidBucketState, "bucket %q is neither a primary nor a standby", b.Name)
+	case op.Peer != nil && !pairing.Accepts(b.Pair.State, op.Peer):
+		err = refuse(errs.InvalidBucketState, object.ReplicaOtherPair)
+	case op.Action == metapb.PairAction_PAIR_END:
+		err = t.endPair(b)
+	default:
+		err = t.changeRole(b, op)
+	}
+	res.Value = &metapb.Result_Bucket{Bucket: b}
+	if err != nil || proto.Equal(b, old) {
+		return err
+	}
+	if p := b.Pair; p != nil {
+		if p.State.Term > object.TermMax {
+			return refuse(errs.LimitExceeded, "the pair has used all %d terms", object.TermMax)
+		}
+		if p.State.Role != old.Pair.GetState().GetRole() {
+			p.SinceMs = t.now()
+		}
+		if pairing.Sends(p.State) {
+			b.Term = p.State.Term
+		}
+	}
+	b.Revision = t.index
+	return cmpErr(cmpErr(t.announceLevel(), t.wakeWorkers(b.Id)), t.storeBucket(b))
+}
+
+func (t *txn) beginPair(b *metapb.BucketRow, op *metapb.SetPair) error {
+	switch {
+	case b.Pair != nil:
+		return refuse(errs.InvalidBucketState, "bucket %q is part of a pair already", b.Name)
+	case b.Versioning != metapb.Versioning_ENABLED || b.Origin != 0:
+		return refuse(errs.InvalidBucketState, "a primary and a standby need versioning, and cannot have an origin")
+	case op.Remote == "":
+		return refuse(errs.Invalid, "a pair needs a remote")
+	}
+	id, token := op.Random[:pairing.IDLen], op.Random[pairing.IDLen:]
+	b.Pair = &metapb.StandbyPair{
+		Remote: op.Remote, Odd: b.Term%2 == 1, State: &metapb.PairState{Id: id, Role: pairing.Primary, Term: b.Term, Token: token},
+	}
+	if op.Action == metapb.PairAction_PAIR_STANDBY {
+		b.Pair.State = &metapb.PairState{Role: pairing.Standby, Behind: token}
+		if err := t.checkNewStandby(b); err != nil {
+			return err
+		}
+	}
+	return t.startPairWorker(b)
+}
+
+func (t *txn) checkNewStandby(b *metapb.BucketRow) error {
+	for _, table := range []byte{tableObjects, tableVersions, tableStacks} {
+		if some, err := t.any(tableKey(table, b.Id)); err != nil || some {
+			return cmpErr(err, refuse(errs.BucketNotEmpty, "bucket %q has objects or versions, and only an empty bucket can become a standby", b.Name))
+		}
+	}
+	if b.Term > 0 { // its history may have versions that sort above those of the new primary
+		return refuse(errs.InvalidBucketState, "bucket %q was part of another pair: delete it first", b.Name)
+	}
+	return nil
+}
+
+// startPairWorker gives a bucket a new worker for the other site, at the head of its feed, and
+// forgets what that site has sent.
+func (t *txn) startPairWorker(b *metapb.BucketRow) error {
+	name := object.ReplicatorOf(b.Pair.Remote)
+	if err := cmpErr(t.startFeed(b), t.removeWorker(b.Id, name)); err != nil {
+		return err
+	}
+	t.clearLanes(b)
+	return t.storeAtHead(&metapb.WorkerRow{BucketId: b.Id, Name: name, Replication: &metapb.ReplicationState{Created: t.index}})
+}
+
+// endPair makes a bucket an ordinary one. Its new versions must sort above those that it has got.
+func (t *txn) endPair(b *metapb.BucketRow) error {
+	p := b.Pair
+	if !pairing.Sends(p.State) && !pairing.Unbound(p.State) {
+		b.Term = min(pairing.NextTerm(p), object.TermMax)
+	}
+	b.Pair = nil
+	t.clearLanes(b)
+	return t.removeWorker(b.Id, object.ReplicatorOf(p.Remote))
+}
+
+func (t *txn) changeRole(b *metapb.BucketRow, op *metapb.SetPair) error {
+	p, random := b.Pair, op.Random[pairing.IDLen:]
+	w, err := t.bucketWorker(b.Id, object.ReplicatorOf(p.Remote))
+	if err != nil {
+		return err
+	}
+	switch own, peer := p.State, op.Peer; {
+	case op.Action == metapb.PairAction_PAIR_MEET && peer != nil:
+		b.Pair = pairing.Meet(p, peer, w)
+		if len(b.Pair.Walking) > 0 && !bytes.Equal(b.Pair.Walking, p.Walking) {
+			t.startWalk(w, true, true)
+			return t.store(workerKey(b.Id, w.Name), w)
+		}
+	case op.Action == metapb.PairAction_PAIR_LEAVE && pairing.Sends(own):
+		own.Role = pairing.Leaving
+	case op.Action == metapb.PairAction_PAIR_STAY && pairing.Sends(own):
+		own.Role = pairing.Primary
+	case op.Action == metapb.PairAction_PAIR_HAND_OVER && own.Role == pairing.Leaving:
+		if err := t.checkDelivered(b, w, peer); err != nil {
+			return err
+		}
+		pairing.Begin(p, pairing.Standby, own.Term+1, random)
+		p.State.Handover = true
+	case op.Action == metapb.PairAction_PAIR_PROMOTE && !pairing.Sends(own) && !pairing.Unbound(own):
+		p.PeerTerm = max(p.PeerTerm, peer.GetTerm())
+		pairing.Begin(p, pairing.Primary, pairing.NextTerm(p), random)
+		p.State.Partial = own.Role == pairing.Diverged || len(own.Behind) > 0
+	case op.Action == metapb.PairAction_PAIR_REJOIN && own.Role == pairing.Diverged:
+		if peer.GetRole() != pairing.Primary || peer.Term < own.Term || pairing.Owns(p, peer.Term) {
+			return refuse(errs.InvalidBucketState, "the other site is not the primary")
+		}
+		pairing.Begin(p, pairing.Standby, peer.Term, peer.Token)
+		p.State.Behind, p.PeerTerm, p.SavedIn = random, peer.Term, op.SavedIn
+		return t.startPairWorker(b)
+	default:
+		return refuse(errs.InvalidBucketState, "that is not possible while the role of bucket %q is %s", b.Name, pairing.RoleName(own.Role))
+	}
+	return nil
+}
+
+// checkDelivered refuses to hand over unless the standby has every change.
+func (t *txn) checkDelivered(b *metapb.BucketRow, w *metapb.WorkerRow, peer *metapb.PairState) error {
+	f, err := t.feed(b.Id)
+	switch {
+	case err != nil:
+		return err
+	case peer.GetRole() != pairing.Standby || !pairing.SameTerm(b.Pair.State, peer) || len(peer.Behind) > 0:
+		return refuse(errs.InvalidBucketState, "the other site is not a complete standby")
+	case object.PositionNumber(w.Position) != f.GetHead() || pairing.Obstacle(w) != "":
+		return refuse(errs.InvalidBucketState, "not all changes have reached the standby")
+	}
+	return nil
+}
+
+// notPaired refuses what a bucket cannot do as part of a pair.
+func notPaired(b *metapb.BucketRow, what string) error {
+	if b.Pair == nil {
+		return nil
+	}
+	return refuse(errs.InvalidBucketState, "bucket %q is a primary or a standby, so it cannot %s: run minikv replicate unpair first", b.Name, what)
+}
+
+// describePair is showPair for a worker whose row names its bucket.
+func (v *view) describePair(w *metapb.WorkerRow) error {
+	if _, replicates := object.RemoteOf(w.Name); !replicates {
+		return nil
+	}
+	b := new(metapb.BucketRow)
+	_, err := load(v.s, bucketKey(w.Bucket), b)
+	showPair(w, b)
+	return err
+}
+
+// showPair gives the worker of a pair the role of its bucket, without the pair's secret.
+func showPair(w *metapb.WorkerRow, b *metapb.BucketRow) {
+	if b.GetPair() != nil && w.Name == object.ReplicatorOf(b.Pair.Remote) && bytes.Equal(b.Id, w.BucketId) {
+		w.Pair = proto.CloneOf(b.Pair)
+		clear(w.Pair.State.Id)
+	}
+}
+
+// rebasePairs is for a restored store, whose buckets may lack what the other site has. A standby
+// waits for a walk. Any other bucket is diverged, until an operator chooses the primary.
+func rebasePairs(db *kv.DB, batch *kv.Batch, clusterID []byte, index uint64) error {
+	return scanTable(db, []byte{tableBuckets}, func(k, v []byte) (bool, error) {
+		b := new(metapb.BucketRow)
+		if err := decodeRow(v, b); err != nil || b.Pair == nil {
+			return true, err
+		}
+		if s := b.Pair.State; s.Role == pairing.Standby {
+			s.Behind, s.Handover = clusterID, false
+		} else {
+			s.Role, s.Partial = pairing.Diverged, true
+		}
+		b.Revision = index
+		w, at := new(metapb.WorkerRow), workerKey(b.Id, object.ReplicatorOf(b.Pair.Remote))
+		if _, err := load(db, at, w); err != nil {
+			return false, err
+		}
+		w.Node, w.Error, w.ErrorKind = "", "", 0 // and not Restored: the role decides what it sends
+		return true, cmpErr(putRow(batch, at, w), putRow(batch, bytes.Clone(k), b))
+	})
+}

@@ -1,0 +1,358 @@
+package meta
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/pairing"
+	"minikv/proto/metapb"
+)
+
+// site is one store of a pair, with a worker that the test runs by hand.
+type site struct {
+	*harness
+	peer   *site
+	number uint64 // of the last request
+}
+
+const pairWorker = object.Replicator + "/other"
+
+// newSites returns a primary and its standby. The second log is far ahead of the first.
+func newSites(t *testing.T) (a, b *site) {
+	a, b = &site{harness: newHarness(t, 1)}, &site{harness: newHarness(t, 1)}
+	a.peer, b.peer, b.index, b.seed = b, a, 5000, 5000
+	for _, s := range []*site{a, b} {
+		s.do(raiseCommand(Level))
+		s.do(setSoftDelete("", 3600))
+		s.do(claim("g", 0))
+		s.lockedBucket("photos", nil)
+	}
+	b.do(b.set(metapb.PairAction_PAIR_STANDBY))
+	a.do(a.set(metapb.PairAction_PAIR_PRIMARY))
+	a.settle()
+	return a, b
+}
+
+func (s *site) row() *metapb.BucketRow    { return s.bucketRow("photos") }
+func (s *site) ref() *metapb.BucketRef    { return refOf(s.row()) }
+func (s *site) pair() *metapb.PairState   { return s.row().Pair.GetState() }
+func (s *site) role() metapb.PairRole     { return s.pair().GetRole() }
+func (s *site) meet() *metapb.Result      { return s.try(s.set(metapb.PairAction_PAIR_MEET)) }
+func (s *site) worker() *metapb.WorkerRow { return s.changes().Worker }
+
+func (s *site) changes() *metapb.ChangesAnswer {
+	q := &metapb.ChangesQuery{BucketId: s.row().Id, Worker: pairWorker, Limit: 1000}
+	return s.read(&metapb.Query{Q: &metapb.Query_Changes{Changes: q}}).GetChanges()
+}
+
+func (s *site) set(action metapb.PairAction) *metapb.Command {
+	random := sha256.Sum256(fmt.Append(nil, s.seed))
+	op := &metapb.SetPair{Bucket: s.ref(), Action: action, Remote: "other", Random: random[:]}
+	if peer := s.peer.pair(); len(peer.GetId()) > 0 {
+		op.Peer = peer
+	}
+	return &metapb.Command{Op: &metapb.Command_SetPair{SetPair: op}}
+}
+
+// advance records progress of the worker, in a new turn.
+func (s *site) advance(op *metapb.AdvanceWorker) {
+	id := s.row().Id
+	w := s.do(&metapb.Command{Op: &metapb.Command_ClaimWorker{ClaimWorker: &metapb.ClaimWorker{
+		BucketId: id, Name: pairWorker, Node: "g", Beat: s.worker().Beat,
+	}}}).GetWorker()
+	op.BucketId, op.Name, op.Turn = id, pairWorker, w.Turn
+	s.do(&metapb.Command{Op: &metapb.Command_AdvanceWorker{AdvanceWorker: op}})
+}
+
+// request reads a version as it is, and returns a function that delivers that, any number of times.
+func (s *site) request(key string, id []byte) func() *metapb.Result {
+	p, err := placeByID(s.db, s.row(), key, id)
+	require.NoError(s.t, err)
+	s.number++
+	own, to := s.pair(), s.peer
+	r := &metapb.Replica{Pair: own.Id, Term: own.Term, Token: own.Token, Lane: uint32(key[0] % 2), Turn: 1, Number: s.number, Version: &metapb.ReplicaVersion{Version: id}}
+	if p.row != nil {
+		r.Version = pairing.VersionOf(p.row)
+	}
+	return func() *metapb.Result {
+		res := to.try(&metapb.Command{Replica: r, Op: &metapb.Command_AmendReplica{AmendReplica: &metapb.AmendReplica{
+			Bucket: to.ref(), Key: key, Remove: p.row == nil, Bypass: true,
+		}}})
+		if errs.Kind(res.Kind) != errs.NoSuchKey {
+			return res
+		}
+		c := putCommand(to.ref(), key, newObject("other", p.row.Size), to.content(p.row.Size), nil)
+		c.Replica = r
+		return to.try(c)
+	}
+}
+
+// content is an inline, a staged or an ordinary body, by its size.
+func (h *harness) content(size uint64) *metapb.Written {
+	switch data := string(bytes.Repeat([]byte("x"), int(size))); size % 3 {
+	case 1:
+		return inlined(data)
+	case 2:
+		return staged(data)
+	}
+	return h.written(size)
+}
+
+// settle delivers all changes, walks if the standby asks for it, and exchanges states.
+func (s *site) settle() {
+	s.peer.meet()
+	s.meet()
+	deliver := func(key string, id []byte) {
+		res := s.request(key, id)()
+		require.False(s.t, res.Failed, res.Message)
+	}
+	if w := s.worker(); object.Walking(w) {
+		for _, e := range append(s.listing("photos"), s.peer.listing("photos")...) {
+			deliver(e.Key, e.Row.Version)
+		}
+		s.advance(&metapb.AdvanceWorker{Replication: &metapb.ReplicationProgress{Walk: w.Replication.Walk.Id, WalkEnded: true}})
+	}
+	for _, c := range s.changes().Changes {
+		if !c.Replica {
+			deliver(c.Key, c.Version)
+		}
+	}
+	s.advance(&metapb.AdvanceWorker{Position: object.FeedPosition(s.changes().Feed.Head, s.moment())})
+	s.meet()
+	s.peer.meet()
+}
+
+func (s *site) listing(bucket string) []*metapb.VersionEntry {
+	return s.versions(&metapb.ListVersionsQuery{Bucket: bucket, Limit: 1000}).Entries
+}
+
+func (s *site) requireEqual() {
+	s.t.Helper()
+	own, other := s.listing("photos"), s.peer.listing("photos")
+	require.Len(s.t, other, len(own))
+	for i, e := range own {
+		require.Equal(s.t, []any{e.Key, e.Row.Version, e.Latest, ""}, []any{other[i].Key, other[i].Row.Version, other[i].Latest, pairing.Differs(e.Row, other[i].Row)})
+		if i > 0 && own[i-1].Key == e.Key {
+			require.Positive(s.t, bytes.Compare(own[i-1].Row.Version, e.Row.Version), "versions sort by id")
+		}
+	}
+}
+
+func (s *site) switchOver() {
+	s.do(s.set(metapb.PairAction_PAIR_LEAVE))
+	s.settle()
+	s.do(s.set(metapb.PairAction_PAIR_HAND_OVER))
+	s.peer.meet()
+	s.meet()
+}
+
+// write makes a random change as a client.
+func (s *site) write(r *rand.Rand) {
+	key, version := modelKeys[r.IntN(len(modelKeys))], ""
+	if all := s.listing("photos"); len(all) > 0 && r.IntN(2) == 0 {
+		e := all[r.IntN(len(all))]
+		key, version = e.Key, object.VersionText(e.Row.Version, e.Row.NullVersion)
+	}
+	switch size := r.Uint64N(9); r.IntN(8) {
+	case 0, 1:
+		s.do(deleteCommand(s.ref(), &metapb.DeleteKey{Key: key, Version: version, Bypass: true}))
+	case 2:
+		s.try(&metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{
+			Bucket: s.ref(), Key: key, Version: version, Tags: []*metapb.Pair{{Name: "t", Value: fmt.Sprint(size)}},
+		}}})
+	case 3:
+		s.try(setLock(s.ref(), key, version, &metapb.Lock{Hold: 1 + uint32(size%2)}, false))
+	case 4:
+		s.try(setLock(s.ref(), key, version, &metapb.Lock{Mode: object.Governance, UntilMs: s.time + dayMs*int64(1+size)}, true))
+	default:
+		s.do(putCommand(s.ref(), key, newObject(key, size), s.content(size), nil))
+	}
+}
+
+// I19: late, duplicated and lost requests, across switches, leave equal version listings. Aliases,
+// restore jobs and the mover work on versions whose ids are not stamps (I20).
+func TestStandbyAgreesWithPrimary(t *testing.T) {
+	for seed := range uint64(6) {
+		r := rand.New(rand.NewPCG(seed, 19))
+		primary, _ := newSites(t)
+		var network []func() *metapb.Result
+		for range 4 {
+			sites, before := []*site{primary, primary.peer}, [2]map[string]seenObject{}
+			for i, s := range sites {
+				s.do(snapshotCommand(&metapb.SetSnapshot{Bucket: "photos", Name: fmt.Sprint("term", s.pair().Term)}))
+				_, before[i], _ = s.copyOf(t, "photos")
+			}
+			start := primary.moment()
+			for range 40 {
+				switch changes := primary.changes().Changes; r.IntN(8) {
+				case 0, 1:
+					if len(changes) > 0 {
+						c := changes[r.IntN(len(changes))]
+						network = append(network, primary.request(c.Key, c.Version))
+					}
+				case 2:
+					if len(network) > 0 {
+						network[r.IntN(len(network))]()
+					}
+				case 3:
+					s := sites[r.IntN(2)]
+					s.do(s.move())
+				default:
+					primary.write(r)
+				}
+			}
+			if primary.settle(); r.IntN(2) == 0 {
+				primary.finish(primary.do(startRestore("photos", primary.row().Id, &metapb.RestoreSpec{To: start})).GetRestore())
+				primary.settle()
+			}
+			for _, late := range network {
+				late()
+			}
+			primary.requireEqual()
+			for i, s := range sites {
+				_, then, err := s.copyOf(t, object.Alias("photos", fmt.Sprint("term", s.pair().Term)))
+				require.NoError(t, err)
+				require.Equal(t, before[i], then)
+				auditHistory(t, s.harness)
+				auditStaged(t, s.harness)
+			}
+			primary.switchOver()
+			require.Equal(t, []any{pairing.Standby, pairing.Primary, false}, []any{primary.role(), primary.peer.role(), primary.pair().Handover})
+			primary = primary.peer
+		}
+	}
+}
+
+func TestStandbyRefusesClientsAndOldGateways(t *testing.T) {
+	a, b := newSites(t)
+	a.put(a.ref(), "k", 3)
+	a.settle()
+	ref := b.ref()
+	batch := func(op *metapb.BatchOp) *metapb.Command {
+		return &metapb.Command{Op: &metapb.Command_Batch{Batch: &metapb.Batch{Bucket: ref, Ops: []*metapb.BatchOp{op}}}}
+	}
+	copyTo := func(to *metapb.BucketRef) *metapb.Command {
+		return &metapb.Command{Op: &metapb.Command_CopyObject{CopyObject: &metapb.CopyObject{Source: &metapb.Source{Bucket: ref, Key: "k"}, Bucket: to, Key: "c"}}}
+	}
+	for _, c := range []*metapb.Command{
+		putCommand(ref, "k", newObject("k", 0), nil, nil), deleteCommand(ref, &metapb.DeleteKey{Key: "k"}), copyTo(ref),
+		setLock(ref, "k", "", &metapb.Lock{Hold: object.HoldOn}, false), batch(&metapb.BatchOp{Key: "k", Op: &metapb.BatchOp_Delete{Delete: true}}),
+		{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: ref, Key: "k"}}},
+		{Op: &metapb.Command_CreateUpload{CreateUpload: &metapb.CreateUpload{Bucket: ref, Key: "k"}}},
+		expireCommand(ref, &metapb.ExpireItem{What: ExpireObject, Key: "k"}), startRestore("photos", ref.Id, &metapb.RestoreSpec{To: b.moment()}),
+	} {
+		b.refused(errs.AccessDenied, c)
+	}
+	b.do(batch(&metapb.BatchOp{Key: "k", Op: &metapb.BatchOp_Get{Get: true}}))
+	b.do(copyTo(b.bucket("elsewhere")))
+	b.refused(errs.InvalidBucketState, &metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: ref}}})
+
+	stranger := putCommand(ref, "k", newObject("k", 0), nil, nil)
+	stranger.Replica = &metapb.Replica{Pair: make([]byte, pairing.IDLen), Token: a.pair().Token}
+	require.Equal(t, object.ReplicaOtherPair, b.refused(errs.InvalidBucketState, stranger).Message)
+
+	_, err := b.m.Read(&metapb.Query{Asker: &metapb.Asker{Level: object.LevelSoftDelete}, Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: "photos"}}})
+	require.Equal(t, errs.StaleIAM, errs.KindOf(err))
+}
+
+func TestHandOverNeedsEveryChange(t *testing.T) {
+	a, _ := newSites(t)
+	a.put(a.ref(), "k", 3)
+	a.do(a.set(metapb.PairAction_PAIR_LEAVE))
+	shown := a.worker().Pair.State
+	require.Equal(t, []any{pairing.Leaving, make([]byte, pairing.IDLen)}, []any{shown.Role, shown.Id})
+	a.refused(errs.AccessDenied, putCommand(a.ref(), "k", newObject("k", 0), nil, nil))
+	a.refused(errs.InvalidBucketState, a.set(metapb.PairAction_PAIR_HAND_OVER))
+	a.do(a.set(metapb.PairAction_PAIR_STAY))
+	a.put(a.ref(), "k", 3)
+}
+
+func TestStandbyKeepsCompliance(t *testing.T) {
+	a, b := newSites(t)
+	lock := &metapb.Lock{Mode: object.Compliance, UntilMs: a.time + dayMs}
+	v := a.putLocked(a.ref(), "k", lock).Version
+	a.settle()
+	amend := func(remove bool) *metapb.Command {
+		a.number++
+		own := a.pair()
+		return &metapb.Command{
+			Replica: &metapb.Replica{Pair: own.Id, Token: own.Token, Turn: 1, Number: a.number, Version: &metapb.ReplicaVersion{Version: v}},
+			Op:      &metapb.Command_AmendReplica{AmendReplica: &metapb.AmendReplica{Bucket: b.ref(), Key: "k", Remove: remove, Bypass: true}},
+		}
+	}
+	b.do(amend(false))
+	b.refused(errs.AccessDenied, amend(true))
+	equal(t, lock, b.lockOf(b.ref(), "k", ""))
+}
+
+// An object with a time to live stays in a standby, and goes once that site is the primary.
+func TestTimeToLiveWaitsForPromotion(t *testing.T) {
+	a, b := newSites(t)
+	o := newObject("k", 0)
+	o.TtlMs = 1000
+	a.do(putCommand(a.ref(), "k", o, nil, nil))
+	a.settle()
+	b.do(expireDueCommand(b.time+2000, 10))
+	require.False(t, b.get(b.ref(), "k").DeleteMarker)
+	b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
+	b.do(expireDueCommand(b.time+2000+dueAgainMs, 10))
+	require.True(t, b.get(b.ref(), "k").DeleteMarker)
+}
+
+func TestRejoinSavesVersions(t *testing.T) {
+	a, b := newSites(t)
+	var lost []*metapb.VersionRef
+	for size := range uint64(3) {
+		put := a.do(putCommand(a.ref(), "k", newObject("k", 1+size), a.content(1+size), nil)).GetPut()
+		lost = append(lost, &metapb.VersionRef{Key: "k", Version: put.Version})
+	}
+	b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
+	b.put(b.ref(), "new", 3)
+	require.Equal(t, object.ReplicaOtherTerm, a.request("k", lost[0].Version)().Message)
+	a.meet()
+	require.Equal(t, pairing.Diverged, a.role())
+
+	saved := refOf(a.do(setVersioning(a.bucket("saved"), metapb.Versioning_ENABLED)).GetBucket())
+	for range 2 {
+		a.do(&metapb.Command{Op: &metapb.Command_SaveVersions{SaveVersions: &metapb.SaveVersions{From: a.ref(), Bucket: saved, Versions: lost}}})
+	}
+	a.do(a.set(metapb.PairAction_PAIR_REJOIN))
+	b.settle()
+	b.requireEqual()
+	require.Empty(t, a.pair().Behind)
+	a.do(a.move())
+	a.drain()
+	for i, e := range a.listing("saved") {
+		require.Equal(t, lost[2-i].Version, e.Row.Version)
+	}
+	require.Len(t, a.listing("saved"), 3)
+	auditHistory(t, a.harness)
+	auditStaged(t, a.harness)
+
+	a.do(a.set(metapb.PairAction_PAIR_END))
+	require.Positive(t, bytes.Compare(a.put(a.ref(), "new", 3).Version, b.get(b.ref(), "new").Version))
+}
+
+func TestRestoredSitesDoNotGoOn(t *testing.T) {
+	a, b := newSites(t)
+	was := proto.CloneOf(b.pair())
+	b.restore(time.Unix(clockFirst+100, 0))
+	require.Equal(t, []any{pairing.Standby, was.Term, true}, []any{b.role(), b.pair().Term, len(b.pair().Behind) > 0})
+	a.meet()
+	require.True(t, object.Walking(a.worker()))
+
+	a.restore(time.Unix(clockFirst+200, 0))
+	require.Equal(t, pairing.Diverged, a.role())
+	a.do(a.set(metapb.PairAction_PAIR_PROMOTE))
+	b.meet()
+	require.Equal(t, []any{uint32(2), true, pairing.Diverged}, []any{a.pair().Term, a.pair().Partial, b.role()})
+}

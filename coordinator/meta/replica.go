@@ -1,0 +1,320 @@
+package meta
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/pairing"
+	"minikv/proto/metapb"
+)
+
+// A standby stores the versions of its primary under their ids, so a version is not always a stamp
+// of this log. Only the tables of versions use the id. Inline bytes, the mover's queue and the
+// history use ObjectRow.stored, the stamp at which the version arrived.
+
+// saveVersionsMax bounds the versions of one SaveVersions.
+const saveVersionsMax = 100
+
+func laneKey(bucket []byte, lane uint32) []byte {
+	return append(tableKey(tableLanes, bucket), byte(lane))
+}
+
+func (t *txn) clearLanes(b *metapb.BucketRow) {
+	for lane := range uint32(object.ReplicaLanes) {
+		t.remove(laneKey(b.Id, lane))
+	}
+}
+
+// admit lets only the primary write to a standby, and nobody to a leaving or diverged bucket.
+func (t *txn) admit(b *metapb.BucketRow, ref *metapb.BucketRef) error {
+	r, own := t.c.Replica, b.Pair.GetState()
+	switch {
+	case r == nil && ref == writtenBucket(t.c):
+		return writable(b)
+	case r == nil:
+	case !replicates(t.c):
+		return refuse(errs.Invalid, "a primary does not send this command")
+	case !pairing.HasID(own, r.Pair):
+		return refuse(errs.InvalidBucketState, object.ReplicaOtherPair)
+	case own.Role != pairing.Standby || own.Term != r.Term || !bytes.Equal(own.Token, r.Token):
+		return refuse(errs.InvalidBucketState, object.ReplicaOtherTerm)
+	}
+	return nil
+}
+
+func writable(b *metapb.BucketRow) error {
+	if why := object.ReadOnly(b); why != "" {
+		return refuse(errs.AccessDenied, "%s", why)
+	}
+	return nil
+}
+
+func replicates(c *metapb.Command) bool {
+	switch c.Op.(type) {
+	case *metapb.Command_PutObject, *metapb.Command_AmendReplica, *metapb.Command_CreateUpload, *metapb.Command_PutPart,
+		*metapb.Command_CompleteUpload, *metapb.Command_AbortUpload:
+		return true
+	}
+	return false
+}
+
+// writtenBucket returns the reference to the bucket whose objects a command changes, or nil.
+func writtenBucket(c *metapb.Command) *metapb.BucketRef {
+	if slices.ContainsFunc(c.GetBatch().GetOps(), func(o *metapb.BatchOp) bool { return !o.GetGet() }) {
+		return c.GetBatch().Bucket
+	}
+	return cmp.Or(c.GetPutObject().GetBucket(), c.GetDeleteObjects().GetBucket(), c.GetCopyObject().GetBucket(),
+		c.GetRenameObject().GetBucket(), c.GetPutTags().GetBucket(), c.GetPutAcl().GetBucket(), c.GetSetLock().GetBucket(),
+		c.GetCreateUpload().GetBucket(), c.GetPutPart().GetUpload().GetBucket(), c.GetCopyPart().GetUpload().GetBucket(),
+		c.GetCompleteUpload().GetUpload().GetBucket(), c.GetExpire().GetBucket(), c.GetSaveVersions().GetBucket())
+}
+
+// giveVersion gives a row that this operation has made another id than its stamp.
+func (t *txn) giveVersion(row *metapb.ObjectRow, version []byte) {
+	if row.Inline {
+		row.InlineOf = inlineOf(row)
+	}
+	row.Stored, row.Since, row.Version = t.version(), t.version(), version
+}
+
+// addTerm puts the bucket's term into the id of a new version, so that it sorts above all that
+// either site has written before.
+func (t *txn) addTerm(b *metapb.BucketRow, row *metapb.ObjectRow) {
+	if b.Term > 0 {
+		t.giveVersion(row, object.WithTerm(row.Version, b.Term))
+	}
+}
+
+// noteAmended records when a primary has changed a version, so that a rejoin can tell whether the
+// change has arrived.
+func (t *txn) noteAmended(b *metapb.BucketRow, row *metapb.ObjectRow) {
+	if b.Pair != nil {
+		row.Amended = object.WithTerm(t.version(), b.Term)
+	}
+}
+
+// placeByID finds a version by its id, also if clients know it as the null version.
+func placeByID(r getter, b *metapb.BucketRow, key string, id []byte) (place, error) {
+	for _, null := range []bool{false, true} {
+		if p, err := placeOf(r, b, key, object.VersionText(id, null)); err != nil || bytes.Equal(p.row.GetVersion(), id) {
+			return p, err
+		}
+	}
+	return place{}, nil
+}
+
+// takeRequest refuses a request of the primary unless it is the newest of its lane, and finds the
+// version that it is about.
+func (t *txn) takeRequest(b *metapb.BucketRow, key string) (v *metapb.ReplicaVersion, p place, err error) {
+	r := t.c.Replica
+	switch v = r.GetVersion(); {
+	case len(v.GetVersion()) != versionLen || object.TermOf(v.Version) > r.Term || object.AtOrigin(&metapb.ObjectRow{Version: v.Version}),
+		len(v.Amended) != 0 && len(v.Amended) != versionLen, r.Lane >= object.ReplicaLanes:
+		return nil, p, refuse(errs.Invalid, "the request of the primary has no valid version or lane")
+	case v.Lock != nil && !b.ObjectLock:
+		return nil, p, refuse(errs.InvalidRequest, "the version has an object lock, and object lock is off in the standby")
+	case v.Lock.GetMode() > object.Compliance || v.Lock.GetHold() > object.HoldOff:
+		return nil, p, refuse(errs.Invalid, "the lock is of a kind that is not known")
+	}
+	last := new(metapb.LaneRow)
+	if _, err := t.load(laneKey(b.Id, r.Lane), last); err != nil {
+		return nil, p, err
+	}
+	if cmp.Or(cmp.Compare(r.Term, last.Term), cmp.Compare(r.Turn, last.Turn), cmp.Compare(r.Number, last.Number)) <= 0 {
+		return nil, p, refuse(errs.InvalidBucketState, object.ReplicaLate)
+	}
+	if err := cmpErr(checkKey(key), t.store(laneKey(b.Id, r.Lane), &metapb.LaneRow{Term: r.Term, Turn: r.Turn, Number: r.Number})); err != nil {
+		return nil, p, err
+	}
+	p, err = placeByID(t, b, key, v.Version)
+	return v, p, err
+}
+
+// publishReplica is publish for an object of the primary. One that is there already is refused with
+// errs.Precondition, so that the gateway gives up the new data and amends the version.
+func (t *txn) publishReplica(b *metapb.BucketRow, key string, row *metapb.ObjectRow) error {
+	v, p, err := t.takeRequest(b, key)
+	switch {
+	case err != nil:
+		return err
+	case v.DeleteMarker || len(v.Etag) != etagLen:
+		return refuse(errs.Invalid, "an object needs an ETag of %d bytes", etagLen)
+	case p.row != nil:
+		return refuse(errs.Precondition, "the standby has the version already")
+	}
+	t.giveVersion(row, v.Version)
+	row.Etag, row.EtagParts, row.Checksum, row.Tags, row.Lock = v.Etag, v.EtagParts, v.Checksum, v.Tags, v.Lock
+	row.ExpiresMs = v.ExpiresMs
+	t.wrote(0, rowBytesWritten(key, row))
+	if row.Staged {
+		if err := t.stage(b, key, row); err != nil {
+			return err
+		}
+	}
+	return t.addReplica(b, key, row, v)
+}
+
+// addReplica puts a new version in its place. A null version replaces the one that the key has.
+func (t *txn) addReplica(b *metapb.BucketRow, key string, row *metapb.ObjectRow, v *metapb.ReplicaVersion) error {
+	row.NullVersion, row.ModifiedMs, row.ReplacedMs, row.Amended = v.NullVersion, v.ModifiedMs, v.ReplacedMs, v.Amended
+	if row.NullVersion {
+		p, err := placeOf(t, b, key, object.NullVersion)
+		if err == nil && p.row != nil {
+			err = t.pop(b, key, p, false)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return t.addByID(b, key, row)
+}
+
+func (t *txn) addByID(b *metapb.BucketRow, key string, row *metapb.ObjectRow) error {
+	cur, err := t.current(b.Id, key)
+	if err != nil {
+		return err
+	}
+	s, err := stackOf(t, b.Id, key)
+	if err != nil {
+		return err
+	}
+	t.arrives(b, row)
+	_, err = t.slot(b, key, s, row, cur)
+	return err
+}
+
+// amendReplica makes a version what it is at the primary, apart from its data.
+func (t *txn) amendReplica(op *metapb.AmendReplica) error {
+	b, err := t.bucket(op.Bucket)
+	if err != nil {
+		return err
+	}
+	v, p, err := t.takeRequest(b, op.Key)
+	switch {
+	case err != nil, op.Remove && p.row == nil:
+		return err
+	case op.Remove && op.KeepLocked:
+		return t.pop(b, op.Key, p, false)
+	case op.Remove:
+		if p.row.Lock.GetHold() == object.HoldOn { // the primary has lifted it, or could not have removed the version
+			p.row.Lock.Hold = object.HoldOff
+		}
+		return t.pop(b, op.Key, p, op.Bypass)
+	case p.row == nil && v.DeleteMarker:
+		marker := &metapb.ObjectRow{DeleteMarker: true, Owner: b.Owner}
+		t.giveVersion(marker, v.Version)
+		return t.addReplica(b, op.Key, marker, v)
+	case p.row == nil:
+		return refuse(errs.NoSuchKey, "the standby lacks the version")
+	case p.row.DeleteMarker:
+		return nil
+	}
+	return t.amendObject(b, op, p, v)
+}
+
+func (t *txn) amendObject(b *metapb.BucketRow, op *metapb.AmendReplica, p place, v *metapb.ReplicaVersion) error {
+	row, was := p.row, proto.CloneOf(p.row)
+	if err := t.takeLock(row, v.Lock, op.Bypass); err != nil {
+		return err
+	}
+	if row.Attributes.GetStorageClass() != v.StorageClass {
+		row.Attributes = cmp.Or(row.Attributes, new(metapb.Attributes))
+		row.Attributes.StorageClass = v.StorageClass
+	}
+	row.Tags, row.Amended = v.Tags, v.Amended
+	kind := metapb.ChangeKind_CHANGE_TRANSITION
+	switch {
+	case !pairing.SameTags(was, row):
+		if kind = metapb.ChangeKind_CHANGE_PUT_TAGS; len(row.Tags) == 0 {
+			kind = metapb.ChangeKind_CHANGE_DELETE_TAGS
+		}
+		if p.top {
+			if err := t.keep(b, op.Key, pastCurrent, was, false); err != nil {
+				return err
+			}
+			t.arrives(b, row)
+		}
+	case was.Lock.GetHold() != row.Lock.GetHold():
+		kind = metapb.ChangeKind_CHANGE_LEGAL_HOLD
+	case !proto.Equal(was.Lock, row.Lock):
+		kind = metapb.ChangeKind_CHANGE_RETENTION
+	case was.Attributes.GetStorageClass() == v.StorageClass:
+		return t.store(p.object, row)
+	}
+	return cmpErr(t.store(p.object, row), t.record(b, kind, op.Key, row, p.top))
+}
+
+// takeLock gives a version the lock that it has at the primary. A running COMPLIANCE retention is
+// never weakened: it stays, and verify reports the difference.
+func (t *txn) takeLock(row *metapb.ObjectRow, to *metapb.Lock, bypass bool) error {
+	old := effectiveLock(t.m.cluster, row)
+	if proto.Equal(old, to) {
+		return nil
+	}
+	if weaker := to.GetMode() < old.GetMode() || to.GetUntilMs() < old.GetUntilMs(); weaker && t.retained(old, bypass) {
+		if old.Mode == object.Governance {
+			return refuse(errs.AccessDenied, "%s", object.Locked)
+		}
+		to = &metapb.Lock{Mode: old.Mode, UntilMs: old.UntilMs, Hold: to.GetHold()}
+	}
+	row.Lock, row.LockClockMs, row.LockAheadMs = to, 0, 0
+	return nil
+}
+
+// saveVersions copies versions of a diverged bucket to another one, and skips those that are there.
+func (t *txn) saveVersions(op *metapb.SaveVersions) error {
+	from, err := t.bucket(op.From)
+	if err != nil {
+		return err
+	}
+	b, err := t.bucket(op.Bucket)
+	switch {
+	case err != nil:
+		return err
+	case len(op.Versions) > saveVersionsMax:
+		return refuse(errs.Invalid, "%d versions; at most %d are saved at once", len(op.Versions), saveVersionsMax)
+	case from.Pair.GetState().GetRole() != pairing.Diverged:
+		return refuse(errs.InvalidBucketState, "bucket %q has not diverged", from.Name)
+	case b.Owner != from.Owner || b.Versioning != metapb.Versioning_ENABLED || b.Pair != nil || b.Replicates || b.Origin != 0:
+		return refuse(errs.InvalidBucketState, "bucket %q must have the owner of %q and versioning, and neither replication nor an origin", b.Name, from.Name)
+	}
+	if term := min(from.Pair.State.Term+1, object.TermMax); b.Term < term {
+		b = proto.CloneOf(b)
+		b.Term = term
+		if err := t.storeBucket(b); err != nil {
+			return err
+		}
+	}
+	for i, v := range op.Versions {
+		t.op = uint16(i)
+		if err := t.saveVersion(from, b, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *txn) saveVersion(from, b *metapb.BucketRow, v *metapb.VersionRef) error {
+	source, err := placeByID(t, from, v.Key, v.Version)
+	if err != nil || source.row == nil {
+		return cmpErr(err, refuse(errs.NoSuchKey, "key %q has no version %x", v.Key, v.Version))
+	}
+	if there, err := placeByID(t, b, v.Key, v.Version); err != nil || there.row != nil {
+		return err
+	}
+	null, err := placeOf(t, b, v.Key, object.NullVersion)
+	if err != nil {
+		return err
+	}
+	row := source.row
+	row.NullVersion = row.NullVersion && null.row == nil
+	row.Lock, row.LockClockMs, row.LockAheadMs, row.Acl, row.Owner, row.ExpiresMs = nil, 0, 0, nil, b.Owner, 0
+	row.Staged = false // its bytes stay in the metadata, where both rows share them
+	t.giveVersion(row, row.Version)
+	return cmpErr(t.addBody(row), t.addByID(b, v.Key, row))
+}
