@@ -56,7 +56,7 @@ func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) 
 		Region: opt.RequiredRegion, Domains: opt.Domains, Websites: opt.Websites, CORS: opt.CORS,
 		Log: g.log.Named("s3"), Audit: opt.Audit, AccessLog: g.AccessLogs, Rates: opt.Rates, Metrics: g.registerer(),
 		IdleTimeout: opt.IdleTimeout, TrustedProxies: opt.TrustedProxies, TLS: opt.TLS,
-		requests: opt.Requests, operations: g.operations, watches: g.s3Watches, notify: g.notify,
+		requests: opt.Requests, operations: g.operations, watches: g.s3Watches, notify: g.notify, meta: g.Origins,
 		Bound: restBucket, Ready: ready, ComesBack: opt.ComesBack,
 		Encrypts: opt.Encrypt, CustomerKeysPlain: opt.CustomerKeysPlain,
 		DefaultMaster: kms.ARN(opt.Region, opt.Accounts.Root().AccountID, "alias", kms.DefaultAlias),

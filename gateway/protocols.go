@@ -6,6 +6,7 @@ import (
 	"minikv/gateway/internal/minioapi"
 	"minikv/gateway/internal/s3api"
 	"minikv/gateway/internal/s3port"
+	"minikv/gateway/internal/standbyapi"
 )
 
 // protocols returns the table of the protocols on the S3 port. A request goes to the first row that
@@ -25,6 +26,7 @@ func (s *Server) protocols(cfg Config, port s3port.Config) []s3port.Protocol {
 		kmsapi.Protocol,                        // X-Amz-Target: TrentService.*
 		minioapi.Admin(cfg.Directory, cfg.Now), // /minio/admin/, signed for no region
 		minioapi.Health(s.checkReady),          // /minio/health/, unsigned
+		standbyapi.Protocol(cfg.meta),          // a POST with Minikv-Standby-Request
 		s3.Protocol(),                          // everything else
 	}
 }

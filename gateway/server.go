@@ -25,6 +25,7 @@ import (
 	"minikv/gateway/internal/replication"
 	"minikv/gateway/internal/s3port"
 	"minikv/gateway/internal/watch"
+	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
 	"minikv/gateway/rates"
 	"minikv/internal/monitor"
@@ -82,6 +83,7 @@ type Config struct {
 	watches    *watch.Port
 
 	notify *notify.Service // set by Open; nil: there are no notification targets
+	meta   metadata.Store  // for the requests of primaries; nil: they are not served
 }
 
 // Server is the S3 port alone, over parts that the caller has built. Most programs want Open, which

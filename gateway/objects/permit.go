@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -100,7 +101,7 @@ func (a *Ask) on(b ruled) error {
 	if !d.Allowed {
 		return &Denied{Bucket: row, Decision: d, Action: action, Resource: a.resource(), final: d.Denied, cause: errs.E("", errs.AccessDenied, "%s is not allowed on the bucket %s", a.Action, a.Bucket)}
 	}
-	if terms != nil {
+	if terms = cmp.Or(terms, refuseWrite(a.Action, row)); terms != nil {
 		return &Denied{Bucket: row, final: true, cause: terms}
 	}
 	if a.Expect != nil && row != nil {
@@ -187,7 +188,7 @@ func grant(b ruled, ask Ask) (Permit, error) {
 func (o *Objects) Allow(ctx context.Context, ask Ask) (_ Permit, err error) {
 	ctx, span := tracing.Start(ctx, "authorize")
 	defer func() { span.Text("minikv.action", string(ask.Action)).End(err) }()
-	if ask.Action == iam.PutObject { // spares the most frequent write its metadata read
+	if ask.Action == iam.PutObject || ask.Action == iam.ReplicateObject { // spares the most frequent write its metadata read
 		if row := o.recent.get(ask.Bucket); row != nil {
 			if b, err := o.ruled(ctx, row); err == nil {
 				if p, err := grant(b, ask); err == nil { // a refusal may be as old as the row

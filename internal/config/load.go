@@ -21,7 +21,10 @@ const (
 )
 
 // clientEnv are the names that the other commands of minikv read.
-var clientEnv = []string{"MINIKV_ENDPOINT", "MINIKV_S3_ENDPOINT", "MINIKV_ACCESS_KEY", "MINIKV_SECRET_KEY", "MINIKV_SESSION_TOKEN", "MINIKV_CA_CERT"}
+var clientEnv = []string{
+	"MINIKV_ENDPOINT", "MINIKV_S3_ENDPOINT", "MINIKV_ACCESS_KEY", "MINIKV_SECRET_KEY", "MINIKV_SESSION_TOKEN", "MINIKV_CA_CERT",
+	"MINIKV_REMOTE_ACCESS_KEY", "MINIKV_REMOTE_SECRET_KEY",
+}
 
 // foreignEnv are names that others put into the environment: Kubernetes and Docker links for a
 // service called minikv or minikv-something, and tests.

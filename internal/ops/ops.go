@@ -80,6 +80,7 @@ var all = []Spec{
 	ReplicateAdd.Spec, ReplicateList.Spec, ReplicateRemove.Spec, ReplicateStatus.Spec, ReplicateWait.Spec, ReplicateVerify.Spec,
 	ReplicateResync.Spec, ReplicateSkip.Spec, ReplicateResume.Spec,
 	NotifyTargets.Spec, NotifyTest.Spec,
+	ReplicateStandby.Spec, ReplicatePrimary.Spec, ReplicateSwitch.Spec, ReplicatePromote.Spec, ReplicateRejoin.Spec, ReplicateUnpair.Spec,
 	JobStart.Spec, JobList.Spec, JobCancel.Spec,
 	MetricsHistory.Spec, Settings.Spec,
 	Trace.Spec, Top.Spec, Log.Spec, LogLevel.Spec, LogLevels.Spec,

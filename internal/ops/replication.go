@@ -167,6 +167,7 @@ type Replication struct {
 	OmittedKey    string           `json:"omitted_key,omitempty"`    // the last of them
 	OmittedReason string           `json:"omitted_reason,omitempty"` // why that one was left out
 	Scan          *ReplicationScan `json:"scan,omitempty"`           // the running or the last scan of all keys
+	Pair          *Pair            `json:"pair,omitempty"`           // the role of the bucket, if the remote is the other site of its pair
 }
 
 // ParkedKey is a key whose changes are retried apart from the others.

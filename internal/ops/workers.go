@@ -33,4 +33,5 @@ type BucketWorker struct {
 	Skipped    uint64  `json:"skipped"`           // changes that an operator has skipped
 	Parked     uint64  `json:"parked,omitempty"`  // of replication: changes that are retried apart from the others
 	Omitted    uint64  `json:"omitted,omitempty"` // of replication: objects that were left out
+	Pair       *Pair   `json:"pair,omitempty"`    // the role of the bucket, if the worker sends to the other site of its pair
 }

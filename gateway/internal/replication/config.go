@@ -113,6 +113,9 @@ func (c *config) uses(r *remote) bool {
 
 // rulesOf returns the enabled rules of a remote.
 func (c *config) rulesOf(r *remote) (rules ruleSet) {
+	if isPeer(c.bucket, r) {
+		return everything
+	}
 	for _, rule := range c.rules.Rules {
 		if rule.Status != documents.Enabled || c.remoteOf(&rule) != r {
 			continue
@@ -249,6 +252,9 @@ func (s *Service) storeRules(ctx context.Context, c *config) error {
 		rules := c.rulesOf(r)
 		if len(rules) > 0 {
 			op.Workers.Names = append(op.Workers.Names, r.Name)
+		}
+		if isPeer(c.bucket, r) {
+			continue
 		}
 		for _, rule := range rules {
 			op.Replication.Rules = append(op.Replication.Rules, &metapb.RuleSelector{

@@ -73,7 +73,12 @@ type difference struct{ kind, detail string }
 // kept is the kind of difference that the rules intend: the remote keeps what is deleted here.
 const kept = "kept"
 
-func (l *link) destination() destination { return &mirror{link: l} }
+func (l *link) destination() destination {
+	if isPeer(l.bucket, l.remote) {
+		return l.standby()
+	}
+	return &mirror{link: l}
+}
 
 func (s *Service) link(ctx context.Context, c *config, r *remote) (*link, error) {
 	secret, err := s.secretOf(ctx, c, r)

@@ -9,6 +9,7 @@ import (
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/pace"
+	"minikv/internal/pairing"
 	"minikv/proto/metapb"
 )
 
@@ -20,6 +21,8 @@ func (s *Service) Operations() []ops.Handler {
 		handle(ops.ReplicateAdd, s.Add), handle(ops.ReplicateList, s.Rules), handle(ops.ReplicateRemove, s.Remove),
 		handle(ops.ReplicateStatus, s.Status), ops.ReplicateWait.Handle(s.Wait), ops.ReplicateVerify.Handle(s.Verify),
 		handle(ops.ReplicateResync, s.Resync), handle(ops.ReplicateSkip, s.Skip), handle(ops.ReplicateResume, s.Resume),
+		handle(ops.ReplicateStandby, s.Standby), handle(ops.ReplicatePrimary, s.Primary), handle(ops.ReplicateSwitch, s.Switch),
+		handle(ops.ReplicatePromote, s.Promote), ops.ReplicateRejoin.Handle(s.Rejoin), handle(ops.ReplicateUnpair, s.Unpair),
 	}
 }
 
@@ -146,14 +149,19 @@ func describeWorker(c *config, r *remote, w *metapb.WorkerRow, parked []*metapb.
 			StartedMs: walk.StartedMs, EndedMs: walk.EndedMs, Examined: walk.Examined, Cursor: walk.Cursor, Resync: walk.Overwrite, Delete: walk.Delete,
 		}
 	}
+	if w.Pair != nil {
+		d.Pair = ops.PairOf(d.Bucket, w.Pair)
+	}
 	switch {
+	case diverged(w):
+		d.State, d.Error = ops.ReplicationFailing, errDiverged.Error()
 	case w.Restored:
 		d.State, d.Error = ops.ReplicationPaused, object.ReplicationPaused
 	case w.Error != "":
 		d.State = ops.ReplicationFailing
 	case d.Parked+d.Omitted+d.Lost > 0:
 		d.State = ops.ReplicationDegraded
-	case d.Pending > 0 || object.Walking(w) || object.NeedsWalk(w):
+	case d.Pending > 0 || pairing.Incomplete(w.Pair) || object.Walking(w) || object.NeedsWalk(w):
 		d.State = ops.ReplicationSending
 	default:
 		d.State = ops.ReplicationInSync
@@ -194,15 +202,16 @@ func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, tell op
 				return nil, err
 			}
 			d = describeWorker(t.c, t.r, w, parked)
-			sent := object.PositionNumber(w.Position) >= t.head && !object.Walking(w) && !object.NeedsWalk(w)
+			sent := object.PositionNumber(w.Position) >= t.head && !object.Walking(w) && !object.NeedsWalk(w) &&
+				(!pairing.Incomplete(w.Pair) || d.Parked+d.Skipped > 0)
 			if !sent || d.Parked < least {
 				moved, least = time.Now(), d.Parked
 			}
-			if sent && d.Parked+d.Omitted+d.Lost == 0 && !w.Restored {
+			if sent && d.Parked+d.Omitted+d.Lost == 0 && !w.Restored && !diverged(w) && !pairing.Incomplete(w.Pair) {
 				d.State = ops.ReplicationInSync
 			}
 			timedOut := q.TimeoutMs > 0 && time.Since(began).Milliseconds() >= q.TimeoutMs
-			if timedOut || w.Restored || sent && (d.Parked == 0 || time.Since(moved) > parkedWait) {
+			if timedOut || w.Restored || diverged(w) || sent && (d.Parked == 0 || time.Since(moved) > parkedWait) {
 				break
 			}
 			if time.Since(told) >= waitTellEvery {
@@ -223,6 +232,9 @@ func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, tell op
 // Resync starts a walk that covers all existing objects and overwrites what differs.
 func (s *Service) Resync(ctx context.Context, q *ops.ReplicateResyncRequest) (*ops.ReplicationAnswer, error) {
 	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
+		if isPeer(c.bucket, r) && !pairing.Sends(c.bucket.Pair.State) {
+			return invalid("the bucket %s is not the primary; run minikv replicate resync there", c.bucket.Name)
+		}
 		_, err := s.update(ctx, &metapb.UpdateReplication{BucketId: c.bucket.Id, Worker: object.ReplicatorOf(r.Name), Walk: true, Resync: true, Delete: q.Delete})
 		return err
 	})

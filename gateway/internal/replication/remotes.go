@@ -210,6 +210,9 @@ func (s *Service) RemoveRemote(ctx context.Context, q *ops.ReplicationScope) (*o
 		if err != nil {
 			return err
 		}
+		if isPeer(c.bucket, r) {
+			return invalid("the remote %s is the other site of the bucket %s; end the pair with: minikv replicate unpair %[2]s", r.Name, c.bucket.Name)
+		}
 		if c.uses(r) {
 			return errs.E("replication.RemoveRemote", errs.InvalidRequest,
 				"a replication rule names the remote %s; remove both with: minikv replicate rm %s --remote %s", r.Name, c.bucket.Name, r.Name)

@@ -75,6 +75,8 @@ func (c *config) checkDestination(arn string, before *config) error {
 		return s3.InvalidArgument("Bucket", arn, "Invalid ARN. A destination is arn:aws:s3:::BUCKET or the ARN of a remote.")
 	case r == nil:
 		return invalid("the destination %.300q is not a remote of the bucket %s; add it with: minikv remote add %[2]s URL", arn, c.bucket.Name)
+	case isPeer(c.bucket, r):
+		return errPeerInRule(c.bucket, r)
 	case byBucket && !before.uses(r) && slices.ContainsFunc(c.remotes, func(o *remote) bool { return o != r && o.RemoteBucket == name }):
 		return invalid("several remotes have a bucket %s; name the destination by its ARN, which minikv remote ls shows", name)
 	}

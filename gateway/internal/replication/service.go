@@ -33,6 +33,8 @@ type Config struct {
 	Ring     *keyring.Ring
 	Accounts *iam.Directory
 	Reach    *reach.Client // decides which addresses may be called
+	// The owner and the region of a standby bucket that root creates.
+	Root, Region string
 }
 
 // Service is the replication of one gateway: the configuration, the workers that it holds, and the
@@ -43,6 +45,8 @@ type Service struct {
 	ring     *keyring.Ring
 	accounts *iam.Directory
 	reach    *reach.Client
+	root     string
+	region   string
 
 	mu      sync.Mutex
 	clients map[string]*http.Client // by the certificates that they trust
@@ -52,7 +56,7 @@ type Service struct {
 // New returns a Service. Call it before the key ring is tended.
 func New(cfg Config) *Service {
 	s := &Service{
-		meta: cfg.Meta, objects: cfg.Objects, ring: cfg.Ring, accounts: cfg.Accounts, reach: cfg.Reach,
+		meta: cfg.Meta, objects: cfg.Objects, ring: cfg.Ring, accounts: cfg.Accounts, reach: cfg.Reach, root: cfg.Root, region: cfg.Region,
 		clients: map[string]*http.Client{}, known: map[string]*known{},
 	}
 	s.ring.Also(s.reseal)

@@ -7,6 +7,7 @@ import (
 
 	"minikv/gateway/documents"
 	"minikv/internal/object"
+	"minikv/internal/pairing"
 	"minikv/proto/metapb"
 )
 
@@ -34,8 +35,8 @@ type known struct {
 // Header returns the x-amz-replication-status of a version; "": it has none, or that is unknown. It
 // reads nothing for a bucket without rules. A nil Service has no rules.
 func (s *Service) Header(ctx context.Context, b *metapb.BucketRow, key string, row *metapb.ObjectRow) string {
-	status := ""
-	if s != nil && b.Replicates && b.Alias == "" {
+	status := pairStatus(b, row)
+	if status == "" && s != nil && (b.Replicates || b.Pair != nil) && b.Alias == "" {
 		status = s.sourceStatus(ctx, b, key, row)
 	}
 	if status == "" && isReplica(b, key, row) {
@@ -99,7 +100,8 @@ func (l *link) statusAt(w *metapb.WorkerRow, rule *documents.ReplicationRule, ke
 	switch {
 	case failed || l.unsendable(row, rule) != "":
 		return statusFailed
-	case row.ReplacedMs != 0 && object.StampIndex(object.StoredAt(row)) < w.Replication.GetCreated():
+	case isPeer(l.bucket, l.remote) && l.bucket.Pair.State.Role == pairing.Standby: // from when it was the primary
+	case !isPeer(l.bucket, l.remote) && row.ReplacedMs != 0 && object.StampIndex(object.StoredAt(row)) < w.Replication.GetCreated():
 		return "" // of existing objects, only the current versions are sent
 	case object.Unsent(w, key, row):
 		return statusPending

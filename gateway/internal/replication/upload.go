@@ -75,8 +75,8 @@ type upload struct {
 func (l *link) upload(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, extra uploadHeaders) (err error) {
 	u := &upload{link: l, key: key, obj: obj, rule: rule, extra: extra}
 	encrypted := obj.Row.Seal != nil && !l.remote.AllowUnencrypted
-	if encrypted && !l.remote.private() {
-		return errs.E("", errs.InvalidRequest, "an encrypted object is only sent over TLS: use an https endpoint, or minikv remote set --allow-unencrypted")
+	if err := l.mayTravel(obj.Row); err != nil {
+		return err
 	}
 	if u.parts, err = partsOf(ctx, obj); err != nil {
 		return err
@@ -105,10 +105,22 @@ func (l *link) upload(ctx context.Context, key string, obj *objects.Object, rule
 	return nil
 }
 
-func partsOf(ctx context.Context, obj *objects.Object) (parts []*metapb.PartRow, err error) {
+// mayTravel refuses to send an encrypted object where others could read it.
+func (l *link) mayTravel(row *metapb.ObjectRow) error {
+	if row.Seal != nil && !l.remote.AllowUnencrypted && !l.remote.private() {
+		return errs.E("", errs.InvalidRequest, "an encrypted object is only sent over TLS: use an https endpoint, or minikv remote set --allow-unencrypted")
+	}
+	return nil
+}
+
+func partsOf(ctx context.Context, obj *objects.Object) ([]*metapb.PartRow, error) {
 	if obj.Row.EtagParts == 0 && obj.Size <= object.PartBytesMax {
 		return nil, nil
 	}
+	return allParts(ctx, obj)
+}
+
+func allParts(ctx context.Context, obj *objects.Object) (parts []*metapb.PartRow, err error) {
 	for after, more := uint32(0), true; more; {
 		page, err := obj.Parts(object.WithCaller(ctx, nil), after, pageSize)
 		if errs.Is(err, errs.BlobMissing) {
@@ -250,39 +262,48 @@ func (u *upload) setMD5(h http.Header, etag []byte) {
 }
 
 // sendRange sends a request whose body is a range of the object.
-func (u *upload) sendRange(ctx context.Context, q s3client.Request, off, n uint64) (http.Header, error) {
+func (u *upload) sendRange(ctx context.Context, q s3client.Request, off, n uint64) (h http.Header, err error) {
+	if q.Size = int64(n); n > smallMax {
+		q.Header.Set("Expect", "100-continue") // a refusal then costs no bandwidth, and is not lost in a reset
+	}
+	err = u.readRange(ctx, u.key, u.obj, off, n, func(body io.Reader) (err error) {
+		q.Stream = body
+		h, _, err = u.do(ctx, q)
+		return err
+	})
+	return h, err
+}
+
+// readRange calls send with a range of an object, within the limits of the remote.
+func (l *link) readRange(ctx context.Context, key string, obj *objects.Object, off, n uint64, send func(io.Reader) error) error {
 	var err error
-	if q.Size = int64(n); n <= smallMax {
-		err = u.limits.pace.Wait(ctx, q.Size, nil)
-	} else if leave, err := u.limits.enter(ctx); err == nil {
+	if n <= smallMax {
+		err = l.limits.pace.Wait(ctx, int64(n), nil)
+	} else if leave, err := l.limits.enter(ctx); err == nil {
 		defer leave()
 	}
 	if err = cmp.Or(err, ctx.Err()); err != nil {
-		return nil, err
+		return err
 	}
-	r, err := u.open(ctx, u.key, u.obj, off, n)
+	r, err := l.open(ctx, key, obj, off, n)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer r.Close()
 	if n <= smallMax {
 		data := make([]byte, n)
 		if _, err := io.ReadFull(r, data); err != nil {
-			return nil, fmt.Errorf("cannot read the object: %w", err)
+			return fmt.Errorf("cannot read the object: %w", err)
 		}
 		r.Close()
-		q.Stream = bytes.NewReader(data)
-		h, _, err := u.do(ctx, q)
-		return h, err
+		return send(bytes.NewReader(data))
 	}
-	body := &pacedBody{ctx: ctx, limits: u.limits, source: r}
-	q.Stream = body
-	q.Header.Set("Expect", "100-continue") // a refusal then costs no bandwidth, and is not lost in a reset
-	h, _, err := u.do(ctx, q)
+	body := &pacedBody{ctx: ctx, limits: l.limits, source: r}
+	err = send(body)
 	if cause := body.stop(); err != nil && cause != nil {
 		err = fmt.Errorf("cannot read the object: %w", cause)
 	}
-	return h, err
+	return err
 }
 
 func (u *upload) multipart(ctx context.Context) error {

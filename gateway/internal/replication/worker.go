@@ -23,7 +23,7 @@ func (s *Service) Kind() feed.Kind {
 	return feed.Kind{
 		Name: object.Replicator,
 		HasWork: func(w *metapb.WorkerRow) bool {
-			return !w.Restored && (object.Walking(w) || object.NeedsWalk(w) || w.GetReplication().GetParked() > 0)
+			return w.Pair != nil || !w.Restored && (object.Walking(w) || object.NeedsWalk(w) || w.GetReplication().GetParked() > 0)
 		},
 		Open: func(ctx context.Context, d *feed.Delivery) (feed.Sender, error) {
 			if d.Worker().Restored {
@@ -148,6 +148,9 @@ func (w *worker) run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return w.retryParked(ctx) })
 	group.Go(func() error { return w.walkWhenAsked(ctx) })
+	if _, paired := w.current.Load().destination.(*standby); paired {
+		group.Go(func() error { return w.watchPeer(ctx) })
+	}
 	return group.Wait()
 }
 

@@ -1,0 +1,145 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/internal/sites"
+	"minikv/gateway/internal/sites/standbypb"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/pace"
+	"minikv/internal/pairing"
+	"minikv/internal/s3client"
+	"minikv/proto/metapb"
+)
+
+// standby is the destination that is the other bucket of a pair: see "Standby buckets" in
+// docs/protocol.md. It has a worker at both sites, whatever their roles, and needs no rule.
+type standby struct {
+	*link
+	peer *sites.Remote
+}
+
+// everything is what the rules of a standby would be.
+var everything = ruleSet{{
+	Status: documents.Enabled, DeleteMarkers: documents.Enabled, DeleteVersions: documents.Enabled,
+	Existing: documents.Enabled, KMS: documents.Enabled,
+}}
+
+// requests numbers the requests to all standbys. A turn belongs to one process, so the numbers rise
+// within each of its lanes.
+var requests atomic.Uint64
+
+// isPeer reports whether a remote is the other bucket of b's pair.
+func isPeer(b *metapb.BucketRow, r *remote) bool { return b.Pair != nil && b.Pair.Remote == r.Name }
+
+func (l *link) standby() *standby {
+	return &standby{l, &sites.Remote{Client: l.client, Bucket: l.remote.RemoteBucket, Region: l.remote.Region}}
+}
+
+func (s *standby) local() *sites.Local { return &sites.Local{Meta: s.meta, Row: s.bucket} }
+
+// exchangeWait bounds a request for the state of the other site.
+const exchangeWait = 5 * time.Second
+
+// exchange tells the other site the state of local, and takes in its answer, until neither changes.
+// w is the worker's row.
+func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.WorkerRow) (*standbypb.Response, error) {
+	for round := 1; ; round++ {
+		told := local.Row
+		call, cancel := context.WithTimeout(ctx, exchangeWait)
+		a, err := s.peer.Call(call, &standbypb.Request{Operation: standbypb.Operation_MEET, State: local.State()})
+		cancel()
+		if s3client.Code(err) == sites.CodeOtherPair {
+			err = errors.New("that bucket does not belong to this pair: make it a standby with minikv replicate standby, or run minikv replicate unpair here")
+		}
+		if err == nil {
+			err = local.Meet(ctx, a.State, w)
+		}
+		if err != nil || local.Row == told || round == 3 {
+			return a, err
+		}
+	}
+}
+
+// errDiverged is why the worker of a diverged bucket waits. Its position must stay where it is,
+// because a rejoin learns from it what was delivered.
+var errDiverged = targetError{errors.New("this site has diverged: run minikv replicate rejoin here, or choose the primary with minikv replicate promote")}
+
+func diverged(w *metapb.WorkerRow) bool { return w.Pair.GetState().GetRole() == pairing.Diverged }
+
+// fitness returns why the two sites cannot work together as they are.
+func fitness(b *metapb.BucketRow, a *standbypb.Response) error {
+	switch own, peer := b.Pair.GetState(), a.State; {
+	case own.GetRole() == pairing.Diverged:
+		return errDiverged
+	case peer.Role == pairing.Diverged:
+		return errors.New("the other site has diverged: run minikv replicate rejoin there")
+	case pairing.Sends(own) && (peer.Role != pairing.Standby || !pairing.SameTerm(own, peer)):
+		return fmt.Errorf("the other site is no standby, but %s in term %d", pairing.RoleName(peer.Role), peer.Term)
+	case own.GetRole() == pairing.Standby && !pairing.Sends(peer):
+		return errors.New("neither site is the primary: run minikv replicate promote at one of them")
+	}
+	return nil
+}
+
+func (s *standby) probe(ctx context.Context) error {
+	var w *metapb.WorkerRow
+	if s.worker != nil {
+		w = s.worker()
+	}
+	local := s.local()
+	a, err := s.exchange(ctx, local, w)
+	if err != nil {
+		return err
+	}
+	return fitness(local.Row, a)
+}
+
+func (s *standby) check(context.Context) error { return errPeerInRule(s.bucket, s.remote) }
+
+func errPeerInRule(b *metapb.BucketRow, r *remote) error {
+	return invalid("%s is the other site of the bucket %s and gets all of it; a rule cannot name it", r.url(), b.Name)
+}
+
+// meetEvery is how often each site of a pair asks for the state of the other one.
+const meetEvery = 2 * time.Second
+
+// watchPeer exchanges states with the other site of a pair. A single failure is not reported.
+func (w *worker) watchPeer(ctx context.Context) error {
+	var met time.Time
+	for failures := 0; pace.Sleep(ctx, waitLookEvery) == nil; {
+		s, paired := w.current.Load().destination.(*standby)
+		if !paired || pairing.Unbound(s.bucket.Pair.State) {
+			continue
+		}
+		if walked := failures == 0 && pairing.Walked(s.bucket.Pair, w.delivery.Worker()); !walked && time.Since(met) < meetEvery {
+			continue
+		}
+		err := s.probe(ctx)
+		switch met = time.Now(); {
+		case err != nil && ctx.Err() == nil:
+			if failures++; failures > 1 || errors.Is(err, errDiverged) {
+				w.delivery.Report(errs.E("replication", errs.Unavailable, "%s: %s", s.remote.url(), describe(err)))
+			}
+		case failures > 0:
+			failures = 0
+			w.delivery.Report(nil)
+		}
+	}
+	return nil
+}
+
+// pairStatus returns the x-amz-replication-status of a version that the other site has written, and
+// "" for any other.
+func pairStatus(b *metapb.BucketRow, row *metapb.ObjectRow) string {
+	if b.Pair != nil && b.Alias == "" && !pairing.Owns(b.Pair, object.TermOf(row.Version)) {
+		return statusReplica
+	}
+	return ""
+}

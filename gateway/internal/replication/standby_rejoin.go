@@ -1,0 +1,254 @@
+package replication
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/internal/sites"
+	"minikv/gateway/objects"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/pairing"
+	"minikv/proto/metapb"
+)
+
+// Limits of a rejoin.
+const (
+	savedAtOnce    = 100     // versions in one command
+	answeredMax    = 1000    // writes in the answer
+	reportBytesMax = 8 << 20 // of one object of the report
+)
+
+// reportPrefix begins the keys of the report, in the bucket with the saved versions.
+const reportPrefix = ".minikv-rejoin/"
+
+// rejoin finds the writes of a diverged bucket that the new primary lacks, and saves them. The
+// bucket does not change meanwhile, and nothing is removed from it before it is a standby again.
+type rejoin struct {
+	*site
+	request *ops.RejoinRequest
+	tell    ops.Progress
+	result  ops.RejoinAnswer
+	// delivered is the stamp up to which the new primary has all changes of this site's term; nil if
+	// that is unknown.
+	delivered []byte
+
+	key        string // of the last version
+	superseded bool   // the new primary has changed that key
+
+	savedIn  *metapb.BucketRow // nil until there is something to save
+	unsaved  []*metapb.VersionRef
+	report   bytes.Buffer
+	reported int // objects of the report so far
+}
+
+// Rejoin makes a diverged bucket the standby of the other site.
+func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, tell ops.Progress) (*ops.RejoinAnswer, error) {
+	t, err := s.site(ctx, q.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := object.ParseBucket(q.SaveIn); q.SaveIn != "" && (err != nil || q.SaveIn == q.Bucket) {
+		return nil, invalid("%q is not a valid name for another bucket", q.SaveIn)
+	}
+	r := &rejoin{site: t, request: q, tell: tell, result: ops.RejoinAnswer{Writes: []ops.LostWrite{}}}
+	if !pairing.Unbound(t.State()) {
+		err = t.meet(ctx)
+	}
+	switch {
+	case t.State().GetRole() == pairing.Standby: // an earlier run has done it
+	case err != nil:
+		return nil, err
+	case t.State().GetRole() != pairing.Diverged:
+		return nil, invalid("the bucket %s is the primary and has not diverged; run minikv replicate rejoin at the other site", q.Bucket)
+	case t.seen.Role != pairing.Primary:
+		return nil, invalid("the role of %s is %s; first make one of the sites the primary with minikv replicate promote", t.remote.url(), pairing.RoleName(t.seen.Role))
+	default:
+		if err := r.run(ctx); err != nil {
+			return nil, err
+		}
+	}
+	r.result.PairAnswer = *t.answer()
+	return &r.result, nil
+}
+
+func (r *rejoin) run(ctx context.Context) error {
+	w, err := r.progress(ctx)
+	if err != nil {
+		return err
+	}
+	own, state := r.State(), w.GetReplication()
+	if r.hadAll() && r.seen.Term == own.Term+1 && !r.seen.Partial && !object.Walking(w) && !object.NeedsWalk(w) && state.GetParked()+state.GetSkipped() == 0 {
+		r.delivered = object.PositionStamp(w.Position)
+	}
+	told := time.Now()
+	err = sites.Merge(object.WithCaller(ctx, nil), r.Local, r.peer, sites.Range{}, func(v sites.Version) (bool, error) {
+		if r.result.Examined++; time.Since(told) >= waitTellEvery {
+			if told = time.Now(); r.tell(ops.RejoinEvent{Examined: r.result.Examined}) != nil {
+				return false, errs.E("replication.Rejoin", errs.Canceled, "the client has gone")
+			}
+		}
+		return true, r.examine(ctx, v)
+	})
+	if err != nil && errs.KindOf(err) == errs.Other {
+		err = errs.E("replication.Rejoin", errs.Unavailable, "cannot compare with %s: %s", r.remote.url(), describe(err))
+	}
+	if err != nil || r.request.DryRun {
+		return err
+	}
+	if err := cmp.Or(r.saveVersions(ctx), r.saveReport(ctx)); err != nil {
+		return err
+	}
+	if err := r.set(ctx, &metapb.SetPair{Action: metapb.PairAction_PAIR_REJOIN, SavedIn: r.savedIn.GetName()}); err != nil {
+		return err
+	}
+	_ = r.meet(ctx) // so that the primary begins its walk at once; else the worker tells it
+	return nil
+}
+
+// hadAll reports whether this site was the primary of its term, with all that there was.
+func (r *rejoin) hadAll() bool { return pairing.Owns(r.Row.Pair, r.State().Term) && !r.State().Partial }
+
+// arrived reports whether the new primary has surely had a version as it is here.
+func (r *rejoin) arrived(row *metapb.ObjectRow) bool {
+	last := pairing.LastChange(row)
+	return r.delivered != nil && row.Seal.GetKind() != object.SealedByCustomer && r.unsendable(row, everything[0]) == "" &&
+		(object.TermOf(last) < r.State().Term || bytes.Compare(object.WithTerm(last, 0), r.delivered) <= 0)
+}
+
+// kindOf returns the kind of the write to a version that did not arrive; "": there is none.
+func (r *rejoin) kindOf(v sites.Version) string {
+	switch {
+	case v.Here == nil:
+		if r.hadAll() && object.TermOf(pairing.LastChange(v.There)) <= r.State().Term {
+			return ops.LostDeleteVersion
+		}
+	case r.arrived(v.Here):
+	case v.There == nil && v.Here.DeleteMarker:
+		return ops.LostDelete
+	case v.There == nil:
+		return ops.LostPut
+	case len(v.Here.Amended) == 0 || bytes.Equal(v.Here.Amended, v.There.Amended):
+	case !pairing.SameTags(v.Here, v.There):
+		return ops.LostTags
+	case pairing.Differs(v.Here, v.There) == "lock":
+		return ops.LostLock
+	}
+	return ""
+}
+
+func (r *rejoin) examine(ctx context.Context, v sites.Version) error {
+	row := v.Row()
+	if v.Key != r.key { // the newest version comes first
+		r.key, r.superseded = v.Key, v.Here == nil && object.TermOf(row.Version) > r.State().Term
+	}
+	kind := r.kindOf(v)
+	if kind == "" {
+		return nil
+	}
+	lost := ops.LostWrite{
+		Key: v.Key, Version: object.VersionText(row.Version, row.NullVersion), Kind: kind, Size: row.Size, ModifiedMs: row.ModifiedMs,
+		Superseded: r.superseded,
+		Stays:      v.There == nil && (retained(row.Lock) || row.Lock.GetHold() == object.HoldOn || r.unsendable(row, everything[0]) != ""),
+	}
+	r.result.Unsure = r.result.Unsure || r.delivered == nil && v.Here != nil
+	if r.result.Lost++; len(r.result.Writes) < answeredMax {
+		r.result.Writes = append(r.result.Writes, lost)
+	}
+	if err := r.tell(ops.RejoinEvent{Write: &lost, Examined: r.result.Examined}); err != nil || r.request.DryRun {
+		return err
+	}
+	if err := json.NewEncoder(&r.report).Encode(lost); err != nil {
+		return err
+	}
+	if v.Here != nil {
+		r.unsaved = append(r.unsaved, &metapb.VersionRef{Key: v.Key, Version: row.Version})
+	}
+	if len(r.unsaved) == savedAtOnce {
+		if err := r.saveVersions(ctx); err != nil {
+			return err
+		}
+	}
+	if r.report.Len() >= reportBytesMax {
+		return r.saveReport(ctx)
+	}
+	return nil
+}
+
+// openSaved finds or creates the bucket for the saved versions.
+func (r *rejoin) openSaved(ctx context.Context) error {
+	if r.savedIn != nil {
+		return nil
+	}
+	suffix := fmt.Sprintf("-diverged-%d", r.State().Term)
+	name := cmp.Or(r.request.SaveIn, strings.TrimRight(r.Row.Name[:min(len(r.Row.Name), 63-len(suffix))], ".-")+suffix)
+	c, err := r.authorized(ctx, name)
+	if errs.Is(err, errs.NoSuchBucket) {
+		if err = r.createLocal(ctx, name, r.Row.Owner, r.Row.Region); err == nil {
+			c, err = r.authorized(ctx, name)
+		}
+	}
+	if err == nil && c.bucket.Versioning != metapb.Versioning_ENABLED {
+		var some *metapb.Answer
+		some, err = r.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: &metapb.ListVersionsQuery{Bucket: name, Limit: 1}}})
+		if len(some.GetListVersions().GetEntries()) > 0 || c.bucket.Owner != r.Row.Owner {
+			err = invalid("it is in use and has no versioning")
+		}
+		if err == nil {
+			err = r.enable(ctx, c, false)
+		}
+	}
+	if err != nil {
+		return r.notSaved(name, err)
+	}
+	r.savedIn = c.bucket
+	return nil
+}
+
+func (r *rejoin) notSaved(bucket string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return errs.E("replication.Rejoin", errs.KindOf(err), "cannot save the writes in the bucket %s: %s. Nothing was removed; "+
+		"run minikv replicate rejoin again, or name another bucket with --save-in", bucket, describe(err))
+}
+
+func (r *rejoin) saveVersions(ctx context.Context) error {
+	if len(r.unsaved) == 0 {
+		return nil
+	}
+	if err := r.openSaved(ctx); err != nil {
+		return err
+	}
+	op := &metapb.SaveVersions{From: sites.Ref(r.Row), Bucket: sites.Ref(r.savedIn), Versions: r.unsaved}
+	_, err := r.propose(ctx, &metapb.Command{Op: &metapb.Command_SaveVersions{SaveVersions: op}})
+	r.unsaved = nil
+	return r.notSaved(r.savedIn.Name, err)
+}
+
+// saveReport stores the list of writes beside the saved versions, so that it outlasts the command.
+func (r *rejoin) saveReport(ctx context.Context) error {
+	if r.report.Len() == 0 {
+		return nil
+	}
+	if err := r.openSaved(ctx); err != nil {
+		return err
+	}
+	r.reported++
+	ctx, key := object.WithCaller(ctx, nil), object.Key(fmt.Sprintf("%s%06d.jsonl", reportPrefix, r.reported))
+	permit, err := r.objects.Allow(ctx, objects.Ask{Who: iam.OriginService, Action: iam.PutObject, Bucket: object.Bucket(r.savedIn.Name), Key: key})
+	if err == nil {
+		_, err = r.objects.Put(ctx, objects.PutRequest{
+			Permit: permit, Body: objects.Body{Reader: &r.report, Size: int64(r.report.Len())}, Attributes: &metapb.Attributes{ContentType: "application/jsonl"},
+		})
+	}
+	r.report.Reset()
+	return r.notSaved(r.savedIn.Name, err)
+}

@@ -1,0 +1,419 @@
+package replication
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/internal/sites"
+	"minikv/gateway/internal/sites/standbypb"
+	"minikv/gateway/objects"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+	"minikv/internal/pairing"
+	"minikv/proto/metapb"
+)
+
+// The operations on a pair read the stored roles and take the steps that are left, so each of them
+// can be run again after it was interrupted.
+
+// site is a bucket of a pair during an operation.
+type site struct {
+	*standby
+	*sites.Local
+	was  *metapb.PairState // when the operation began
+	seen *metapb.PairState // of the other site, in the last exchange; nil: it has not answered
+}
+
+// site reads a bucket that must be part of a pair.
+func (s *Service) site(ctx context.Context, bucket string) (*site, error) {
+	c, err := s.authorized(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	if c.bucket.Pair == nil {
+		return nil, invalid("the bucket %s is neither a primary nor a standby; set up a pair with minikv replicate standby", bucket)
+	}
+	r, err := c.named(c.bucket.Pair.Remote)
+	if err != nil {
+		return nil, err
+	}
+	l, err := s.link(ctx, c, r)
+	if err != nil {
+		return nil, err
+	}
+	return newSite(l, c.bucket), nil
+}
+
+func newSite(l *link, b *metapb.BucketRow) *site {
+	return &site{standby: l.standby(), Local: &sites.Local{Meta: l.meta, Row: b}, was: b.Pair.GetState()}
+}
+
+// progress reads the bucket again, and its worker.
+func (t *site) progress(ctx context.Context) (*metapb.WorkerRow, error) {
+	if err := t.Refresh(object.WithCaller(ctx, nil)); err != nil {
+		return nil, err
+	}
+	w, _, err := t.workerOf(ctx, &config{bucket: t.Row}, t.remote, 0)
+	return w, err
+}
+
+// meet exchanges states with the other site.
+func (t *site) meet(ctx context.Context) error {
+	w, err := t.progress(ctx)
+	if err != nil {
+		return err
+	}
+	a, err := t.exchange(object.WithCaller(ctx, nil), t.Local, w)
+	if t.seen = a.GetState(); err != nil {
+		t.seen = nil
+		return errs.E("replication", errs.Unavailable, "cannot use the other site, %s: %s", t.remote.url(), describe(err))
+	}
+	return nil
+}
+
+// set changes the role, unless the role or the term has changed since it was read.
+func (t *site) set(ctx context.Context, op *metapb.SetPair) error {
+	ctx, from := object.WithCaller(ctx, nil), t.State()
+	op.Peer = t.seen
+	return again(func() error {
+		err := t.Set(ctx, op)
+		if !errs.Is(err, errs.StaleIAM) {
+			return err
+		}
+		if err := t.Refresh(ctx); err != nil {
+			return err
+		}
+		if now := t.State(); now.GetRole() != from.GetRole() || now.GetTerm() != from.GetTerm() {
+			return errs.E("replication", errs.Conflict, "the role of the bucket %s has changed meanwhile; see minikv replicate status", t.Row.Name)
+		}
+		return err
+	})
+}
+
+func (t *site) act(ctx context.Context, action metapb.PairAction) error {
+	return t.set(ctx, &metapb.SetPair{Action: action})
+}
+
+func (t *site) answer() *ops.PairAnswer {
+	a := &ops.PairAnswer{Pair: *ops.PairOf(t.Row.Name, t.Row.Pair), URL: t.remote.url()}
+	a.Changed = t.was.GetRole() != t.State().GetRole() || t.was.GetHandover() != t.State().GetHandover()
+	if t.seen != nil {
+		a.PeerRole = pairing.RoleName(t.seen.Role)
+	}
+	return a
+}
+
+// describePeer asks what the bucket at a new remote is, which also tests the credentials.
+func (l *link) describePeer(ctx context.Context) (*standbypb.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, findWait)
+	defer cancel()
+	a, err := l.standby().peer.Call(ctx, &standbypb.Request{Operation: standbypb.Operation_DESCRIBE})
+	if err != nil {
+		return nil, invalid("cannot use %s as the other site: %s. It must be an existing bucket of a minikv store, and the credentials need s3:ReplicateObject on it",
+			l.remote.url(), describe(err))
+	}
+	return a, nil
+}
+
+// pairWith stores a remote, and gives a bucket its first role unless it has one. prepare is called
+// before anything of a new pair is stored.
+func (s *Service) pairWith(ctx context.Context, q *ops.RemoteAddRequest, action metapb.PairAction, prepare func(*config, *standbypb.Response) error) (t *site, err error) {
+	err = s.change(ctx, q.Bucket, func(c *config) error {
+		l, err := s.newRemote(ctx, c, q)
+		switch {
+		case err != nil:
+			return err
+		case c.bucket.Origin != 0:
+			return invalid("the bucket %s reads through to an origin; run minikv origin end first", q.Bucket)
+		case c.bucket.Pair != nil && !isPeer(c.bucket, l.remote):
+			return invalid("the bucket %s is paired with another bucket; end that with minikv replicate unpair", q.Bucket)
+		case c.bucket.Pair != nil && pairing.Sends(c.bucket.Pair.State) != (action == metapb.PairAction_PAIR_PRIMARY):
+			return invalid("the role of the bucket %s is %s; change it with minikv replicate switch, promote or rejoin", q.Bucket, pairing.RoleName(c.bucket.Pair.State.Role))
+		case c.bucket.Pair == nil && c.uses(l.remote):
+			return invalid("a replication rule sends to %s; remove it with minikv replicate rm", l.remote.url())
+		}
+		peer, err := l.describePeer(ctx)
+		if err == nil && c.bucket.Pair == nil {
+			err = prepare(c, peer)
+		}
+		if err == nil {
+			err = s.storeRemote(ctx, c, l.remote, q.SecretKey)
+		}
+		if t = newSite(l, c.bucket); err != nil || c.bucket.Pair != nil {
+			return err
+		}
+		return t.Set(object.WithCaller(ctx, nil), &metapb.SetPair{Action: action, Remote: l.remote.Name})
+	})
+	return t, err
+}
+
+// enable turns on versioning, and object lock if that is asked for.
+func (s *Service) enable(ctx context.Context, c *config, lock bool) error {
+	do := func(cmd *metapb.Command) error {
+		res, err := s.propose(ctx, cmd)
+		if err == nil {
+			c.bucket = res.GetBucket()
+		}
+		return err
+	}
+	if c.bucket.Versioning != metapb.Versioning_ENABLED {
+		op := &metapb.SetVersioning{Bucket: sites.Ref(c.bucket), To: metapb.Versioning_ENABLED}
+		if err := do(&metapb.Command{Op: &metapb.Command_SetVersioning{SetVersioning: op}}); err != nil {
+			return err
+		}
+	}
+	if !lock || c.bucket.ObjectLock {
+		return nil
+	}
+	return do(&metapb.Command{Op: &metapb.Command_SetBucketLock{SetBucketLock: &metapb.SetBucketLock{Bucket: sites.Ref(c.bucket)}}})
+}
+
+// createLocal creates a private bucket in this store.
+func (s *Service) createLocal(ctx context.Context, name, owner, region string) error {
+	bucket, err := object.ParseBucket(name)
+	if err != nil {
+		return errs.E("replication", errs.Invalid, "%q is not a valid bucket name", name)
+	}
+	if !ops.MayUse(ctx, name, owner) {
+		return errs.E("replication", errs.AccessDenied, "creating the bucket %s needs %s on it", name, ops.RightSetBucketTarget)
+	}
+	ask := objects.Ask{Who: iam.Service, Action: iam.CreateBucket, Bucket: bucket}
+	_, err = s.objects.CreateBucket(object.WithCaller(ctx, nil), ask, &metapb.CreateBucket{Owner: owner, Region: region}, nil)
+	return err
+}
+
+// Standby makes an empty bucket a standby, and creates it if it is missing.
+func (s *Service) Standby(ctx context.Context, q *ops.RemoteAddRequest) (*ops.PairAnswer, error) {
+	primaryWaits := false
+	suits := func(peer *standbypb.Response) error {
+		primaryWaits = pairing.Sends(peer.State)
+		if role := peer.State.GetRole(); role != metapb.PairRole_ROLE_NONE && !primaryWaits {
+			return invalid("the bucket at %s cannot be the primary, because its role is %s", q.Endpoint, pairing.RoleName(role))
+		}
+		return nil
+	}
+	_, err := s.authorized(ctx, q.Bucket)
+	created := errs.Is(err, errs.NoSuchBucket)
+	if owner := cmp.Or(ops.Viewer(ctx), s.root); created && ops.MayUse(ctx, q.Bucket, owner) {
+		var l *link
+		var peer *standbypb.Response
+		if l, err = s.newRemote(ctx, &config{bucket: &metapb.BucketRow{Name: q.Bucket}}, q); err == nil {
+			peer, err = l.describePeer(ctx)
+		}
+		if err == nil {
+			err = suits(peer)
+		}
+		if err == nil {
+			err = s.createLocal(ctx, q.Bucket, owner, s.region)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	t, err := s.pairWith(ctx, q, metapb.PairAction_PAIR_STANDBY, func(c *config, peer *standbypb.Response) error {
+		some, err := (&sites.Local{Meta: s.meta, Row: c.bucket}).List(object.WithCaller(ctx, nil), &standbypb.Request{Limit: 1})
+		if len(some.GetEntries()) > 0 {
+			err = invalid("the bucket %s has objects or versions, and only an empty bucket can become a standby", q.Bucket)
+		}
+		if err = cmp.Or(err, suits(peer)); err != nil {
+			return err
+		}
+		return s.enable(ctx, c, peer.ObjectLock)
+	})
+	if err != nil {
+		return nil, err
+	}
+	a := t.answer()
+	if a.Created = created; primaryWaits {
+		a.PeerRole = ops.RolePrimary
+	}
+	return a, nil
+}
+
+// Primary makes a bucket the primary of a standby that waits for one.
+func (s *Service) Primary(ctx context.Context, q *ops.PrimaryRequest) (*ops.PairAnswer, error) {
+	t, err := s.pairWith(ctx, &q.RemoteAddRequest, metapb.PairAction_PAIR_PRIMARY, func(c *config, peer *standbypb.Response) error {
+		switch {
+		case !peer.Unbound:
+			return invalid("the bucket at %s is not a new standby; first run minikv replicate standby at that site", q.Endpoint)
+		case c.bucket.ObjectLock && !peer.ObjectLock:
+			return invalid("the bucket %s has object lock and the standby has not; enable it there", q.Bucket)
+		case c.bucket.Versioning != metapb.Versioning_ENABLED && !q.EnableVersioning:
+			return invalid("a primary needs versioning, which the bucket %s does not have; add --enable-versioning", q.Bucket)
+		}
+		return s.enable(ctx, c, false)
+	})
+	if err == nil {
+		err = t.meet(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return t.answer(), nil
+}
+
+const switchWait = time.Minute // unless the request says otherwise
+
+// Switch lets the two sites change places.
+func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAnswer, error) {
+	t, err := s.site(ctx, q.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	switch own := t.State(); {
+	case q.Cancel && pairing.Sends(own):
+		err := t.act(ctx, metapb.PairAction_PAIR_STAY)
+		return t.answer(), err
+	case q.Cancel:
+		return nil, invalid("no switch can be canceled, because the role of the bucket %s is %s; to make it the primary, run minikv replicate switch at the other site, or minikv replicate promote here",
+			q.Bucket, pairing.RoleName(own.Role))
+	case own.Role == pairing.Diverged:
+		return nil, invalid("cannot switch the bucket %s: %s", q.Bucket, errDiverged)
+	case own.Role == pairing.Standby && own.Term == 0:
+		return nil, invalid("the bucket %s is the standby; run minikv replicate switch at its primary, %s", q.Bucket, t.remote.Endpoint)
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(min(q.TimeoutMs, ops.JobMax.Milliseconds()))*time.Millisecond, switchWait))
+	defer cancel()
+	var began time.Time
+	if pairing.Sends(t.State()) {
+		if began, err = t.handOver(ctx); err != nil {
+			return nil, t.stay(ctx, err)
+		}
+	}
+	for err = t.meet(ctx); err != nil && t.State().GetHandover() && pace.Sleep(ctx, time.Second) == nil; {
+		err = t.meet(ctx)
+	}
+	if err == nil {
+		err = fitness(t.Row, &standbypb.Response{State: t.seen})
+	}
+	if err != nil {
+		return nil, errs.E("replication.Switch", errs.Unavailable, "the bucket %s is read-only here, and the other site has not confirmed that it is the primary: %s. "+
+			"Run minikv replicate switch again, or take the bucket back with minikv replicate promote", q.Bucket, describe(err))
+	}
+	a := t.answer()
+	if !began.IsZero() {
+		a.ReadOnlyMs = time.Since(began).Milliseconds()
+	}
+	return a, nil
+}
+
+// handOver makes a primary the standby, and returns when it began to refuse writes. It first lets
+// the worker catch up while clients still write, so that they wait as briefly as possible.
+func (t *site) handOver(ctx context.Context) (began time.Time, err error) {
+	if t.State().Role == pairing.Primary {
+		if err := t.catchUp(ctx); err != nil {
+			return began, err
+		}
+	}
+	began = time.Now()
+	if err := t.act(ctx, metapb.PairAction_PAIR_LEAVE); err != nil {
+		return began, err
+	}
+	if err := t.catchUp(ctx); err != nil {
+		return began, err
+	}
+	return began, t.act(ctx, metapb.PairAction_PAIR_HAND_OVER)
+}
+
+// catchUp waits until the standby is complete and has the changes up to now.
+func (t *site) catchUp(ctx context.Context) error {
+	w, err := t.progress(ctx)
+	for head, first := w.GetHead(), true; err == nil; first = false {
+		walking := object.Walking(w) || object.NeedsWalk(w)
+		if why := pairing.Obstacle(w); why != "" && !walking {
+			return invalid("%s", why)
+		}
+		if sent := !walking && object.PositionNumber(w.Position) >= head; sent || first {
+			if err := t.meet(ctx); err != nil {
+				return err
+			}
+			if err := fitness(t.Row, &standbypb.Response{State: t.seen}); err != nil {
+				return invalid("%s", err)
+			}
+			if sent && len(t.seen.Behind) == 0 {
+				return nil
+			}
+		}
+		if pace.Sleep(ctx, waitLookEvery/2) != nil {
+			return errs.E("replication.Switch", errs.Unavailable, "the standby has not caught up in time; see minikv replicate status, or raise --timeout")
+		}
+		w, err = t.progress(ctx)
+	}
+	return err
+}
+
+// stay lets a primary accept writes again after a switch has failed, and explains the failure.
+func (t *site) stay(ctx context.Context, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestWait)
+	defer cancel()
+	_, err := t.progress(ctx)
+	if err == nil && t.State().GetRole() == pairing.Leaving {
+		err = t.act(ctx, metapb.PairAction_PAIR_STAY)
+	}
+	outcome := "It is still the primary"
+	if err != nil || t.State().GetRole() != pairing.Primary {
+		outcome = "See minikv replicate status for its role"
+	}
+	return errs.E("replication.Switch", errs.KindOf(cause), "cannot switch the bucket %s: %s. %s", t.Row.Name, describe(cause), outcome)
+}
+
+// Promote makes a bucket the primary, whatever the other site does.
+func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.PairAnswer, error) {
+	t, err := s.site(ctx, q.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	if pairing.Unbound(t.State()) {
+		return nil, invalid("the bucket %s has never had a primary; make it writable with minikv replicate unpair", q.Bucket)
+	}
+	_ = t.meet(ctx) // the other site is expected to be down
+	switch own := t.State(); {
+	case pairing.Sends(own):
+		err := t.act(ctx, metapb.PairAction_PAIR_STAY)
+		return t.answer(), err
+	case q.Force:
+	case pairing.Sends(t.seen) && own.GetRole() == pairing.Diverged:
+		return nil, invalid("%s is the primary; run minikv replicate rejoin here. With --force this site takes over, and the other one must rejoin", t.remote.url())
+	case pairing.Sends(t.seen):
+		return nil, invalid("the primary, %s, is running; run minikv replicate switch there, which loses no write, or add --force", t.remote.url())
+	case own.GetRole() == pairing.Diverged:
+		return nil, invalid("the bucket %s has diverged or was restored from a backup, so the other site may have newer objects; promote that one, or add --force", q.Bucket)
+	case len(own.GetBehind()) > 0:
+		return nil, invalid("the standby %s has not got all existing objects yet; add --force to promote it as it is", q.Bucket)
+	}
+	if err := t.act(ctx, metapb.PairAction_PAIR_PROMOTE); err != nil {
+		return nil, err
+	}
+	if t.seen != nil {
+		_ = t.meet(ctx) // so that it stops accepting writes at once; else the worker tells it
+	}
+	return t.answer(), nil
+}
+
+// Unpair makes a bucket an ordinary one with all its objects, and removes the remote.
+func (s *Service) Unpair(ctx context.Context, q *ops.UnpairRequest) (*ops.PairAnswer, error) {
+	a := &ops.PairAnswer{Pair: *ops.PairOf(q.Bucket, nil), Changed: true}
+	name := ""
+	err := s.change(ctx, q.Bucket, func(c *config) error {
+		if p := c.bucket.Pair; p != nil {
+			name = p.Remote
+			local := &sites.Local{Meta: s.meta, Row: c.bucket}
+			if err := local.Set(object.WithCaller(ctx, nil), &metapb.SetPair{Action: metapb.PairAction_PAIR_END}); err != nil {
+				return err
+			}
+			c.bucket = local.Row
+		}
+		r := c.remote(name)
+		if r == nil {
+			return invalid("the bucket %s is neither a primary nor a standby", q.Bucket)
+		}
+		a.URL, c.remotes = r.url(), slices.DeleteFunc(c.remotes, func(o *remote) bool { return o == r })
+		return s.storeRemotes(ctx, c)
+	})
+	return a, err
+}

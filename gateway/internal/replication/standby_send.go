@@ -1,0 +1,206 @@
+package replication
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"io"
+
+	"golang.org/x/sync/errgroup"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/internal/feed"
+	"minikv/gateway/internal/sites"
+	"minikv/gateway/internal/sites/standbypb"
+	"minikv/gateway/objects"
+	"minikv/gateway/payload"
+	"minikv/internal/digest"
+	"minikv/internal/object"
+	"minikv/internal/pairing"
+	"minikv/internal/s3client"
+	"minikv/proto/metapb"
+)
+
+// transfer makes one version at the standby what it is here. It runs in the lane of its key.
+type transfer struct {
+	*standby
+	lane int
+	key  string
+	id   []byte
+	null bool
+
+	isNew      bool // the standby is unlikely to have it
+	keepLocked bool // the primary may never have had it
+}
+
+// sends returns nil if this site sends, and otherwise what becomes of a change.
+func (s *standby) sends() error {
+	switch own := s.bucket.Pair.State; {
+	case pairing.Sends(own):
+		return nil
+	case own.Role == pairing.Diverged:
+		return errDiverged
+	}
+	return feed.Ignored
+}
+
+func (s *standby) send(ctx context.Context, lane int, c *metapb.ChangeRow) error {
+	t := &transfer{standby: s, lane: lane, key: c.Key, id: c.Version, null: c.NullVersion}
+	switch c.Kind {
+	case metapb.ChangeKind_CHANGE_ACL, metapb.ChangeKind_CHANGE_REVEAL: // the standby reveals it by itself
+		return feed.Ignored
+	case metapb.ChangeKind_CHANGE_PUT, metapb.ChangeKind_CHANGE_POST, metapb.ChangeKind_CHANGE_COPY, metapb.ChangeKind_CHANGE_COMPLETE,
+		metapb.ChangeKind_CHANGE_RESTORE:
+		t.isNew = true
+	}
+	if c.Replica {
+		return feed.Ignored
+	}
+	if err := s.sends(); err != nil {
+		return err
+	}
+	return t.run(ctx)
+}
+
+// version reads a version or delete marker; nil: it is gone. Unlike link.stat, it takes nothing but
+// an answer of this bucket for that, since the standby then removes the version.
+func (s *standby) version(ctx context.Context, key string, id []byte, null bool) (*objects.Object, error) {
+	obj, err := s.objects.Stat(object.WithCaller(ctx, nil), s.ask(iam.GetObject, key), objects.GetRequest{
+		Version: object.VersionText(id, null), WantBody: true, ReadOptions: payload.ReadOptions{Account: object.Replicator},
+	})
+	switch {
+	case err != nil:
+		return nil, targetError{err}
+	case !bytes.Equal(obj.Bucket.Id, s.bucket.Id):
+		return nil, targetError{errors.New("the bucket was deleted")}
+	case !bytes.Equal(obj.Row.GetVersion(), id):
+		return nil, nil
+	}
+	return obj, nil
+}
+
+// run always sends something, also for a version that is gone: an earlier request may still be on
+// its way, and only a later one of the lane makes the standby refuse that.
+func (t *transfer) run(ctx context.Context) error {
+	obj, err := t.version(ctx, t.key, t.id, t.null)
+	if err == nil && obj != nil {
+		err = t.store(ctx, obj)
+	}
+	if errors.Is(err, errGone) {
+		if obj, err = t.version(ctx, t.key, t.id, t.null); obj != nil {
+			err = errors.New("cannot read the object")
+		}
+	}
+	if err == nil && obj == nil {
+		err = t.remove(ctx)
+	}
+	switch s3client.Code(err) {
+	case sites.CodeOtherPair, sites.CodeOtherTerm, sites.CodeLate:
+		return targetError{err}
+	}
+	return err
+}
+
+// request returns a request with the next number.
+func (t *transfer) request(op standbypb.Operation, v *metapb.ReplicaVersion) *standbypb.Request {
+	own := t.bucket.Pair.State
+	return &standbypb.Request{Operation: op, Key: t.key, Replica: &metapb.Replica{
+		Pair: own.Id, Term: own.Term, Token: own.Token, Lane: uint32(t.lane), Turn: t.turn, Number: requests.Add(1), Version: v,
+	}}
+}
+
+func (t *transfer) remove(ctx context.Context) error {
+	q := t.request(standbypb.Operation_REMOVE, &metapb.ReplicaVersion{Version: t.id})
+	q.KeepLocked = t.keepLocked
+	_, err := t.peer.Call(ctx, q)
+	if t.keepLocked && s3client.Code(err) == sites.CodeLocked {
+		return nil // verify reports it
+	}
+	return err
+}
+
+func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
+	row, v := obj.Row, pairing.VersionOf(obj.Row)
+	reason := t.unsendable(row, everything[0])
+	if row.DeleteMarker || !t.isNew || row.Size > smallMax || reason != "" {
+		if _, err := t.peer.Call(ctx, t.request(standbypb.Operation_AMEND, v)); s3client.Code(err) != "NoSuchKey" {
+			return err
+		}
+	}
+	if reason != "" {
+		if t.isNew {
+			t.state.omit(t.key, reason)
+		}
+		return feed.Ignored
+	}
+	if err := t.mayTravel(row); err != nil {
+		return err
+	}
+	q := t.request(standbypb.Operation_PUT, v)
+	if q.Attributes = row.Attributes; row.Seal != nil {
+		q.Seal = &metapb.Seal{Kind: row.Seal.Kind, Context: row.Seal.Context, BucketKey: row.Seal.BucketKey}
+	}
+	var err error
+	if row.Parts > 0 {
+		err = t.storeParts(ctx, obj, q)
+	} else {
+		if c := objects.DigestChecksum(row.Checksum); !c.IsZero() && c.Type != digest.Composite {
+			q.Checksums = []*metapb.Checksum{row.Checksum}
+		}
+		err = t.sendData(ctx, obj, q, 0, row.Size)
+	}
+	if err == nil {
+		t.state.sent(row.Size)
+	}
+	return err
+}
+
+func (t *transfer) sendData(ctx context.Context, obj *objects.Object, q *standbypb.Request, off, n uint64) error {
+	return t.readRange(ctx, t.key, obj, off, n, func(data io.Reader) error {
+		_, err := t.peer.Upload(ctx, q, data, n)
+		return err
+	})
+}
+
+// storeParts sends an object in the parts that it has here. put is the request for the whole.
+func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *standbypb.Request) error {
+	parts, err := allParts(ctx, obj)
+	if err != nil {
+		return err
+	}
+	begin := t.request(standbypb.Operation_BEGIN, nil)
+	begin.Attributes, begin.Seal = put.Attributes, put.Seal
+	a, err := t.peer.Call(ctx, begin)
+	if err != nil {
+		return err
+	}
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(partsAtOnce)
+	end := t.request(standbypb.Operation_COMPLETE, put.Replica.Version)
+	end.UploadId = a.UploadId
+	for _, p := range parts {
+		end.Parts = append(end.Parts, &metapb.CompletePart{Number: p.Number, Etag: hex.EncodeToString(p.Etag)})
+		group.Go(func() error {
+			q := t.request(standbypb.Operation_PART, nil)
+			q.UploadId, q.PartNumber, q.PartEtag, q.Checksums = a.UploadId, p.Number, p.Etag, p.Checksums
+			for try := 1; ; try++ {
+				err := t.sendData(running, obj, q, p.Offset, p.Size)
+				if err == nil || try == partTries || !s3client.Temporary(err) || !s3client.Pause(running, try) {
+					return err
+				}
+			}
+		})
+	}
+	if err = group.Wait(); err == nil {
+		_, err = t.peer.Call(ctx, end)
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortWait)
+		defer cancel()
+		abort := t.request(standbypb.Operation_ABORT, nil)
+		abort.UploadId = a.UploadId
+		_, _ = t.peer.Call(ctx, abort) // the first error is the one to report
+	}
+	return err
+}

@@ -1,0 +1,68 @@
+package sites
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/gateway/internal/sites/standbypb"
+	"minikv/internal/s3client"
+)
+
+// Remote is the bucket of a pair that is in the other store.
+type Remote struct {
+	Client         *s3client.Client
+	Bucket, Region string
+}
+
+// Call sends a request once. Refusals are *s3client.Error.
+func (r *Remote) Call(ctx context.Context, q *standbypb.Request) (*standbypb.Response, error) {
+	return r.Upload(ctx, q, nil, 0)
+}
+
+// A request with up to shortMax bytes of data may take requestWait. A longer one ends when its
+// connection stalls.
+const (
+	shortMax    = 64 << 10
+	requestWait = time.Minute
+)
+
+// Upload is Call for a request that size bytes of data follow.
+func (r *Remote) Upload(ctx context.Context, q *standbypb.Request, data io.Reader, size uint64) (*standbypb.Response, error) {
+	text, err := proto.Marshal(q)
+	if err != nil {
+		return nil, err
+	}
+	if size <= shortMax {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, requestWait)
+		defer cancel()
+	}
+	req := s3client.Request{
+		Method: http.MethodPost, Bucket: r.Bucket, Region: r.Region, Query: url.Values{"minikv-standby": {""}},
+		Header: http.Header{RequestHeader: {headerOf(text)}, "Content-Type": {ContentType}},
+		Stream: bytes.NewReader(text), Size: int64(len(text)) + int64(size),
+	}
+	if size > 0 {
+		req.Stream = io.MultiReader(req.Stream, data)
+	}
+	resp, err := r.Client.Send(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if text, err = io.ReadAll(io.LimitReader(resp.Body, s3client.ResponseMax)); err != nil {
+		return nil, err
+	}
+	answer := new(standbypb.Response)
+	if resp.Header.Get("Content-Type") != ContentType || proto.Unmarshal(text, answer) != nil {
+		return nil, fmt.Errorf("%s does not answer as a minikv store that supports standby buckets", r.Client)
+	}
+	return answer, nil
+}

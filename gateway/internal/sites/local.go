@@ -1,0 +1,105 @@
+package sites
+
+import (
+	"context"
+	"crypto/rand"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/gateway/internal/sites/standbypb"
+	"minikv/gateway/metadata"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/pairing"
+	"minikv/proto/metapb"
+)
+
+// Local is the bucket of a pair that is in this store.
+type Local struct {
+	Meta metadata.Store
+	Row  *metapb.BucketRow // as last read or changed
+}
+
+// Ref names a bucket at its revision.
+func Ref(b *metapb.BucketRow) *metapb.BucketRef {
+	return &metapb.BucketRef{Name: b.Name, Id: b.Id, Revision: b.Revision}
+}
+
+// State returns the bucket's state in its pair; nil if it is in none.
+func (l *Local) State() *metapb.PairState { return l.Row.GetPair().GetState() }
+
+// Refresh reads the row again.
+func (l *Local) Refresh(ctx context.Context) error {
+	a, err := l.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: l.Row.Name}}})
+	if err == nil {
+		l.Row = a.GetBucket()
+	}
+	return err
+}
+
+// Set changes the bucket's role. errs.StaleIAM: the bucket has changed since it was read.
+func (l *Local) Set(ctx context.Context, op *metapb.SetPair) error {
+	op.Bucket, op.Random = Ref(l.Row), make([]byte, 2*pairing.IDLen)
+	rand.Read(op.Random) // never fails
+	res, err := l.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_SetPair{SetPair: op}})
+	if err == nil {
+		l.Row = res.GetBucket()
+	}
+	return err
+}
+
+// Meet takes in the state of the other site. w is as for pairing.Meet.
+func (l *Local) Meet(ctx context.Context, peer *metapb.PairState, w *metapb.WorkerRow) error {
+	for try := 1; ; try++ {
+		p := l.Row.Pair
+		switch {
+		case p == nil || !pairing.Accepts(p.State, peer):
+			return errs.E("sites.Meet", errs.InvalidBucketState, object.ReplicaOtherPair)
+		case proto.Equal(pairing.Meet(p, peer, w), p):
+			return nil
+		}
+		err := l.Set(ctx, &metapb.SetPair{Action: metapb.PairAction_PAIR_MEET, Peer: peer})
+		if !errs.Is(err, errs.StaleIAM) || try == 5 {
+			return err
+		}
+		if err := l.Refresh(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// List answers a request of operation LIST.
+func (l *Local) List(ctx context.Context, q *standbypb.Request) (*standbypb.Response, error) {
+	query := &metapb.ListVersionsQuery{Bucket: l.Row.Name, Prefix: q.Key, After: q.After, AfterVersion: q.AfterVersion, Limit: q.Limit}
+	a, err := l.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: query}})
+	if err != nil {
+		return nil, err
+	}
+	page := a.GetListVersions()
+	if string(page.GetBucket().GetId()) != string(l.Row.Id) {
+		return nil, errs.E("sites.List", errs.NoSuchBucket, "%s", l.Row.Name)
+	}
+	out, size := &standbypb.Response{Truncated: page.Truncated}, 0
+	for _, e := range page.Entries {
+		if q.Key != "" && e.Key != q.Key || size > pageBytesMax {
+			out.Truncated = size > pageBytesMax
+			break
+		}
+		entry := &metapb.VersionEntry{Key: e.Key, Row: visible(e.Row)}
+		out.Entries, size = append(out.Entries, entry), size+proto.Size(entry)
+	}
+	return out, nil
+}
+
+// visible returns what the other site may know of a version.
+func visible(o *metapb.ObjectRow) *metapb.ObjectRow {
+	row := &metapb.ObjectRow{
+		Version: o.Version, NullVersion: o.NullVersion, DeleteMarker: o.DeleteMarker, Size: o.Size, Etag: o.Etag,
+		EtagParts: o.EtagParts, ModifiedMs: o.ModifiedMs, Checksum: o.Checksum, Attributes: o.Attributes, Tags: o.Tags,
+		Lock: o.Lock, Amended: o.Amended,
+	}
+	if o.Seal != nil {
+		row.Seal = &metapb.Seal{Kind: o.Seal.Kind}
+	}
+	return row
+}

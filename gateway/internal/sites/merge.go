@@ -1,0 +1,110 @@
+package sites
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+
+	"minikv/gateway/internal/sites/standbypb"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// Range selects the versions of one key, or of all keys after some key.
+type Range struct{ Key, After string }
+
+// Version is one version of a key at both sites. One of the rows may be nil.
+type Version struct {
+	Key         string
+	Here, There *metapb.ObjectRow
+}
+
+// Row returns one of the rows.
+func (v Version) Row() *metapb.ObjectRow { return cmp.Or(v.Here, v.There) }
+
+// Merge calls each for the versions of both sites, by key and then newest first, until it returns
+// false.
+func Merge(ctx context.Context, local *Local, remote *Remote, r Range, each func(Version) (more bool, err error)) error {
+	here, there := newListing(local.List, local, r), newListing(remote.Call, local, r)
+	for {
+		a, err := here.peek(ctx)
+		if err != nil {
+			return err
+		}
+		b, err := there.peek(ctx)
+		if err != nil || a == nil && b == nil {
+			return err
+		}
+		var v Version
+		order := compare(a, b)
+		if order <= 0 {
+			v.Key, v.Here, here.page = a.Key, a.Row, here.page[1:]
+		}
+		if order >= 0 {
+			v.Key, v.There, there.page = b.Key, b.Row, there.page[1:]
+		}
+		if more, err := each(v); err != nil || !more {
+			return err
+		}
+	}
+}
+
+// compare orders entries as a listing does, and nil last.
+func compare(a, b *metapb.VersionEntry) int {
+	switch {
+	case a == nil:
+		return 1
+	case b == nil:
+		return -1
+	}
+	return cmp.Or(cmp.Compare(a.Key, b.Key), bytes.Compare(b.Row.Version, a.Row.Version))
+}
+
+// listing reads the versions of one site page by page.
+type listing struct {
+	list func(context.Context, *standbypb.Request) (*standbypb.Response, error)
+	next *standbypb.Request // nil: page is the last one
+	page []*metapb.VersionEntry
+	last *metapb.VersionEntry
+}
+
+// Sizes of pages. Most keys have few versions, and a page of one key reads beyond them.
+const (
+	pageMax      = 1000
+	firstKeyPage = 8
+)
+
+func newListing(list func(context.Context, *standbypb.Request) (*standbypb.Response, error), local *Local, r Range) *listing {
+	q := &standbypb.Request{Operation: standbypb.Operation_LIST, State: local.State(), Key: r.Key, After: r.After, Limit: pageMax}
+	if r.Key != "" {
+		q.Limit = firstKeyPage
+	}
+	return &listing{list: list, next: q}
+}
+
+// peek returns the next entry, or nil at the end. A listing that is out of order is an error,
+// because a walk would remove versions on its account.
+func (l *listing) peek(ctx context.Context) (*metapb.VersionEntry, error) {
+	if len(l.page) == 0 && l.next != nil {
+		a, err := l.list(ctx, l.next)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range a.Entries {
+			if len(e.GetRow().GetVersion()) != object.VersionLen || l.last != nil && compare(l.last, e) >= 0 {
+				return nil, errs.E("sites.Merge", errs.Corrupt, "the listing of versions is malformed at the key %q", e.GetKey())
+			}
+			l.last = e
+		}
+		if l.page = a.Entries; a.Truncated && len(l.page) > 0 {
+			l.next.After, l.next.AfterVersion, l.next.Limit = l.last.Key, l.last.Row.Version, pageMax
+		} else {
+			l.next = nil
+		}
+	}
+	if len(l.page) == 0 {
+		return nil, nil
+	}
+	return l.page[0], nil
+}
