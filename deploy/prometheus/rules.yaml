@@ -187,6 +187,16 @@ groups:
           summary: A background worker, such as the mover of staged objects, keeps failing.
           remedy: >-
             "minikv status" names the worker and its error. Start or enlarge the volumes.
+      - alert: MinikvBucketDiverged
+        expr: max by (job, bucket, role) (minikv_replication_role{job=~".*minikv.*", role=~"diverged|leaving"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            A bucket is read-only because it has diverged from the other site
+            of its pair, or a switch was interrupted.
+          remedy: >-
+            Run "minikv replicate status", and then "minikv replicate rejoin" or "switch" as it says.
       - alert: MinikvDeliveryFailing
         expr: max by (job, bucket, worker) (minikv_worker_failing{job=~".*minikv.*"}) > 0
         for: 10m

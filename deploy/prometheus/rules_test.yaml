@@ -372,6 +372,25 @@ tests:
               summary: A background worker, such as the mover of staged objects, keeps failing.
               remedy: >-
                 "minikv status" names the worker and its error. Start or enlarge the volumes.
+  - name: MinikvBucketDiverged
+    interval: 1m
+    input_series:
+      - series: 'minikv_replication_role{job="minikv",instance="n1",bucket="b",role="diverged"}'
+        values: 1x200
+      - series: 'minikv_replication_role{job="minikv",instance="n1",bucket="healthy",role="standby"}'
+        values: 1x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvBucketDiverged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv, bucket: b, role: diverged}
+            exp_annotations:
+              summary: >-
+                A bucket is read-only because it has diverged from the other site
+                of its pair, or a switch was interrupted.
+              remedy: >-
+                Run "minikv replicate status", and then "minikv replicate rejoin"
+                or "switch" as it says.
   - name: MinikvDeliveryFailing
     interval: 1m
     input_series:

@@ -60,6 +60,13 @@ var storeOperations = map[string]string{
 	"snapshot/add":    "Creates a named snapshot of a bucket.",
 	"snapshot/remove": "Removes a snapshot of a bucket.",
 
+	"replicate/standby": "Makes a new or empty bucket the read-only standby of a bucket in another minikv store.",
+	"replicate/primary": "Makes a bucket the primary of a new standby, and begins to send all its versions.",
+	"replicate/switch":  "Makes the standby the primary and this bucket its standby, without losing a write.",
+	"replicate/promote": "Makes this standby the primary without the other site.",
+	"replicate/rejoin":  "Lists and saves the writes of a diverged bucket that the primary lacks, and makes the bucket a standby.",
+	"replicate/unpair":  "Makes a primary or a standby an ordinary bucket.",
+
 	"worker/list":        "Returns the notification and replication workers of buckets, with their lag, errors and losses.",
 	"worker/skip":        "Gives up the oldest change that a failing worker has not delivered, or all of them.",
 	"worker/acknowledge": "Acknowledges that changes were lost, so that they no longer degrade the store.",
@@ -108,6 +115,7 @@ var jobEvents = map[string]string{
 	"origin/copy":      "OriginCopied",
 	"replicate/wait":   "Replication",
 	"replicate/verify": "ReplicaEvent",
+	"replicate/rejoin": "RejoinEvent",
 	"trace":            "TraceEvent",
 	"top":              "TopEvent",
 	"log":              "LogEvent",

@@ -85,6 +85,9 @@ var clientSettings = map[string][4]string{
 	"MINIKV_SECRET_KEY":    {"--secret-key", "secret_key", "", "Secret key."},
 	"MINIKV_SESSION_TOKEN": {"", "", "", "Session token of temporary credentials."},
 	"MINIKV_CA_CERT":       {"--ca-cert", "ca_cert", "", "CA certificate (PEM) to trust in addition to the system's."},
+
+	"MINIKV_REMOTE_ACCESS_KEY": {"--remote-access-key", "", "", "Access key at a remote, for `minikv replicate` and `minikv remote`."},
+	"MINIKV_REMOTE_SECRET_KEY": {"--remote-secret-key", "", "", "Secret key at that remote."},
 }
 
 func clientSection(p *page) {

@@ -27,6 +27,12 @@ type remoteFlags struct {
 }
 
 func (r *remoteFlags) add(c *cobra.Command, isNew bool) {
+	r.addConnection(c, isNew)
+	c.Flags().BoolVar(&r.AllowUnversioned, "allow-unversioned", false, "accept a remote bucket without versioning, which keeps only current objects")
+}
+
+// addConnection adds the flags that the other site of a pair has too.
+func (r *remoteFlags) addConnection(c *cobra.Command, isNew bool) {
 	f := c.Flags()
 	if isNew {
 		f.StringVar(&r.Name, "name", "", "name of the remote (default: derived from its URL)")
@@ -38,7 +44,6 @@ func (r *remoteFlags) add(c *cobra.Command, isNew bool) {
 	f.StringVar(&r.bandwidth, "bandwidth", "", "send at most this `size` per second, such as 10MiB; 0 is no limit")
 	f.BoolVar(&r.VirtualHost, "virtual-host", false, "name the remote's bucket in the host instead of the path")
 	f.BoolVar(&r.AllowUnencrypted, "allow-unencrypted", false, "send encrypted objects without TLS, and to a server that cannot encrypt them")
-	f.BoolVar(&r.AllowUnversioned, "allow-unversioned", false, "accept a remote bucket without versioning, which keeps only current objects")
 }
 
 // read converts the flags that are no settings as they are.

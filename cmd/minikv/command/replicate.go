@@ -29,9 +29,12 @@ func newReplicate(e *env) *cobra.Command {
 	}, func(a *ops.ReplicationRules) error { return ruleTable(e, a.Rules) })
 	return parent("replicate", "Replicate buckets to other S3 servers",
 		"Replicate buckets to other S3 servers. Writes never wait for a remote: a worker sends them in the "+
-			"background, in order for each key, and retries until they arrive.\n\n"+replicationRights,
-		newReplicateAdd(e), list, newReplicateRemove(e), newReplicateStatus(e), newReplicateWait(e), newReplicateVerify(e),
-		newReplicateResync(e), newReplicateSkip(e), newReplicateResume(e))
+			"background, in order for each key, and retries until they arrive. For disaster recovery, a bucket can "+
+			"have a standby in a second minikv store: see standby, switch, promote and rejoin.\n\n"+replicationRights,
+		append([]*cobra.Command{
+			newReplicateAdd(e), list, newReplicateRemove(e), newReplicateStatus(e), newReplicateWait(e), newReplicateVerify(e),
+			newReplicateResync(e), newReplicateSkip(e), newReplicateResume(e),
+		}, standbyCommands(e)...)...)
 }
 
 // addRemoteFlag lets a command be limited to one remote.

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -105,7 +106,11 @@ func printReplications(e *env, all []ops.Replication) error {
 			note("changes skipped: %d; minikv replicate resync sends their keys again", r.Skipped)
 		}
 	}
-	return err
+	var pairs []*ops.Pair
+	for _, r := range all {
+		pairs = append(pairs, r.Pair)
+	}
+	return cmp.Or(err, printPairs(e.out, pairs))
 }
 
 func newReplicateVerify(e *env) *cobra.Command {

@@ -71,6 +71,13 @@ func printStatusWorkers(w io.Writer, all []ops.BucketWorker) error {
 	if len(all) == 0 {
 		return nil
 	}
+	var pairs []*ops.Pair
+	for _, x := range all {
+		pairs = append(pairs, x.Pair)
+	}
+	if err := printPairs(w, pairs); err != nil {
+		return err
+	}
 	fmt.Fprintln(w)
 	if len(all) <= statusWorkerLines {
 		return printWorkerTable(w, all)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"minikv/coordinator/meta"
+	"minikv/internal/pairing"
 	"minikv/internal/telemetry"
 	"minikv/proto/metapb"
 )
@@ -22,6 +23,11 @@ func feedSamples(n *metapb.StatsAnswer) []telemetry.Sample {
 		}
 	}
 	out := []telemetry.Sample{telemetry.FeedChanges.Sample(float64(n.FeedChanges)), telemetry.FeedBytes.Sample(float64(n.FeedBytes))}
+	for _, w := range n.BucketWorkers {
+		if w.Pair != nil {
+			out = append(out, telemetry.ReplicationRole.Sample(1, w.Bucket, pairing.RoleName(w.Pair.State.Role)))
+		}
+	}
 	for k, s := range states {
 		out = append(out,
 			telemetry.WorkerLagChanges.Sample(s.changes, k.bucket, k.worker), telemetry.WorkerLagSeconds.Sample(s.seconds, k.bucket, k.worker),

@@ -31,6 +31,9 @@ func describeWorkers(rows []*metapb.WorkerRow) []ops.BucketWorker {
 		if _, replicates := object.RemoteOf(w.Name); replicates && w.Restored {
 			all[i].Error = object.ReplicationPaused
 		}
+		if w.Pair != nil {
+			all[i].Pair = ops.PairOf(w.Bucket, w.Pair)
+		}
 	}
 	slices.SortStableFunc(all, func(a, b ops.BucketWorker) int {
 		return cmp.Or(strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.Worker, b.Worker))
@@ -53,7 +56,11 @@ func judgeBucketWorkers(a *ops.StatusAnswer, worse func(ops.Health, string, ...a
 					w.Worker, w.Bucket, w.Parked, w.Omitted)
 			}
 		}
-		if w.Error != "" {
+		if w.Pair != nil && w.Pair.Stuck() {
+			if failing++; failing <= workerReasonsMax {
+				worse(ops.Degraded, "the role of bucket %s is %s, and it is %s", w.Bucket, w.Pair.Role, w.Pair.Note())
+			}
+		} else if w.Error != "" {
 			if failing++; failing <= workerReasonsMax {
 				worse(ops.Degraded, "the worker %s of bucket %s fails, and %d changes wait: %s", w.Worker, w.Bucket, w.LagChanges, w.Error)
 			}
