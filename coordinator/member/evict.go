@@ -60,6 +60,9 @@ func (n *Node) evict(v Volume) {
 	for n.pause(n.ctx, n.cfg.CollectInterval) && (n.Volumes == nil || slices.Contains(n.Volumes(), v)) {
 		number := v.Number()
 		now := n.Layout.Known().GetCluster()
+		if now.GetKeep() { // minikv resume does not change the layout's index
+			_ = n.Layout.Refresh(n.ctx)
+		}
 		if number == 0 || now.GetKeep() {
 			continue
 		}
@@ -118,6 +121,7 @@ func placementOf(l *metapb.Layout, lacks []*metapb.MissingCount, number uint32) 
 		}
 	}
 	for _, x := range lacks {
+		kept = kept || x.Pool != 0 // pieces stay until the member has them
 		if i := int(x.Shard); i < len(p.Mine) && x.Count > 0 && !p.Mine[i] && slices.Contains(l.Shards[i].Members, x.Volume) {
 			p.Mine[i], kept = true, true
 		}

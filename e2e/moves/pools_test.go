@@ -233,8 +233,10 @@ func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	c.Run()
 	harness.StatusShows(t, g, "the restored store", func(st ops.StatusAnswer) bool { return st.CollectionPaused })
 	s.run(0, "resume")
-	s.awaitVolumes("the pieces are back, and only then forgotten", func(all map[string]ops.NodeVolume) bool {
-		return len(all) == 8 && blobsOn(all, "v1", "v2", "v3", "v4") == 80 && blobsOn(all, "v5", "v6", "v7", "v8") == 0
+	s.awaitVolumes("the pieces are back", func(all map[string]ops.NodeVolume) bool { return blobsOn(all, "v1", "v2", "v3", "v4") == 80 })
+	s.run(0, "rebalance", "pause") // a change of the layout, after which volumes look for strays at once
+	s.awaitVolumes("the other copies are forgotten", func(all map[string]ops.NodeVolume) bool {
+		return len(all) == 8 && blobsOn(all, "v5", "v6", "v7", "v8") == 0
 	})
 	s.readable("reads after the restore")
 	s.sound()
