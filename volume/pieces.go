@@ -10,7 +10,8 @@ import (
 	"minikv/internal/stripe"
 )
 
-// siblingTimeout bounds the read of one sibling, so that a volume that hangs leaves time for others.
+// siblingTimeout bounds the read of one sibling, so that a volume that hangs leaves time for
+// others.
 const siblingTimeout = 15 * time.Second
 
 // checkPiece verifies a whole piece against the checksums that its writer put into it (I24). It
@@ -85,8 +86,8 @@ func (s *Server) rebuild(ctx context.Context, w *object.Want, source func(uint32
 // lacks reports whether a source has answered that it has no good copy.
 func lacks(err error) bool { return errs.Is(err, errs.BlobMissing) || errs.Is(err, errs.Corrupt) }
 
-// heldElsewhere returns those of a slot's pieces that its member has good. Any other may be the only
-// copy, for example after the restore of an older layout.
+// heldElsewhere returns those of a slot's pieces that its member has good. Any other may be the
+// only copy, for example after the restore of an older layout.
 func heldElsewhere(ctx context.Context, p *Placement, member uint32, pieces []object.BlobInfo) []object.BlobInfo {
 	var q object.Check
 	for _, b := range pieces {

@@ -124,8 +124,8 @@ func (m *Machine) shardOf(id object.BlobID) *shard {
 	return m.shard(id.Shard(pool.Shards))
 }
 
-// checkSlotJoin keeps the pieces of a stripe apart (I23): no volume gets two slots of a group, and a
-// move between zones follows ZoneTakes.
+// checkSlotJoin keeps the pieces of a stripe apart (I23): no volume gets two slots of a group, and
+// a move between zones follows ZoneTakes.
 func (t *txn) checkSlotJoin(op *metapb.JoinShard) error {
 	if len(op.Joining) != 1 || len(op.Leaving) != 1 {
 		return refuse(errs.Invalid, "a slot moves from one volume to one other")

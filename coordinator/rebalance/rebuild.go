@@ -77,14 +77,14 @@ func (j *job) copies(x lists.Blob, sources []uint32) (from []uint32) {
 	return from
 }
 
-// hopeless reports whether a piece could be neither copied nor rebuilt although every volume that is
-// not out has answered.
+// hopeless reports whether a piece could be neither copied nor rebuilt although every volume that
+// is not out has answered.
 func (s *slotMove) hopeless(f *object.Fetched) bool {
 	return !f.Own && !s.silent && !slices.ContainsFunc(f.Away, s.expected)
 }
 
-// giveUp writes missing rows for pieces that the joining volume cannot get, so that the move can end
-// (B9). Repair keeps looking for them.
+// giveUp writes missing rows for pieces that the joining volume cannot get, so that the move can
+// end (B9). Repair keeps looking for them.
 func (j *job) giveUp(ctx context.Context, pieces []object.BlobID) error {
 	report := &metapb.ReportMissing{}
 	for _, id := range pieces {

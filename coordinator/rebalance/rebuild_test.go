@@ -18,8 +18,8 @@ import (
 
 const rebuildCode = object.Code(2<<4 | 2)
 
-// codedWorld has a 2+2 pool on the volumes 2 to 5, and the spare volume 6. Only group 0 is on volume
-// 2, so that its loss makes one move.
+// codedWorld has a 2+2 pool on the volumes 2 to 5, and the spare volume 6. Only group 0 is on
+// volume 2, so that its loss makes one move.
 type codedWorld struct{ *world }
 
 func newCodedWorld(t *testing.T) codedWorld {

@@ -124,8 +124,8 @@ func (p *planner) replace(shard uint32) (joining, leaving []*volume) {
 
 // target chooses the volume for one more replica beside those that stay: in a failure domain of its
 // own, then not slow, then the emptiest. It returns nil if no volume accepts the shard. Staying
-// volumes count for failure domains whether they are up or not. from is the member that it replaces,
-// if any.
+// volumes count for failure domains whether they are up or not. from is the member that it
+// replaces, if any.
 func (p *planner) target(shard uint32, stay []*volume, from *volume) (best *volume) {
 	slow := func(v *volume) int {
 		if v.slow {

@@ -14,9 +14,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// The planner treats a group of an erasure-coded pool as one shard with k+m members, in the order of
-// their slots, under the number of its first slot. So one slot of a group moves at a time. This file
-// has what differs from replicated shards.
+// The planner treats a group of an erasure-coded pool as one shard with k+m members, in the order
+// of their slots, under the number of its first slot. So one slot of a group moves at a time. This
+// file has what differs from replicated shards.
 
 func codeOf(shard uint32) object.Code { return object.Code(layout.PoolOf(shard)) }
 
@@ -116,8 +116,9 @@ func (p *planner) replaceSlot(shard uint32) (joining, leaving []*volume) {
 	return nil, nil
 }
 
-// byExcess returns the shards of a volume, pool by pool. The pool of which it has most, compared with
-// another volume, comes first. So volumes get their share of each pool, and stay even whichever grows.
+// byExcess returns the shards of a volume, pool by pool. The pool of which it has most, compared
+// with another volume, comes first. So volumes get their share of each pool, and stay even
+// whichever grows.
 func byExcess(from, to *volume) [][]uint32 {
 	var pools [][]uint32
 	for rest := from.shards; len(rest) > 0; {

@@ -102,8 +102,8 @@ func TestNewPoolsAreEvenAndApart(t *testing.T) {
 	}
 }
 
-// TestSlotsComeToRest: whatever happens to the volumes, the caps hold and the moves end (I28). A slot
-// stays on a volume that is not in only if no other may take it.
+// TestSlotsComeToRest: whatever happens to the volumes, the caps hold and the moves end (I28). A
+// slot stays on a volume that is not in only if no other may take it.
 func TestSlotsComeToRest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		k := rapid.IntRange(2, 5).Draw(t, "k")
@@ -144,8 +144,8 @@ func TestSlotsComeToRest(t *testing.T) {
 	})
 }
 
-// TestNewDiskDrawsItsShareOfSlots: one more disk of any size gets its share of each pool, and little
-// more than that is copied.
+// TestNewDiskDrawsItsShareOfSlots: one more disk of any size gets its share of each pool, and
+// little more than that is copied.
 func TestNewDiskDrawsItsShareOfSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		disks := rapid.SampledFrom([][]int{{7}, {9}, {3, 3, 3}, {2, 2, 2, 2}, {1, 1, 1, 1, 1, 1, 1}}).Draw(t, "disks")

@@ -289,8 +289,8 @@ func digestOf(all []object.ShardDigest, shards int, shard uint32) *object.ShardD
 	return &object.ShardDigest{}
 }
 
-// differing are the shards and groups, of those given (nil: all), whose members that answered do not
-// hold the same. A group has the number of its first slot.
+// differing are the shards and groups, of those given (nil: all), whose members that answered do
+// not hold the same. A group has the number of its first slot.
 func (t *topology) differing(digests map[uint32][]object.ShardDigest, of []uint32) []uint32 {
 	var out []uint32
 	for _, s := range layout.All(t.Layout) {

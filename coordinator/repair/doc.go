@@ -19,8 +19,9 @@
 // tried every 30 s, also on volumes that are no replicas. With one replica a bad record stays where
 // it is: reads of it fail, and "minikv verify" names it.
 //
-// A piece of an erasure-coded blob is a replica of a shard with one member. Without a copy, the volume
-// rebuilds it from k siblings. The slots of a group are compared like the replicas of a shard.
+// A piece of an erasure-coded blob is a replica of a shard with one member. Without a copy, the
+// volume rebuilds it from k siblings. The slots of a group are compared like the replicas of a
+// shard.
 //
 // Invariants:
 //

@@ -11,8 +11,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// siblings returns the usable volume of each other slot of a piece's stripe, or 0. enough means that
-// there are k of them, and waiting that others may be back soon. A replicated blob has none.
+// siblings returns the usable volume of each other slot of a piece's stripe, or 0. enough means
+// that there are k of them, and waiting that others may be back soon. A replicated blob has none.
 func (t *topology) siblings(id object.BlobID, usable func(uint32) bool) (volumes []uint32, enough, waiting bool) {
 	if !id.Coded() {
 		return nil, false, false
@@ -35,8 +35,8 @@ func (t *topology) siblings(id object.BlobID, usable func(uint32) bool) (volumes
 // paritySample is how many stripes a deep verification passes for each whose parity it checks.
 const paritySample = 64
 
-// paritySampler returns a function that checks the parity of the first stripe and of a sample, which
-// differs between verifications.
+// paritySampler returns a function that checks the parity of the first stripe and of a sample,
+// which differs between verifications.
 func (v *Verifier) paritySampler() func(context.Context, *topology, object.BlobID, uint32) error {
 	seen, offset := uint64(0), uint64(v.Clock.Now().UnixMilli())
 	return func(ctx context.Context, t *topology, id object.BlobID, length uint32) error {
@@ -47,8 +47,8 @@ func (v *Verifier) paritySampler() func(context.Context, *topology, object.BlobI
 	}
 }
 
-// parity has the volume of each parity piece compute it from the data pieces, and compare the result
-// with the writer's checksums. Pieces that cannot be read are left to the walk.
+// parity has the volume of each parity piece compute it from the data pieces, and compare the
+// result with the writer's checksums. Pieces that cannot be read are left to the walk.
 func (v *Verifier) parity(ctx context.Context, t *topology, id object.BlobID, length uint32) error {
 	code := id.Code()
 	for slot := code.Data(); slot < code.Pieces(); slot++ {

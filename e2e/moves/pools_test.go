@@ -191,8 +191,9 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 	s.readable("replicas again")
 }
 
-// TestRestoreAfterEverySlotHasMoved: the restored layout names only volumes that have forgotten their
-// pieces. The volumes that have them keep them, beyond the horizon, until repair has brought them back.
+// TestRestoreAfterEverySlotHasMoved: the restored layout names only volumes that have forgotten
+// their pieces. The volumes that have them keep them, beyond the horizon, until repair has brought
+// them back.
 func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	f, s := codedFleet(t, 4, nil, "--rebalance.auto=false")
 	g, c := s.gateway, f.Nodes["c1"]

@@ -35,8 +35,8 @@ const (
 )
 
 // TestSimulatedStripes is TestSimulated on three nodes with three volumes each and a 4+2 pool. In
-// each history a disk is also wiped, or lost and replaced. Every published stripe was complete (I23),
-// and repair and rebuilds make the store whole again.
+// each history a disk is also wiped, or lost and replaced. Every published stripe was complete
+// (I23), and repair and rebuilds make the store whole again.
 func TestSimulatedStripes(t *testing.T) {
 	testenv.Part(t, "pools")
 	t.Parallel()
@@ -122,7 +122,8 @@ func (x *simStripes) confirm(id object.BlobID, volume uint32) {
 	x.acked[id] = append(x.acked[id], volume)
 }
 
-// check requires of a published run that all pieces of each stripe were durable on different volumes.
+// check requires of a published run that all pieces of each stripe were durable on different
+// volumes.
 func (x *simStripes) check(t *testing.T, w *metapb.Written) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -32,8 +32,8 @@ func Stored(r *metapb.Run) iter.Seq2[object.BlobID, uint32] {
 	}
 }
 
-// Position returns how many blobs of a run come before a blob, or the stripe of a piece. It is false
-// if the run's ranges do not name it.
+// Position returns how many blobs of a run come before a blob, or the stripe of a piece. It is
+// false if the run's ranges do not name it.
 func Position(ranges []*metapb.CounterRange, id object.BlobID) (before uint64, ok bool) {
 	if id.Coded() && id.Slot() >= id.Code().Pieces() {
 		return 0, false

@@ -1,8 +1,8 @@
 // Package layout finds pools and shards in the cluster's layout.
 //
 // A shard's number names its pool. Those of the replicated pool 0 count from 0. A shard of an
-// erasure-coded pool is a slot, with one member and the number pool<<16 | group<<8 | slot. The slots
-// of a group hold the pieces of the same stripes.
+// erasure-coded pool is a slot, with one member and the number pool<<16 | group<<8 | slot. The
+// slots of a group hold the pieces of the same stripes.
 package layout
 
 import (

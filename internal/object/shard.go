@@ -10,7 +10,7 @@ import (
 // ShardsMax bounds the number of shards of a pool.
 const ShardsMax = 1 << 16
 
-// CodedPoolsMax bounds the erasure-coded pools of a store. Each adds up to 4,096 rows to the layout.
+// CodedPoolsMax bounds the erasure-coded pools of a store. Each has up to 4,096 shard rows.
 const CodedPoolsMax = 8
 
 // VolumeFormatPieces is the version of a volume's format from which on it can hold pieces.

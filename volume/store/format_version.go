@@ -8,8 +8,8 @@ import (
 // Format returns the version of the volume's format: 1, or 2 after RaiseFormat.
 func (st *Store) Format() uint32 { return st.format.Load() }
 
-// RaiseFormat makes the volume fit for pieces of erasure-coded blobs, for good. Programs that do not
-// know pieces, and would delete them, refuse to open it afterwards.
+// RaiseFormat makes the volume fit for pieces of erasure-coded blobs, for good. Programs that do
+// not know pieces, and would delete them, refuse to open it afterwards.
 func (st *Store) RaiseFormat() error {
 	const op = "store.RaiseFormat"
 	if st.Format() >= object.VolumeFormatPieces {

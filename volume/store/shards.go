@@ -25,8 +25,8 @@ type ShardDigest = object.ShardDigest
 const filterWrong = 0.01
 
 // ShardDigests is what this volume holds of each of so many shards, in their order, also of those
-// it holds nothing of. The slots of which it holds pieces follow, sorted. A piece counts under the id
-// of slot 0, so all slots of a group have equal sums. It reads the whole index. Errors:
+// it holds nothing of. The slots of which it holds pieces follow, sorted. A piece counts under the
+// id of slot 0, so all slots of a group have equal sums. It reads the whole index. Errors:
 // errs.Invalid, errs.Unavailable when the index cannot be read or the volume is closed.
 func (st *Store) ShardDigests(shards int) ([]ShardDigest, error) {
 	const op = "store.ShardDigests"
