@@ -72,15 +72,28 @@ func (v *view) changes(q *metapb.ChangesQuery) (*metapb.ChangesAnswer, error) {
 	})
 }
 
-// scanFeeds goes through the feeds of all buckets.
-func (v *view) scanFeeds(each func(bucket []byte, f *metapb.FeedRow) error) error {
-	return scanTable(v.s, []byte{tableFeeds}, func(k, value []byte) (bool, error) {
+// scanFeeds goes through the feeds of all buckets. It seeks from row to row: the row of a busy feed
+// has thousands of overwritten values in the memtable, and Next would step over each of them.
+func (v *view) scanFeeds(each func(bucket []byte, f *metapb.FeedRow) error) (err error) {
+	it, err := v.s.Iter([]byte{tableFeeds}, []byte{tableFeeds + 1})
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmpErr(err, it.Close()) }()
+	for ok := it.First(); ok; ok = it.SeekGE(append(bytes.Clone(it.Key()), 0)) {
 		f := new(metapb.FeedRow)
-		if err := decodeRow(value, f); err != nil {
-			return false, err
+		value, err := it.Value()
+		if err == nil {
+			err = decodeRow(value, f)
 		}
-		return true, each(k[1:], f)
-	})
+		if err == nil {
+			err = each(it.Key()[1:], f)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // feeds reads the feeds that have changed. Gateways ask ten times a second, mostly in vain.
