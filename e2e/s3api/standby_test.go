@@ -305,8 +305,8 @@ func (m *dyingMeta) Do(ctx context.Context, c *metapb.Command) (*metapb.Result, 
 	return nil, errs.E("dyingMeta", errs.IndeterminateResult, "the gateway has died")
 }
 
-// I19: requests are lost, lose their responses, and come again much later, also after the sites have
-// changed places. The switch is interrupted after each of its steps, and run again.
+// I19: requests are lost, lose their responses, and come again much later, also after the sites
+// have changed places. The switch is interrupted after each of its steps, and run again.
 func TestStandbySurvivesLateRequestsAndInterruptedSwitches(t *testing.T) {
 	t.Parallel()
 	primary, standby := startPairSites(t)

@@ -1,0 +1,2 @@
+// Package standbypb has the generated messages of proto/standby.proto.
+package standbypb
