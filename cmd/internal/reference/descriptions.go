@@ -113,6 +113,7 @@ var jobEvents = map[string]string{
 	"repair":           "RepairEvent",
 	"compact":          "CompactVolume",
 	"origin/copy":      "OriginCopied",
+	"storage/usage":    "StorageUsageAnswer",
 	"replicate/wait":   "Replication",
 	"replicate/verify": "ReplicaEvent",
 	"replicate/rejoin": "RejoinEvent",

@@ -71,6 +71,14 @@ export interface Operations {
   "replicate/resync": { request: ReplicateResyncRequest; response: ReplicationAnswer };
   "replicate/skip": { request: ReplicateSkipRequest; response: ReplicateSkipped };
   "replicate/resume": { request: ReplicationScope; response: ReplicationAnswer };
+  "notify/targets": { request: None; response: NotifyTargetsAnswer };
+  "notify/test": { request: NotifyTestRequest; response: NotifyTestAnswer };
+  "replicate/standby": { request: RemoteAddRequest; response: PairAnswer };
+  "replicate/primary": { request: PrimaryRequest; response: PairAnswer };
+  "replicate/switch": { request: SwitchRequest; response: PairAnswer };
+  "replicate/promote": { request: PromoteRequest; response: PairAnswer };
+  "replicate/rejoin": { request: RejoinRequest; response: RejoinAnswer };
+  "replicate/unpair": { request: UnpairRequest; response: PairAnswer };
   "job/start": { request: JobStartRequest; response: JobInfo };
   "job/list": { request: JobListRequest; response: JobListAnswer };
   "job/cancel": { request: JobCancelRequest; response: JobInfo };
@@ -118,6 +126,9 @@ export type BucketWorker = {
   error?: string;
   lost: number;
   skipped: number;
+  parked?: number;
+  omitted?: number;
+  pair?: Pair;
 };
 
 export type Change = {
@@ -375,6 +386,16 @@ export type LostBlobs = {
   some: Array<string>;
 };
 
+export type LostWrite = {
+  key: string;
+  version: string;
+  kind: string;
+  size: number;
+  modified_ms: number;
+  superseded?: boolean;
+  stays?: boolean;
+};
+
 export type MissingNode = {
   node: string;
   reason: string;
@@ -427,6 +448,40 @@ export type NodeWeightRequest = {
 };
 
 export type None = {
+};
+
+export type NotifyTarget = {
+  id: string;
+  name: string;
+  type: string;
+  address: string;
+  format: string;
+  accounts?: Array<string>;
+  source: string;
+  arn?: string;
+  minio_arn: string;
+  gateways: Array<string>;
+};
+
+export type NotifyTargetsAnswer = {
+  targets: Array<NotifyTarget>;
+  gateways: Array<string>;
+  missing: Array<MissingNode>;
+};
+
+export type NotifyTestAnswer = {
+  target: string;
+  results: Array<NotifyTestResult>;
+};
+
+export type NotifyTestRequest = {
+  target: string;
+};
+
+export type NotifyTestResult = {
+  gateway: string;
+  duration_ms: number;
+  error?: string;
 };
 
 export type Origin = {
@@ -487,6 +542,33 @@ export type OriginRequest = {
   secret_key?: string;
 };
 
+export type Pair = {
+  bucket: string;
+  role: string;
+  term: number;
+  since_ms: number;
+  waiting?: boolean;
+  incomplete?: boolean;
+  handover?: boolean;
+  saved_in?: string;
+};
+
+export type PairAnswer = {
+  bucket: string;
+  role: string;
+  term: number;
+  since_ms: number;
+  waiting?: boolean;
+  incomplete?: boolean;
+  handover?: boolean;
+  saved_in?: string;
+  url: string;
+  changed: boolean;
+  created?: boolean;
+  peer_role?: string;
+  read_only_ms?: number;
+};
+
 export type ParkedKey = {
   key: string;
   error: string;
@@ -545,6 +627,27 @@ export type PoolSurvival = {
   nodes: number;
   zones: number;
   text: string;
+};
+
+export type PrimaryRequest = {
+  bucket: string;
+  name?: string;
+  endpoint?: string;
+  remote_bucket?: string;
+  region?: string;
+  access_key?: string;
+  bandwidth?: number;
+  ca_cert?: string;
+  virtual_host?: boolean;
+  allow_unencrypted?: boolean;
+  allow_unversioned?: boolean;
+  secret_key?: string;
+  enable_versioning?: boolean;
+};
+
+export type PromoteRequest = {
+  bucket: string;
+  force?: boolean;
 };
 
 export type RaftAddRequest = {
@@ -653,6 +756,37 @@ export type RebalanceVolume = {
   share_percent: number;
 };
 
+export type RejoinAnswer = {
+  bucket: string;
+  role: string;
+  term: number;
+  since_ms: number;
+  waiting?: boolean;
+  incomplete?: boolean;
+  handover?: boolean;
+  saved_in?: string;
+  url: string;
+  changed: boolean;
+  created?: boolean;
+  peer_role?: string;
+  read_only_ms?: number;
+  examined: number;
+  lost: number;
+  writes: Array<LostWrite>;
+  unsure?: boolean;
+};
+
+export type RejoinEvent = {
+  write?: LostWrite;
+  examined: number;
+};
+
+export type RejoinRequest = {
+  bucket: string;
+  dry_run?: boolean;
+  save_in?: string;
+};
+
 export type Remote = {
   bucket: string;
   arn: string;
@@ -728,6 +862,11 @@ export type ReplicaDifference = {
   key: string;
   kind: string;
   detail?: string;
+};
+
+export type ReplicaEvent = {
+  difference?: ReplicaDifference;
+  progress?: ReplicaReport;
 };
 
 export type ReplicaReport = {
@@ -822,6 +961,7 @@ export type Replication = {
   omitted_key?: string;
   omitted_reason?: string;
   scan?: ReplicationScan;
+  pair?: Pair;
 };
 
 export type ReplicationAnswer = {
@@ -1219,6 +1359,12 @@ export type StreamNodes = {
   missing: Array<MissingNode>;
 };
 
+export type SwitchRequest = {
+  bucket: string;
+  timeout_ms?: number;
+  cancel?: boolean;
+};
+
 export type TopEvent = {
   time: string;
   total: TopRow;
@@ -1333,6 +1479,10 @@ export type UndoStatusRequest = {
   bucket?: string;
   deleted?: boolean;
   after?: string;
+};
+
+export type UnpairRequest = {
+  bucket: string;
 };
 
 export type VerifyAnswer = {
