@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
-	"time"
 
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -145,11 +144,11 @@ func (v *view) describeLag(w *metapb.WorkerRow) error {
 
 // WorkerLag returns how many changes a bucket's worker in an answer is behind, and the age of the
 // oldest of them.
-func WorkerLag(w *metapb.WorkerRow, now time.Time) (changes uint64, age time.Duration) {
+func WorkerLag(w *metapb.WorkerRow, nowMs int64) (changes uint64, seconds float64) {
 	if w.OldestMs == 0 {
 		return 0, 0
 	}
-	return w.Head - object.PositionNumber(w.Position), max(0, now.Sub(time.UnixMilli(w.OldestMs)).Truncate(time.Millisecond))
+	return w.Head - object.PositionNumber(w.Position), float64(max(0, nowMs-w.OldestMs)) / msPerSecond
 }
 
 // describeWorkers adds to the counters the size of the feeds, and the workers that most need

@@ -22,9 +22,9 @@ const workerReasonsMax = 5
 func describeWorkers(rows []*metapb.WorkerRow) []ops.BucketWorker {
 	all := make([]ops.BucketWorker, len(rows))
 	for i, w := range rows {
-		changes, age := meta.WorkerLag(w, time.Now())
+		changes, seconds := meta.WorkerLag(w, time.Now().UnixMilli())
 		all[i] = ops.BucketWorker{
-			Bucket: w.Bucket, Worker: w.Name, Node: w.Node, LagChanges: changes, LagSeconds: age.Seconds(),
+			Bucket: w.Bucket, Worker: w.Name, Node: w.Node, LagChanges: changes, LagSeconds: seconds,
 			Error: w.Error, Lost: w.Lost, Skipped: w.Skipped,
 			Parked: w.Replication.GetParked(), Omitted: w.Replication.GetOmitted(),
 		}
