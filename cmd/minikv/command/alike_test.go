@@ -34,6 +34,7 @@ var unlike = map[string]struct {
 	"quota remove":  {add: []string{"x"}},
 	"undo set":      {add: []string{"--default"}},
 	"undo purge":    {add: []string{"x"}},
+	"worker ack":    {add: []string{"x"}},
 	"doctor cas":    {ends: map[int]int{ExitDenied: ExitUnavailable, ExitNotFound: ExitUnavailable}, why: "5 says that it could not look"},
 }
 

@@ -15,14 +15,14 @@ import (
 // "Other".
 var rootGroups = []struct{ title, commands string }{
 	{"Server", "serve status healthcheck"},
-	{"Object", "put get delete range batch buckets find zip presign"},
+	{"Object", "put get delete range batch buckets find zip presign watch"},
 	{"Soft Delete", "undelete undo snapshot diff"},
 	{"Access Control", "user group key policy role account can"},
 	{"Quota and Encryption", "usage quota kms keyring"},
 	{"Migration", "import export origin"},
 	{"Cluster", "node disk pool rebalance raft cert"},
 	{"Backup and Maintenance", "backup restore resume verify repair compact job volume format clock"},
-	{"Monitoring", "trace top log metrics settings"},
+	{"Monitoring", "trace top log metrics settings worker"},
 	{"Diagnostic", "bench doctor"},
 }
 
