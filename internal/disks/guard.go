@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	pvfs "github.com/cockroachdb/pebble/v2/vfs"
-
 	"minikv/internal/vfs"
 )
 
@@ -259,11 +257,11 @@ func (g *Guard) OpenFile(name string, flag int, perm os.FileMode) (vfs.File, err
 	return g.open(func() (vfs.File, error) { return vfs.OpenFile(g.FS, name, flag, perm) })
 }
 
-func (g *Guard) Open(name string, _ ...pvfs.OpenOption) (vfs.File, error) {
+func (g *Guard) Open(name string, _ ...vfs.OpenOption) (vfs.File, error) {
 	return g.OpenFile(name, os.O_RDONLY, 0)
 }
 
-func (g *Guard) OpenReadWrite(name string, _ vfs.Category, _ ...pvfs.OpenOption) (vfs.File, error) {
+func (g *Guard) OpenReadWrite(name string, _ vfs.Category, _ ...vfs.OpenOption) (vfs.File, error) {
 	return g.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o666)
 }
 

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	pvfs "github.com/cockroachdb/pebble/v2/vfs"
-
 	"minikv/internal/vfs"
 )
 
@@ -92,11 +90,11 @@ func (m *Mirror) Create(name string, c vfs.Category) (vfs.File, error) {
 	return m.create(name, true, func(fs vfs.FS, name string) (vfs.File, error) { return fs.Create(name, c) })
 }
 
-func (m *Mirror) Open(name string, _ ...pvfs.OpenOption) (vfs.File, error) {
+func (m *Mirror) Open(name string, _ ...vfs.OpenOption) (vfs.File, error) {
 	return m.OpenFile(name, os.O_RDONLY, 0)
 }
 
-func (m *Mirror) OpenReadWrite(name string, _ vfs.Category, _ ...pvfs.OpenOption) (vfs.File, error) {
+func (m *Mirror) OpenReadWrite(name string, _ vfs.Category, _ ...vfs.OpenOption) (vfs.File, error) {
 	return m.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o666)
 }
 
@@ -244,7 +242,7 @@ func (f *mirrorFile) Stat() (vfs.FileInfo, error) {
 
 func (f *mirrorFile) Prefetch(int64, int64) error { return nil }
 
-func (f *mirrorFile) Fd() uintptr { return pvfs.InvalidFd }
+func (f *mirrorFile) Fd() uintptr { return vfs.InvalidFd }
 
 func (f *mirrorFile) Close() error {
 	f.m.mu.Lock()

@@ -241,9 +241,8 @@ func TestManyAtOnce(t *testing.T) {
 // TestTheBudgetComesBack: prepares that fail, at any point, give back what they took of the memory
 // for blobs on their way.
 func TestTheBudgetComesBack(t *testing.T) {
-	vs := &volumeServer{volumes: fixedVolumes(newMemVolume().local()), budget: semaphore.NewWeighted(BlobMax)}
 	v := newMemVolume()
-	vs.volumes[0].Volume = v
+	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { s.register(&volumeDesc, vs) })
 	c, err := NewVolumeClient(newPool(t, node(t, nil, "g1", gateway)), addr, "", VolumeRef{})
 	require.NoError(t, err)

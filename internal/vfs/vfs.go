@@ -44,6 +44,12 @@ type FileInfo = pvfs.FileInfo
 // DiskUsage is the space of a file system, in bytes.
 type DiskUsage = pvfs.DiskUsage
 
+// OpenOption is a hint for opening a file.
+type OpenOption = pvfs.OpenOption
+
+// InvalidFd is the descriptor of a file that has none.
+const InvalidFd = pvfs.InvalidFd
+
 // Category labels writes in statistics.
 type Category = pvfs.DiskWriteCategory
 
