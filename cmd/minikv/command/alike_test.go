@@ -64,6 +64,7 @@ func TestCommandsBehaveAlike(t *testing.T) {
 	}
 	nobody := httptest.NewServer(nil)
 	nobody.Close()
+	t.Setenv("MINIKV_ENDPOINT", nobody.URL) // a command that misses a usage error must not find a real store
 	servers := map[int]string{ExitUnavailable: nobody.URL, ExitDenied: answer(403, "AccessDenied"), ExitNotFound: answer(404, "NotFound")}
 	samples := sample(t)
 	for path, c := range runnable(newRoot(&env{})) {
