@@ -36,6 +36,10 @@ var unlike = map[string]struct {
 	"undo purge":    {add: []string{"x"}},
 	"worker ack":    {add: []string{"x"}},
 	"doctor cas":    {ends: map[int]int{ExitDenied: ExitUnavailable, ExitNotFound: ExitUnavailable}, why: "5 says that it could not look"},
+
+	"remote set":     {add: []string{"--bandwidth", "1MiB"}},
+	"replicate rm":   {add: []string{"--all"}},
+	"replicate skip": {add: []string{"--all"}},
 }
 
 // sample are arguments by their names in usage lines; others are x.
@@ -43,7 +47,7 @@ func sample(t *testing.T) map[string]string {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, []byte("{}"), 0o600))
 	return map[string]string{"FILE": file, "DIR": t.TempDir(), "BYTES": "1MiB", "N": "2", "WEIGHT": "1", "ACTION": "s3:GetObject", "HOST:PORT": "n2:5001",
-		"BUCKET/KEY": "photos/x"}
+		"BUCKET/KEY": "photos/x", "URL": "https://key:secret@s3.example.com"}
 }
 
 func TestCommandsBehaveAlike(t *testing.T) {

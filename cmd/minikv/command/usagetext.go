@@ -20,6 +20,7 @@ var rootGroups = []struct{ title, commands string }{
 	{"Access Control", "user group key policy role account can"},
 	{"Quota and Encryption", "usage quota kms keyring"},
 	{"Migration", "import export origin"},
+	{"Replication", "replicate remote"},
 	{"Cluster", "node disk pool rebalance raft cert"},
 	{"Backup and Maintenance", "backup restore resume verify repair compact job volume format clock"},
 	{"Monitoring", "trace top log metrics settings worker"},
