@@ -34,6 +34,7 @@ var unlike = map[string]struct {
 	"quota remove":  {add: []string{"x"}},
 	"undo set":      {add: []string{"--default"}},
 	"undo purge":    {add: []string{"x"}},
+	"storage set":   {add: []string{"--compress", "on"}},
 	"worker ack":    {add: []string{"x"}},
 	"doctor cas":    {ends: map[int]int{ExitDenied: ExitUnavailable, ExitNotFound: ExitUnavailable}, why: "5 says that it could not look"},
 
@@ -47,7 +48,7 @@ func sample(t *testing.T) map[string]string {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, []byte("{}"), 0o600))
 	return map[string]string{"FILE": file, "DIR": t.TempDir(), "BYTES": "1MiB", "N": "2", "WEIGHT": "1", "ACTION": "s3:GetObject", "HOST:PORT": "n2:5001",
-		"BUCKET/KEY": "photos/x", "URL": "https://key:secret@s3.example.com"}
+		"K+M": "4+2", "BUCKET/KEY": "photos/x", "URL": "https://key:secret@s3.example.com"}
 }
 
 func TestCommandsBehaveAlike(t *testing.T) {

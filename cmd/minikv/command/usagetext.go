@@ -15,15 +15,15 @@ import (
 // "Other".
 var rootGroups = []struct{ title, commands string }{
 	{"Server", "serve status healthcheck"},
-	{"Object", "put get delete range batch buckets find zip presign watch"},
+	{"Object", "put get delete range batch buckets find zip presign"},
 	{"Soft Delete", "undelete undo snapshot diff"},
 	{"Access Control", "user group key policy role account can"},
 	{"Quota and Encryption", "usage quota kms keyring"},
 	{"Migration", "import export origin"},
-	{"Replication", "replicate remote"},
-	{"Cluster", "node disk pool rebalance raft cert"},
+	{"Event and Replication", "watch notify replicate remote worker"},
+	{"Cluster", "node disk pool storage rebalance raft cert"},
 	{"Backup and Maintenance", "backup restore resume verify repair compact job volume format clock"},
-	{"Monitoring", "trace top log metrics settings worker"},
+	{"Monitoring", "trace top log metrics settings"},
 	{"Diagnostic", "bench doctor"},
 }
 
