@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"minikv/cmd/minikv/bench"
 	"minikv/sigv4"
 )
 
@@ -61,5 +62,17 @@ func (s *store) addNotificationRule(ctx context.Context) error {
 	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("add the notification rule: status %d: %.300s", resp.StatusCode, body)
 	}
-	return nil
+	if s.webhook != webhookStalls {
+		return nil
+	}
+	// Reading ahead is a part of delivery. It ends once 10,000 changes wait.
+	session, err := s.session(ctx, row{op: bench.BatchPut, size: "1", clients: 1}, 1)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	if err = session.Prepare(ctx, bench.BatchPut); err == nil {
+		_, err = session.Turn(ctx, bench.BatchPut, time.Minute, 11)
+	}
+	return err
 }

@@ -28,5 +28,6 @@ var eventRows = []row{
 	{line: `mc admin config set s notify_webhook:one endpoint=$HOOK queue_limit=0`, output: "text"},
 	{line: `mc admin config set s notify_webhook:new endpoint=$HOOK auth_token=t0ps3cret 2>&1 | grep -o 'MINIO_.*'`, output: "text",
 		want: []string{"exit 1", "MINIO_NOTIFY_WEBHOOK_ENABLE_new=on, MINIO_NOTIFY_WEBHOOK_ENDPOINT_new, MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_new", "!t0ps3cret"}},
+	{line: `mc admin info --json s | grep -o 'arn:minio[a-z:]*'`, output: "text", want: []string{hookOne + "\n" + hookTwo}},
 	{line: `mc admin config set s api requests_max=1`},
 }

@@ -151,7 +151,7 @@ notify:
 	awaitWorkers(t, n, "the workers are gone", func(all []ops.BucketWorker) bool { return len(all) == 0 })
 }
 
-// Targets of the settings need reach.allow for a private address; those of MinIO's variables do not.
+// A private address needs reach.allow, except in MinIO's variables.
 func TestNotificationTargetsPassTheGuard(t *testing.T) {
 	t.Parallel()
 	var connections atomic.Int32

@@ -13,6 +13,7 @@ import (
 type minioInfo struct {
 	Mode         string         `json:"mode"`
 	DeploymentID string         `json:"deploymentID"`
+	SQSARN       []string       `json:"sqsARN,omitempty"`
 	Buckets      counted        `json:"buckets"`
 	Objects      counted        `json:"objects"`
 	Usage        sized          `json:"usage"`
@@ -85,6 +86,9 @@ var minioInfoVerbs = []Verb{
 		return info, nil
 	}),
 }
+
+// SetTargets adds the ARNs of the notification targets, which scripts pass to mc event add.
+func (info *minioInfo) SetTargets(arns []string) { info.SQSARN = arns }
 
 func (info *minioInfo) add(v *metapb.VolumeRow) {
 	node := cmp.Or(v.Node, "local")

@@ -149,6 +149,9 @@ func (c *call) Handle() error {
 	if err != nil {
 		return request.IdentityError(err)
 	}
+	if info, ok := answer.(interface{ SetTargets([]string) }); ok {
+		info.SetTargets(c.Port.Notify.MinIOARNs())
+	}
 	if how.seals && key == nil {
 		if key, err = minioadmin.NewKey(c.HTTP.Context(), c.Found.Secret); err != nil {
 			return err

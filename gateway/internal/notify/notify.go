@@ -39,7 +39,7 @@ type Config struct {
 }
 
 // Service has the targets of a gateway. Safe for concurrent use. A nil Service has none, and only
-// Prepare and Has may be called on it.
+// Prepare, Has and MinIOARNs may be called on it.
 type Service struct {
 	Config
 	targets atomic.Pointer[targets] // never nil
@@ -125,6 +125,14 @@ func (s *Service) Has(t notifyconfig.Target) bool {
 }
 
 func minioARN(t *notifyconfig.Target) string { return "arn:minio:sqs::" + t.ID() }
+
+// MinIOARNs returns the ARNs of the targets in MinIO's form.
+func (s *Service) MinIOARNs() (all []string) {
+	for _, t := range s.senders() {
+		all = append(all, minioARN(&t.Target))
+	}
+	return all
+}
 
 // Targets describes the targets, without their secrets.
 func (s *Service) Targets(rootAccountID string) []ops.NotifyTarget {
