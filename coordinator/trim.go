@@ -26,8 +26,8 @@ const (
 	trimSlices   = 64               // for space, all buckets give up their oldest 1/64 of the time before any gives more
 )
 
-// A disk is almost full if it takes fewer writes than those of so many steps, plus the segments that
-// a volume allocates ahead.
+// A disk is almost full if it takes fewer writes than those of so many steps, plus the segments
+// that a volume allocates ahead.
 const (
 	almostFullSteps = 10
 	almostFullBytes = 512 << 20

@@ -85,16 +85,6 @@ func (t *txn) bucketWorker(bucket []byte, name string) (*metapb.WorkerRow, error
 	return w, nil
 }
 
-// moveWorkerToHead lets a worker begin anew with the next change, in a new turn.
-func (t *txn) moveWorkerToHead(bucket []byte, name string) error {
-	w, err := t.bucketWorker(bucket, name)
-	if err != nil {
-		return err
-	}
-	w.Node, w.Error, w.ErrorKind = "", "", 0
-	return t.storeAtHead(w)
-}
-
 // removeWorker removes the worker of a bucket, with everything that belongs to it.
 func (t *txn) removeWorker(bucket []byte, name string) error {
 	t.remove(workerKey(bucket, name))

@@ -11,8 +11,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// A worker that replicates a bucket has a ReplicationState in its row, and ParkedRows for the changes
-// that its position has passed although they are not sent.
+// A worker that replicates a bucket has a ReplicationState in its row, and ParkedRows for the
+// changes that its position has passed although they are not sent.
 
 // The two kinds of rows in tableParked.
 const (
@@ -43,7 +43,8 @@ func skippedKey(w *metapb.WorkerRow, key string) []byte {
 	return append(parkedPrefix(w, parkedSkipped), key...)
 }
 
-// dropParked removes the ParkedRows of a worker, or those of one kind. Nothing may be refused after it.
+// dropParked removes the ParkedRows of a worker, or those of one kind. Nothing may be refused after
+// it.
 func (t *txn) dropParked(w *metapb.WorkerRow, kind ...byte) error {
 	all := parkedPrefix(w, kind...)
 	return t.b.DeleteRange(all, prefixEnd(all))
@@ -78,7 +79,8 @@ func checkReplication(b *metapb.BucketRow, op *metapb.SetBucketConfig) error {
 	return nil
 }
 
-// noteReplication is for a document of remotes or rules, once its workers exist. The caller stores b.
+// noteReplication is for a document of remotes or rules, once its workers exist. The caller stores
+// b.
 func (t *txn) noteReplication(b *metapb.BucketRow, op *metapb.SetBucketConfig) error {
 	if op.Remotes {
 		b.HasRemotes = len(op.Document) > 0
@@ -128,8 +130,8 @@ func (t *txn) startRules(w *metapb.WorkerRow, rules []*metapb.RuleSelector) {
 	}
 }
 
-// startWalk begins a pass over all keys, which counts anew what is left out. It replaces the one that
-// runs, and does not inherit its permission to overwrite or delete. The caller stores w.
+// startWalk begins a pass over all keys, which counts anew what is left out. It replaces the one
+// that runs, and does not inherit its permission to overwrite or delete. The caller stores w.
 func (t *txn) startWalk(w *metapb.WorkerRow, overwrite, delete bool) {
 	s := w.Replication
 	s.Walk = &metapb.ReplicationWalk{Id: t.index, Overwrite: overwrite, Delete: delete, StartedMs: t.now()}

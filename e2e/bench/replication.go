@@ -22,8 +22,8 @@ const (
 	highestRateFor     = 3 * time.Second
 )
 
-// replicationLag measures, for each size, a store's highest rate of PUTs. It then writes at half that
-// rate while the bucket is replicated to a second store, and prints the lag.
+// replicationLag measures, for each size, a store's highest rate of PUTs. It then writes at half
+// that rate while the bucket is replicated to a second store, and prints the lag.
 func replicationLag(ctx context.Context, of spec, dir, sizes string, length time.Duration) error {
 	printHeader(os.Stdout, "Replication", "Size", "Highest rate", "Rate with replication", "Highest lag", "Caught up after",
 		"CPU µs alone", "CPU µs with replication", "CPU µs of the remote")

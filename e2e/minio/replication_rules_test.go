@@ -27,8 +27,8 @@ import (
 	"minikv/internal/testenv"
 )
 
-// through puts a proxy in front of the remote. refuse returns the status of a request that is not to
-// pass, or 0.
+// through puts a proxy in front of the remote. refuse returns the status of a request that is not
+// to pass, or 0.
 func (r *replicated) through(refuse func(*http.Request) int) {
 	to, err := url.Parse(r.to.S3)
 	require.NoError(r.t, err)

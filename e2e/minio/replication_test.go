@@ -134,8 +134,8 @@ func (r *replicated) head(c *s3.Client, key string) *s3.HeadObjectOutput {
 	return out
 }
 
-// contents reads the ETag, the bytes' digest, the metadata and the tags of all objects. It is how the
-// tests compare two sides without relying on verify.
+// contents reads the ETag, the bytes' digest, the metadata and the tags of all objects. It is how
+// the tests compare two sides without relying on verify.
 func (r *replicated) contents(c *s3.Client) map[string]string {
 	r.t.Helper()
 	all := map[string]string{}
@@ -204,8 +204,8 @@ func TestReplicateToMinikv(t *testing.T) {
 	require.NotContains(t, r.run(0, "remote", "ls", "--json"), harness.RootPassword)
 }
 
-// plantDifferences changes the remote behind the back of the replication, and checks that verify names
-// exactly those keys. The bucket must have the keys empty, large and overwritten.
+// plantDifferences changes the remote behind the back of the replication, and checks that verify
+// names exactly those keys. The bucket must have the keys empty, large and overwritten.
 func (r *replicated) plantDifferences() {
 	r.t.Helper()
 	old := r.head(r.there, "large")

@@ -33,7 +33,8 @@ func unsigned(t *testing.T, n *harness.Node, method, path string, headers ...str
 	return resp, string(body)
 }
 
-// A request to an alias is one to its bucket, and says nothing about the past before it is authorized.
+// A request to an alias is one to its bucket, and says nothing about the past before it is
+// authorized.
 func TestAliasIsPartOfItsBucket(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{

@@ -89,7 +89,8 @@ func TestUndoOptions(t *testing.T) {
 	require.Equal(t, map[string]string{"b": "2", "c": "2", "d": "1"}, bodiesOf(t, c, object.Alias("photos", "second")))
 	require.Contains(t, undoCLI(t, n, 0, "snapshot", "ls", "photos"), "photos--second-s3alias")
 
-	// Before the oldest moment, a restore needs --partial, deletes nothing, and says that it is incomplete.
+	// Before the oldest moment, a restore needs --partial, deletes nothing, and says that it is
+	// incomplete.
 	undoCLI(t, n, 0, "undo", "purge", "photos", "--yes")
 	deleteAll(t, c, "photos", "a")
 	putAll(t, c, "photos", map[string]string{"b": "4", "f": "4"})

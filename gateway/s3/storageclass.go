@@ -11,8 +11,8 @@ const headerStorageClass = "x-amz-storage-class"
 const standardClass = "STANDARD"
 
 // storageClasses says which classes objects can have. All objects can be read at once, so classes
-// that are only read after a restore are refused. Classes of other services and of directory buckets
-// are as wrong in a bucket here as in one of AWS.
+// that are only read after a restore are refused. Classes of other services and of directory
+// buckets are as wrong in a bucket here as in one of AWS.
 var storageClasses = map[string]bool{
 	standardClass: true, "REDUCED_REDUNDANCY": true, "STANDARD_IA": true, "ONEZONE_IA": true,
 	"INTELLIGENT_TIERING": true, "GLACIER_IR": true,

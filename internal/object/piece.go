@@ -103,7 +103,8 @@ func (id BlobID) Slot() int {
 	return int(id[13] >> 4)
 }
 
-// Sibling is the id of the piece of the same stripe in a slot. A replicated blob is its own sibling.
+// Sibling is the id of the piece of the same stripe in a slot. A replicated blob is its own
+// sibling.
 func (id BlobID) Sibling(slot int) BlobID {
 	if id.Coded() {
 		id[13] = byte(slot)<<4 | id[13]&0xf

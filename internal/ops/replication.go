@@ -53,7 +53,8 @@ type Remote struct {
 	RemoteSettings
 }
 
-// RemoteAddRequest adds a remote to a bucket, or replaces the settings of the one with that address.
+// RemoteAddRequest adds a remote to a bucket, or replaces the settings of the one with that
+// address.
 type RemoteAddRequest struct {
 	Bucket string `json:"bucket"` // name of the local bucket
 	RemoteSettings

@@ -367,8 +367,8 @@ type Run struct {
 	Ranges   []*CounterRange        `protobuf:"bytes,4,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	// Of sealed bytes. blob_size, length and all offsets count the bytes before they were sealed.
 	Cipher *Cipher `protobuf:"bytes,5,opt,name=cipher,proto3" json:"cipher,omitempty"`
-	// Of a compressed run. length and all offsets count the bytes before compression, and blob_size is
-	// 0, so that programs without compression refuse to read the run.
+	// Of a compressed run. length and all offsets count the bytes before compression, and blob_size
+	// is 0, so that programs without compression refuse to read the run.
 	Frames        *Frames `protobuf:"bytes,6,opt,name=frames,proto3" json:"frames,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -20520,7 +20520,8 @@ func (x *FeedState) GetRevivable() bool {
 	return false
 }
 
-// ReplicationState is what a worker that replicates a bucket to one remote keeps beside its position.
+// ReplicationState is what a worker that replicates a bucket to one remote keeps beside its
+// position.
 type ReplicationState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rules         []*RuleStart           `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`

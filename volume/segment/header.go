@@ -20,8 +20,8 @@ import (
 //	1       | 0.1   | first
 const FormatVersion = 1
 
-// IndexVersionSlots is the version of an index that has an id with a slot other than 0. Such an id is
-// sorted by a hash that leaves out the slot; in version 1, the hash covered all of every id.
+// IndexVersionSlots is the version of an index that has an id with a slot other than 0. Such an id
+// is sorted by a hash that leaves out the slot; in version 1, the hash covered all of every id.
 const IndexVersionSlots = 2
 
 // HeaderLen is the length of a segment's header in bytes; records follow.

@@ -11,8 +11,8 @@ import (
 	"minikv/internal/ops"
 )
 
-// announceSoftDelete says that deleted data stays on the disks for a while, and warns of a period in
-// the settings that the store does not have.
+// announceSoftDelete says that deleted data stays on the disks for a while, and warns of a period
+// in the settings that the store does not have.
 func (n *Node) announceSoftDelete() {
 	meta := n.storage.metadata()
 	if meta == nil || meta.Layout().GetCluster() == nil {

@@ -70,7 +70,8 @@ func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out leftO
 	return out, nil
 }
 
-// restoreName calls f for one of the buckets that have had a name, and reports what that leaves out.
+// restoreName calls f for one of the buckets that have had a name, and reports what that leaves
+// out.
 func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, until string, out *leftOut, f func(target) error) error {
 	name := named[0].Bucket.Name
 	t, err := u.target(q, named, to, until)
@@ -157,8 +158,8 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 	return t, nil
 }
 
-// deletedBefore is for a deleted bucket that can't be shown as of its moment. It reports whether the
-// moment is too late for that, instead of too early.
+// deletedBefore is for a deleted bucket that can't be shown as of its moment. It reports whether
+// the moment is too late for that, instead of too early.
 func deletedBefore(named []*metapb.BucketHistory, t target) bool {
 	return slices.ContainsFunc(named, func(b *metapb.BucketHistory) bool {
 		return bytes.Equal(b.Bucket.Id, t.Bucket.Id) && bytes.Compare(b.Floor.GetStamp(), t.At.Stamp) <= 0 && b.Floor.GetTimeMs() <= cmp.Or(t.At.TimeMs, math.MaxInt64)

@@ -113,7 +113,7 @@ func StartAtLevel(t testing.TB, level uint32, instead objects.Volume, day time.D
 	accounts := gateway.NewAccounts(Users, nil)
 	p.options = gateway.Options{
 		Accounts: accounts, Connect: gateway.Connected(meta, p), Log: log, LifecycleDay: day,
-		// A key file, as in a single process: deriving a key from a cluster secret takes longer than most tests.
+		// A key file: deriving a key from a cluster secret takes longer than most tests.
 		RingSlots:  []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}},
 		ReachAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")},
 	}

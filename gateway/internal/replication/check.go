@@ -82,7 +82,8 @@ func (l *link) checkProtection(ctx context.Context) error {
 	return nil
 }
 
-// createBucket creates the remote's bucket if it is missing, with versioning and object lock as here.
+// createBucket creates the remote's bucket if it is missing, with versioning and object lock as
+// here.
 func (l *link) createBucket(ctx context.Context) (created bool, err error) {
 	if _, _, err := l.list(ctx, "", 1, nil); err == nil {
 		return false, nil

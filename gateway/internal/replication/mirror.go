@@ -66,8 +66,8 @@ func (m *mirror) covered(ctx context.Context, key, version string) (*objects.Obj
 	return nil, nil, feed.Ignored
 }
 
-// sendObject sends a new version. If a null version was overwritten meanwhile, it sends the new one,
-// so that a key that is written all the time arrives too.
+// sendObject sends a new version. If a null version was overwritten meanwhile, it sends the new
+// one, so that a key that is written all the time arrives too.
 func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) error {
 	obj, rule, err := m.covered(ctx, c.Key, object.VersionText(c.Version, c.NullVersion))
 	if err != nil {

@@ -82,7 +82,8 @@ func (s *Service) eachRemote(ctx context.Context, q *ops.ReplicationScope, f fun
 	return nil
 }
 
-// eachActive is eachRemote for the remotes of one bucket that have an enabled rule. There must be one.
+// eachActive is eachRemote for the remotes of one bucket that have an enabled rule. There must be
+// one.
 func (s *Service) eachActive(ctx context.Context, q *ops.ReplicationScope, f func(*config, *remote) error) error {
 	if q.Bucket == "" {
 		return errs.E("replication", errs.Invalid, "a bucket is required")

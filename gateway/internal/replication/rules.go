@@ -13,8 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// SetRules replaces the replication configuration of a bucket; nil removes it. authorize returns the
-// bucket's row as of which the caller may do that.
+// SetRules replaces the replication configuration of a bucket; nil removes it. authorize returns
+// the bucket's row as of which the caller may do that.
 func (s *Service) SetRules(ctx context.Context, authorize func() (*metapb.BucketRow, error), rules *documents.Replication) error {
 	return again(func() error {
 		b, err := authorize()
@@ -38,8 +38,8 @@ func (s *Service) SetRules(ctx context.Context, authorize func() (*metapb.Bucket
 	})
 }
 
-// checkRules puts rules into c, and checks the remotes that they begin to use. Those that are in use
-// may be down, which must not keep anybody from changing the rules.
+// checkRules puts rules into c, and checks the remotes that they begin to use. Those that are in
+// use may be down, which must not keep anybody from changing the rules.
 func (s *Service) checkRules(ctx context.Context, c *config, rules *documents.Replication, linkTo func(context.Context, *config, *remote) (*link, error)) error {
 	if c.bucket.Origin != 0 {
 		return invalid("the bucket %s reads through to an origin; replicate it after minikv origin end", c.bucket.Name)

@@ -2,9 +2,9 @@
 //
 // A bucket has remotes, and rules that name them. Each remote with an enabled rule has a worker,
 // which follows the bucket's change feed. A change only says where to look: the worker reads the
-// version as it is then, and has nothing to send if it is gone. A change that fails while the remote
-// accepts others is parked, with the later changes of its key, and retried apart from the feed. A
-// walk merges the listings of both sides, for objects that the feed does not have.
+// version as it is then, and has nothing to send if it is gone. A change that fails while the
+// remote accepts others is parked, with the later changes of its key, and retried apart from the
+// feed. A walk merges the listings of both sides, for objects that the feed does not have.
 package replication
 
 import (

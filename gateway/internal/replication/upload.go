@@ -342,7 +342,8 @@ func (u *upload) multipart(ctx context.Context) error {
 	return err
 }
 
-// partTries is how often a part is sent, so that one broken connection does not void a large upload.
+// partTries is how often a part is sent, so that one broken connection does not void a large
+// upload.
 const partTries = 3
 
 func (u *upload) sendPart(ctx context.Context, q s3client.Request, p *metapb.PartRow) (http.Header, error) {
