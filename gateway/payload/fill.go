@@ -120,7 +120,8 @@ func (w *Write) fill(ctx context.Context, f *filler) (*blob, error) {
 	if w.frames != nil {
 		w.frames.progress = &b.got
 	}
-	if err := w.fillData(ctx, f, b); err != nil {
+	// A small body is never a stripe: it must not wait for a second buffer (P6).
+	if err := w.fillData(ctx, f, b); err != nil || f.small() {
 		return b, err
 	}
 	return b, w.takeParity(ctx, b)

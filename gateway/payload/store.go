@@ -41,8 +41,8 @@ type Store struct {
 	// stragglers is how long a write gives the last replicas after the quorum:
 	// stragglerWait, but in tests.
 	stragglers time.Duration
-	// hedgeAfter and stripeWait, but in tests.
-	hedge, stripeWait time.Duration
+	// hedgeAfter, stripeWait and stripeHang, but in tests.
+	hedge, stripeWait, stripeHang time.Duration
 	// follows holds a token for each write that brings blobs elsewhere.
 	follows chan struct{}
 
@@ -51,7 +51,7 @@ type Store struct {
 	near near
 
 	suspects marks // volumes that were late
-	stalled  marks // volumes that were so late that a stripe was given up
+	stalled  marks // volumes on which a piece hung
 	counts   counts
 }
 
@@ -111,7 +111,7 @@ func NewStore(p Placement, opt Options) *Store {
 		unframing: NewBudget(max(opt.BudgetBytes/8, codingBytesMin), 0, opt.BudgetWait),
 		decoding:  NewBudget(max(opt.BudgetBytes/8, codingBytesMin), 0, opt.BudgetWait),
 
-		stragglers: stragglerWait, hedge: hedgeAfter, stripeWait: stripeWait,
+		stragglers: stragglerWait, hedge: hedgeAfter, stripeWait: stripeWait, stripeHang: stripeHang,
 
 		follows: make(chan struct{}, followsMax),
 	}

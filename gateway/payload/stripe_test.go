@@ -44,7 +44,7 @@ func codedCluster(code object.Code, volumes int, blobSize uint32) *cluster {
 // codedStore gives up no stripe and hedges no read on a machine that stands still for a moment.
 func codedStore(t testing.TB, c *cluster, opt Options) *Store {
 	s := newStore(t, c, opt)
-	s.stripeWait, s.hedge = time.Minute, time.Minute
+	s.stripeWait, s.stripeHang, s.hedge = time.Minute, time.Minute, time.Minute
 	return s
 }
 
@@ -394,7 +394,7 @@ func TestAVolumeThatHangsBlocksNoWriteAndKeepsItsBuffers(t *testing.T) {
 	hung := &hungVolume{release: release}
 	c.volumes[1] = hung
 	s := codedStore(t, c, Options{})
-	s.stripeWait, s.stragglers, s.hedge = 10*time.Millisecond, time.Millisecond, time.Millisecond
+	s.stripeWait, s.stripeHang, s.stragglers, s.hedge = 10*time.Millisecond, time.Millisecond, time.Millisecond, time.Millisecond
 	for size := 1 << 20; size < 1<<20+3; size++ {
 		b := noise(size)
 		_, run := put(t, s, b, WriteOptions{Code: 0x22})

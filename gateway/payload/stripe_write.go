@@ -14,11 +14,12 @@ import (
 // Bounds of the attempts to write a blob as a stripe.
 const (
 	stripeTriesMax = 2 // groups, before the blob is written as replicas
-	// A stripe is given up when a piece takes stripeWait, and stripeFactor times as long as half of
-	// the pieces took.
+	// A piece is late when it takes stripeWait, and stripeFactor times as long as half of the pieces
+	// took. Its volume hangs when the piece takes stripeHang more.
 	stripeWait   = 2 * time.Second
 	stripeFactor = 4
-	stalledFor   = 10 * time.Second // that stripes avoid the volume of such a piece, unless it stores a blob
+	stripeHang   = 8 * time.Second
+	stalledFor   = 30 * time.Second // that stripes avoid a volume that hangs, unless it stores a blob
 	// groupsMin is the number of usable groups below which blobs are written as replicas. Fewer would
 	// concentrate the writes on a few volumes.
 	groupsMin = object.Groups / 16
@@ -27,7 +28,8 @@ const (
 // takeParity takes the memory for the parity of a blob that is full, if it is to be a stripe. The
 // blob still counts as being filled, so the argument of the package comment covers it.
 func (w *Write) takeParity(ctx context.Context, b *blob) error {
-	if w.code == 0 || b.stored < stripe.BlobMin(w.code) {
+	// A full blob is a stripe even below BlobMin, or a store with small blobs would have none.
+	if w.code == 0 || b.stored < stripe.BlobMin(w.code) && b.size < w.blobBytes {
 		return nil
 	}
 	b.shape = stripe.Of(w.code, b.stored)
@@ -90,6 +92,14 @@ func (w *Write) volumeHealth(v uint32) health {
 	return healthy
 }
 
+// countGroups counts the groups of the write's pool by health. The caller holds mu.
+func (w *Write) countGroups(t table, known map[uint32]health) (groups [unavailable + 1]int) {
+	for group := range layout.GroupsOf(t.l, uint32(w.code)) {
+		groups[w.healthOf(group, known)]++
+	}
+	return groups
+}
+
 // chooseStripe takes the next counter whose group can store all pieces of the blob. It gives nil if
 // the blob is to be written as replicas. errs.StorageFull: only full volumes are in the way.
 func (w *Write) chooseStripe(t table, b *blob) (*attempt, error) {
@@ -104,10 +114,7 @@ func (w *Write) chooseStripe(t table, b *blob) (*attempt, error) {
 	}
 	accept := healthy
 	if w.counter < object.StripeCountersMax && next() != healthy {
-		var groups [unavailable + 1]int
-		for group := range layout.GroupsOf(t.l, uint32(w.code)) {
-			groups[w.healthOf(group, known)]++
-		}
+		groups := w.countGroups(t, known)
 		for n := groups[healthy]; n < groupsMin; n += groups[accept] {
 			if accept++; accept == unavailable {
 				return nil, nil
@@ -134,7 +141,7 @@ func (w *Write) chooseStripe(t table, b *blob) (*attempt, error) {
 }
 
 // runStripe prepares all pieces side by side. It succeeds when all are confirmed (I23), and fails
-// as soon as one fails or is late.
+// as soon as one fails, or is late and not worth waiting for.
 func (a *attempt) runStripe(ctx context.Context) error {
 	w, b := a.w, a.b
 	if b.pieces == nil {
@@ -148,8 +155,9 @@ func (a *attempt) runStripe(ctx context.Context) error {
 	}
 	begin := time.Now()
 	var late <-chan time.Time
+	var overdue time.Duration // a sum of pauses, so that a process that stood still blames no volume
 	var stale error
-	for answers := 1; answers <= len(a.pieces); answers++ {
+	for answers := 0; answers < len(a.pieces); {
 		select {
 		case err := <-a.verdict:
 			if errs.Is(err, errs.StaleEpoch) {
@@ -157,30 +165,51 @@ func (a *attempt) runStripe(ctx context.Context) error {
 			} else if err != nil {
 				return err
 			}
+			if answers++; answers == len(a.pieces)/2 {
+				took := time.Since(begin)
+				late = time.After(max(w.s.stripeWait, stripeFactor*took) - took)
+			}
 		case <-late:
-			return a.stalled(time.Since(begin))
+			if err := a.judgeLate(time.Since(begin), overdue >= w.s.stripeHang); err != nil {
+				return err
+			}
+			pause := w.s.stripeWait / 4
+			late, overdue = time.After(pause), overdue+pause
 		case <-ctx.Done():
 			return ctx.Err()
-		}
-		if answers == len(a.pieces)/2 {
-			took := time.Since(begin)
-			late = time.After(max(w.s.stripeWait, stripeFactor*took) - took)
 		}
 	}
 	return stale
 }
 
-// stalled makes stripes avoid the volumes that have not answered.
-func (a *attempt) stalled(took time.Duration) error {
-	err := errs.E("payload.place", errs.Timeout, "a piece was not written within %v", took.Round(time.Millisecond))
-	a.w.mu.Lock()
-	defer a.w.mu.Unlock()
+// judgeLate suspects the volumes that have not answered, and returns an error if the stripe is to
+// be given up: when they hang or are down, or when the blob can go to a healthy group. A volume that
+// is only slow is no reason for replicas, which would take more space for good.
+func (a *attempt) judgeLate(took time.Duration, hung bool) error {
+	w, s := a.w, a.w.s
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var late []*attempt
+	hopeless := false
 	for _, p := range a.pieces {
-		for _, v := range p.pending {
-			a.w.s.stalled.add(v, stalledFor)
-			a.w.s.suspect(v)
-			a.w.s.report(v, p.id, err)
+		if len(p.pending) == 0 {
+			continue
 		}
+		v := p.pending[0]
+		if s.suspect(v); hung {
+			s.stalled.add(v, stalledFor)
+		}
+		late, hopeless = append(late, p), hopeless || s.away(v) || s.stalled.has(v)
+	}
+	if len(late) == 0 {
+		return nil
+	}
+	if !hopeless && (a.b.stripeTries+1 >= stripeTriesMax || w.countGroups(a.t, map[uint32]health{})[healthy] < groupsMin) {
+		return nil
+	}
+	err := errs.E("payload.place", errs.Timeout, "a piece was not written within %v", took.Round(time.Millisecond))
+	for _, p := range late {
+		s.report(p.pending[0], p.id, err)
 	}
 	return err
 }
