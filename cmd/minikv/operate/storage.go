@@ -65,6 +65,15 @@ func (s storage) bucket(name string) (*metapb.BucketRow, error) {
 	return nil, errs.E(s.name, errs.NoSuchBucket, "there is no bucket %q", name)
 }
 
+// requireBucket refuses a name that is not a bucket's, such as the alias of a snapshot.
+func (s storage) requireBucket(name string) error {
+	b, err := s.bucket(name)
+	if err == nil && b.Alias != "" {
+		return s.invalid("%s is a read-only view of the bucket %s: name that bucket", name, b.Name)
+	}
+	return err
+}
+
 // bucketsWithRules lists the buckets that have storage rules of their own.
 func (s storage) bucketsWithRules() ([]*metapb.BucketRow, error) {
 	var found []*metapb.BucketRow
@@ -136,12 +145,8 @@ func (s storage) set(q *ops.StorageSetRequest) (*ops.StorageAnswer, error) {
 		return nil, err
 	}
 	if q.Bucket != "" {
-		b, err := s.bucket(q.Bucket)
-		if err != nil {
+		if err := s.requireBucket(q.Bucket); err != nil {
 			return nil, err
-		}
-		if b.Alias != "" {
-			return nil, s.invalid("%s is a read-only view of the bucket %s: name that bucket", q.Bucket, b.Name)
 		}
 	}
 	// The command raises the format level, which is not worth it for what an older store does anyway.
@@ -186,7 +191,7 @@ func (s storage) rule(q *ops.StorageSetRequest) (*metapb.StorageRule, error) {
 }
 
 func (s storage) usage(q *ops.StorageUsageRequest) (*ops.StorageUsageAnswer, error) {
-	if _, err := s.bucket(q.Bucket); err != nil {
+	if err := s.requireBucket(q.Bucket); err != nil {
 		return nil, err
 	}
 	var f objects.Footprint

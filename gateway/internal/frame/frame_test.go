@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"math/rand/v2"
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -48,6 +49,19 @@ func TestADamagedFrameIsNeverAccepted(t *testing.T) {
 			require.Equal(t, body, got, "bit %d", bit)
 		}
 	}
+}
+
+func TestAFrameCannotExpandBeyondItsBody(t *testing.T) {
+	// A zstd frame without a content size, with a window of 128 KiB, and 7.5 GiB of repeated bytes.
+	bomb := append([]byte{0x28, 0xb5, 0x2f, 0xfd, 0, 7 << 3}, bytes.Repeat([]byte{2, 0, 0x10, 'x'}, 60_000)...)
+	bomb = append(bomb, 1, 0, 0)
+	body := make([]byte, object.FrameBytes)
+	require.NoError(t, Decompress(body, append(bomb[:14:14], 1, 0, 0)), "two of its blocks are a valid frame")
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	require.True(t, errs.Is(Decompress(body, bomb), errs.Corrupt))
+	runtime.ReadMemStats(&after)
+	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16<<20))
 }
 
 func FuzzFrames(f *testing.F) {
