@@ -47,6 +47,8 @@ type Options struct {
 	Slow func(volume uint32) bool
 	// Away and Full report whether a volume is down, or has no space. nil: none is.
 	Away, Full func(volume uint32) bool
+	// Unsynced says that the volumes run with an fsync policy other than "always".
+	Unsynced bool
 	// Compression applies to objects for which no storage rule sets one. Unset: off.
 	Compression object.Compression
 }
@@ -96,6 +98,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 			Slow:          opt.Slow,
 			Away:          opt.Away,
 			Full:          opt.Full,
+			Unsynced:      opt.Unsynced,
 		}),
 	}
 }

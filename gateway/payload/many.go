@@ -159,7 +159,7 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 	limited, span := tracing.StartBlob(limited, "blob.write", first.id, l.number, bytes)
 	_, err := await(limited, func() error {
 		durable, err := v.PrepareMany(limited, ids, epochs, data)
-		if err == nil && first.t.durable && !durable {
+		if err == nil && first.t.durable && !durable && !s.opt.Unsynced {
 			err = errs.E("payload.place", errs.Unavailable, "volume %d did not sync", l.number)
 		}
 		return err

@@ -324,7 +324,7 @@ var errStripeGivenUp = errs.E("payload.place", errs.Canceled, "the stripe was gi
 // prepareOn succeeds if the volume has the data as durably as the cluster demands.
 func (a *attempt) prepareOn(ctx context.Context, v Volume, number uint32, shardEpoch uint64, data [][]byte) error {
 	durable, err := v.Prepare(ctx, a.id, object.Epochs{Cluster: a.epoch, Shard: shardEpoch}, data)
-	if err == nil && a.t.durable && !durable {
+	if err == nil && a.t.durable && !durable && !a.w.s.opt.Unsynced {
 		err = errs.E("payload.place", errs.Unavailable, "volume %d did not sync", number)
 	}
 	return err

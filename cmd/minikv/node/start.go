@@ -103,6 +103,7 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 		},
 		Volumes: store, Operations: n.startMonitor(operator), Ready: store.ready, Status: n.status,
 		Distance: store.distance, Slow: store.slow, Away: store.away, Full: store.full, OnBadReplica: store.badReplica,
+		Unsynced: n.cfg.Fsync != "always",
 	}, nil
 }
 
