@@ -21,7 +21,7 @@ coordinators: 5
 image: {repository: registry.example.com/minikv, tag: "1", pullSecrets: [pull]}
 auth: {rootUser: root, rootPassword: a-long-password}
 setup: {buckets: [{name: photos, versioned: true}]}
-storage: {size: 1Ti, className: fast}
+storage: {size: 1Ti, className: fast, disks: 3, code: 4+2}
 settings: {region: eu-west-1, domain: [s3.example.com, s3.example.org], body.budget: 1073741824}
 tls: {issuer: {name: letsencrypt, kind: ClusterIssuer}, hosts: [s3.example.com]}
 clusterTLS: {secretName: minikv-nodes}
@@ -66,6 +66,9 @@ func TestValues(t *testing.T) {
 	env := environment(t, template.ObjectMeta, template.Spec, func(name string) *corev1.Secret { return one[*corev1.Secret](t, all, name) })
 	require.Equal(t, "1073741824", env["MINIKV_BODY_BUDGET"])
 	require.Equal(t, "s3.example.com,s3.example.org", env["MINIKV_DOMAIN"])
+	require.Equal(t, "/data/minikv,/data2/minikv,/data3/minikv", env["MINIKV_DISKS_PATHS"])
+	require.Equal(t, "4+2", env["MINIKV_CODE"])
+	require.Len(t, one[*appsv1.StatefulSet](t, all, "").Spec.VolumeClaimTemplates, 3)
 	require.Contains(t, env["MINIKV_SETUP"], "photos")
 	require.Equal(t, "https://console.example.com/", env["MINIKV_CONSOLE_URL"])
 	require.Equal(t, "https://s3.example.com", env["MINIKV_S3_URL"])
@@ -81,6 +84,8 @@ func TestRefusals(t *testing.T) {
 		"{settings: {root-password: secret}}":    "'root-password'",
 		"{ingress: {enabled: true}}":             "hosts",
 		"{auth: {rootPassword: short}}":          "rootPassword",
+		"{storage: {code: 4+2}}":                 "4+2 with 3 disks",
+		"{storage: {disks: 4, code: 2+3}}":       "M at most K",
 		"{storage: {size: much}}":                "size",
 		"{serviceMonitor: {interval: seldom}}":   "interval",
 		"{antiAffinity: yes, service: {type: }}": "antiAffinity",
@@ -116,6 +121,19 @@ func TestMoreNodesLeaveTheOthersAlone(t *testing.T) {
 	_, err := render("{replicas: 4}", five)
 	require.ErrorContains(t, err, "node drain minikv-4")
 	install(t, "{replicas: 4, scaleInTo: 4}", five)
+}
+
+// TestChangingTheDisksNamesTheSteps: Kubernetes would refuse the change with a generic message.
+func TestChangingTheDisksNamesTheSteps(t *testing.T) {
+	two := install(t, "{storage: {disks: 2}}", nil)
+	for values, says := range map[string]string{
+		"{storage: {disks: 3}}":            "minikv disk add",
+		"{storage: {disks: 1}}":            "minikv disk drain",
+		"{storage: {disks: 2, size: 1Ti}}": "data-minikv-2 data2-minikv-0",
+	} {
+		_, err := render(values, two)
+		require.ErrorContains(t, err, says)
+	}
 }
 
 func TestLint(t *testing.T) {

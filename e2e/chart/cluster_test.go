@@ -117,6 +117,34 @@ func TestOneNodeGrows(t *testing.T) {
 	load.verify()
 }
 
+// TestDisksAndErasureCoding: a release with two claims for each node starts with its code, and
+// serves every object without one of the nodes.
+func TestDisksAndErasureCoding(t *testing.T) {
+	l := newLab(t)
+	if l == nil {
+		return
+	}
+	k := newKubelet(l)
+	k.release("replicas: 3\nstorage: {disks: 2, code: 4+2}" + bucket)
+	k.healthy()
+	pools, err := k.exec("pool", "list")
+	require.NoError(t, err)
+	require.Contains(t, string(pools), "4+2 (default)")
+	disks, err := k.exec("disk", "list")
+	require.NoError(t, err)
+	require.Equal(t, 3, bytes.Count([]byte(disks), []byte("/data2/minikv")), "%s", disks)
+	k.balances(3)
+	load := startLoad(t, k)
+	load.end()
+
+	k.mu.Lock()
+	k.pods["minikv-1"].killed = true
+	k.pods["minikv-1"].kill()
+	k.mu.Unlock()
+	k.balances(2)
+	load.verify()
+}
+
 // healthy waits until `minikv status` finds nothing wrong.
 func (k *kubelet) healthy() {
 	k.t.Helper()

@@ -142,6 +142,11 @@ func (k *kubelet) begin(o *corev1.Pod) {
 		require.NoError(k.t, err)
 		return s
 	})
+	for _, m := range o.Spec.Containers[0].VolumeMounts {
+		if m.SubPath != "" {
+			k.mountClaim(o.Name, m.MountPath)
+		}
+	}
 	k.pods[o.Name] = p
 	names := map[string]string{}
 	for _, x := range k.pods {

@@ -88,6 +88,17 @@ func (l *lab) machine(name string) (root string) {
 	return root
 }
 
+// mountClaim gives a pod a file system of its own at a path, which outlives the pod.
+func (l *lab) mountClaim(pod, path string) {
+	dir := l.machine(pod) + path
+	if _, err := os.Stat(dir); err == nil {
+		return
+	}
+	require.NoError(l.t, os.MkdirAll(dir, 0o755))
+	l.run(fmt.Sprintf("mount -t tmpfs -o size=2g,mode=2770,gid=%d claim %s", user, dir)) // as fsGroup does
+	l.t.Cleanup(func() { l.run("umount -l " + dir) })
+}
+
 // connect gives a pod a network card with an address that nobody had before.
 func (l *lab) connect(name string) (address string) {
 	l.leased++

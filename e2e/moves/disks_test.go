@@ -174,6 +174,22 @@ func TestDisksOfAClusterNode(t *testing.T) {
 	load.checkAll()
 }
 
+// TestDisksOfAClusterWithACode: the setting code makes a pool the default of a new cluster, also on
+// nodes with one disk.
+func TestDisksOfAClusterWithACode(t *testing.T) {
+	testenv.Part(t, "growth")
+	t.Parallel()
+	n := harness.StartClusterWithDisks(t, 3, 1, "--shards", "24", "--code", "2+1").Nodes[0]
+	load := newDiskLoad(t, n)
+	load.write(5)
+	var list ops.PoolListAnswer
+	require.NoError(t, n.Operate("pool/list", ops.None{}, &list))
+	require.Len(t, list.Pools, 2)
+	require.Equal(t, "2+1", list.Pools[1].Code)
+	require.True(t, list.Pools[1].Default)
+	load.checkAll()
+}
+
 // TestAStoreGrowsFromOneDiskToThree: directories in the flags are used only after disk add (I27),
 // and each then brings a replica.
 func TestAStoreGrowsFromOneDiskToThree(t *testing.T) {

@@ -45,7 +45,7 @@ var diskSettings = []*setting{
 		set:   to(func(c *Config) *time.Duration { return &c.Disks.Timeout }, durationIn(time.Second, time.Minute))},
 	{key: "code", typ: "string", def: CodeAuto, group: groupStore,
 		allowed: "auto, off, or K+M such as 4+2, with K at least 2, M from 1 to 4 and at most K, and K+M at most 16",
-		usage:   "erasure code of a new single-process store with several disks; auto chooses one for 4 or more disks, and off keeps replicas",
+		usage:   "erasure code of a new store; auto chooses one for a single process with 4 or more disks, and off keeps replicas. A new cluster waits for K+M disks; set it on every node",
 		set:     to(func(c *Config) *string { return &c.Disks.Code }, parseCode)},
 }
 
@@ -157,9 +157,6 @@ func (c *Config) validateDisks() error {
 		if slices.Contains(c.Disks.Paths[:i], path) {
 			return fmt.Errorf("data: %q is listed twice; allowed: each directory once", path)
 		}
-	}
-	if k, _ := c.Disks.Pieces(); k > 0 && c.Clustered() {
-		return fmt.Errorf("code: %q on a node of a cluster; allowed: auto or off. Run minikv pool add %s when the cluster is up", c.Disks.Code, c.Disks.Code)
 	}
 	if len(c.Disks.Paths) > 1 && !c.Has(RoleVolume) {
 		return fmt.Errorf("data: %d directories on a node without the role volume; allowed: one", len(c.Disks.Paths))

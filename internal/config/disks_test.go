@@ -25,7 +25,6 @@ func TestDataPaths(t *testing.T) {
 		{args: "--data /a --data /a", fails: "listed twice"},
 		{args: "--data /a --data=", fails: "is not allowed"},
 		{args: "--code 2+3", fails: "is not allowed"},
-		{args: "--code 4+2 --node a --join a:1", fails: "minikv pool add 4+2"},
 	} {
 		environ := strings.Fields(c.env)
 		if c.file != "" {

@@ -140,11 +140,15 @@ func (c *cluster) openVolumes(dir *datadir.Dir) error {
 		return c.openDisks()
 	}
 	v, err := openVolume(c.cfg, vfs.OS(), dir.Volume(volumeNumber), c.volumeLog)
-	if err == nil {
-		c.addVolume(v)
-		c.about.disks.single(v, c.cfg.Has(config.RoleCoordinator))
+	if err != nil {
+		return err
 	}
-	return err
+	c.addVolume(v)
+	c.about.disks.single(v, c.cfg.Has(config.RoleCoordinator))
+	if k, _ := c.cfg.Disks.Pieces(); k > 0 && v.Stats().Blobs == 0 {
+		return v.RaiseFormat() // a new cluster places its pool only on volumes that accept pieces
+	}
+	return nil
 }
 
 // watchDisks follows the failures of several disks and their changes, until Close.
@@ -225,6 +229,9 @@ func (c *cluster) openCoordinator(ctx context.Context, dir *datadir.Dir, log *za
 	if cc.FoundWith == 0 {
 		cc.FoundWith = max(c.cfg.Replication, len(c.cfg.Cluster))
 		cc.FoundWithNodes = cc.FoundWith
+	}
+	if k, _ := c.cfg.Disks.Pieces(); k > 0 { // auto keeps replicas in a cluster
+		cc.Code = c.cfg.Disks.Code
 	}
 	cc.LevelOf, cc.StatusOf = c.member.LevelOf, c.member.StatusOf
 	cc.Raft.Transport = raftnet.Opener(c.ports.Raft, raftnet.Config{

@@ -29,8 +29,12 @@ auth:
 setup: {}                 # {buckets: [photos, {name: logs, versioned: true}]}
 
 storage:
-  size: 100Gi             # per node
+  size: 100Gi             # per disk
   className: ""           # empty: the cluster's default
+  disks: 1                # persistent volume claims per node
+  # Erasure code of a new store, such as 4+2; it needs that many disks in all. Empty: replicas. See
+  # docs/guides/erasure-coding.md.
+  code: ""
 
 # Settings of minikv, by their names in docs/reference/settings.md. Values may be lists. Put secrets
 # into extraEnv.

@@ -36,6 +36,16 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- if eq (mod $n 2) 0 }}{{ sub $n 1 }}{{ else }}{{ $n }}{{ end }}
 {{- end }}
 
+{{/* How many disks a node has. Values that are reused from an older chart do not say. */}}
+{{- define "minikv.disks" -}}
+{{ .Values.storage.disks | default 1 | int }}
+{{- end }}
+
+{{/* The names of a node's claims, separated by spaces: data, data2, data3 and so on. */}}
+{{- define "minikv.claims" -}}
+data{{ range untilStep 2 (add1 (include "minikv.disks" .) | int) 1 }} data{{ . }}{{ end }}
+{{- end }}
+
 {{/* A value as the environment takes it; large numbers must not become 1e+06. */}}
 {{- define "minikv.text" -}}
 {{- if kindIs "slice" . }}{{ join "," . }}
@@ -57,12 +67,27 @@ that more nodes leave those that run alone.
   "cluster" (join "," $founders)
   "cluster-tls" (ternary "/cluster-tls" "auto" (ne .Values.clusterTLS.secretName ""))
   "data" "/data/minikv"
-  "replication" (min 3 .Values.replicas)
+  "replication" (min 3 (mul .Values.replicas (include "minikv.disks" .)))
   "rest" "0.0.0.0:5000"
   "roles" "auto"
   "rpc" "0.0.0.0:5001"
   "rpc-advertise" (printf "$(MINIKV_NODE).%s-nodes:5001" $name)
   "s3" "0.0.0.0:9000" }}
+{{- $disks := include "minikv.disks" . | int }}
+{{- if gt $disks 1 }}
+{{- $paths := list }}
+{{- range splitList " " (include "minikv.claims" .) }}{{ $paths = append $paths (printf "/%s/minikv" .) }}{{ end }}
+{{- $own = merge $own (dict "disks.paths" $paths) }}
+{{- end }}
+{{- with .Values.storage.code }}
+{{- $k := regexFind "^[0-9]+" . | int }}
+{{- $m := regexFind "[0-9]+$" . | int }}
+{{- $all := mul $disks $.Values.replicas }}
+{{- if or (gt $m $k) (gt (add $k $m) (min 16 $all)) }}
+{{- fail (printf "storage.code: %s with %d disks in all; allowed: K+M with M at most K, and K+M at most 16 and at most replicas times storage.disks" . $all) }}
+{{- end }}
+{{- $own = merge $own (dict "code" .) }}
+{{- end }}
 {{- if include "minikv.tls" . }}
 {{- $own = merge $own (dict "tls-cert" "/tls/tls.crt" "tls-key" "/tls/tls.key" "endpoint" "https://localhost:5000" "ca-cert" "/tls/tls.crt") }}
 {{- end }}
@@ -104,19 +129,31 @@ the spec of the one that there is.
 {{- $namespace := .root.Release.Namespace }}
 {{- $new := .root.Values.storage }}
 {{- $nodes := int .before.replicas }}
-{{- range (.before.volumeClaimTemplates | default list) }}
+{{- $claims := .before.volumeClaimTemplates | default list }}
+{{- $disks := include "minikv.disks" .root | int }}
+{{- if and $claims (ne (len $claims) $disks) -}}
+storage.disks: {{ $disks }}, and the nodes have {{ len $claims }}. Kubernetes does not change the claims of a StatefulSet.
+{{- if lt $disks (len $claims) }} First drain and remove the last disks of each node (minikv disk drain, minikv disk remove).
+{{- else }} After the upgrade, add each new disk with minikv disk add /dataN/minikv --node NODE.
+{{- end }}
+Remove the StatefulSet, whose pods go on, and upgrade again:
+
+  kubectl -n {{ $namespace }} delete statefulset {{ $name }} --cascade=orphan
+{{- else if $claims }}
+{{- with first $claims }}
 {{- $more := sub (include "minikv.bytes" $new.size) (include "minikv.bytes" .spec.resources.requests.storage) }}
 {{- if or $more (ne $new.className (.spec.storageClassName | default "")) -}}
 storage: Kubernetes does not change the claims of a StatefulSet.
 {{- if gt $more 0 }} Make them larger yourself, if their class allows it:
 
-  kubectl -n {{ $namespace }} patch pvc{{ range $i := until $nodes }} data-{{ $name }}-{{ $i }}{{ end }} \
+  kubectl -n {{ $namespace }} patch pvc{{ range $claim := $claims }}{{ range $i := until $nodes }} {{ $claim.metadata.name }}-{{ $name }}-{{ $i }}{{ end }}{{ end }} \
     -p '{"spec":{"resources":{"requests":{"storage":"{{ $new.size }}"}}}}'
 {{ else }} Only nodes that come can have others.
 {{ end }}
 Then remove the StatefulSet, whose pods go on, and upgrade again:
 
   kubectl -n {{ $namespace }} delete statefulset {{ $name }} --cascade=orphan
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -1,5 +1,6 @@
 {{- $name := include "minikv.name" . }}
 {{- $tls := include "minikv.tls" . }}
+{{- $claims := splitList " " (include "minikv.claims" .) }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $before := $running.spec | default dict }}
 {{- /* Helm reuses values, so the StatefulSet records the confirmation that it was scaled in with. */}}
@@ -133,7 +134,14 @@ spec:
           securityContext: {{- toYaml . | nindent 12 }}
           {{- end }}
           volumeMounts:
+            {{- if eq (len $claims) 1 }}
             - {name: data, mountPath: /data}
+            {{- else }}
+            {{- /* Each directory must exist at the first start: Kubernetes creates a subPath. */}}
+            {{- range $claims }}
+            - {name: {{ . }}, mountPath: /{{ . }}/minikv, subPath: minikv}
+            {{- end }}
+            {{- end }}
             {{- if $tls }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
@@ -156,12 +164,14 @@ spec:
         {{- end }}
       {{- end }}
   volumeClaimTemplates:
+    {{- range $claims }}
     - metadata:
-        name: data
-        labels: {{- include "minikv.selector" . | nindent 10 }}
+        name: {{ . }}
+        labels: {{- include "minikv.selector" $ | nindent 10 }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
+        {{- with $.Values.storage.className }}
         storageClassName: {{ . }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        resources: {requests: {storage: {{ $.Values.storage.size }}}}
+    {{- end }}
