@@ -119,9 +119,9 @@ for (const byCommand of full ? [false, true] : [false]) {
     await expectKeys("in/", "%2F+//");
 
     await selectAll("in/", "Delete");
-    await page.getByLabel("Delete all versions permanently").check();
+    await page.getByLabel("Delete all versions").check();
     await page.getByLabel(`Type ${bucket} to confirm`).fill(bucket);
-    await finish(page, store, byCommand, "Delete permanently", `Deleted ${keys.length} versions`);
+    await finish(page, store, byCommand, "Delete versions", `Deleted ${keys.length} versions`);
     expect(await store.s3("GET", bucket, "", { query: "versions&prefix=in/" })).not.toContain("<Key>");
   });
 

@@ -4,11 +4,13 @@ import type { BrowserContext, Page } from "@playwright/test";
 import axe from "axe-core";
 import { Store } from "./harness/store";
 import { expect, full, signIn, test, watch } from "./harness/test";
+import { Webhook } from "./harness/webhook";
 import { access } from "./views/access";
 import { buckets } from "./views/buckets";
 import { cluster } from "./views/cluster";
 import { live } from "./views/live";
 import { objects } from "./views/objects";
+import { protection } from "./views/protection";
 import { seedSample } from "./views/sample";
 
 const pictures = process.env.PICTURES;
@@ -19,13 +21,19 @@ const looks = [
   { colorScheme: "light", width: 360, height: 780 },
 ] as const;
 
+let hook: Webhook;
 let store: Store;
 let context: BrowserContext;
 let violations: string[];
 let page: Page;
 
 test.beforeAll(async ({ browser }) => {
-  store = await Store.start({ nodes: 3, args: ["--audit.bucket", "audit-log", "--access-logs.interval", "2s"] });
+  hook = await Webhook.start();
+  store = await Store.start({
+    nodes: 3,
+    env: hook.env,
+    args: ["--audit.bucket", "audit-log", "--access-logs.interval", "2s"],
+  });
   await store.s3("PUT", "audit-log");
   await seedSample(store);
   context = await browser.newContext({ reducedMotion: "reduce" });
@@ -37,6 +45,7 @@ test.beforeAll(async ({ browser }) => {
 test.afterAll(async () => {
   await context?.close();
   await store?.stop();
+  hook?.stop();
 });
 
 async function axeViolations(): Promise<string[]> {
@@ -57,7 +66,7 @@ const overflowing = () =>
       .map((e) => `${e.localName}.${e.className}`),
   );
 
-for (const { seed, views } of [buckets, objects, access, live, cluster]) {
+for (const { seed, views } of [buckets, objects, access, live, protection, cluster]) {
   let seeded: Promise<unknown> | undefined;
   for (const view of views.filter(({ extra }) => !extra || full || pictures)) {
     test(view.name, async () => {

@@ -88,6 +88,8 @@ export class Node {
 export interface StoreOptions {
   /** The number of nodes; more than one form a cluster. */
   nodes?: number;
+  /** The number of data directories of each node. The second is the node's dir with "-disk2". */
+  disks?: number;
   args?: string[];
   env?: Record<string, string>;
 }
@@ -130,7 +132,10 @@ export class Store {
       ...this.options.env,
     };
     const node = new Node(name, path.join(this.dir, name), env, [await freePort(), await freePort(), await freePort()]);
-    node.args = ["serve", "--data", node.dir, "--s3", new URL(node.s3URL).host, "--rest", new URL(node.restURL).host];
+    node.args = ["serve", "--s3", new URL(node.s3URL).host, "--rest", new URL(node.restURL).host];
+    const { disks } = this.options;
+    const dirs = disks ? Array.from({ length: disks }, (_, i) => `${node.dir}-disk${i + 1}`) : [node.dir];
+    node.args.push(...dirs.flatMap((dir) => ["--data", dir]), ...(disks ? ["--disks.shared"] : []));
     node.args.push(...(this.options.args ?? []));
     this.nodes.push(node);
     return node;

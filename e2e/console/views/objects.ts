@@ -177,7 +177,7 @@ export const objects: Views = {
     list("objects-new-folder", (page) => button(page, "New folder").click()),
     list("objects-delete", async (page) => {
       await bulk("Delete")(page);
-      await page.getByLabel("Delete all versions permanently").check();
+      await page.getByLabel("Delete all versions").check();
     }),
     list("objects-progress", async (page) => {
       await page.route(/x-key=archive.*alpine/, (route) =>

@@ -30,6 +30,8 @@ const tabs = {
   settings: "Settings",
   access: "Access",
   lifecycle: "Lifecycle",
+  notifications: "Notifications",
+  replication: "Replication",
   web: "Web",
   uploads: "Uploads",
 };

@@ -15,6 +15,7 @@ import { Card, Page } from "../../ui/Page";
 import { Empty, Loaded, NoMatch } from "../../ui/States";
 import { type Column, Table } from "../../ui/Table";
 import { Meter, Name, Size, Time } from "../../ui/Values";
+import { DeletedBuckets } from "../history/DeletedBuckets";
 import { BucketBadges } from "./BucketPage";
 import { createBucket } from "./CreateBucket";
 import "./buckets.css";
@@ -172,6 +173,7 @@ export function Buckets() {
           )}
         </Loaded>
       </Card>
+      {query.data && <DeletedBuckets filter={filter.trim().toLowerCase()} existing={query.data.map((b) => b.Name)} />}
     </Page>
   );
 }

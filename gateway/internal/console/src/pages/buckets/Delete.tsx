@@ -5,6 +5,7 @@ import { href, navigate } from "../../lib/router";
 import { s3 } from "../../lib/s3";
 import { Button } from "../../ui/Button";
 import { FormDialog, openDialog } from "../../ui/Dialog";
+import { DeletionNotice } from "../history/state";
 import { DeleteDialog } from "../objects/bulk/DeleteDialogs";
 import { Row } from "./Editor";
 
@@ -24,9 +25,10 @@ function DeleteBucket({ bucket }: { bucket: string }) {
       command={aws(["s3api", "delete-bucket"], { bucket })}
     >
       <p>
-        The bucket, its policy and its settings are deleted for good, and anybody can then take its name. It must be
-        empty.
+        The bucket, its policy and its settings are deleted, and anybody can then take its name. It must be empty, and
+        have no snapshots.
       </p>
+      <DeletionNotice bucket={bucket} what="the bucket" />
     </FormDialog>
   );
 }

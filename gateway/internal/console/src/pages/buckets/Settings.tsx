@@ -8,6 +8,7 @@ import { Checkbox, Choice, Field, Input, type Pair, Pairs, Select } from "../../
 import { Card } from "../../ui/Page";
 import { Notice } from "../../ui/States";
 import { Badge, Status } from "../../ui/Values";
+import { StorageRow } from "../storage/settings";
 import { DeleteRows } from "./Delete";
 import * as docs from "./documents";
 import { type Current, EditDialog, NumberField, Off, SettingRow } from "./Editor";
@@ -314,6 +315,7 @@ export function Settings({ name: bucket }: { name: string }) {
             )
           }
         />
+        {user().root && <StorageRow bucket={bucket} />}
         {user().root && <OriginRow bucket={bucket} />}
         <SettingRow
           bucket={bucket}

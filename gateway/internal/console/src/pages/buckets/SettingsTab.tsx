@@ -6,17 +6,25 @@ import { useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { s3 } from "../../lib/s3";
 import { LinkButton } from "../../ui/Button";
+import type { Commands } from "../../ui/Command";
 import { Card } from "../../ui/Page";
 import { Empty } from "../../ui/States";
 import { BucketPage } from "./BucketPage";
 import "./buckets.css";
 
+interface Props {
+  name: string;
+  actions?: ComponentChildren;
+  command?: Commands;
+  children: ComponentChildren;
+}
+
 /** A tab of a bucket other than its objects. */
-export function SettingsTab({ name, children }: { name: string; children: ComponentChildren }) {
+export function SettingsTab({ name, children, ...rest }: Props) {
   const bucket = useQuery((signal) => findBucket(name, signal), [name]);
   const head = useQuery((signal) => s3({ method: "HEAD", bucket: name, signal }), [name]);
   return (
-    <BucketPage name={name} bucket={bucket.data}>
+    <BucketPage {...rest} name={name} bucket={bucket.data}>
       {head.error instanceof ApiError && head.error.status === 404 ? (
         <Card>
           <Empty

@@ -6,10 +6,12 @@ import { href } from "../../lib/router";
 export const buckets: Area = {
   routes: {
     buckets: async () => (await import("./Buckets")).Buckets,
-    "buckets/*/history": async () => (await import("./History")).History,
+    "buckets/*/history": async () => (await import("../history/History")).History,
     "buckets/*/settings": async () => (await import("./Settings")).Settings,
     "buckets/*/access": async () => (await import("./Access")).Access,
     "buckets/*/lifecycle": async () => (await import("./Lifecycle")).Lifecycle,
+    "buckets/*/notifications": async () => (await import("../delivery/Notifications")).Notifications,
+    "buckets/*/replication": async () => (await import("../delivery/Replication")).Replication,
     "buckets/*/web": async () => (await import("./Web")).Web,
     "buckets/*/uploads": async () => (await import("./Uploads")).Uploads,
   },

@@ -16,7 +16,7 @@ function remedies({ nodes, volumes, coordinators, counts, differences }: StatusA
     down.length > 0 &&
       `Start ${down.join(", ")} again, or check the network to ${down.length > 1 ? "them" : "it"}. A node that is gone for good can be removed on the Nodes page.`,
     full &&
-      "Delete objects, enlarge the disk or add a node. Compaction, on the Maintenance page, frees the space of deleted data.",
+      "Delete objects, enlarge the disk, or add a disk or a node. Compaction, on the Maintenance page, frees the space of deleted data.",
     volumes.some((v) => v.damaged > 0) &&
       "Run a deep verification with repair on the Maintenance page, and check the disk.",
     !!counts?.under_replicated &&

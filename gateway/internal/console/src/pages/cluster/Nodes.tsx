@@ -5,7 +5,8 @@ import { bytes, count, duration, plural } from "../../lib/format";
 import { isCluster, useStatus } from "../../lib/health";
 import type { NodeVolume, StatusAnswer, StatusCoordinator, StatusNode, StatusVolume } from "../../lib/ops.gen";
 import { useQuery } from "../../lib/query";
-import { Button } from "../../ui/Button";
+import { href } from "../../lib/router";
+import { Button, LinkButton } from "../../ui/Button";
 import { CodeBlock } from "../../ui/Command";
 import { openDialog } from "../../ui/Dialog";
 import { Menu } from "../../ui/Menu";
@@ -250,7 +251,10 @@ function RaftTable({ status }: { status: StatusAnswer }) {
 /** What the pages of a cluster show when the store is a single process. */
 export function HowToGrow() {
   return (
-    <Card title="This store is a single process" description="It keeps one copy of its data.">
+    <Card
+      title="This store is a single process"
+      description="Several disks protect its data against the loss of a disk, but not of the machine."
+    >
       <p>
         A cluster of three nodes keeps three copies, and stays available when one node fails. To grow, start one with
         the same root credentials and a common MINIKV_CLUSTER_SECRET, and copy the buckets and users into it:
@@ -267,7 +271,8 @@ export function HowToGrow() {
 export function Nodes() {
   const status = useStatus();
   const inCluster = !!status.data && isCluster(status.data);
-  const list = useQuery(async (signal) => (inCluster ? (await op("node/list", {}, signal)).volumes : []), [inCluster], {
+  const several = inCluster || (status.data?.volumes.length ?? 0) > 1;
+  const list = useQuery(async (signal) => (several ? (await op("node/list", {}, signal)).volumes : []), [several], {
     poll: 5000,
   });
   const add = inCluster && (
@@ -299,7 +304,8 @@ export function Nodes() {
             </Card>
             <Card
               title="Volumes"
-              description={`Each of ${plural(s.shards, "shard")} is stored on ${plural(s.replication, "volume")}.`}
+              description={`Each disk has one volume. Each of ${plural(s.shards, "replicated shard")} is stored on ${plural(s.replication, "volume")}.`}
+              actions={<LinkButton href={href(["disks"])}>Manage disks</LinkButton>}
               flush
             >
               <VolumeTable status={s} placed={list.data ?? []} />

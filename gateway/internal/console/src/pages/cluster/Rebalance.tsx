@@ -106,8 +106,18 @@ function Replication({ pool }: { pool: Pool }) {
   );
 }
 
+/** Names a slot of a coded pool as CODE/GROUP/SLOT, like the command line (see object.SplitShard). */
+function shardText(shard: number): string {
+  if (shard >> 16 === 0) return `Shard ${shard}`;
+  return `Slot ${shard >> 20}+${(shard >> 16) & 0xf}/${(shard >> 8) & 0xff}/${shard & 0xff}`;
+}
+
 function Moves({ moves: m }: { moves: RebalanceAnswer }) {
-  const name = (volume: number) => m.volumes?.find((v) => v.volume === volume)?.node ?? `volume ${volume}`;
+  const name = (volume: number) => {
+    const node = m.volumes?.find((v) => v.volume === volume)?.node;
+    if (!node) return `volume ${volume}`;
+    return m.volumes?.some((v) => v.node === node && v.volume !== volume) ? `disk ${volume} on ${node}` : node;
+  };
   return (
     <>
       {m.notes?.map((note) => (
@@ -127,7 +137,7 @@ function Moves({ moves: m }: { moves: RebalanceAnswer }) {
               rows={m.shards}
               rowKey={(s) => s.shard}
               columns={[
-                { title: "Shard", cell: (s) => `Shard ${s.shard}` },
+                { title: "Shard", cell: (s) => shardText(s.shard) },
                 { title: "From", cell: (s) => s.leaving?.map(name).join(", ") },
                 { title: "To", cell: (s) => s.joining?.map(name).join(", ") },
                 { title: "Reason", cell: (s) => s.detail },
@@ -272,7 +282,7 @@ function ClusterRebalance() {
 
 export function Rebalance() {
   const status = useStatus();
-  if (status.data && isCluster(status.data)) return <ClusterRebalance />;
+  if (status.data && (isCluster(status.data) || status.data.volumes.length > 1)) return <ClusterRebalance />;
   return (
     <Page title="Rebalancing" description="In a cluster, shards move so that all volumes are about equally full.">
       <Loaded query={status}>{() => <HowToGrow />}</Loaded>

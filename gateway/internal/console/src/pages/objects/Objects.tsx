@@ -11,19 +11,24 @@ import { openDialog } from "../../ui/Dialog";
 import { Icon } from "../../ui/Icon";
 import { Menu, type MenuItem } from "../../ui/Menu";
 import { BucketPage } from "../buckets/BucketPage";
+import { Past } from "../history/Past";
 import { actionsFor } from "./actions";
 import { findCommand, listCommand, uploadCommand } from "./commands";
 import { NewFolderDialog } from "./FolderDialogs";
 import { Browser } from "./list/Browser";
 import { useRows } from "./list/rows";
-import { currentView } from "./list/view";
+import { currentView, type View } from "./list/view";
 import { ObjectDrawer } from "./object/ObjectDrawer";
 import { chooseUpload, useDrop } from "./upload/choose";
 import "./objects.css";
 
 export function Objects({ name }: { name: string }) {
   const view = currentView(name);
-  const { folder, filter, withDeleted } = view;
+  return view.at || view.kept ? <Past view={view} /> : <Current view={view} />;
+}
+
+function Current({ view }: { view: View }) {
+  const { bucket: name, folder, filter, withDeleted } = view;
   const bucket = useQuery((signal) => findBucket(name, signal), [name]).data;
   const source = useRows(view);
   const refusal = useRefusal({ action: "s3:PutObject", resource: `${name}/${folder}` });

@@ -34,18 +34,18 @@ function secondsUntilFull({ times, total, incomplete }: HistoryAnswer): number |
   return (last.free * (last.time - first.time)) / (last.used - first.used);
 }
 
-function Totals({ status: { counts, volumes, nodes, leader, replication } }: { status: StatusAnswer }) {
+function Totals({ status: { counts, volumes, nodes, leader, replication, pools } }: { status: StatusAnswer }) {
   const day = useQuery((signal) => op("metrics/history", { seconds: 86400, points: 288 }, signal), []);
   const left = day.data && secondsUntilFull(day.data);
   const up = volumes.filter((v) => v.up);
   const [used, free] = [up.reduce((sum, v) => sum + v.used, 0), up.reduce((sum, v) => sum + v.free, 0)];
+  const code = pools?.find((pool) => pool.default)?.code;
+  const protection = code ? `with erasure code ${code}` : `${plural(replication, "copy", "copies")} of each object`;
   const unknown = "Unknown without a leader";
   return (
     <div class="stats">
       <Stat label="Stored" icon={Database} value={counts ? bytes(counts.bytes) : "–"}>
-        {counts
-          ? `in ${plural(counts.buckets, "bucket")}, ${plural(replication, "copy", "copies")} of each object`
-          : unknown}
+        {counts ? `in ${plural(counts.buckets, "bucket")}, ${protection}` : unknown}
       </Stat>
       <Stat label="Objects" icon={Boxes} value={counts ? count(counts.objects) : "–"}>
         {counts ? plural(counts.uploads, "incomplete upload") : unknown}

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import type { Bucket } from "../../../lib/buckets";
 import { FormDialog } from "../../../ui/Dialog";
 import { Checkbox } from "../../../ui/Field";
-import { Notice } from "../../../ui/States";
+import { DeletionNotice } from "../../history/state";
 import { deleteCommands, purgeCommands, undeleteCommands } from "../commands";
 import { useTotals } from "../find";
 import { startJob } from "./JobDialog";
@@ -46,12 +46,12 @@ export function DeleteDialog({ selection, bucket, onSuccess, empty }: Props & { 
       onSuccess,
     });
   const loss = unversioned
-    ? "The bucket has no versions, so this cannot be undone."
-    : "Objects that were written while versioning was off cannot be brought back.";
+    ? "The bucket has no versions."
+    : "Objects that were written while versioning was off leave no version behind.";
   return (
     <FormDialog
       title={empty ? "Empty bucket" : "Delete"}
-      submit={permanent ? "Delete permanently" : "Delete"}
+      submit={permanent ? "Delete versions" : "Delete"}
       danger
       confirm={reversible ? undefined : confirmation(onlyName(selection), selection.bucket)}
       onSubmit={submit}
@@ -61,12 +61,12 @@ export function DeleteDialog({ selection, bucket, onSuccess, empty }: Props & { 
       {reversible ? (
         <p>The bucket keeps the versions. To bring an object back, turn on Show deleted and choose Undelete.</p>
       ) : (
-        <Notice tone="warn">
-          {permanent ? "All versions and delete markers are removed. This cannot be undone." : loss}
-        </Notice>
+        <DeletionNotice bucket={selection.bucket} what="deleted objects">
+          {permanent ? "All versions and delete markers are removed." : loss}
+        </DeletionNotice>
       )}
       {!unversioned && !onlyDeleted && !empty && (
-        <Checkbox label="Delete all versions permanently" value={permanent} onChange={setPermanent} />
+        <Checkbox label="Delete all versions" value={permanent} onChange={setPermanent} />
       )}
       {permanent && bucket?.ObjectLock !== false && <BypassCheckbox value={bypass} onChange={setBypass} />}
     </FormDialog>

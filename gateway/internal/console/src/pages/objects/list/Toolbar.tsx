@@ -1,14 +1,29 @@
 // Above the list: the path, the filter and the search form.
 
-import { Check, ChevronRight, Database, History, Pencil, RotateCw, ScanSearch, SlidersHorizontal, X } from "lucide";
+import {
+  Check,
+  ChevronRight,
+  Clock,
+  Database,
+  History,
+  Pencil,
+  RotateCw,
+  ScanSearch,
+  SlidersHorizontal,
+  Trash2,
+  X,
+} from "lucide";
 import { Fragment } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { reloadAll } from "../../../lib/query";
 import { navigate, setParams, withParams } from "../../../lib/router";
 import { Button, CopyButton } from "../../../ui/Button";
+import { openDialog } from "../../../ui/Dialog";
 import { Field, Filter, Input, Select } from "../../../ui/Field";
 import { Icon } from "../../../ui/Icon";
 import { Name } from "../../../ui/Values";
+import { ChooseMoment } from "../../history/ChooseMoment";
+import { undoRight } from "../../history/state";
 import { s3URI } from "../commands";
 import { ancestorsOf, nameOf } from "../keys";
 import { folderHref, type SearchFields, searchFields, type View } from "./view";
@@ -22,6 +37,10 @@ export function closeSearch(): void {
 }
 
 export function Toolbar({ view, versions, loading }: { view: View; versions: boolean; loading: boolean }) {
+  // A bucket with versions shows its delete markers in the list. Any other has only what soft delete keeps.
+  const markers = versions || view.withDeleted;
+  const needs = undoRight("Read", view.bucket);
+  const showKept = () => navigate(folderHref({ ...view, withDeleted: false, kept: true }, view.folder));
   return (
     <>
       <div class="object-toolbar">
@@ -32,15 +51,26 @@ export function Toolbar({ view, versions, loading }: { view: View; versions: boo
             <Button icon={ScanSearch} onClick={() => openSearch(view)}>
               <span class="word">Find</span>
             </Button>
-            {(versions || view.withDeleted) && (
-              <Button
-                icon={view.withDeleted ? Check : History}
-                aria-pressed={view.withDeleted}
-                onClick={() => setParams({ deleted: view.withDeleted ? "" : "1" })}
-              >
-                <span class="word">Show deleted</span>
+            <Button
+              icon={view.withDeleted ? Check : History}
+              aria-pressed={view.withDeleted}
+              needs={markers ? undefined : needs}
+              onClick={() => (markers ? setParams({ deleted: view.withDeleted ? "" : "1" }) : showKept())}
+            >
+              <span class="word">Show deleted</span>
+            </Button>
+            {view.withDeleted && (
+              <Button icon={Trash2} needs={needs} onClick={showKept}>
+                <span class="word">Soft-deleted</span>
               </Button>
             )}
+            <Button
+              icon={Clock}
+              needs={needs}
+              onClick={() => openDialog(<ChooseMoment bucket={view.bucket} folder={view.folder} />)}
+            >
+              <span class="word">As of</span>
+            </Button>
             <Button kind="quiet" icon={RotateCw} label="Refresh" class={loading ? "loading" : ""} onClick={reloadAll} />
           </div>
         )}
@@ -53,7 +83,7 @@ export function Toolbar({ view, versions, loading }: { view: View; versions: boo
 /** A folder's name without its slash, unless nothing else of it would be visible. */
 const labelOf = (folder: string) => (nameOf(folder).slice(0, -1).trim() ? nameOf(folder).slice(0, -1) : nameOf(folder));
 
-function Path({ view }: { view: View }) {
+export function Path({ view }: { view: View }) {
   const { bucket, folder } = view;
   const [draft, setDraft] = useState<string>();
   const box = useRef<HTMLDivElement>(null);
@@ -108,7 +138,7 @@ function Path({ view }: { view: View }) {
 }
 
 /** Lists when the user pauses, so that typing a name is not a request for each letter. */
-function PrefixFilter({ view }: { view: View }) {
+export function PrefixFilter({ view }: { view: View }) {
   const [typed, setTyped] = useState<string>();
   useLayoutEffect(() => setTyped(undefined), [view.folder]);
   useEffect(() => {

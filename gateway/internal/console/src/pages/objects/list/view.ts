@@ -17,6 +17,10 @@ export interface View {
   filter: string;
   order: Order;
   withDeleted: boolean;
+  /** Whether to show only the objects that soft delete keeps. */
+  kept: boolean;
+  /** The past moment to show, or "". */
+  at: string;
   /** Set while the search form is open. */
   search?: SearchFields;
 }
@@ -30,13 +34,20 @@ export function currentView(bucket: string): View {
     filter: param("prefix").slice(folder.length) + param("filter"),
     order: Object.hasOwn(orders, param("sort")) ? (param("sort") as Order) : "key",
     withDeleted: param("deleted") !== "",
+    kept: param("kept") !== "",
+    at: param("at"),
     search: param("search") ? fields : undefined,
   };
 }
 
-/** A link to another folder, which keeps whether deleted objects are shown. */
-export function folderHref({ bucket, withDeleted }: View, prefix: string): string {
-  return href(["buckets", bucket], { prefix, deleted: withDeleted ? "1" : undefined });
+/** A link to another folder, which keeps whether deleted objects or a past moment are shown. */
+export function folderHref({ bucket, withDeleted, kept, at }: View, prefix: string): string {
+  return href(["buckets", bucket], {
+    prefix,
+    deleted: withDeleted ? "1" : undefined,
+    kept: kept ? "1" : undefined,
+    at,
+  });
 }
 
 /** The start of a day in the user's time zone. */

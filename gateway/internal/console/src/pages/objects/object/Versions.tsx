@@ -14,6 +14,7 @@ import { FormDialog, openDialog } from "../../../ui/Dialog";
 import { Menu } from "../../../ui/Menu";
 import { Empty, Loaded, Notice } from "../../../ui/States";
 import { Badge } from "../../../ui/Values";
+import { DeletionNotice } from "../../history/state";
 import { BypassCheckbox, confirmation } from "../bulk/DeleteDialogs";
 import { copyCommand, downloadCommand, objectCommand } from "../commands";
 import { copyObject } from "../copy";
@@ -91,7 +92,7 @@ function Version(props: Props) {
     },
     !isMarker && { label: "Share", icon: Link, run: () => openDialog(<ShareDialog object={object} />) },
     {
-      label: isMarker ? "Remove delete marker" : "Delete permanently",
+      label: isMarker ? "Remove delete marker" : "Delete version",
       icon: Trash2,
       danger: true,
       needs: onObject("s3:DeleteObjectVersion", object),
@@ -141,9 +142,7 @@ function RestoreDialog({ entry, object, bucket }: Props) {
       </p>
       <p class="hint">The copy has that version's metadata and tags, but not its ACL or object lock.</p>
       {bucket?.Versioning === "Suspended" && (
-        <Notice tone="warn">
-          Versioning is suspended, so the copy replaces the version with the ID null for good.
-        </Notice>
+        <Notice tone="warn">Versioning is suspended, so the copy replaces the version with the ID null.</Notice>
       )}
     </FormDialog>
   );
@@ -159,7 +158,7 @@ function DeleteVersionDialog({ entry, object, bucket }: Props) {
   return (
     <FormDialog
       title={isMarker ? "Remove delete marker" : "Delete version"}
-      submit={isMarker ? "Remove" : "Delete permanently"}
+      submit={isMarker ? "Remove" : "Delete version"}
       done={isMarker ? "Delete marker removed" : "Version deleted"}
       danger={!isMarker}
       confirm={isMarker ? undefined : confirmation(nameOf(object.key), object.bucket)}
@@ -171,7 +170,7 @@ function DeleteVersionDialog({ entry, object, bucket }: Props) {
         from <strong>{visible(nameOf(object.key))}</strong>.
         {entry.latest && " The one before it becomes current, if there is one."}
       </p>
-      {!isMarker && <Notice tone="warn">This cannot be undone.</Notice>}
+      {!isMarker && <DeletionNotice bucket={object.bucket} what="the version" />}
       {!isMarker && bucket?.ObjectLock !== false && <BypassCheckbox value={bypass} onChange={setBypass} />}
     </FormDialog>
   );

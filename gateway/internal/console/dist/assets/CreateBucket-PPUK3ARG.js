@@ -1,1 +1,0 @@
-import{a}from"./chunk-HLKE3KLZ.js";import"./chunk-2MSNFYS6.js";import"./chunk-KQN72AS7.js";import"./chunk-M4DXFAIY.js";import"./chunk-4NB6FUZG.js";import"./chunk-23YMQF25.js";import"./chunk-C46P4DMJ.js";import"./chunk-MTWOFVP4.js";import"./chunk-L7WBTB4O.js";export{a as createBucket};

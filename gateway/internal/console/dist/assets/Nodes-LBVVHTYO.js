@@ -1,1 +1,0 @@
-import{a,b}from"./chunk-2XS77ENU.js";import"./chunk-56GP5AFI.js";import"./chunk-5U4MOYFQ.js";import"./chunk-RUXPMRKS.js";import"./chunk-T6ZZKAUQ.js";import"./chunk-4NB6FUZG.js";import"./chunk-KPBZOSYM.js";import"./chunk-MS4K5SXZ.js";import"./chunk-ZINOGH42.js";import"./chunk-C46P4DMJ.js";import"./chunk-L7WBTB4O.js";export{a as HowToGrow,b as Nodes};

@@ -1,0 +1,247 @@
+// Undelete and point-in-time restore: the preview, and the progress of the job.
+import { useEffect, useState } from "preact/hooks";
+import { op } from "../../lib/admin";
+import { minikv } from "../../lib/command";
+import { count, plural, visible } from "../../lib/format";
+import type { BucketPlan, RestoreCounts, RestoreJob, RestoreRequest } from "../../lib/ops.gen";
+import { reloadAll, useQuery } from "../../lib/query";
+import { Button } from "../../ui/Button";
+import { ShowCommand } from "../../ui/Command";
+import { Dialog, FormDialog, openDialog, useCloseDialog } from "../../ui/Dialog";
+import { Checkbox, Field, Input, Select } from "../../ui/Field";
+import { Loaded, Notice, type Tone } from "../../ui/States";
+import { Table } from "../../ui/Table";
+import { runAction } from "../../ui/Toast";
+import { Facts, Meter, Name, Size, Status } from "../../ui/Values";
+import { useDebounced } from "../access/useDebounced";
+import { sentence } from "../cluster/Health";
+import { momentText, targetOf, undoRight } from "./state";
+
+type Request = RestoreRequest & { bucket: string };
+
+const actions: Record<string, string> = {
+  added: "Undelete",
+  modified: "Revert",
+  deleted: "Delete",
+  versions: "Restore versions",
+  conflict: "Skip: changed later",
+};
+
+const changesOf = (n: RestoreCounts) => n.undeleted + n.reverted + n.deleted + n.versions;
+
+export function countsText(n: RestoreCounts): string {
+  const parts = [
+    n.undeleted && `${count(n.undeleted)} undeleted`,
+    n.reverted && `${count(n.reverted)} reverted`,
+    n.deleted && `${count(n.deleted)} deleted`,
+    n.versions && `${plural(n.versions, "version")} restored`,
+    n.conflicts && `${count(n.conflicts)} skipped`,
+  ];
+  return parts.filter(Boolean).join(", ") || "No changes";
+}
+
+const states: Record<string, [Tone, string]> = {
+  running: ["info", "Running"],
+  waiting: ["warn", "Waiting"],
+  done: ["good", "Finished"],
+  failed: ["bad", "Failed"],
+  canceled: ["warn", "Canceled"],
+};
+
+export function JobState({ job }: { job: RestoreJob }) {
+  const [tone, word] = states[job.state] ?? ["info", job.state];
+  const partly = job.state === "done" && (job.incomplete || job.counts.conflicts > 0);
+  return <Status tone={partly ? "warn" : tone}>{partly ? "Finished in part" : word}</Status>;
+}
+
+export const isActive = (job: RestoreJob): boolean => job.state === "running" || job.state === "waiting";
+
+export const cancelJob = (id: string): Promise<void> =>
+  runAction(() => op("undo/cancel", { ids: [id] }), "The restore is canceled");
+
+/** total is the number of changes in the preview. */
+export function Progress({ id, total }: { id: string; total?: number }) {
+  const close = useCloseDialog();
+  const [ended, setEnded] = useState(false);
+  const query = useQuery((signal) => op("undo/jobs", { ids: [id] }, signal), [id], { poll: ended ? 0 : 500 });
+  const job = query.data?.jobs[0];
+  const active = !job || isActive(job);
+  useEffect(() => {
+    setEnded(!active);
+    if (!active) reloadAll();
+  }, [active]);
+  const footer = (
+    <>
+      {job && active && (
+        <Button needs={undoRight("Restore", job.bucket)} onClick={() => cancelJob(id)}>
+          Cancel the restore
+        </Button>
+      )}
+      <Button kind="primary" onClick={close}>
+        {active ? "Continue in the background" : "Done"}
+      </Button>
+    </>
+  );
+  return (
+    <Dialog title="Restore job" footer={footer}>
+      <Loaded query={query} rows={3}>
+        {() =>
+          job && (
+            <>
+              {active && !!total && <Meter value={changesOf(job.counts)} max={total} label="Progress of the restore" />}
+              <div role="status">
+                <Facts
+                  rows={[
+                    ["State", <JobState key="state" job={job} />],
+                    ["Objects", <Name key="objects" value={targetOf(job.bucket, job.prefix)} />],
+                    ["Keys examined", count(job.counts.examined)],
+                    ["Result", countsText(job.counts)],
+                  ]}
+                />
+              </div>
+              {job.error && <Notice tone={active ? "warn" : "bad"}>{sentence(job.error)}</Notice>}
+              {job.incomplete && <Notice tone="warn">Some of the objects that it needed were no longer kept.</Notice>}
+              {job.conflicts && (
+                <Notice tone="warn" title={`Skipped ${plural(job.counts.conflicts, "key")} that changed later`}>
+                  {job.conflicts.slice(0, 10).map((key) => (
+                    <p key={key}>{visible(key)}</p>
+                  ))}
+                </Notice>
+              )}
+            </>
+          )
+        }
+      </Loaded>
+      <ShowCommand command={minikv(["undo", "jobs", id])} />
+    </Dialog>
+  );
+}
+
+function Preview({ plan }: { plan: BucketPlan }) {
+  const { counts, changes } = plan;
+  const warnings = [
+    plan.partial && "That moment is no longer kept. The oldest kept state is restored, and nothing is deleted.",
+    counts.public > 0 && `${plural(counts.public, "object returns", "objects return")} with a public ACL.`,
+    counts.unencrypted > 0 && `Unencrypted data replaces ${plural(counts.unencrypted, "encrypted object")}.`,
+    plan.retention && "Restored objects get the bucket's default retention.",
+    plan.lifecycle && "The bucket's lifecycle rules may expire restored objects again.",
+  ].filter((line) => typeof line === "string");
+  return (
+    <>
+      {plan.recreate && <p>The bucket is created again, with its policy and settings.</p>}
+      <h3>Preview: {countsText(counts)}</h3>
+      {warnings.map((line) => (
+        <Notice tone="warn" key={line}>
+          {line}
+        </Notice>
+      ))}
+      {changes.length > 0 && (
+        <div class="card">
+          <Table
+            label="Planned changes"
+            rows={changes}
+            rowKey={(c) => `${c.kind} ${c.key}`}
+            columns={[
+              { title: "Key", cell: (c) => <Name value={c.key} /> },
+              { title: "Action", sort: (c) => c.kind, cell: (c) => actions[c.kind] ?? c.kind },
+              { title: "Size", numeric: true, cell: (c) => <Size value={c.size} /> },
+            ]}
+          />
+        </div>
+      )}
+      {changes.length >= 1000 && <p class="muted small">The preview lists only the first 1,000 keys.</p>}
+    </>
+  );
+}
+
+function commandOf({ bucket, prefix, exact, to, access_key: key, user, partial, undelete }: Request): string {
+  const target = targetOf(bucket, prefix);
+  if (undelete) return minikv(["undelete", target], { since: to, exact, yes: true });
+  return minikv(["undo", "restore", target], { to, key, user, exact, partial, yes: true });
+}
+
+function Restore({ title, base }: { title: string; base: Request }) {
+  const [by, setBy] = useState<"" | "access_key" | "user">("");
+  const [who, setWho] = useState("");
+  const [partial, setPartial] = useState(false);
+  const request: Request = { ...base, ...(by && { [by]: who.trim() }), ...(partial && { partial }) };
+  // A plan reads every changed key, so it waits until the user has stopped typing.
+  const wanted = by && !who.trim() ? "" : JSON.stringify(request);
+  const planned = useDebounced(wanted);
+  const query = useQuery(
+    async (signal) => (planned ? op("undo/plan", JSON.parse(planned) as Request, signal) : undefined),
+    [planned],
+    { manual: true },
+  );
+  const plan = query.data?.buckets[0];
+  const start = async () => {
+    if (!query.data || planned !== wanted) throw new Error("The preview is not ready. Check it, and submit again.");
+    const { jobs, skipped } = await op("undo/restore", request);
+    if (!jobs[0]) throw new Error(sentence(skipped?.[0]?.reason ?? "There is nothing to restore"));
+    openDialog(<Progress id={jobs[0].id} total={plan && changesOf(plan.counts)} />);
+  };
+  const target = <strong>{visible(targetOf(base.bucket, base.prefix))}</strong>;
+  return (
+    <FormDialog
+      title={title}
+      submit={base.undelete && !plan?.recreate ? "Undelete" : "Restore"}
+      danger={!!plan && plan.counts.deleted + plan.counts.reverted > 0}
+      wide
+      onSubmit={start}
+      command={commandOf(request)}
+    >
+      {base.undelete ? (
+        <p>This brings back what was deleted from {target}. It replaces nothing.</p>
+      ) : (
+        <p>
+          This returns {target} to {momentText(base.to ?? "")}. You can undo the restore on the History tab, within the
+          soft delete period.
+        </p>
+      )}
+      {!base.undelete && !base.access_key && (
+        <>
+          <div class="columns fields">
+            <Field label="Revert the changes of">
+              <Select
+                value={by}
+                onChange={setBy}
+                options={[
+                  ["", "Everybody"],
+                  ["access_key", "One access key"],
+                  ["user", "One user or role"],
+                ]}
+              />
+            </Field>
+            {by && (
+              <Field label={by === "user" ? "User or role" : "Access key"}>
+                <Input value={who} onChange={setWho} mono required />
+              </Field>
+            )}
+          </div>
+          {(partial || query.error !== undefined) && (
+            <Checkbox
+              label="If that moment is no longer kept, restore the oldest one and delete nothing"
+              value={partial}
+              onChange={setPartial}
+            />
+          )}
+        </>
+      )}
+      <Loaded query={query} rows={3}>
+        {(answer) =>
+          answer && (
+            <>
+              {[...(answer.notes ?? []), ...(answer.skipped ?? []).map((s) => s.reason)].map((note) => (
+                <Notice key={note}>{sentence(note)}</Notice>
+              ))}
+              {plan ? <Preview plan={plan} /> : <h3>Preview: No changes</h3>}
+            </>
+          )
+        }
+      </Loaded>
+    </FormDialog>
+  );
+}
+
+export const openRestore = (title: string, request: Request): Promise<void> =>
+  openDialog(<Restore title={title} base={request} />);
