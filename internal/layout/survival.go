@@ -66,9 +66,9 @@ func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool,
 	for group := range groups {
 		clear(nodes)
 		clear(zones)
-		spare, away, incomplete := -need, false, false
+		spare, away, incomplete := -need, false, 0
 		for _, row := range group {
-			incomplete = incomplete || lacks != nil && lacks(row.Shard)
+			before := spare
 			for _, v := range row.Members {
 				if available != nil && !available(v) {
 					away = true
@@ -78,14 +78,17 @@ func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool,
 				nodes[nodeOf(rows[v])]++
 				zones[zoneOf(rows[v])]++
 			}
+			if spare > before && lacks != nil && lacks(row.Shard) {
+				incomplete++
+			}
 		}
-		if away || incomplete {
+		if away || incomplete > 0 {
 			h.Degraded++
 		}
 		if spare < 0 {
 			h.Unreadable++
-		} else if incomplete && spare > 0 { // the counts do not say whether members lack the same blobs
-			spare--
+		} else { // the incomplete slots may all lack pieces of the same stripe
+			spare = max(0, spare-incomplete)
 		}
 		h.Survival = h.Min(Survival{spare, tolerated(nodes, spare), tolerated(zones, spare)})
 	}
