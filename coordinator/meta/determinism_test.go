@@ -41,6 +41,9 @@ func (w *world) command(t *rapid.T) *metapb.Command {
 	}
 	lock := rapid.SampledFrom([]*metapb.Lock{nil, nil, {Hold: 1}, {Hold: 2}, {Mode: 1, UntilMs: testTime + hourMs}, {Mode: 2, UntilMs: testTime + dayMs}}).Draw(t, "lock")
 	lock = proto.Clone(lock).(*metapb.Lock)
+	if c := w.pair(t, b, key, size, written); c != nil {
+		return c
+	}
 	switch rapid.IntRange(0, 36).Draw(t, "op") {
 	case 31, 32:
 		return putCommand(b, key, newObject(key, size), written, nil)

@@ -356,3 +356,21 @@ func TestRestoredSitesDoNotGoOn(t *testing.T) {
 	b.meet()
 	require.Equal(t, []any{uint32(2), true, pairing.Diverged}, []any{a.pair().Term, a.pair().Partial, b.role()})
 }
+
+// A bucket of an old store may get versions with a term before it is counted for the first time.
+func TestFirstCountIncludesVersionsWithATerm(t *testing.T) {
+	h := newHarness(t, 1)
+	b := h.bucket("photos")
+	h.do(raiseCommand(Level))
+	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
+	s := &site{harness: h, peer: &site{harness: newHarness(t, 1)}}
+	s.peer.bucket("photos")
+	s.do(s.set(metapb.PairAction_PAIR_PRIMARY))
+	meet := s.set(metapb.PairAction_PAIR_MEET)
+	meet.GetSetPair().Peer = &metapb.PairState{Id: s.pair().Id, Token: s.pair().Token, Role: pairing.Primary, Term: 1}
+	s.do(meet)
+	s.do(s.set(metapb.PairAction_PAIR_PROMOTE))
+	s.do(putCommand(s.ref(), "k", newObject("x", 5), h.written(5), nil))
+	u := s.do(&metapb.Command{Op: &metapb.Command_CountUsage{CountUsage: &metapb.CountUsage{Bucket: b.Name, Id: b.Id}}}).GetUsage()
+	require.Equal(t, []uint64{1, 5}, []uint64{u.Objects, u.Bytes})
+}

@@ -89,7 +89,7 @@ func (t *txn) holds(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int
 	if err != nil || u == nil {
 		return err
 	}
-	if !counted(u, key, o.Version) {
+	if !counted(u, key, o) {
 		if by < 0 {
 			t.notCounted(o)
 		}
@@ -106,8 +106,8 @@ func (t *txn) notCounted(o *metapb.ObjectRow) {
 }
 
 // counted says whether a version is in the sums of its bucket.
-func counted(u *metapb.UsageRow, key string, version []byte) bool {
-	return len(u.Since) == 0 || bytes.Compare(version, u.Since) > 0 || key <= u.Counted
+func counted(u *metapb.UsageRow, key string, o *metapb.ObjectRow) bool {
+	return len(u.Since) == 0 || bytes.Compare(object.StoredAt(o), u.Since) > 0 || key <= u.Counted
 }
 
 // sums changes those of a bucket and of its account.
@@ -244,7 +244,7 @@ func (t *txn) countUsage(op *metapb.CountUsage, res *metapb.Result) error {
 			return false, err
 		}
 		last = string(k[len(table):])
-		if bytes.Compare(o.Version, u.Since) <= 0 {
+		if bytes.Compare(object.StoredAt(o), u.Since) <= 0 {
 			objects, size = objects+1, size+int64(o.Size)
 		}
 		return true, nil

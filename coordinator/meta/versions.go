@@ -278,7 +278,7 @@ func (t *txn) settles(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by i
 		return nil
 	}
 	u, err := t.usage(bucketUsageKey(b.Id), false)
-	if err != nil || u == nil || counted(u, key, o.Version) {
+	if err != nil || u == nil || counted(u, key, o) {
 		return err
 	}
 	if by > 0 {
