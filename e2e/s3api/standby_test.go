@@ -3,6 +3,8 @@ package s3api
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -284,6 +286,18 @@ func TestStandbyReportsWhatItLacks(t *testing.T) {
 	require.ErrorContains(t, err, "not a new standby")
 }
 
+func TestWaitFailsIfTheOtherSiteHasLeftThePair(t *testing.T) {
+	t.Parallel()
+	a, b := startPairSites(t)
+	a.pair()
+	a.wait()
+	mustOperate(b, ops.ReplicateUnpair, &ops.UnpairRequest{Bucket: "bkt"})
+	require.Eventually(t, func() bool {
+		w, err := operateAt(t, a.Gateway, ops.ReplicateWait, &ops.ReplicateWaitRequest{ReplicationScope: pairScope, TimeoutMs: 1})
+		return err == nil && w.Replications[0].State == ops.ReplicationFailing
+	}, 30*time.Second, 100*time.Millisecond)
+}
+
 // dyingMeta is the metadata of a gateway that dies right after so many changes of a role.
 type dyingMeta struct {
 	objects.Metadata
@@ -396,6 +410,31 @@ func TestRejoinListsAndSavesWhatDidNotArrive(t *testing.T) {
 	b.write("PUT", "/tagged-at-b?tagging", tagging("b"))
 	a.fault.Store(nil)
 	b.fault.Store(nil)
+
+	// Saved versions must not cover other objects, become public, or expire.
+	for name, setup := range map[string][]string{
+		"in-use":   {"/both", "mine"},
+		"shared":   {"?policy", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::shared/*"}]}`},
+		"expiring": {"?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"},
+	} {
+		a.Expect("200", inproc.Root, "PUT", "/"+name, "")
+		a.Expect("204", inproc.Root, "DELETE", "/"+name+"?publicAccessBlock", "")
+		a.Expect("200", inproc.Root, "PUT", "/"+name+"?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+		sum := md5.Sum([]byte(setup[1]))
+		res, text := a.Do(a.URL, inproc.Root, "PUT", "/"+name+setup[0], setup[1], "Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
+		require.Less(t, res.StatusCode, 300, "%s", text)
+		before := a.versions(name)
+		_, err := operateAt(t, a.Gateway, ops.ReplicateRejoin, &ops.RejoinRequest{Bucket: "bkt", SaveIn: name})
+		require.ErrorContains(t, err, "bucket "+name+": it")
+		require.Equal(t, before, a.versions(name))
+	}
+
+	// A run that ends after it has saved the writes can be repeated.
+	dead := &dyingMeta{Metadata: a.Meta, die: func() {}}
+	dying := a.OpenGateway(func(o *gateway.Options) { o.Node, o.Connect = "", gateway.Connected(dead, a.Store) })
+	_, err := operateAt(t, dying, ops.ReplicateRejoin, &ops.RejoinRequest{Bucket: "bkt"})
+	require.ErrorContains(t, err, "has died")
+	a.Expect("200", inproc.Root, "HEAD", "/bkt-diverged-0/both", "")
 
 	want := []string{
 		"put both " + second + " true false", "put both " + first + " true false", "delete deleted-at-a " + marker + " false false",

@@ -241,7 +241,7 @@ const errorMax = 512
 
 // describe returns an error as one line for users. It may have text that a remote has chosen.
 func describe(err error) string {
-	text := errs.Plain(err)
+	text := strings.TrimPrefix(errs.Plain(err), "replication: ")
 	if transport := (*url.Error)(nil); errors.As(err, &transport) {
 		text = transport.Err.Error()
 	}

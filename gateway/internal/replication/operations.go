@@ -208,11 +208,13 @@ func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, tell op
 			if !sent || d.Parked < least {
 				moved, least = time.Now(), d.Parked
 			}
-			if sent && d.Parked+d.Omitted+d.Lost == 0 && !w.Restored && !diverged(w) && !pairing.Incomplete(w.Pair) {
+			// The other site of a pair must answer in its role, also if there is nothing to send.
+			unfit := w.Pair != nil && w.Error != ""
+			if sent && d.Parked+d.Omitted+d.Lost == 0 && !w.Restored && !unfit && !diverged(w) && !pairing.Incomplete(w.Pair) {
 				d.State = ops.ReplicationInSync
 			}
 			timedOut := q.TimeoutMs > 0 && time.Since(began).Milliseconds() >= q.TimeoutMs
-			if timedOut || w.Restored || diverged(w) || sent && (d.Parked == 0 || time.Since(moved) > parkedWait) {
+			if timedOut || w.Restored || diverged(w) || sent && (d.Parked == 0 && !unfit || time.Since(moved) > parkedWait) {
 				break
 			}
 			if time.Since(told) >= waitTellEvery {

@@ -195,15 +195,8 @@ func (r *rejoin) openSaved(ctx context.Context) error {
 			c, err = r.authorized(ctx, name)
 		}
 	}
-	if err == nil && c.bucket.Versioning != metapb.Versioning_ENABLED {
-		var some *metapb.Answer
-		some, err = r.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: &metapb.ListVersionsQuery{Bucket: name, Limit: 1}}})
-		if len(some.GetListVersions().GetEntries()) > 0 || c.bucket.Owner != r.Row.Owner {
-			err = invalid("it is in use and has no versioning")
-		}
-		if err == nil {
-			err = r.enable(ctx, c, false)
-		}
+	if err == nil {
+		err = r.claim(ctx, c)
 	}
 	if err != nil {
 		return r.notSaved(name, err)
@@ -212,12 +205,61 @@ func (r *rejoin) openSaved(ctx context.Context) error {
 	return nil
 }
 
+// claim makes sure that saved versions neither cover other objects in a bucket, nor become readable
+// for others or expire there. It marks the bucket, so that a repeated rejoin accepts it.
+func (r *rejoin) claim(ctx context.Context, c *config) error {
+	b := c.bucket
+	a, err := r.read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{
+		Bucket: b.Name, Names: []string{"policy", "acl", "lifecycle"},
+	}}})
+	switch docs := a.GetGetConfig().GetDocuments(); {
+	case err != nil:
+		return err
+	case b.Owner != r.Row.Owner:
+		return invalid("it belongs to another account")
+	case b.Pair != nil || b.Replicates || b.Origin != 0:
+		return invalid("it has replication or an origin")
+	case len(docs) > 0:
+		return invalid("its %s configuration would apply to them", docs[0].Name)
+	}
+	has := func(prefix string) (bool, error) {
+		a, err := r.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: &metapb.ListVersionsQuery{Bucket: b.Name, Prefix: prefix, Limit: 1}}})
+		return len(a.GetListVersions().GetEntries()) > 0, err
+	}
+	mark := fmt.Sprintf("%sfrom/%s/term-%d.txt", reportPrefix, r.Row.Name, r.State().Term)
+	if marked, err := has(mark); err != nil {
+		return err
+	} else if marked {
+		return r.enable(ctx, c, false)
+	}
+	if used, err := has(""); err != nil || used {
+		return cmp.Or(err, invalid("it is not empty"))
+	}
+	if err := r.enable(ctx, c, false); err != nil {
+		return err
+	}
+	text := fmt.Sprintf("minikv replicate rejoin saves writes of the bucket %s here.\n", r.Row.Name)
+	return r.put(ctx, b.Name, mark, "text/plain", bytes.NewBufferString(text))
+}
+
+// put stores an object of the report.
+func (r *rejoin) put(ctx context.Context, bucket, key, contentType string, data *bytes.Buffer) error {
+	ctx = object.WithCaller(ctx, nil)
+	permit, err := r.objects.Allow(ctx, objects.Ask{Who: iam.OriginService, Action: iam.PutObject, Bucket: object.Bucket(bucket), Key: object.Key(key)})
+	if err == nil {
+		_, err = r.objects.Put(ctx, objects.PutRequest{
+			Permit: permit, Body: objects.Body{Reader: data, Size: int64(data.Len())}, Attributes: &metapb.Attributes{ContentType: contentType},
+		})
+	}
+	return err
+}
+
 func (r *rejoin) notSaved(bucket string, err error) error {
 	if err == nil {
 		return nil
 	}
 	return errs.E("replication.Rejoin", errs.KindOf(err), "cannot save the writes in the bucket %s: %s. Nothing was removed; "+
-		"run minikv replicate rejoin again, or name another bucket with --save-in", bucket, describe(err))
+		"run minikv replicate rejoin again, or name a new bucket with --save-in", bucket, describe(err))
 }
 
 func (r *rejoin) saveVersions(ctx context.Context) error {
@@ -242,13 +284,7 @@ func (r *rejoin) saveReport(ctx context.Context) error {
 		return err
 	}
 	r.reported++
-	ctx, key := object.WithCaller(ctx, nil), object.Key(fmt.Sprintf("%s%06d.jsonl", reportPrefix, r.reported))
-	permit, err := r.objects.Allow(ctx, objects.Ask{Who: iam.OriginService, Action: iam.PutObject, Bucket: object.Bucket(r.savedIn.Name), Key: key})
-	if err == nil {
-		_, err = r.objects.Put(ctx, objects.PutRequest{
-			Permit: permit, Body: objects.Body{Reader: &r.report, Size: int64(r.report.Len())}, Attributes: &metapb.Attributes{ContentType: "application/jsonl"},
-		})
-	}
+	err := r.put(ctx, r.savedIn.Name, fmt.Sprintf("%s%06d.jsonl", reportPrefix, r.reported), "application/jsonl", &r.report)
 	r.report.Reset()
 	return r.notSaved(r.savedIn.Name, err)
 }

@@ -173,14 +173,21 @@ func (s *Service) enable(ctx context.Context, c *config, lock bool) error {
 	return do(&metapb.Command{Op: &metapb.Command_SetBucketLock{SetBucketLock: &metapb.SetBucketLock{Bucket: sites.Ref(c.bucket)}}})
 }
 
+func mayCreate(ctx context.Context, bucket, owner string) error {
+	if ops.MayUse(ctx, bucket, owner) {
+		return nil
+	}
+	return errs.E("replication", errs.AccessDenied, "creating the bucket %s needs %s on it", bucket, ops.RightSetBucketTarget)
+}
+
 // createLocal creates a private bucket in this store.
 func (s *Service) createLocal(ctx context.Context, name, owner, region string) error {
 	bucket, err := object.ParseBucket(name)
 	if err != nil {
 		return errs.E("replication", errs.Invalid, "%q is not a valid bucket name", name)
 	}
-	if !ops.MayUse(ctx, name, owner) {
-		return errs.E("replication", errs.AccessDenied, "creating the bucket %s needs %s on it", name, ops.RightSetBucketTarget)
+	if err := mayCreate(ctx, name, owner); err != nil {
+		return err
 	}
 	ask := objects.Ask{Who: iam.Service, Action: iam.CreateBucket, Bucket: bucket}
 	_, err = s.objects.CreateBucket(object.WithCaller(ctx, nil), ask, &metapb.CreateBucket{Owner: owner, Region: region}, nil)
@@ -199,7 +206,10 @@ func (s *Service) Standby(ctx context.Context, q *ops.RemoteAddRequest) (*ops.Pa
 	}
 	_, err := s.authorized(ctx, q.Bucket)
 	created := errs.Is(err, errs.NoSuchBucket)
-	if owner := cmp.Or(ops.Viewer(ctx), s.root); created && ops.MayUse(ctx, q.Bucket, owner) {
+	if owner := cmp.Or(ops.Viewer(ctx), s.root); created {
+		if err := mayCreate(ctx, q.Bucket, owner); err != nil {
+			return nil, err
+		}
 		var l *link
 		var peer *standbypb.Response
 		if l, err = s.newRemote(ctx, &config{bucket: &metapb.BucketRow{Name: q.Bucket}}, q); err == nil {
