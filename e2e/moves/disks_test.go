@@ -57,6 +57,8 @@ func TestTheFirstDiskIsLost(t *testing.T) {
 	load.write(5)
 	load.checkAll()
 	awaitAdvice(t, n, "minikv disk add "+n.Disks[0]+" --replace 1")
+	requireRefused(t, n, "mount that disk again", "disk", "add", n.Disks[0])
+	requireRefused(t, n, "use --replace 1", "disk", "add", n.Disks[0], "--replace", "2")
 	require.Equal(t, 3.0, harness.Metric(t, n, "minikv_disk_metadata_copies"))
 	require.NoError(t, n.Stop())
 	require.NoError(t, os.Remove(n.Disks[0]), "it is empty")

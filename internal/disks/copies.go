@@ -47,7 +47,7 @@ func (s *Set) Mirror(copies int, mayBeEmpty bool) (*Mirror, error) {
 	s.mu.Unlock()
 	current, err := s.intactCopies(mayBeEmpty)
 	if err == nil {
-		current, err = s.equalize(current)
+		current, err = s.equalize(byAgreement(current))
 	}
 	if err != nil {
 		return nil, err
@@ -123,6 +123,24 @@ func (s *Set) intactCopies(mayBeEmpty bool) ([]*Disk, error) {
 		err := s.commit(func(r *Record) { r.Metadata = false })
 		return disks[:1], cmp.Or(err, d.FS.RemoveAll(d.name(MetadataDir)), vfs.MkdirAll(d.FS, d.name(MetadataDir), 0o700))
 	}
+}
+
+// byAgreement puts the copy first that most others resemble, and among those the largest. A copy
+// that has lost files, or was put back from a backup, may open without an error, and must not
+// replace the others.
+func byAgreement(current []*Disk) []*Disk {
+	alike, size := map[*Disk]int{}, map[*Disk]int64{}
+	for i, d := range current {
+		size[d] = d.tree(MetadataDir).size()
+		for _, o := range current[:i] {
+			if sameShape(d.tree(MetadataDir), o.tree(MetadataDir)) {
+				alike[d]++
+				alike[o]++
+			}
+		}
+	}
+	slices.SortStableFunc(current, func(a, b *Disk) int { return cmp.Or(cmp.Compare(alike[b], alike[a]), cmp.Compare(size[b], size[a])) })
+	return current
 }
 
 // equalize replaces the other copies by the first one that can be read, and returns those that are

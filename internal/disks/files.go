@@ -47,7 +47,7 @@ func (s *Set) distributeFiles() error {
 }
 
 // distribute finds the content that most sound disks have, and puts it on the others. The disks
-// that are not sound may have one that was never used.
+// that are not sound may have one that was never used. If no content has the most, nothing changes.
 func (s *Set) distribute(name string) (content []byte, problem error) {
 	votes, most := map[string]int{}, 0
 	for _, d := range s.InUse() {
@@ -70,6 +70,11 @@ func (s *Set) distribute(name string) (content []byte, problem error) {
 	}
 	if content == nil {
 		return nil, problem
+	}
+	for other, n := range votes {
+		if n == most && other != string(content) {
+			return nil, errs.E("", errs.Conflict, "%s differs between the disks, and no version is on most of them: copy the right one to every disk", name)
+		}
 	}
 	return content, s.spread(name, content)
 }

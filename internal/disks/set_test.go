@@ -107,6 +107,15 @@ func TestUnusableCopiesAreReplacedAtTheStart(t *testing.T) {
 		"DISKS is empty": func(fs *vfs.Mem, _ []string, _ *atomic.Int64) error {
 			return vfs.AtomicWriteFile(fs, "/d0/DISKS", nil, 0o600)
 		},
+		"its log is cut short": func(fs *vfs.Mem, _ []string, _ *atomic.Int64) error {
+			return vfs.AtomicWriteFile(fs, "/d0/coordinator/log", entry(0), 0o600)
+		},
+		"an older, larger copy is put back": func(fs *vfs.Mem, paths []string, acked *atomic.Int64) error {
+			dir := "/d0/" + MetadataDir
+			err := newCopier(tree{fs, dir}, tree{fs, "/old"}).pass(t.Context(), nil)
+			write(t, paths, testOptions(fs), acked)
+			return errors.Join(err, fs.RemoveAll(dir), fs.Rename("/old", dir), vfs.AtomicWriteFile(fs, dir+"/obsolete", make([]byte, 1<<16), 0o600))
+		},
 		"put back": func(fs *vfs.Mem, paths []string, acked *atomic.Int64) error {
 			err := newCopier(tree{fs, "/d0"}, tree{fs, "/old"}).pass(t.Context(), nil)
 			write(t, paths, testOptions(fs), acked)
@@ -124,10 +133,11 @@ func TestUnusableCopiesAreReplacedAtTheStart(t *testing.T) {
 
 func TestARejectedCopyDoesNotSpread(t *testing.T) {
 	fs, paths, acked := stopped(t, 4)
-	require.NoError(t, vfs.AtomicWriteFile(fs, "/d0/coordinator/log", []byte("damaged"), 0o600))
+	require.NoError(t, vfs.AtomicWriteFile(fs, "/d0/coordinator/log", make([]byte, acked.Load()*entryBytes), 0o600))
 	s, err := Open(paths, testOptions(fs))
 	require.NoError(t, err)
 	defer s.Close()
+	require.NoError(t, s.commit(func(r *Record) { r.Clean = false })) // as after a crash
 	m, err := s.Mirror(3, false)
 	require.NoError(t, err)
 	require.Error(t, checkJournal(m, "", acked.Load()))
@@ -224,6 +234,30 @@ func TestMostDisksDecideTheKey(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "key", string(key))
 	}
+}
+
+func TestATieDoesNotDecideTheKey(t *testing.T) {
+	fs, paths, _ := stopped(t, 2)
+	for _, path := range paths {
+		require.NoError(t, vfs.AtomicWriteFile(fs, path+"/"+keyName, []byte(path), 0o600))
+	}
+	s, _ := mustStart(t, paths, testOptions(fs))
+	_, err := s.ReadFile(keyName)
+	require.ErrorContains(t, err, "differs between the disks")
+	key, err := vfs.ReadFile(fs, "/d1/"+keyName, 10)
+	require.NoError(t, err)
+	require.Equal(t, "/d1", string(key))
+}
+
+func TestAddLeavesTheMountPointOfAMissingDisk(t *testing.T) {
+	fs, paths, _ := stopped(t, 3)
+	mount := unmount(t, fs, "/d1")
+	s, _ := mustStart(t, paths, testOptions(fs))
+	_, err := s.Add("/d1", 0)
+	require.ErrorContains(t, err, "mount that disk again")
+	mount()
+	_, err = s.Add("/d1", 0)
+	require.NoError(t, err)
 }
 
 func FuzzLabel(f *testing.F) {

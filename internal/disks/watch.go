@@ -252,6 +252,10 @@ func (s *Set) format(d *Disk, replaces uint32) error {
 	if own := d.label.Record; !d.blank() || d.single() || own != nil && own.Store != r.Store {
 		return errs.E("", errs.Invalid, "%s cannot be added, and was not changed: %v. Mount an empty disk there", d.Path, d.describe(r.Store))
 	}
+	if i := slices.IndexFunc(r.Disks, func(e Entry) bool { return e.Path == d.Path }); i >= 0 && replaces == 0 {
+		return errs.E("", errs.Conflict, "%s is empty, but disk %s belongs there: mount that disk again. If this is its replacement, "+
+			"add --replace with the old disk's number from minikv disk list, or run minikv disk remove %[2]s first", d.Path, r.Disks[i].ID)
+	}
 	if len(r.Disks) >= DisksMax {
 		return errs.E("", errs.LimitExceeded, "this process has %d disks, which is the maximum: remove one first", DisksMax)
 	}

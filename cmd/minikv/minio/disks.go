@@ -16,10 +16,34 @@ import (
 const parityVariable = "MINIO_STORAGE_CLASS_STANDARD"
 
 // severalDisks reports whether all folders are to be used. Those on one file system are only if
-// they already are the disks of a store, or if disks.shared allows it.
+// they already are the disks of a store, or if disks.shared allows it. If they only seem to be on
+// one because nothing is mounted, the server gets them all, and refuses to start.
 func (p *plan) severalDisks(paths []string) bool {
 	shared := p.vars.On("MINIKV_DISKS_SHARED") || strings.EqualFold(p.file["MINIKV_DISKS_SHARED"], "true")
+	fstab, _ := os.ReadFile("/etc/fstab") // a container may have none
+	if !exists(filepath.Join(paths[0], "minikv.json")) && separateMounts(string(fstab), paths) {
+		return true
+	}
 	return shared || !sameDisk(paths) || slices.ContainsFunc(paths, func(path string) bool { return datadir.OneOfSeveral(vfs.OS(), path) })
+}
+
+// separateMounts reports whether an fstab puts the folders on more than one file system.
+func separateMounts(fstab string, paths []string) bool {
+	used := map[string]bool{}
+	for _, path := range paths {
+		path, _ = filepath.Abs(path) // "" is on the root file system
+		deepest := ""
+		for line := range strings.Lines(fstab) {
+			if fields := strings.Fields(line); len(fields) > 1 && !strings.HasPrefix(fields[0], "#") {
+				point := strings.TrimRight(strings.ReplaceAll(fields[1], `\040`, " "), "/")
+				if len(point) > len(deepest) && strings.HasPrefix(path+"/", point+"/") {
+					deepest = point
+				}
+			}
+		}
+		used[deepest] = true
+	}
+	return len(used) > 1
 }
 
 // claimDisks refuses MinIO's own data. Before the first start, it creates folders such as

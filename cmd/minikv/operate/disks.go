@@ -92,6 +92,9 @@ func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Prog
 		case old.ReplacedBy != 0:
 			return nil, errs.E(op, errs.Conflict, "disk %d is already being replaced by disk %d", old.Number, old.ReplacedBy)
 		}
+		if err := d.checkReplaced(ctx, old, dir); err != nil {
+			return nil, err
+		}
 		node = old.Node
 	}
 	if node == "" {
@@ -107,6 +110,22 @@ func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Prog
 			return x.Number == r.Replace && x.ReplacedBy != 0 && x.State == meta.VolumeStateText(meta.VolumeIn)
 		})
 	})
+}
+
+// checkReplaced refuses to replace a working disk by one at the path of another disk that is out of
+// use: the number is probably mistyped.
+func (d diskOperator) checkReplaced(ctx context.Context, old ops.Disk, dir string) error {
+	a, err := d.list(ctx)
+	if err != nil || old.Health != ops.DiskUp {
+		return err
+	}
+	for _, x := range a.Disks {
+		if x.Node == old.Node && x.Path == dir && x.Number != 0 && x.ReplacedBy == 0 && (x.Health == ops.DiskMissing || x.Health == ops.DiskFailed) {
+			return errs.E(ops.DiskAdd.Name, errs.Conflict, "disk %d works, and %s is the path of disk %d, which is out of use: use --replace %[3]d, "+
+				"or mount the new disk at another path", old.Number, dir, x.Number)
+		}
+	}
+	return nil
 }
 
 func (d diskOperator) drain(ctx context.Context, r *ops.DiskRequest, _ ops.Progress) (*ops.DiskListAnswer, error) {
