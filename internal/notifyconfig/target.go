@@ -115,7 +115,7 @@ func (t *Target) Secrets() []string {
 			all = append(all, u.User.Username()) // a token
 		}
 		if t.Type == Webhook {
-			all = append(all, u.RawQuery)
+			all = append(all, u.RawQuery, u.EscapedPath())
 		}
 	}
 	all = slices.DeleteFunc(all, func(s string) bool { return s == "" })
@@ -156,6 +156,7 @@ const (
 	allowedToken = "printable ASCII characters"
 	allowedName  = "1 to 80 letters, digits, periods, hyphens and underscores"
 	allowedShort = "at most 255 bytes"
+	allowedPath  = "the path of a file, not its contents"
 )
 
 var fields = []field{
@@ -180,7 +181,7 @@ var fields = []field{
 
 	{"subject", "nats", "a NATS subject without spaces and wildcards", false, text(func(t *Target) *string { return &t.Subject }, subjectPattern.MatchString)},
 	{"jetstream", "nats", allowedBool, false, flag(func(t *Target) *bool { return &t.JetStream })},
-	{"credentials_file", "nats", "", false, text(func(t *Target) *string { return &t.CredentialsFile }, nil)},
+	{"credentials_file", "nats", allowedPath, true, text(func(t *Target) *string { return &t.CredentialsFile }, isPath)},
 	{"nkey_seed_file", "nats", "", true, text(func(t *Target) *string { return &t.NKeySeedFile }, nil)},
 	{"ping_interval", "nats", "a duration such as 30s, or a number of seconds", false, setPingInterval},
 	{"tls_handshake_first", "nats", allowedBool, false, flag(func(t *Target) *bool { return &t.TLSHandshakeFirst })},
@@ -202,9 +203,9 @@ var fields = []field{
 
 	{"tls", "nats kafka", allowedBool, false, flag(func(t *Target) *bool { return &t.TLS })},
 	{"tls_skip_verify", "", allowedBool, false, flag(func(t *Target) *bool { return &t.SkipVerify })},
-	{"ca_file", "", "", false, text(func(t *Target) *string { return &t.CAFile }, nil)},
-	{"cert_file", "", "", false, text(func(t *Target) *string { return &t.CertFile }, nil)},
-	{"key_file", "", "", false, text(func(t *Target) *string { return &t.KeyFile }, nil)},
+	{"ca_file", "", allowedPath, true, text(func(t *Target) *string { return &t.CAFile }, isPath)},
+	{"cert_file", "", allowedPath, true, text(func(t *Target) *string { return &t.CertFile }, isPath)},
+	{"key_file", "", allowedPath, true, text(func(t *Target) *string { return &t.KeyFile }, isPath)},
 }
 
 func (f *field) belongsTo(targetType string) bool {
@@ -320,9 +321,10 @@ func setCompressionLevel(t *Target, s string) bool {
 func isURL(schemes ...string) func(string) bool {
 	return func(s string) bool {
 		u, err := url.Parse(s)
-		// A password with an unescaped / or ? would become part of the host, which is not secret.
+		// A password with an unescaped / or ? would become part of the host, which is not secret. The
+		// @ that ends it is then in the path or the query.
 		return err == nil && slices.Contains(schemes, u.Scheme) && u.Hostname() != "" && u.Fragment == "" &&
-			(u.User != nil || !strings.Contains(s, "@") || strings.HasPrefix(u.Scheme, "http"))
+			(!strings.Contains(u.EscapedPath()+u.RawQuery, "@") || strings.HasPrefix(u.Scheme, "http"))
 	}
 }
 
@@ -339,5 +341,8 @@ func isHostPort(s string) bool {
 func isToken(s string) bool {
 	return len(s) <= 8<<10 && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
+
+// isPath refuses the contents of a key file, which an error about the missing file would show.
+func isPath(s string) bool { return !strings.Contains(s, "\n") && !strings.Contains(s, "-----BEGIN") }
 
 func isShort(s string) bool { return len(s) <= 255 }
