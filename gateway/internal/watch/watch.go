@@ -245,7 +245,7 @@ func (s *Stream) Head() uint64 { return s.head }
 // Next returns the next changes, reduced to what the caller may see. It may return none, at the
 // latest when the deadline has passed. After an error the stream is over.
 func (s *Stream) Next(deadline time.Time) ([]*metapb.ChangeRow, error) {
-	wait := min(time.Until(deadline), recheckEvery-time.Since(s.readAt))
+	wait := min(time.Until(deadline), recheckEvery-time.Since(s.checkedAt))
 	switch {
 	case s.interrupted:
 		wait = retryPause
@@ -301,6 +301,9 @@ func (s *Stream) cause(err error) error {
 func (s *Stream) reduce(c *metapb.ChangeRow) bool {
 	if !strings.HasPrefix(c.Key, s.prefix) || !c.Latest && !s.rights.Versions {
 		return false
+	}
+	if c.Kind == metapb.ChangeKind_CHANGE_DELETE_VERSION && c.DeleteMarker && !s.rights.Versions {
+		return false // no listing had the key; an object that comes up has a change of its own
 	}
 	reads := event.HasObject(c) && s.rights.MayRead(c)
 	switch c.Kind {

@@ -1,0 +1,19 @@
+package watch
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/gateway/objects"
+	"minikv/proto/metapb"
+)
+
+// Only a listing of versions shows a key whose newest version is a delete marker.
+func TestRemovedDeleteMarkerNeedsListBucketVersions(t *testing.T) {
+	for _, versions := range []bool{false, true} {
+		s := &Stream{rights: &objects.WatchRights{Versions: versions}}
+		c := &metapb.ChangeRow{Kind: metapb.ChangeKind_CHANGE_DELETE_VERSION, Key: "deleted", Latest: true, DeleteMarker: true}
+		require.Equal(t, versions, s.reduce(c))
+	}
+}
