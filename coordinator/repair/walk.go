@@ -106,6 +106,7 @@ func (w *Walker) Walk(ctx context.Context, s Scope, found func([]Finding) error,
 
 // expected is what a volume should have of a page.
 type expected struct {
+	removed  bool // the volume is gone for good, so its unchecked pieces are lost
 	ids      []object.BlobID
 	lengths  []uint32
 	verdicts []object.Verdict // as far as it answered
@@ -137,7 +138,7 @@ func (w *Walker) page(ctx context.Context, runs []*metapb.Run) error {
 					continue
 				}
 				if by[v] == nil {
-					by[v] = &expected{}
+					by[v] = &expected{removed: t.volumes[v].State == meta.VolumeRemoved}
 				}
 				by[v].ids, by[v].lengths = append(by[v].ids, id), append(by[v].lengths, length)
 			}
@@ -220,22 +221,44 @@ func (w *Walker) judge(ctx context.Context, by map[uint32]*expected) error {
 			}
 		}
 	}
-	if len(suspects) == 0 {
-		return nil
+	var gone []Finding
+	if w.scope.Volume == 0 {
+		gone = onRemoved(by)
 	}
-	bad, err := confirm(ctx, w.Metadata, suspects)
-	if err != nil || len(bad) == 0 {
-		return err
+	for _, some := range []*[]Finding{&suspects, &gone} {
+		if len(*some) == 0 {
+			continue
+		}
+		var err error
+		if *some, err = confirm(ctx, w.Metadata, *some); err != nil {
+			return err
+		}
 	}
-	w.did.Bad += int64(len(bad))
-	for _, id := range lostOf(bad, by) {
+	w.did.Bad += int64(len(suspects))
+	for _, id := range lostOf(slices.Concat(suspects, gone), by) {
 		w.did.Lost++
 		base := id.Run()
 		if id.Coded() && len(w.lostRuns) < lostRunsMax && !slices.ContainsFunc(w.lostRuns, func(b []byte) bool { return bytes.Equal(b, base[:]) }) {
 			w.lostRuns = append(w.lostRuns, base[:])
 		}
 	}
-	return w.found(bad)
+	if len(suspects) == 0 {
+		return nil
+	}
+	return w.found(suspects)
+}
+
+// onRemoved returns the pieces whose slots are still on removed volumes that did not answer. A slot
+// stays there until it is rebuilt, which needs a spare volume.
+func onRemoved(by map[uint32]*expected) (gone []Finding) {
+	for v, e := range by {
+		for _, id := range e.ids[len(e.verdicts):] {
+			if e.removed && id.Coded() {
+				gone = append(gone, Finding{id, v, object.Missing})
+			}
+		}
+	}
+	return gone
 }
 
 // confirm leaves out what is not alive, or not the volume's to have, by what metadata says now.
@@ -270,7 +293,11 @@ func lostOf(bad []Finding, by map[uint32]*expected) (lost []object.BlobID) {
 	}
 	for _, e := range by {
 		for i, id := range e.ids {
-			if _, suspect := good[id.Sibling(0)]; suspect && (i >= len(e.verdicts) || e.verdicts[i] == object.Good) {
+			mayHave := !e.removed || !id.Coded()
+			if i < len(e.verdicts) {
+				mayHave = e.verdicts[i] == object.Good
+			}
+			if _, suspect := good[id.Sibling(0)]; suspect && mayHave {
 				good[id.Sibling(0)]++
 			}
 		}

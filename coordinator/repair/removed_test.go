@@ -1,0 +1,25 @@
+package repair
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/object"
+)
+
+// TestPiecesOnRemovedVolumesAreLost, unlike those on volumes that only do not answer.
+func TestPiecesOnRemovedVolumesAreLost(t *testing.T) {
+	const code = object.Code(2<<4 | 2)
+	first := object.RunBase{}.Piece(code, 0, 0)
+	lost := func(removed int) []object.BlobID {
+		by := map[uint32]*expected{}
+		for slot := range code.Pieces() {
+			by[uint32(slot+1)] = &expected{ids: []object.BlobID{first.Sibling(slot)}, removed: slot < removed}
+		}
+		return lostOf(onRemoved(by), by)
+	}
+	require.Empty(t, lost(0))
+	require.Empty(t, lost(2))
+	require.Equal(t, []object.BlobID{first}, lost(3))
+}
