@@ -135,7 +135,7 @@ func testRules(t *testing.T, r *replicated) {
 	got, err := r.here.GetBucketReplication(t.Context(), &s3.GetBucketReplicationInput{Bucket: &r.bucket})
 	require.NoError(t, err)
 	require.Equal(t, rules, got.ReplicationConfiguration.Rules)
-	require.Contains(t, r.run(1, "remote", "rm", r.bucket, "copy"), "a replication rule names")
+	require.Contains(t, r.run(1, "remote", "rm", r.bucket, "copy"), "still names the remote")
 
 	for _, key := range []string{"a/gone", "a/keep/gone", "b/tagged", "b/plain", "c"} {
 		r.put(r.here, key, key)
@@ -274,7 +274,6 @@ func testRealMC(t *testing.T, r *replicated) {
 		cmd.Stdin = strings.NewReader(input)
 		out, err := cmd.CombinedOutput()
 		require.Equal(t, ok, err == nil, "mc replicate %v: %s", args, out)
-		t.Logf("mc replicate %s:\n%s", args[0], out)
 		return string(out)
 	}
 	r.createThere()
@@ -308,6 +307,6 @@ func testRealMC(t *testing.T, r *replicated) {
 	require.NotContains(t, r.replicate(0, "ls"), "logs")
 	mc(true, "import", source)
 	require.Equal(t, rules, r.replicate(0, "ls"))
-	mc(true, "rm", source, "--id", "logs")
+	require.Contains(t, mc(false, "rm", source, "--id", "logs"), "still names the remote", "mc removes the rule, and then tries its remote")
 	require.NotContains(t, r.replicate(0, "ls"), "logs")
 }

@@ -116,6 +116,7 @@ func TestReplicationSurvivesKills(t *testing.T) {
 	testenv.Part(t, "replication")
 	for name, start := range map[string]func(*testing.T) server{"minikv": minikvServer, "MinIO": minioServer, "VersityGW": versityServer} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			to, from := start(t), startSource(t)
 			for _, versioned := range []bool{false, true} {
 				r := newReplicated(t, from, to.Node)

@@ -76,7 +76,7 @@ func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) 
 	_, unconditional := m.lacks.Load(featureConditions)
 	repeated := object.StampIndex(c.Stamp) <= m.turn // an earlier holder may have sent it
 	if !repeated && !unconditional && !m.overwrote[lane].Load() && obj.Size <= smallMax && markText(obj.Row) == "" {
-		if err := m.write(ctx, c.Key, obj, rule, nil); s3client.Status(err) == 0 {
+		if err := m.put(ctx, c.Key, obj, rule, ifAbsent); s3client.Status(err) == 0 {
 			m.overwrote[lane].Store(err != nil)
 			return err
 		}
@@ -104,14 +104,27 @@ func (m *mirror) isEcho(obj *objects.Object, there *replica) bool {
 
 // write uploads a version in place of what the remote has; nil: it has nothing.
 func (m *mirror) write(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, there *replica) error {
+	if there != nil {
+		return m.put(ctx, key, obj, rule, http.Header{"If-Match": {`"` + there.etag + `"`}})
+	}
+	err := m.put(ctx, key, obj, rule, ifAbsent)
+	if s3client.Status(err) == http.StatusPreconditionFailed { // VersityGW takes a delete marker for an object
+		if there, failed := m.head(ctx, key, ""); failed == nil && there == nil {
+			return m.put(ctx, key, obj, rule, nil)
+		}
+	}
+	return err
+}
+
+var ifAbsent = http.Header{"If-None-Match": {"*"}}
+
+// put uploads a version with its mark, or counts it as left out.
+func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, condition http.Header) error {
 	if reason := m.unsendable(obj.Row, rule); reason != "" {
 		m.state.omit(key, reason)
 		return nil
 	}
-	extra := uploadHeaders{all: m.sourceHeader(), commit: http.Header{"If-None-Match": {"*"}}}
-	if there != nil {
-		extra.commit = http.Header{"If-Match": {`"` + there.etag + `"`}}
-	}
+	extra := uploadHeaders{all: m.sourceHeader(), commit: condition}
 	if text := formatMark(m.source, obj.Row, m.remote.RemoteBucket, key); markFits(obj.Row, text) {
 		extra.object = http.Header{markHeader: {text}}
 	}

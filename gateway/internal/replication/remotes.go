@@ -215,7 +215,7 @@ func (s *Service) RemoveRemote(ctx context.Context, q *ops.ReplicationScope) (*o
 		}
 		if c.uses(r) {
 			return errs.E("replication.RemoveRemote", errs.InvalidRequest,
-				"a replication rule names the remote %s; remove both with: minikv replicate rm %s --remote %s", r.Name, c.bucket.Name, r.Name)
+				"a replication rule still names the remote %s, so it stays; to remove it with all its rules, run: minikv replicate rm %s --remote %s", r.Name, c.bucket.Name, r.Name)
 		}
 		c.remotes = slices.DeleteFunc(c.remotes, func(o *remote) bool { return o == r })
 		return s.storeRemotes(ctx, c)
