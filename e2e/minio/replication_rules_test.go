@@ -28,11 +28,17 @@ import (
 )
 
 // through puts a proxy in front of the remote. refuse returns the status of a request that is not
-// to pass, or 0.
-func (r *replicated) through(refuse func(*http.Request) int) {
+// to pass, or 0. edits change the responses.
+func (r *replicated) through(refuse func(*http.Request) int, edits ...func(*http.Response)) {
 	to, err := url.Parse(r.to.S3)
 	require.NoError(r.t, err)
 	pass := httputil.NewSingleHostReverseProxy(to)
+	pass.ModifyResponse = func(resp *http.Response) error {
+		for _, edit := range edits {
+			edit(resp)
+		}
+		return nil
+	}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		if status := refuse(q); status != 0 {
 			_, _ = io.Copy(io.Discard, q.Body)

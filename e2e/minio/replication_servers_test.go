@@ -160,6 +160,7 @@ func TestReplicationSurvivesKills(t *testing.T) {
 				r.requireEqual()
 				r.replicate(0, "rm", "--all")
 			}
+			t.Run("keys like paths", func(t *testing.T) { testKeysLikePaths(t, from, to.Node) })
 			t.Run("locks", func(t *testing.T) { testLocksAndVersions(t, from, to.Node) })
 			t.Run("encryption", func(t *testing.T) { testEncryption(t, from, to.Node, name != "VersityGW") })
 		})

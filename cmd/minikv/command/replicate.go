@@ -137,7 +137,7 @@ func newReplicateResync(e *env) *cobra.Command {
 			"shows beforehand what that affects.",
 	}
 	addRemoteFlag(c, &q.ReplicationScope)
-	c.Flags().BoolVar(&q.Delete, "delete", false, "also delete the objects that only the remote has")
+	c.Flags().BoolVar(&q.Delete, "delete", false, "also delete the objects that only the remote has, under rules that replicate deletions")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.ReplicationAnswer, error) {
 		q.Bucket = args[0]
 		return ops.Call(ctx, cl, ops.ReplicateResync, &q, nil)

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"minikv/gateway/documents"
@@ -36,6 +37,8 @@ type link struct {
 	client *s3client.Client
 	limits *limits
 	lacks  sync.Map // the features that the remote has turned out not to have
+
+	encrypts atomic.Bool // the remote has confirmed that it encrypts an upload
 
 	// Of the worker that uses the link. Otherwise nothing is sent, and these are unset.
 	state  *progress

@@ -75,7 +75,7 @@ func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) 
 	}
 	_, unconditional := m.lacks.Load(featureConditions)
 	repeated := object.StampIndex(c.Stamp) <= m.turn // an earlier holder may have sent it
-	if !repeated && !unconditional && !m.overwrote[lane].Load() && obj.Size <= smallMax && markText(obj.Row) == "" {
+	if !repeated && !unconditional && !m.overwrote[lane].Load() && obj.Size <= smallMax && markText(obj.Row) == "" && !uncleanPath(c.Key) {
 		if err := m.put(ctx, c.Key, obj, rule, ifAbsent); s3client.Status(err) == 0 {
 			m.overwrote[lane].Store(err != nil)
 			return err
@@ -128,7 +128,10 @@ func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule 
 	if text := formatMark(m.source, obj.Row, m.remote.RemoteBucket, key); markFits(obj.Row, text) {
 		extra.object = http.Header{markHeader: {text}}
 	}
-	return m.upload(ctx, key, obj, rule, extra)
+	if err := m.upload(ctx, key, obj, rule, extra); err != nil {
+		return err
+	}
+	return m.checkName(ctx, key)
 }
 
 func (m *mirror) sourceHeader() http.Header { return http.Header{SourceHeader: {m.source}} }
@@ -268,7 +271,7 @@ func (m *mirror) repair(ctx context.Context, _ int, key string, w *metapb.Replic
 	case err != nil:
 	case obj != nil:
 		err = m.reconcile(ctx, key, obj, rule, there, w.Overwrite)
-	case there != nil && m.mayDelete(key, there, func(*documents.ReplicationRule) bool { return true }):
+	case there != nil && m.mayDelete(key, there, (*documents.ReplicationRule).Deletes):
 		err = m.remove(ctx, key, there)
 	}
 	if errors.Is(err, errGone) {

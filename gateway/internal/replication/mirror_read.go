@@ -45,6 +45,9 @@ func (m *mirror) head(ctx context.Context, key, version string) (*replica, error
 	if s3client.Status(err) == http.StatusNotFound {
 		return nil, nil
 	}
+	if err == nil && version == "" {
+		err = m.checkName(ctx, key)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -53,6 +56,25 @@ func (m *mirror) head(ctx context.Context, key, version string) (*replica, error
 		version: version, header: h, size: size, etag: strings.Trim(h.Get("Etag"), `"`),
 		mark: parseMark(h.Get(markHeader), m.remote.RemoteBucket, key),
 	}, nil
+}
+
+// uncleanPath reports whether a key has an empty segment, "." or "..". Servers that store files may
+// drop those, and so take it for another key.
+func uncleanPath(key string) bool {
+	key = "/" + key
+	return strings.Contains(key, "//") || strings.Contains(key+"/", "/./") || strings.Contains(key+"/", "/../")
+}
+
+// checkName refuses a key for which the remote has answered, if it does not list that very key.
+func (m *mirror) checkName(ctx context.Context, key string) error {
+	if !uncleanPath(key) {
+		return nil
+	}
+	entries, _, err := m.listPrefix(ctx, key, "", 2, nil) // with 1, it would stop at an empty page
+	if err == nil && (len(entries) == 0 || entries[0].Key != key) {
+		err = invalid(`the remote takes this key for another one; rename it so that it has no empty, "." or ".." segment`)
+	}
+	return err
 }
 
 // listed is an entry of a remote's listing.
@@ -125,7 +147,11 @@ func (m *mirror) versionsOf(ctx context.Context, key string, size uint64) (ids [
 
 // list reads a page of the remote's objects that the rules may cover.
 func (l *link) list(ctx context.Context, after string, limit int, h http.Header) (entries []listed, truncated bool, err error) {
-	query := url.Values{"list-type": {"2"}, "encoding-type": {"url"}, "max-keys": {strconv.Itoa(limit)}, "prefix": {l.rules.prefix()}}
+	return l.listPrefix(ctx, l.rules.prefix(), after, limit, h)
+}
+
+func (l *link) listPrefix(ctx context.Context, prefix, after string, limit int, h http.Header) (entries []listed, truncated bool, err error) {
+	query := url.Values{"list-type": {"2"}, "encoding-type": {"url"}, "max-keys": {strconv.Itoa(limit)}, "prefix": {prefix}}
 	if after != "" {
 		query.Set("start-after", after)
 	}

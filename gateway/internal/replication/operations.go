@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"minikv/gateway/documents"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -238,6 +239,15 @@ func (s *Service) Resync(ctx context.Context, q *ops.ReplicateResyncRequest) (*o
 		if isPeer(c.bucket, r) && !pairing.Sends(c.bucket.Pair.State) {
 			return invalid("the bucket %s is not the primary; run minikv replicate resync there", c.bucket.Name)
 		}
+		if q.Delete && !isPeer(c.bucket, r) && !slices.ContainsFunc(c.rulesOf(r), (*documents.ReplicationRule).Deletes) {
+			return invalid("no rule of the remote %s replicates deletions, so nothing is deleted there; leave out --delete, or name another remote with --remote", r.Name)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
 		_, err := s.update(ctx, &metapb.UpdateReplication{BucketId: c.bucket.Id, Worker: object.ReplicatorOf(r.Name), Walk: true, Resync: true, Delete: q.Delete})
 		return err
 	})

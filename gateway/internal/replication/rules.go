@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -155,6 +156,17 @@ func (c *config) withRule(r *remote, q *ops.ReplicateAddRequest) (*documents.Rep
 		for n := 2; taken[rule.ID]; n++ {
 			rule.ID = r.Name + "-" + strconv.Itoa(n)
 		}
+	}
+	// Narrower rules of the remote keep applying, in their order: one may forbid deletions.
+	var narrower []*documents.ReplicationRule
+	for i := range rules.Rules {
+		if old := &rules.Rules[i]; c.remote(old.Destination) == r && strings.HasPrefix(old.Prefix, q.Prefix) {
+			narrower = append(narrower, old)
+		}
+	}
+	slices.SortStableFunc(narrower, func(a, b *documents.ReplicationRule) int { return cmp.Compare(a.Priority, b.Priority) })
+	for i, old := range narrower {
+		old.Priority = rule.Priority + 1 + i
 	}
 	rules.Rules = append(rules.Rules, rule)
 	parsed, err := documents.ParseReplication(rules.AppendXML(nil))

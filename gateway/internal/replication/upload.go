@@ -78,6 +78,11 @@ func (l *link) upload(ctx context.Context, key string, obj *objects.Object, rule
 	if err := l.mayTravel(obj.Row); err != nil {
 		return err
 	}
+	if encrypted && !l.encrypts.Load() {
+		if err := u.checkEncryption(ctx); err != nil {
+			return err
+		}
+	}
 	if u.parts, err = partsOf(ctx, obj); err != nil {
 		return err
 	}
@@ -102,6 +107,27 @@ func (l *link) upload(ctx context.Context, key string, obj *objects.Object, rule
 	if l.state.sent(obj.Size); encrypted && !u.encrypted {
 		l.state.omit(key, "the remote has stored it without encryption; accept that with minikv remote set --allow-unencrypted")
 	}
+	return nil
+}
+
+// checkEncryption refuses a remote that ignores the request to encrypt, before it gets any of the
+// object's bytes. It sends one byte of its own in an upload that is never completed.
+func (u *upload) checkEncryption(ctx context.Context) error {
+	h := u.header(u.describeObject())
+	h.Del(headerClass) // the remote may lack it
+	id, err := u.createUpload(ctx, u.key, h)
+	if err != nil {
+		return err
+	}
+	query := url.Values{"uploadId": {id}, "partNumber": {"1"}}
+	answer, _, err := u.do(ctx, s3client.Request{Method: http.MethodPut, Key: u.key, Query: query, Header: u.header(), Body: "0"})
+	if err = cmp.Or(err, u.abortUpload(ctx, u.key, id, u.header())); err != nil {
+		return err
+	}
+	if answer.Get(headerEncryption) == "" {
+		return invalid("the remote would store it without encryption; accept that with minikv remote set --allow-unencrypted")
+	}
+	u.encrypts.Store(true)
 	return nil
 }
 
