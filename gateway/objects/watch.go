@@ -67,6 +67,10 @@ func (o *Objects) OpenFeed(ctx context.Context, ask Ask) (*metapb.BucketRow, err
 			return refused("the change feed of " + b.Name + " is off, and only a watcher of the bucket's own account can turn it on")
 		})
 	}
+	if err == nil && !o.HasLevel(object.LevelChanges) && !ask.Who.Operator() {
+		// Raising the level prevents a return to an older release, which no reader may cause.
+		err = errs.E(op, errs.Conflict, "watching needs format level %d: ask root to run minikv format raise", object.LevelChanges)
+	}
 	if err == nil {
 		err = o.raiseLevel(ctx, object.LevelChanges)
 	}
