@@ -112,3 +112,25 @@ fullTest("verify finds a difference, and a resync removes it", async ({ page, st
   await button(dialog(page), "Remove rule").click();
   await expect(page.getByText("This bucket is not replicated")).toBeVisible();
 });
+
+fullTest("a bucket shows its role in a pair, and the command that switches it", async ({ page, startStore }) => {
+  const [a, b] = await Promise.all([startStore({ env: hook.env }), startStore({ env: hook.env })]);
+  await createBucket(a, "photos");
+  const keys = { access_key: root.accessKey, secret_key: root.secretKey };
+  const peer = ({ first }: Store) => ({ bucket: "photos", endpoint: first.s3URL, remote_bucket: "photos", ...keys });
+  await b.admin("replicate/standby", peer(a));
+  await a.admin("replicate/primary", { ...peer(b), enable_versioning: true });
+  await signIn(page, `${a.first.consoleURL}#/buckets/photos/replication`);
+  await expect(page.getByText("This bucket is the primary")).toBeVisible();
+  await expect(page.getByText("In sync")).toBeVisible();
+
+  const command = "minikv replicate switch photos";
+  await button(page, "Failover commands").click();
+  await expect(dialog(page)).toContainText(command);
+  await page.keyboard.press("Escape");
+  await a.run(command);
+  await expect(page.getByText("This bucket is the standby")).toBeVisible();
+  await expect(button(page, "Verify")).toBeHidden();
+  await page.getByRole("link", { name: "Deliveries" }).click();
+  await expect(page.getByRole("table", { name: "Workers" })).toContainText("Standby");
+});

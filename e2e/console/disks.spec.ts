@@ -52,7 +52,7 @@ fullTest("replace a missing disk, then add, drain and remove one", async ({ page
   await dialog(page).getByLabel("Directory").fill(mount("fifth"));
   await button(dialog(page), "Replace disk").click();
   await expect(row(page, "Disks", "fifth")).toContainText("In service");
-  await expect(row(page, "Disks", "-disk2")).toHaveCount(0, slow);
+  await expect(row(page, "Disks", "-disk2")).toContainText("Unused", slow); // its path is still in --data
 
   await button(page, "Add disk").click();
   await dialog(page).getByLabel("Directory").fill("relative");

@@ -136,6 +136,19 @@ fullTest("the period, snapshots, a purge and a deleted bucket", async ({ page, s
   await expect(row(page, "dog")).toBeVisible();
 });
 
+fullTest("without soft delete, a restore of a snapshot asks for the bucket's name", async ({ page, store }) => {
+  await createBucket(store, "albums");
+  await store.admin("undo/set", { bucket: "albums", period: "off" });
+  await store.admin("snapshot/add", { bucket: "albums", name: "empty" });
+  await store.s3("PUT", "albums", "cat");
+  await signIn(page, store.first.consoleURL + objectsRoute("albums", { at: "empty" }));
+  await button(page, "Restore this bucket").click();
+  await expect(dialog(page)).toContainText("Soft delete is off");
+  await dialog(page).getByLabel("Type albums to confirm").fill("albums");
+  await restore(page, "Restore", "1 deleted");
+  expect(await keysOf(store, "albums")).toEqual([]);
+});
+
 fullTest("deleted objects come in pages, and a folder is undeleted at once", async ({ page, store }) => {
   await createBucket(store, "logs");
   const keys = Array.from({ length: 210 }, (_, i) => `day/${1000 + i}`);

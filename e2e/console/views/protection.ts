@@ -95,6 +95,13 @@ const views: View[] = [
     }),
   },
   {
+    name: "replication-diverged",
+    ...replication,
+    before: patched("replicate/status", "replications", {
+      pair: { bucket, role: "diverged", term: 2, since_ms: Date.now() },
+    }),
+  },
+  {
     name: "deliveries",
     route: "#/deliveries",
     shows: "Failing",

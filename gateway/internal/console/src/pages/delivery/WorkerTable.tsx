@@ -69,6 +69,15 @@ function Acknowledge({ worker: w }: { worker: BucketWorker }) {
   );
 }
 
+/** Why the target differs from the bucket, although no change may be pending. */
+export function problemOf({ lost, parked, omitted, pair }: BucketWorker): string | undefined {
+  if (pair?.role === "diverged") return "Diverged";
+  if (pair?.role === "leaving" || pair?.handover) return "Switch in progress";
+  if (lost > 0) return "Changes lost";
+  if (parked) return `${plural(parked, "change")} parked`;
+  return omitted ? `${plural(omitted, "object")} left out` : undefined;
+}
+
 function State({ worker: w }: { worker: BucketWorker }) {
   if (w.error) {
     return (
@@ -78,7 +87,10 @@ function State({ worker: w }: { worker: BucketWorker }) {
       </div>
     );
   }
-  if (w.lost > 0) return <Status tone="warn">Changes lost</Status>;
+  const problem = problemOf(w);
+  if (problem) return <Status tone="warn">{problem}</Status>;
+  if (w.pair?.role === "standby") return <Status tone="info">Standby</Status>;
+  if (w.pair?.incomplete) return <Status tone="info">Filling the standby</Status>;
   if (w.lag_changes === 0) return <Status tone="good">Up to date</Status>;
   return <Status tone="info">{w.node ? "Delivering" : "Waiting for a gateway"}</Status>;
 }

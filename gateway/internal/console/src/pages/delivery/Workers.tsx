@@ -7,9 +7,9 @@ import { useQuery } from "../../lib/query";
 import { Card, Page } from "../../ui/Page";
 import { Empty, Loaded } from "../../ui/States";
 import { Targets } from "./Targets";
-import { WorkerTable } from "./WorkerTable";
+import { problemOf, WorkerTable } from "./WorkerTable";
 
-const inTrouble = (w: BucketWorker) => Number(!!w.error || w.lost > 0);
+const inTrouble = (w: BucketWorker) => Number(!!(w.error || problemOf(w)));
 
 export function Workers() {
   const query = useQuery((signal) => op("worker/list", {}, signal), [], { poll: 3000 });

@@ -15,7 +15,7 @@ import { runAction } from "../../ui/Toast";
 import { Facts, Meter, Name, Size, Status } from "../../ui/Values";
 import { useDebounced } from "../access/useDebounced";
 import { sentence } from "../cluster/Health";
-import { momentText, targetOf, undoRight } from "./state";
+import { isOn, momentText, periodText, targetOf, undoRight, useSoftDelete } from "./state";
 
 type Request = RestoreRequest & { bucket: string };
 
@@ -174,6 +174,9 @@ function Restore({ title, base }: { title: string; base: Request }) {
     { manual: true },
   );
   const plan = query.data?.buckets[0];
+  const state = useSoftDelete(base.bucket).data;
+  const replaces = !!plan && plan.counts.deleted + plan.counts.reverted > 0;
+  const final = replaces && !!state && !isOn(state);
   const start = async () => {
     if (!query.data || planned !== wanted) throw new Error("The preview is not ready. Check it, and submit again.");
     const { jobs, skipped } = await op("undo/restore", request);
@@ -185,7 +188,8 @@ function Restore({ title, base }: { title: string; base: Request }) {
     <FormDialog
       title={title}
       submit={base.undelete && !plan?.recreate ? "Undelete" : "Restore"}
-      danger={!!plan && plan.counts.deleted + plan.counts.reverted > 0}
+      danger={replaces}
+      confirm={final ? base.bucket : undefined}
       wide
       onSubmit={start}
       command={commandOf(request)}
@@ -194,9 +198,14 @@ function Restore({ title, base }: { title: string; base: Request }) {
         <p>This brings back what was deleted from {target}. It replaces nothing.</p>
       ) : (
         <p>
-          This returns {target} to {momentText(base.to ?? "")}. You can undo the restore on the History tab, within the
-          soft delete period.
+          This returns {target} to {visible(momentText(base.to ?? ""))}.
+          {state && isOn(state) && ` You can undo that on the History tab, for up to ${periodText(state.seconds)}.`}
         </p>
+      )}
+      {final && (
+        <Notice tone="warn">
+          Soft delete is off for the bucket. Create a snapshot first to keep its present state.
+        </Notice>
       )}
       {!base.undelete && !base.access_key && (
         <>

@@ -142,7 +142,7 @@ export function Pools() {
               rowKey={(p) => p.pool}
               columns={[
                 { title: "Pool", cell: name },
-                { title: "Survives", cell: (p) => <Survives pool={p} /> },
+                { title: "Protection", cell: (p) => <Survives pool={p} /> },
                 { title: "Overhead", numeric: true, cell: (p) => `${Number(p.overhead.toFixed(2))}×` },
                 { title: "Coded data", numeric: true, cell: (p) => p.pool !== 0 && <Size value={p.bytes ?? 0} /> },
                 { title: "Usable space", numeric: true, cell: (p) => <Size value={p.usable_bytes} /> },
