@@ -38,8 +38,12 @@ func (n *Node) openDataDirectories() (err error) {
 	return nil
 }
 
-// checkCode refuses to create a store whose disks cannot hold the erasure code.
+// checkCode refuses to create a store whose disks cannot hold the erasure code. A new cluster
+// waits for the disks of its other nodes instead.
 func (n *Node) checkCode(disks int) error {
+	if n.cfg.Clustered() {
+		return nil
+	}
 	if err := coordinator.CheckCode(n.cfg.Disks.Code, disks); err != nil {
 		return badSetting("code: %s", errs.Message(err))
 	}
