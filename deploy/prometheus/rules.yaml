@@ -78,7 +78,9 @@ groups:
           summary: A disk has failed or is missing.
           remedy: Run "minikv disk list", which says how to bring it back or replace it.
       - alert: MinikvMetadataCopiesLow
-        expr: minikv_disk_metadata_copies{job=~".*minikv.*"} < minikv_disk_metadata_copies_wanted
+        expr: |
+          minikv_disk_metadata_copies{job=~".*minikv.*"}
+            < minikv_disk_metadata_copies_wanted{job=~".*minikv.*"}
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -36,6 +36,9 @@ func TestCitedTestsExist(t *testing.T) {
 			if strings.Contains(string(text), "-run "+name) { // the beginning of some names
 				continue
 			}
+			if strings.Contains(string(text), "s3:"+name) { // the name of an S3 event
+				continue
+			}
 			cited++
 			if !tests[name] {
 				t.Errorf("%s names %s, which does not exist", path, name)
