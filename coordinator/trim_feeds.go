@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -53,7 +54,7 @@ func (c *Coordinator) trimFeeds(ctx context.Context) error {
 	size := func(s *metapb.FeedState) uint64 {
 		return s.Feed.HeadOffset - min(s.Feed.HeadOffset, s.Feed.FloorOffset)
 	}
-	total, limit := uint64(0), cmp.Or(c.cfg.ChangesLimit, disk/10)
+	total, limit := uint64(0), cmp.Or(c.cfg.ChangesLimit, disk/10, math.MaxUint64) // some file systems report no size
 	for _, s := range feeds {
 		total += size(s)
 	}

@@ -70,13 +70,19 @@ func (r *replicatedBucket) update(op *metapb.UpdateReplication) {
 
 func TestParkedChanges(t *testing.T) {
 	r := newReplicatedBucket(t)
-	r.apply(r.park("a", 2, false), r.park("a", 1, false), r.park("a", 1, false), r.park("ab", 3, false), r.park("b", 4, false))
+	inOneEntry := func(commands ...*metapb.Command) {
+		for i, c := range commands {
+			commands[i] = r.stamped(c)
+		}
+		r.apply(commands...)
+	}
+	inOneEntry(r.park("a", 2, false), r.park("a", 1, false), r.park("a", 1, false), r.park("ab", 3, false), r.park("b", 4, false))
 	require.EqualValues(t, 4, r.replicationState().Parked, "a repeated change counts once")
 	require.Equal(t, []string{"a 1 false", "a 2 false"}, r.parked("a", ""))
 	require.Equal(t, []string{"ab 3 false", "b 4 false"}, r.parked("", "a"))
 
 	r.update(&metapb.UpdateReplication{Skip: []*metapb.ParkedRow{{Key: "a", Number: 1}, {Key: "a", Number: 1}}})
-	r.apply(r.park("a", 1, true), r.park("b", 4, true))
+	inOneEntry(r.park("a", 1, true), r.park("b", 4, true))
 	require.EqualValues(t, 2, r.replicationState().Parked)
 	require.Equal(t, []string{"a 2 false", "a 1 true"}, r.parked("a", ""))
 	r.update(&metapb.UpdateReplication{Walk: true, Resync: true})

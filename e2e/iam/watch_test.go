@@ -100,7 +100,7 @@ func TestOnlyRootRaisesTheLevelByWatching(t *testing.T) {
 	owner := inproc.Callers[0]
 	x.Send(x.URL, owner, "PUT", "/bkt", "")
 	resp, body := x.Do(x.URL, owner, "GET", "/bkt?events=s3:ObjectCreated:*", "")
-	require.Equal(t, http.StatusConflict, resp.StatusCode)
+	require.Equal(t, http.StatusBadRequest, resp.StatusCode)
 	require.Contains(t, string(body), "minikv format raise")
 	require.EqualValues(t, object.LevelSoftDelete, x.Meta.Layout().GetCluster().GetLevel())
 }

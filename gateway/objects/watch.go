@@ -69,7 +69,7 @@ func (o *Objects) OpenFeed(ctx context.Context, ask Ask) (*metapb.BucketRow, err
 	}
 	if err == nil && !o.HasLevel(object.LevelChanges) && !ask.Who.Operator() {
 		// Raising the level prevents a return to an older release, which no reader may cause.
-		err = errs.E(op, errs.Conflict, "watching needs format level %d: ask root to run minikv format raise", object.LevelChanges)
+		err = errs.E(op, errs.InvalidRequest, "watching needs format level %d: ask root to run minikv format raise", object.LevelChanges)
 	}
 	if err == nil {
 		err = o.raiseLevel(ctx, object.LevelChanges)

@@ -183,8 +183,8 @@ func (a *attempt) runStripe(ctx context.Context) error {
 }
 
 // judgeLate suspects the volumes that have not answered, and returns an error if the stripe is to
-// be given up: when they hang or are down, or when the blob can go to a healthy group. A volume that
-// is only slow is no reason for replicas, which would take more space for good.
+// be given up: when they hang or are down, or when the blob can go to a healthy group. A volume
+// that is only slow is no reason for replicas, which would take more space for good.
 func (a *attempt) judgeLate(took time.Duration, hung bool) error {
 	w, s := a.w, a.w.s
 	w.mu.Lock()

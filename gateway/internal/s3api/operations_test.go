@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,7 +12,7 @@ import (
 // Every operation that the table calls supported has a handler, and no other.
 func TestHandlersMatchOperationTable(t *testing.T) {
 	supported := 0
-	for _, op := range s3.Operations() {
+	for _, op := range slices.Concat(s3.Operations(), minioReplication) {
 		_, ok := operations[op.Name]
 		require.Equal(t, op.State == s3.Supported, ok, op.Name)
 		if ok {
