@@ -39,7 +39,7 @@ func TestClusterLinearizable(t *testing.T) {
 		t.Run(fmt.Sprint("cluster", c), func(t *testing.T) {
 			t.Parallel()
 			// With 128B, most values are staged and moved during the histories; with 0, none is.
-			f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: append(slices.Clone(faultArgs), "--inline.max", []string{"128B", "0"}[c%2]), Faults: *faultMachines})
+			f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: append(slices.Concat(faultArgs, softDeleteArgs), "--inline.max", []string{"128B", "0"}[c%2]), Faults: *faultMachines})
 			for i := c; i < *faultHistories; i += clusters {
 				weights := hist.Weights{}
 				if i/clusters%2 == 1 {

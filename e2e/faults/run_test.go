@@ -68,7 +68,10 @@ func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 		loads:   map[string]bool{},
 	}
 	r.stalls = harness.WatchStalls(t)
-	p.Args = append(slices.Clone(faultArgs), p.Args...)
+	p.Args = slices.Concat(faultArgs, p.Args)
+	if !p.Release {
+		p.Args = slices.Concat(softDeleteArgs, p.Args)
+	}
 	r.f = harness.StartFleet(t, p)
 	r.gates = r.f.Gateways()
 	for _, g := range r.gates {
@@ -86,7 +89,10 @@ func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 }
 
 // faultArgs let collectors, epochs and the deletion queue work while a script runs.
-var faultArgs = []string{"--queue.delay", "3s", "--soft-delete.period", "2s", "--collect.interval", "1s", "--epoch.interval", "5s"}
+var faultArgs = []string{"--queue.delay", "3s", "--collect.interval", "1s", "--epoch.interval", "5s"}
+
+// softDeleteArgs let deleted objects reach that queue. The releases do not know the flag.
+var softDeleteArgs = []string{"--soft-delete.period", "2s"}
 
 // next is the gateway whose turn it is, as behind a load balancer: one that just did
 // not answer comes last.
