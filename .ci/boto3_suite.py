@@ -118,7 +118,7 @@ s3.put_bucket_acl(Bucket=bucket, AccessControlPolicy={"Owner": acl["Owner"], "Gr
 s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={})
 assert not s3.list_bucket_inventory_configurations(Bucket=bucket)["IsTruncated"]
 fails(404, "NoSuchConfiguration", s3.get_bucket_metrics_configuration, Bucket=bucket, Id="x")
-fails(501, "NotImplemented", s3.put_bucket_replication, Bucket=bucket, ReplicationConfiguration={
+fails(400, "InvalidRequest", s3.put_bucket_replication, Bucket=bucket, ReplicationConfiguration={
     "Role": "arn:aws:iam::000000000000:role/r", "Rules": [{"Status": "Enabled", "Destination": {"Bucket": "arn:aws:s3:::other"}}]})
 fails(404, "NoSuchUpload", s3.abort_multipart_upload, Bucket=bucket, Key="r", UploadId="nope")
 
