@@ -306,7 +306,8 @@ aws_new=$(command -v aws || :)
 rclone_config; s3cmd_config
 RCLONE_NEW=${RCLONE_NEW:-}
 
-[ ! -x $aws_old ] || check "aws ($($aws_old --version 2>&1 | cut -d' ' -f1)) files" aws_files old $aws_old
+# Of two versions, the system's runs only at full size, which sets CLIENT_TREE.
+[ ! -x $aws_old ] || [[ $aws_new != "$aws_old" && -z ${CLIENT_TREE:-} ]] || check "aws ($($aws_old --version 2>&1 | cut -d' ' -f1)) files" aws_files old $aws_old
 [ "$aws_new" = "$aws_old" ] || check "aws ($($aws_new --version 2>&1 | cut -d' ' -f1)) files" aws_files new "$aws_new"
 [ -z "$CLUSTER" ] || check "aws files at the other gateway" with_other aws_files other "$aws_new"
 check "aws iam and aws sts" aws_users users "$aws_new"

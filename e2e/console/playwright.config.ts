@@ -6,7 +6,7 @@ const chromium = process.env.CHROMIUM ?? execSync("command -v chromium || comman
 export default defineConfig({
   outputDir: "../../bin/console-results",
   // The default run has time for the main user tasks, the guards and the views.
-  testIgnore: process.env.MINIKV_TEST_FULL ? [] : /(environments|limits|live|objects|signin|uploads)\.spec\.ts$/,
+  testIgnore: process.env.MINIKV_TEST_FULL ? [] : /(environments|keys|limits|live|objects|signin|uploads)\.spec\.ts$/,
   reporter: "list",
   workers: 1,
   forbidOnly: !!process.env.CI,
