@@ -143,7 +143,11 @@ func TestADamagedCopyOfTheMetadata(t *testing.T) {
 	load := newDiskLoad(t, n)
 	load.write(10)
 	n.Kill()
-	require.NoError(t, os.WriteFile(filepath.Join(n.Data, "coordinator", "log", "META"), []byte("damaged"), 0o600))
+	name := filepath.Join(n.Data, "coordinator", "log", "META")
+	info, err := os.Stat(name)
+	require.NoError(t, err)
+	// The size stays, since a copy of another size would be outvoted without being opened.
+	require.NoError(t, os.WriteFile(name, make([]byte, info.Size()), 0o600))
 	n.Run()
 	require.Contains(t, n.Log(), "is damaged and is not used")
 	load.checkAll()
