@@ -116,9 +116,12 @@ moves: binary ## clusters that grow, shrink, move their shards and change their 
 
 # The first time it compiles everything once more, which takes longer than the tests. Random cases are a fifth
 # of those of `make test`: a race shows by how things meet, not by which bytes they carry. RACE= tries all.
+# The short run also leaves out slow packages whose code is sequential, or runs in e2e/s3api too.
 RACE ?= -short
+RACE_SKIP = $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/arch ./cmd/internal/reference,none)
 race: binary ## the packages under the race detector; needs a C compiler
-	@$(TESTENV) CGO_ENABLED=1 GOGC=400 $(GO) test -race $(RACE) -vet=off -timeout 40m $(PACKAGES)
+	@$(TESTENV) CGO_ENABLED=1 GOGC=400 $(GO) test -race $(RACE) -vet=off -timeout 40m \
+		$$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))
 
 check: fmt vet staticcheck arch generated ## what must hold before anything is tested
 
