@@ -210,9 +210,10 @@ func recordCuts(t *testing.T) []*powercut {
 		})
 	}
 	wg.Wait()
-	a, err := r.workers(ctx)
-	require.NoError(t, err)
-	require.NotEmpty(t, a.Workers, "the mover has not run")
+	require.Eventually(t, func() bool { // on a fast machine, the writers can end before its first turn
+		a, err := r.workers(ctx)
+		return err == nil && len(a.Workers) > 0
+	}, time.Minute, 10*time.Millisecond, "the mover has not run")
 	require.NoError(t, r.close())
 	return cuts
 }
