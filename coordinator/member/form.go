@@ -10,6 +10,7 @@ import (
 	"minikv/coordinator/consensus"
 	"minikv/internal/config"
 	"minikv/internal/rpc/raftnet"
+	"minikv/proto/coordpb"
 )
 
 // Times of forming the Raft group.
@@ -78,7 +79,7 @@ func (n *Node) promote() {
 		if err != nil {
 			continue
 		}
-		belongs = n.tellMembership(members, belongs)
+		belongs = n.logMembership(members, belongs)
 		if n.Group.Leads() != nil {
 			continue
 		}
@@ -92,10 +93,14 @@ func (n *Node) promote() {
 	}
 }
 
-// tellMembership logs when this coordinator was removed from the group, or belongs to it again.
-func (n *Node) tellMembership(members []consensus.Member, before bool) (now bool) {
+// logMembership logs when this coordinator was removed from the group, or belongs to it again.
+func (n *Node) logMembership(members []consensus.Member, before bool) (now bool) {
 	id := n.Group.ID()
 	now = len(members) == 0 || slices.ContainsFunc(members, func(m consensus.Member) bool { return m.ID == id })
+	if now && len(members) > 0 && n.Status().GetLeader() == "" {
+		// Raft does not ensure that a removed member gets the entry that removes it.
+		now = n.leaderLists(members, before)
+	}
 	switch {
 	case before && !now:
 		n.log.Warn("this coordinator was removed from the Raft group; minikv raft add makes it a member again", zap.String("address", n.at.RPCAddress))
@@ -103,6 +108,21 @@ func (n *Node) tellMembership(members []consensus.Member, before bool) (now bool
 		n.log.Info("this coordinator is a member of the Raft group again")
 	}
 	return now
+}
+
+// leaderLists reports whether the leader counts this coordinator as a member. It returns unknown if
+// none of the members answers as the leader.
+func (n *Node) leaderLists(members []consensus.Member, unknown bool) bool {
+	for _, m := range members {
+		addr, _, err := raftnet.SplitAddress(m.Address)
+		if err != nil {
+			continue
+		}
+		if s := n.memberAt(m.ID, addr); s.GetReady() {
+			return slices.ContainsFunc(s.Servers, func(x *coordpb.Server) bool { return x.Incarnation == n.Group.ID() })
+		}
+	}
+	return unknown
 }
 
 // caughtUpWithin is how many entries a member may be behind and still be made a voter.
