@@ -3,11 +3,12 @@ package config
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"minikv/internal/object"
 )
 
 const (
@@ -61,20 +62,17 @@ func (c *Config) DataPaths() []string {
 	return []string{c.Data}
 }
 
-// Pieces returns the numbers of data and parity pieces of Code, or zeros for auto and off.
-func (d Disks) Pieces() (k, m int) {
-	data, parity, _ := strings.Cut(d.Code, "+")
-	k, _ = strconv.Atoi(data)
-	m, _ = strconv.Atoi(parity)
-	return k, m
+// NamesCode reports whether Code is K+M, and neither auto nor off.
+func (d Disks) NamesCode() bool {
+	_, err := object.ParseCode(d.Code)
+	return err == nil
 }
 
 func parseCode(s string) (string, error) {
 	if word, err := oneOf(CodeAuto, CodeOff)(s); err == nil {
 		return word, nil
 	}
-	k, m := Disks{Code: s}.Pieces()
-	if k < 2 || k > 15 || m < 1 || m > min(k, 4) || k+m > 16 || s != fmt.Sprintf("%d+%d", k, m) {
+	if code, err := object.ParseCode(s); err != nil || s != code.String() {
 		return "", errValue
 	}
 	return s, nil

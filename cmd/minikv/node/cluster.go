@@ -145,7 +145,7 @@ func (c *cluster) openVolumes(dir *datadir.Dir) error {
 	}
 	c.addVolume(v)
 	c.about.disks.single(v, c.cfg.Has(config.RoleCoordinator))
-	if k, _ := c.cfg.Disks.Pieces(); k > 0 && v.Stats().Blobs == 0 {
+	if c.cfg.Disks.NamesCode() && v.Stats().Blobs == 0 {
 		return v.RaiseFormat() // a new cluster places its pool only on volumes that accept pieces
 	}
 	return nil
@@ -230,7 +230,7 @@ func (c *cluster) openCoordinator(ctx context.Context, dir *datadir.Dir, log *za
 		cc.FoundWith = max(c.cfg.Replication, len(c.cfg.Cluster))
 		cc.FoundWithNodes = cc.FoundWith
 	}
-	if k, _ := c.cfg.Disks.Pieces(); k > 0 { // auto keeps replicas in a cluster
+	if c.cfg.Disks.NamesCode() { // auto keeps replicas in a cluster
 		cc.Code = c.cfg.Disks.Code
 	}
 	cc.LevelOf, cc.StatusOf = c.member.LevelOf, c.member.StatusOf
