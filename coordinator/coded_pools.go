@@ -269,7 +269,7 @@ func slotsCanLeave(op string, l *metapb.Layout, rows []*metapb.VolumeRow) error 
 		return errs.E(op, errs.Conflict, "the pool %v has no spare disk for this: every other zone or node already holds %d pieces of a blob, "+
 			"and with more its loss would lose data. Add a disk to the same zone or node, or add a node, first", code, code.Parity())
 	case code != 0:
-		return errs.E(op, errs.Conflict, "the pool %v has no spare disk: it needs %d disks that stay; add a disk or a node first", code, code.Pieces())
+		return errs.E(op, errs.Conflict, "the pool %v has no spare disk, and needs %d disks that stay: add a disk or a node first", code, code.Pieces())
 	}
 	return nil
 }

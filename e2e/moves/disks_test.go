@@ -44,7 +44,7 @@ func requireStartRefused(t *testing.T, n *harness.Node, why string) {
 // empty directory is left alone.
 func TestTheFirstDiskIsLost(t *testing.T) {
 	if harness.Tiers() {
-		t.Skip("of one process")
+		t.Skip("removes the disks of a single process")
 	}
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 4})

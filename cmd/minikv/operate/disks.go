@@ -142,7 +142,7 @@ func (d diskOperator) drain(ctx context.Context, r *ops.DiskRequest, _ ops.Progr
 	_, err = ops.Call(ctx, d.leader, ops.NodeDrain, &ops.NodeRequest{Node: volumeName(disk)}, nil)
 	if errs.Is(err, errs.Conflict) {
 		why, _, _ := strings.Cut(errs.Message(err), ": add ")
-		return nil, errs.E(op, errs.Conflict, "draining disk %d needs a spare disk: %s. Add one first with minikv disk add PATH", disk.Number, why)
+		return nil, errs.E(op, errs.Conflict, "draining disk %d needs a spare disk: %s. Add one with minikv disk add PATH", disk.Number, why)
 	}
 	if err != nil {
 		return nil, err
