@@ -130,7 +130,7 @@ func (t *txn) startRules(w *metapb.WorkerRow, rules []*metapb.RuleSelector) {
 	}
 }
 
-// startWalk begins a pass over all keys, which counts anew what is left out. It replaces the one
+// startWalk begins a pass over all keys, which recounts what is left out. It replaces the one
 // that runs, and does not inherit its permission to overwrite or delete. The caller stores w.
 func (t *txn) startWalk(w *metapb.WorkerRow, overwrite, delete bool) {
 	s := w.Replication

@@ -177,7 +177,7 @@ func newUndoSet(e *env) *cobra.Command {
 func newUndoPurge(e *env) *cobra.Command {
 	var all, yes bool
 	c := &cobra.Command{
-		Use: "purge [BUCKET] --yes", Short: "Erase the deleted and overwritten objects for good",
+		Use: "purge [BUCKET] --yes", Short: "Permanently erase deleted and overwritten objects",
 		Long: "Erase what soft delete keeps of a bucket, which may be deleted, or with --all of all buckets. This cannot " +
 			"be undone. Snapshots keep their objects until they are removed. The data leaves the disks " +
 			"after queue.delay.",
@@ -189,7 +189,7 @@ func newUndoPurge(e *env) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&all, "all", false, "purge all buckets of the store")
-	c.Flags().BoolVar(&yes, "yes", false, "confirm that the objects are erased for good")
+	c.Flags().BoolVar(&yes, "yes", false, "confirm that the objects are permanently erased")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoPurgeAnswer, error) {
 		if !yes {
 			return nil, usagef("a purge cannot be undone: see what is kept with minikv undo status, and confirm with --yes")

@@ -11,7 +11,7 @@ import (
 	"minikv/internal/ops"
 )
 
-// announceSoftDelete says that deleted data stays on the disks for a while, and warns of a period
+// announceSoftDelete reports how long deleted data stays on the disks, and warns of a period
 // in the settings that the store does not have.
 func (n *Node) announceSoftDelete() {
 	meta := n.storage.metadata()

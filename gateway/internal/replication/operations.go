@@ -173,13 +173,13 @@ func describeWorker(c *config, r *remote, w *metapb.WorkerRow, parked []*metapb.
 
 const (
 	waitLookEvery = 100 * time.Millisecond
-	waitTellEvery = time.Second
+	progressEvery = time.Second
 	parkedWait    = retryMax + 2*time.Second // for parked changes to become fewer: each has had another try by then
 )
 
 // Wait returns once the changes up to now are sent and no walk runs, or waiting does not help. In
 // its answer, later changes do not count against the state in-sync.
-func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, tell ops.Progress) (*ops.ReplicationAnswer, error) {
+func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, notify ops.Progress) (*ops.ReplicationAnswer, error) {
 	type target struct {
 		c    *config
 		r    *remote
@@ -195,7 +195,7 @@ func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, tell op
 		return nil, err
 	}
 	began, a := time.Now(), new(ops.ReplicationAnswer)
-	told := began
+	reported := began
 	for _, t := range targets {
 		var d ops.Replication
 		for moved, least := time.Now(), ^uint64(0); ; {
@@ -218,8 +218,8 @@ func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, tell op
 			if timedOut || w.Restored || diverged(w) || sent && (d.Parked == 0 && !unfit || time.Since(moved) > parkedWait) {
 				break
 			}
-			if time.Since(told) >= waitTellEvery {
-				told, err = time.Now(), tell(d)
+			if time.Since(reported) >= progressEvery {
+				reported, err = time.Now(), notify(d)
 			}
 			if err == nil {
 				err = pace.Sleep(ctx, waitLookEvery)

@@ -34,7 +34,7 @@ const reportPrefix = ".minikv-rejoin/"
 type rejoin struct {
 	*site
 	request *ops.RejoinRequest
-	tell    ops.Progress
+	notify  ops.Progress
 	result  ops.RejoinAnswer
 	// delivered is the stamp up to which the new primary has all changes of this site's term; nil if
 	// that is unknown.
@@ -50,7 +50,7 @@ type rejoin struct {
 }
 
 // Rejoin makes a diverged bucket the standby of the other site.
-func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, tell ops.Progress) (*ops.RejoinAnswer, error) {
+func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, notify ops.Progress) (*ops.RejoinAnswer, error) {
 	t, err := s.site(ctx, q.Bucket)
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, tell ops.Pro
 	if _, err := object.ParseBucket(q.SaveIn); q.SaveIn != "" && (err != nil || q.SaveIn == q.Bucket) {
 		return nil, invalid("%q is not a valid name for another bucket", q.SaveIn)
 	}
-	r := &rejoin{site: t, request: q, tell: tell, result: ops.RejoinAnswer{Writes: []ops.LostWrite{}}}
+	r := &rejoin{site: t, request: q, notify: notify, result: ops.RejoinAnswer{Writes: []ops.LostWrite{}}}
 	if !pairing.Unbound(t.State()) {
 		err = t.meet(ctx)
 	}
@@ -88,10 +88,10 @@ func (r *rejoin) run(ctx context.Context) error {
 	if r.hadAll() && r.seen.Term == own.Term+1 && !r.seen.Partial && !object.Walking(w) && !object.NeedsWalk(w) && state.GetParked()+state.GetSkipped() == 0 {
 		r.delivered = object.PositionStamp(w.Position)
 	}
-	told := time.Now()
+	reported := time.Now()
 	err = sites.Merge(object.WithCaller(ctx, nil), r.Local, r.peer, sites.Range{}, func(v sites.Version) (bool, error) {
-		if r.result.Examined++; time.Since(told) >= waitTellEvery {
-			if told = time.Now(); r.tell(ops.RejoinEvent{Examined: r.result.Examined}) != nil {
+		if r.result.Examined++; time.Since(reported) >= progressEvery {
+			if reported = time.Now(); r.notify(ops.RejoinEvent{Examined: r.result.Examined}) != nil {
 				return false, errs.E("replication.Rejoin", errs.Canceled, "the client has gone")
 			}
 		}
@@ -162,7 +162,7 @@ func (r *rejoin) examine(ctx context.Context, v sites.Version) error {
 	if r.result.Lost++; len(r.result.Writes) < answeredMax {
 		r.result.Writes = append(r.result.Writes, lost)
 	}
-	if err := r.tell(ops.RejoinEvent{Write: &lost, Examined: r.result.Examined}); err != nil || r.request.DryRun {
+	if err := r.notify(ops.RejoinEvent{Write: &lost, Examined: r.result.Examined}); err != nil || r.request.DryRun {
 		return err
 	}
 	if err := json.NewEncoder(&r.report).Encode(lost); err != nil {

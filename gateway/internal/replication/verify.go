@@ -37,7 +37,7 @@ type finding struct {
 }
 
 // Verify compares the objects that the rules cover with those of the remotes.
-func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, tell ops.Progress) (*ops.ReplicaReport, error) {
+func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, notify ops.Progress) (*ops.ReplicaReport, error) {
 	report := new(ops.ReplicaReport)
 	return report, s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
 		l, err := s.link(ctx, c, r)
@@ -54,7 +54,7 @@ func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, tel
 				return err
 			}
 			report.Keys += uint64(page.examined)
-			if err := record(report, r, found, tell); err != nil {
+			if err := record(report, r, found, notify); err != nil {
 				return err
 			}
 		}
@@ -62,7 +62,7 @@ func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, tel
 	})
 }
 
-func record(report *ops.ReplicaReport, r *remote, found []finding, tell ops.Progress) error {
+func record(report *ops.ReplicaReport, r *remote, found []finding, notify ops.Progress) error {
 	for _, f := range found {
 		if f.kind == kept {
 			report.Kept++
@@ -72,11 +72,11 @@ func record(report *ops.ReplicaReport, r *remote, found []finding, tell ops.Prog
 		if report.Differences++; len(report.First) < reportedMax {
 			report.First = append(report.First, d)
 		}
-		if err := tell(ops.ReplicaEvent{Difference: &d}); err != nil {
+		if err := notify(ops.ReplicaEvent{Difference: &d}); err != nil {
 			return err
 		}
 	}
-	return tell(ops.ReplicaEvent{Progress: &ops.ReplicaReport{Keys: report.Keys, Differences: report.Differences, Kept: report.Kept}})
+	return notify(ops.ReplicaEvent{Progress: &ops.ReplicaReport{Keys: report.Keys, Differences: report.Differences, Kept: report.Kept}})
 }
 
 func (v *verification) failed(err error) error {
