@@ -22,6 +22,8 @@ type StatusAnswer struct {
 	Reasons []string `json:"reasons"`         // why the store is not healthy; never null
 	Notes   []string `json:"notes,omitempty"` // information that needs no action
 
+	Problems []Problem `json:"problems"` // the reasons, each with a stable code and a remedy; absent if the node runs an older version
+
 	Node      string `json:"node"`              // name of the node that responded
 	Version   string `json:"version"`           // minikv version
 	Cluster   string `json:"cluster,omitempty"` // cluster ID; absent until the store is initialized

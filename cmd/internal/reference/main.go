@@ -1,6 +1,7 @@
 // Command reference generates the reference pages of the manual from the code: settings, metrics,
-// commands, the admin API and S3 operations. It also generates the web console's types of the admin
-// API. `make docs` runs it, and its test fails when a generated file is out of date.
+// commands, the admin API, S3 operations and status codes. It also generates the web console's
+// types of the admin API. `make docs` runs it, and its test fails when a generated file is out of
+// date.
 package main
 
 import (
@@ -17,6 +18,7 @@ var generators = map[string]func(*page){
 	"cli.md":           cliPage,
 	"admin-api.md":     adminPage,
 	"s3-operations.md": s3Page,
+	"status-codes.md":  problemsPage,
 
 	"../../gateway/internal/console/src/lib/ops.gen.ts": typeScript,
 }

@@ -41,33 +41,34 @@ func describeWorkers(rows []*metapb.WorkerRow) []ops.BucketWorker {
 	return all
 }
 
-func judgeBucketWorkers(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+func judgeBucketWorkers(a *ops.StatusAnswer, r *report) {
 	losing, failing := 0, 0
 	for _, w := range a.BucketWorkers {
 		if w.Lost > 0 {
 			if losing++; losing <= workerReasonsMax {
-				worse(ops.Degraded, "%d changes of bucket %s were dropped before %s delivered them; acknowledge that with minikv worker ack %s",
-					w.Lost, w.Bucket, w.Worker, w.Bucket)
+				remedy := "minikv worker ack " + shellWord(w.Bucket)
+				r.addWithRemedy(ops.ProblemChangesLost, remedy, "%d changes of bucket %s were dropped before %s delivered them; acknowledge that with %s",
+					w.Lost, w.Bucket, w.Worker, remedy)
 			}
 		}
 		if w.Parked+w.Omitted > 0 {
 			if failing++; failing <= workerReasonsMax {
-				worse(ops.Degraded, "the worker %s of bucket %s has parked %d changes and left out %d objects: see minikv replicate status %[2]s",
+				r.add(ops.ProblemReplicationIncomplete, "the worker %s of bucket %s has parked %d changes and left out %d objects: see minikv replicate status %[2]s",
 					w.Worker, w.Bucket, w.Parked, w.Omitted)
 			}
 		}
 		if w.Pair != nil && w.Pair.Stuck() {
 			if failing++; failing <= workerReasonsMax {
-				worse(ops.Degraded, "the role of bucket %s is %s, and it is %s", w.Bucket, w.Pair.Role, w.Pair.Note())
+				r.add(ops.ProblemPairStuck, "the role of bucket %s is %s, and it is %s", w.Bucket, w.Pair.Role, w.Pair.Note())
 			}
 		} else if w.Error != "" {
 			if failing++; failing <= workerReasonsMax {
-				worse(ops.Degraded, "the worker %s of bucket %s fails, and %d changes wait: %s", w.Worker, w.Bucket, w.LagChanges, w.Error)
+				r.add(ops.ProblemDeliveryFailing, "the worker %s of bucket %s fails, and %d changes wait: %s", w.Worker, w.Bucket, w.LagChanges, w.Error)
 			}
 		}
 	}
 	if max(losing, failing) > workerReasonsMax {
-		worse(ops.Degraded, "more workers fail or have lost changes: see minikv worker ls")
+		r.add(ops.ProblemMoreWorkers, "more workers fail or have lost changes: see minikv worker ls")
 	}
 }
 

@@ -16,15 +16,15 @@ func statusCertificates(all []*coordpb.Certificate) (out []ops.StatusCertificate
 }
 
 // judgeCertificates tells of those that end soon or have ended.
-func judgeCertificates(n *ops.StatusNode, now time.Time, worse func(ops.Health, string, ...any)) {
+func judgeCertificates(n *ops.StatusNode, now time.Time, r *report) {
 	for _, c := range n.Certificates {
 		left, day := c.NotAfter.Sub(now), c.NotAfter.Format("2006-01-02 15:04 MST")
 		switch {
 		case left <= 0:
-			worse(ops.Degraded, "the certificate %s of %s has expired (%s), and connections that need it are refused; replace the file "+
+			r.add(ops.ProblemCertificateExpired, "the certificate %s of %s has expired (%s), and connections that need it are refused; replace the file "+
 				"(no restart is needed)", c.File, n.Node, day)
 		case c.Soon:
-			worse(ops.Degraded, "the certificate %s of %s expires in %s (%s): replace the file (no restart is needed)",
+			r.add(ops.ProblemCertificateExpiring, "the certificate %s of %s expires in %s (%s): replace the file (no restart is needed)",
 				c.File, n.Node, certs.Left(left), day)
 		}
 	}

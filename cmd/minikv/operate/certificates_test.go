@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -18,8 +17,11 @@ func TestCertificatesThatEnd(t *testing.T) {
 		{File: "later.crt", NotAfter: now.Add(time.Hour)}, {File: "soon.crt", NotAfter: now.Add(217 * time.Hour), Soon: true},
 		{File: "over.crt", NotAfter: now.Add(-time.Hour), Soon: true},
 	}}
-	var told []string
-	judgeCertificates(&n, now, func(h ops.Health, format string, args ...any) { told = append(told, fmt.Sprintf(format, args...)) })
+	r := new(report)
+	judgeCertificates(&n, now, r)
+	a := new(ops.StatusAnswer)
+	r.conclude(a)
+	told := a.Reasons
 	require.Len(t, told, 2)
 	require.True(t, strings.HasPrefix(told[0], "the certificate soon.crt of n3 expires in 9 days"), told[0])
 	require.True(t, strings.HasPrefix(told[1], "the certificate over.crt of n3 has expired"), told[1])

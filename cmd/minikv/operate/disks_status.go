@@ -130,6 +130,22 @@ func diskAdvice(d *ops.Disk) string {
 	return ""
 }
 
+// diskRemedy returns the command that replaces or removes a failed or missing disk. There is none
+// while another disk takes its place.
+func diskRemedy(d *ops.Disk) string {
+	switch {
+	case d.ReplacedBy != 0:
+		return ""
+	case d.Number == 0:
+		return "minikv disk remove " + shellWord(d.ID)
+	case d.Shards == 0:
+		return fmt.Sprintf("minikv disk remove %d", d.Number)
+	case d.Path == "":
+		return ""
+	}
+	return fmt.Sprintf("minikv disk add %s --replace %d", shellWord(d.Path), d.Number)
+}
+
 // reportedByDisk reports whether judgeDisks explains the state of a volume.
 func reportedByDisk(a *ops.StatusAnswer, volume uint32) bool {
 	return slices.ContainsFunc(a.Disks, func(d ops.Disk) bool { return d.Number == volume && d.ID != "" && d.Health != ops.DiskUnreachable })
@@ -147,12 +163,16 @@ func noteDisks(volumes []ops.NodeVolume, disks []ops.Disk) {
 }
 
 // judgeDisks reports on the disks of nodes that have several.
-func judgeDisks(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+func judgeDisks(a *ops.StatusAnswer, r *report) {
 	for _, d := range a.Disks {
 		switch {
 		case d.Advice == "" || d.Health == ops.DiskUnreachable || d.ID == "" && d.Number != 0: // see judgeVolumes
-		case d.Health == ops.DiskFailed || d.Health == ops.DiskMissing || d.Full:
-			worse(ops.Degraded, "%s", d.Advice)
+		case d.Health == ops.DiskFailed:
+			r.addWithRemedy(ops.ProblemDiskFailed, diskRemedy(&d), "%s", d.Advice)
+		case d.Health == ops.DiskMissing:
+			r.addWithRemedy(ops.ProblemDiskMissing, diskRemedy(&d), "%s", d.Advice)
+		case d.Full:
+			r.add(ops.ProblemDiskFull, "%s", d.Advice)
 		default:
 			a.Notes = append(a.Notes, d.Advice)
 		}
@@ -165,7 +185,7 @@ func judgeDisks(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
 			}
 		}
 		if n.Up && copies < n.MetadataCopiesWanted {
-			worse(ops.Degraded, "the metadata of %s is on %d disks instead of %d: another copy is made as soon as a disk has space for it",
+			r.add(ops.ProblemMetadataCopiesMissing, "the metadata of %s is on %d disks instead of %d: another copy is made as soon as a disk has space for it",
 				n.Node, copies, n.MetadataCopiesWanted)
 		}
 	}

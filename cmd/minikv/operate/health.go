@@ -16,36 +16,56 @@ import (
 // lagMax is how many entries a coordinator may be behind before that is worth a word.
 const lagMax = 8192
 
-// judge gives the verdict on a status and its reasons.
-func judge(a *ops.StatusAnswer, l *metapb.Layout) {
-	a.Health = ops.Healthy
-	worse := func(h ops.Health, format string, args ...any) {
-		a.Reasons = append(a.Reasons, fmt.Sprintf(format, args...))
-		if h == ops.Unavailable || a.Health == ops.Healthy {
-			a.Health = h
+// report collects the problems of a status.
+type report struct{ problems []ops.Problem }
+
+// add reports a problem that no command resolves.
+func (r *report) add(kind ops.ProblemKind, format string, args ...any) {
+	r.addWithRemedy(kind, "", format, args...)
+}
+
+// addWithRemedy reports a problem with the command that resolves it, or "" if there is none.
+// Scripts run the command as it is: it has no placeholders, and shellWord quotes its arguments.
+func (r *report) addWithRemedy(kind ops.ProblemKind, remedy, format string, args ...any) {
+	r.problems = append(r.problems, ops.Problem{Code: kind.Code, Health: kind.Health, Message: fmt.Sprintf(format, args...), Remedy: remedy})
+}
+
+// conclude sets the problems of a status, their messages as its reasons, and its health.
+func (r *report) conclude(a *ops.StatusAnswer) {
+	a.Health, a.Reasons, a.Problems = ops.Healthy, []string{}, append([]ops.Problem{}, r.problems...)
+	for _, p := range r.problems {
+		a.Reasons = append(a.Reasons, p.Message)
+		if a.Health != ops.Unavailable {
+			a.Health = p.Health
 		}
 	}
+}
+
+// judge finds the problems of a status, and sets its health.
+func judge(a *ops.StatusAnswer, l *metapb.Layout) {
+	r := new(report)
 	for _, lack := range a.Waiting {
-		worse(ops.Unavailable, "waiting for the cluster: %s", lack)
+		r.add(ops.ProblemClusterWaiting, "waiting for the cluster: %s", lack)
 	}
 	if a.Leader != "" && a.Cluster == "" && len(a.Waiting) == 0 { // what it waits for is looked up only now and then
-		worse(ops.Unavailable, "the cluster is not initialized yet: nothing can be read or written")
+		r.add(ops.ProblemClusterUninitialized, "the cluster is not initialized yet: nothing can be read or written")
 	}
-	judgeCoordinators(a, worse)
-	judgeReplicas(a, worse)
-	judgeNodes(a, worse)
-	judgeCopies(a, worse)
-	judgeClocks(a, worse)
-	judgeDisks(a, worse)
-	judgeVolumes(a, worse)
-	judgeShards(a, l, worse)
-	judgePools(a, l, worse)
-	judgeRoom(a, worse)
-	judgeWorkers(a, worse)
-	judgeBucketWorkers(a, worse)
+	judgeCoordinators(a, r)
+	judgeReplicas(a, r)
+	judgeNodes(a, r)
+	judgeCopies(a, r)
+	judgeClocks(a, r)
+	judgeDisks(a, r)
+	judgeVolumes(a, r)
+	judgeShards(a, l, r)
+	judgePools(a, l, r)
+	judgeRoom(a, r)
+	judgeWorkers(a, r)
+	judgeBucketWorkers(a, r)
 	if a.Counts != nil && a.Counts.UnderReplicated > 0 {
-		worse(ops.Degraded, "%d replicas are missing and will be repaired", a.Counts.UnderReplicated)
+		r.addWithRemedy(ops.ProblemReplicasMissing, "minikv repair", "%d replicas are missing and will be repaired", a.Counts.UnderReplicated)
 	}
+	r.conclude(a)
 }
 
 // untilFree says what a full disk waits for; nothing of nodes that do not tell.
@@ -57,18 +77,18 @@ func untilFree(lacking uint64) string {
 }
 
 // judgeRoom says what comes back by itself where a disk is full.
-func judgeRoom(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+func judgeRoom(a *ops.StatusAnswer, r *report) {
 	full := slices.ContainsFunc(a.Coordinators, func(c ops.StatusCoordinator) bool { return c.StorageFull }) ||
 		slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Full })
 	if !full || a.Counts == nil {
 		return
 	}
 	if text := ops.ComesBack(a.Counts.QueuedBytes, time.UnixMilli(a.Counts.QueuedDueMs)); text != "" {
-		worse(ops.Degraded, "%s", text)
+		r.add(ops.ProblemSpacePending, "%s", text)
 	}
 }
 
-func judgeCoordinators(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 	var commit uint64
 	for _, c := range a.Coordinators {
 		if c.State == "leader" {
@@ -77,43 +97,46 @@ func judgeCoordinators(a *ops.StatusAnswer, worse func(ops.Health, string, ...an
 	}
 	switch {
 	case a.Leader == "":
-		worse(ops.Unavailable, "the cluster has no leader: nothing can be read or written%s", lostMajority(a))
+		r.add(ops.ProblemNoLeader, "the cluster has no leader: nothing can be read or written%s", lostMajority(a))
 	case a.Counts == nil:
-		worse(ops.Unavailable, "the leader %s is unreachable", a.Leader)
+		r.add(ops.ProblemLeaderUnreachable, "the leader %s is unreachable", a.Leader)
 	}
 	for _, c := range a.Coordinators {
 		switch {
 		case !c.Up:
-			worse(ops.Degraded, "coordinator %s at %s is unreachable%s", c.Node, c.Address, because(c.Cause))
+			r.add(ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, because(c.Cause))
 		case !c.Voter && c.Address == "" && c.AppliedIndex > 0 && a.Leader != "": // it was removed, and its node goes on
 		case !c.Voter:
-			worse(ops.Degraded, "coordinator %s is not a voter yet", c.Node)
+			r.add(ops.ProblemCoordinatorNotVoter, "coordinator %s is not a voter yet", c.Node)
 		case a.Leader != "" && c.State != "leader" && (c.State == "candidate" || c.CommitIndex == 0 && commit > 0):
 			// Its node may have come back at another address. Who stops the next one now stops the cluster.
-			worse(ops.Degraded, "coordinator %s has no contact with the leader %s yet", c.Node, a.Leader)
+			r.add(ops.ProblemCoordinatorNoContact, "coordinator %s has no contact with the leader %s yet", c.Node, a.Leader)
 		case commit > c.AppliedIndex+lagMax:
-			worse(ops.Degraded, "coordinator %s is %d entries behind", c.Node, commit-c.AppliedIndex)
+			r.add(ops.ProblemCoordinatorBehind, "coordinator %s is %d entries behind", c.Node, commit-c.AppliedIndex)
 		}
 		switch {
 		case c.StorageFull && c.State == "leader":
-			worse(ops.Unavailable, "the disk of the leader %s is full: writes are refused%s%s", c.Node, untilFree(c.SpaceLacking), successorNote(a))
+			note, remedy := leaderSuccessor(a)
+			r.addWithRemedy(ops.ProblemLeaderFull, remedy, "the disk of the leader %s is full: writes are refused%s%s", c.Node, untilFree(c.SpaceLacking), note)
 		case c.StorageFull:
-			worse(ops.Degraded, "the disk of coordinator %s is full%s; it will not lead while another voter has free space", c.Node, untilFree(c.SpaceLacking))
+			r.add(ops.ProblemCoordinatorFull, "the disk of coordinator %s is full%s; it will not lead while another voter has free space", c.Node, untilFree(c.SpaceLacking))
 		}
 	}
 }
 
-// successorNote says whether another coordinator can take over from a leader with a full disk.
-func successorNote(a *ops.StatusAnswer) string {
+// leaderSuccessor says whether another coordinator can take over from a leader with a full disk,
+// and returns the command that makes it the leader.
+func leaderSuccessor(a *ops.StatusAnswer) (note, remedy string) {
 	if len(a.Coordinators) < 2 {
-		return ""
+		return "", ""
 	}
 	for _, c := range a.Coordinators {
 		if c.Up && c.Voter && !c.StorageFull {
-			return fmt.Sprintf("; %s has free space: if leadership does not move within seconds, run minikv raft transfer %[1]s", c.Node)
+			remedy = "minikv raft transfer " + shellWord(c.Node)
+			return fmt.Sprintf("; %s has free space: if leadership does not move within seconds, run %s", c.Node, remedy), remedy
 		}
 	}
-	return "; no other reachable voter has free space"
+	return "; no other reachable voter has free space", ""
 }
 
 // lostMajority says what helps when too few coordinators are left to elect a leader.
@@ -136,14 +159,14 @@ func lostMajority(a *ops.StatusAnswer) string {
 
 // judgeNodes tells of nodes that neither a coordinator nor a volume tells of, and of what an
 // operator has set in two ways.
-func judgeNodes(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+func judgeNodes(a *ops.StatusAnswer, r *report) {
 	for _, n := range a.Nodes {
-		judgeCertificates(&n, time.Now(), worse)
+		judgeCertificates(&n, time.Now(), r)
 		if n.Keyring != "" {
-			worse(ops.Degraded, "gateway %s rejects the access keys of stored users and cannot decrypt objects: %s", n.Node, n.Keyring)
+			r.add(ops.ProblemKeyringLocked, "gateway %s rejects the access keys of stored users and cannot decrypt objects: %s", n.Node, n.Keyring)
 		}
 		if !n.Up && slices.Equal(n.Roles, []string{config.RoleGateway}) {
-			worse(ops.Degraded, "gateway %s has sent no heartbeat for %.0f s", n.Node, n.Silent)
+			r.add(ops.ProblemGatewaySilent, "gateway %s has sent no heartbeat for %.0f s", n.Node, n.Silent)
 		}
 	}
 	for _, d := range a.Differences {
@@ -151,7 +174,7 @@ func judgeNodes(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
 		for _, g := range d.Groups {
 			groups = append(groups, strings.Join(g, ", "))
 		}
-		worse(ops.Degraded, "nodes have different values of %s: %s", d.Setting, strings.Join(groups, " | "))
+		r.add(ops.ProblemSettingsDiffer, "nodes have different values of %s: %s", d.Setting, strings.Join(groups, " | "))
 	}
 }
 
@@ -166,30 +189,32 @@ func successor(a *ops.StatusAnswer, of *ops.StatusVolume) (number uint32) {
 	return number
 }
 
-func judgeVolumes(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+func judgeVolumes(a *ops.StatusAnswer, r *report) {
 	for _, v := range a.Volumes {
 		switch {
 		case reportedByDisk(a, v.Number):
 		case !v.Up && successor(a, &v) > 0 && v.Shards == 0 && a.Counts != nil && a.Counts.UnderReplicated == 0: // nobody needs it any more
 		case !v.Up && successor(a, &v) > 0:
-			worse(ops.Degraded, "volume %d is gone: %s restarted with a different data directory, which has volume %d. Its data is copied from other "+
-				"replicas once it is marked out (out-after), or immediately after minikv node remove %d --force", v.Number, v.Node, successor(a, &v), v.Number)
+			remedy := fmt.Sprintf("minikv node remove %d --force", v.Number)
+			r.addWithRemedy(ops.ProblemVolumeGone, remedy, "volume %d is gone: %s restarted with a different data directory, which has volume %d. "+
+				"Its data is copied from other replicas once it is marked out (out-after), or immediately after %s", v.Number, v.Node, successor(a, &v), remedy)
 		case !v.Up && v.Shards == 0 && a.Counts != nil && a.Counts.UnderReplicated == 0:
-			worse(ops.Degraded, "volume %d on %s is unreachable%s; no data depends on it: remove it with minikv node remove %s", v.Number, v.Node,
-				because(v.Cause), v.Node)
+			remedy := "minikv node remove " + shellWord(v.Node)
+			r.addWithRemedy(ops.ProblemVolumeUnreachable, remedy, "volume %d on %s is unreachable%s; no data depends on it: remove it with %s",
+				v.Number, v.Node, because(v.Cause), remedy)
 		case !v.Up:
-			worse(ops.Degraded, "volume %d on %s is unreachable%s", v.Number, v.Node, because(v.Cause))
+			r.add(ops.ProblemVolumeUnreachable, "volume %d on %s is unreachable%s", v.Number, v.Node, because(v.Cause))
 		case v.Full:
-			worse(ops.Degraded, "volume %d on %s is full: it accepts no new blobs%s", v.Number, v.Node, untilFree(v.SpaceLacking))
+			r.add(ops.ProblemVolumeFull, "volume %d on %s is full: it accepts no new blobs%s", v.Number, v.Node, untilFree(v.SpaceLacking))
 		}
 		if v.Damaged > 0 {
-			worse(ops.Degraded, "%d damaged ranges of volume %d on %s cannot be read", v.Damaged, v.Number, v.Node)
+			r.addWithRemedy(ops.ProblemVolumeDamaged, "minikv verify --deep --repair", "%d damaged ranges of volume %d on %s cannot be read", v.Damaged, v.Number, v.Node)
 		}
 	}
 }
 
 // judgeShards counts the shards that cannot be read, or not be written.
-func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, worse func(ops.Health, string, ...any)) {
+func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	up, roomy := map[uint32]bool{}, map[uint32]bool{}
 	for _, v := range a.Volumes {
 		up[v.Number], roomy[v.Number] = v.Up, v.Up && !v.Full
@@ -223,28 +248,28 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, worse func(ops.Health, s
 		}
 	}
 	if unread > 0 {
-		worse(ops.Unavailable, "%d of %d shards have no reachable volume: their objects cannot be read", unread, len(l.GetShards()))
+		r.add(ops.ProblemShardsUnreadable, "%d of %d shards have no reachable volume: their objects cannot be read", unread, len(l.GetShards()))
 	}
 	if few > 0 {
-		worse(ops.Degraded, "%d of %d shards still have fewer than %d replicas (minikv pool list)", few, len(l.GetShards()), a.Replicas)
+		r.add(ops.ProblemShardsUnderReplicated, "%d of %d shards still have fewer than %d replicas (minikv pool list)", few, len(l.GetShards()), a.Replicas)
 	}
 	if unwritten == 0 {
 		return
 	}
-	h := ops.Degraded // writes go to other shards
+	kind := ops.ProblemShardsReadOnly // writes go to other shards
 	if unwritten == len(l.GetShards()) {
-		h = ops.Unavailable
+		kind = ops.ProblemNoWritableShard
 	}
 	way := ""
 	if silent > 0 {
 		way = ". Start those volumes; if they are permanently lost, run minikv restore --lost-volumes"
 	}
-	worse(h, "%d of %d shards accept no writes: most of their volumes are unreachable or full%s", unwritten, len(l.GetShards()), way)
+	r.add(kind, "%d of %d shards accept no writes: most of their volumes are unreachable or full%s", unwritten, len(l.GetShards()), way)
 }
 
 // judgeReplicas tells of coordinators whose metadata differ, or that have what the others have
 // lost.
-func judgeReplicas(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+func judgeReplicas(a *ops.StatusAnswer, r *report) {
 	var same []string
 	for _, c := range a.Coordinators {
 		if c.Metadata == "same" {
@@ -253,29 +278,29 @@ func judgeReplicas(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) 
 	}
 	for _, c := range a.Coordinators {
 		if c.KeptFrom > 0 {
-			worse(ops.Degraded, "coordinator %s has acknowledged writes that the others have lost, and has halted to preserve them: "+
+			r.add(ops.ProblemCoordinatorHalted, "coordinator %s has acknowledged writes that the others have lost, and has halted to preserve them: "+
 				"see \"Acknowledged writes that were lost\" in docs/guides/backup.md", c.Node)
 		}
 		if c.LostEntries > 0 {
-			worse(ops.Degraded, "the coordinators have lost acknowledged writes, at least %d entries of the Raft log: start the coordinators that are down, "+
+			r.add(ops.ProblemWritesLost, "the coordinators have lost acknowledged writes, at least %d entries of the Raft log: start the coordinators that are down, "+
 				"and see \"Acknowledged writes that were lost\" in docs/guides/backup.md", c.LostEntries)
 		}
 		if c.Metadata == "differs" {
-			worse(ops.Degraded, "the metadata of coordinator %s differs from that of %s: %s", c.Node, strings.Join(same, ", "), c.Remedy)
+			r.add(ops.ProblemMetadataDiffers, "the metadata of coordinator %s differs from that of %s: %s", c.Node, strings.Join(same, ", "), c.Remedy)
 		}
 	}
 }
 
-func judgeCopies(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+func judgeCopies(a *ops.StatusAnswer, r *report) {
 	for _, x := range a.Copies {
-		worse(ops.Degraded, "%s and %s run with copies of the same data directory; the second is rejected: stop it permanently", x.First, x.Second)
+		r.add(ops.ProblemDataDirectoryCopied, "%s and %s run with copies of the same data directory; the second is rejected: stop it permanently", x.First, x.Second)
 	}
 }
 
-func judgeClocks(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+func judgeClocks(a *ops.StatusAnswer, r *report) {
 	for _, n := range a.Nodes {
 		if d := time.Duration(n.ClockAhead * float64(time.Second)); n.Up && math.Abs(n.ClockAhead) >= member.ClockWorth.Seconds() {
-			worse(ops.Degraded, "%s's clock is %s the other nodes'", n.Node, member.AheadText(d))
+			r.add(ops.ProblemClockSkew, "%s's clock is %s the other nodes'", n.Node, member.AheadText(d))
 		}
 	}
 }

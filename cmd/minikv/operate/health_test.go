@@ -50,3 +50,30 @@ func TestHealthBeforeTheClusterIsFounded(t *testing.T) {
 	require.Equal(t, ops.Unavailable, a.Health)
 	require.Contains(t, a.Reasons[0], "not initialized yet")
 }
+
+func TestProblemsHaveCodesAndRemedies(t *testing.T) {
+	a := &ops.StatusAnswer{
+		Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{},
+		Coordinators: []ops.StatusCoordinator{
+			{Node: "n1", State: "leader", Up: true, Voter: true, StorageFull: true}, {Node: "n2", State: "follower", Up: true, Voter: true},
+		},
+		Disks:         []ops.Disk{{Number: 2, ID: "d", Node: "n1", Path: "/mnt/my disk", Health: ops.DiskFailed, Shards: 3, Advice: "it has failed"}},
+		BucketWorkers: []ops.BucketWorker{{Bucket: "b", Worker: "w", Error: "refused"}},
+	}
+	judge(a, &metapb.Layout{})
+	require.Equal(t, ops.Unavailable, a.Health)
+	require.Equal(t, []ops.Problem{
+		{Code: "leader-full", Health: ops.Unavailable, Message: a.Reasons[0], Remedy: "minikv raft transfer n2"},
+		{Code: "disk-failed", Health: ops.Degraded, Message: a.Reasons[1], Remedy: "minikv disk add '/mnt/my disk' --replace 2"},
+		{Code: "delivery-failing", Health: ops.Degraded, Message: a.Reasons[2]},
+	}, a.Problems)
+}
+
+func TestProblemCodesAreUnique(t *testing.T) {
+	seen := map[ops.ProblemCode]bool{}
+	for _, k := range ops.ProblemKinds() {
+		require.Regexp(t, `^[a-z]+(-[a-z]+)*$`, k.Code)
+		require.False(t, seen[k.Code], k.Code)
+		seen[k.Code] = true
+	}
+}

@@ -79,7 +79,7 @@ func statusPools(l *metapb.Layout, stats *metapb.StatsAnswer) (out []ops.StatusP
 }
 
 // judgePools reports erasure-coded pools whose volumes are unreachable, and what to do about it.
-func judgePools(a *ops.StatusAnswer, l *metapb.Layout, worse func(ops.Health, string, ...any)) {
+func judgePools(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	up := map[uint32]bool{}
 	for _, v := range a.Volumes {
 		up[v.Number] = v.Up
@@ -92,11 +92,11 @@ func judgePools(a *ops.StatusAnswer, l *metapb.Layout, worse func(ops.Health, st
 		empty := a.Counts != nil && i < len(a.Pools) && a.Pools[i].Stripes == 0
 		switch {
 		case h.Unreadable > 0 && !empty:
-			worse(ops.Unavailable, "%d of %d groups of the pool %v have fewer than %d reachable volumes: their objects cannot be read. "+
+			r.add(ops.ProblemPoolUnreadable, "%d of %d groups of the pool %v have fewer than %d reachable volumes: their objects cannot be read. "+
 				"Start the volumes that are down; if they are permanently lost, run minikv restore --lost-volumes, and then minikv verify to list the lost objects",
 				h.Unreadable, object.Groups, code, code.Data())
 		case h.Degraded > 0:
-			worse(ops.Degraded, "%d of %d groups of the pool %v lack a volume; the pool now %s. %s", h.Degraded, object.Groups, code,
+			r.add(ops.ProblemPoolDegraded, "%d of %d groups of the pool %v lack a volume; the pool now %s. %s", h.Degraded, object.Groups, code,
 				toleranceText(h.Volumes), rebuildAdvice(l, p.Pool, up))
 		}
 	}

@@ -54,7 +54,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 	ctx, cancel := context.WithTimeout(ctx, 2*statusMax)
 	defer cancel()
 	layout := v.CurrentLayout(ctx)
-	a := &ops.StatusAnswer{Fsync: cfg.Fsync, Reasons: []string{}, Coordinators: []ops.StatusCoordinator{}, Nodes: []ops.StatusNode{}}
+	a := &ops.StatusAnswer{Fsync: cfg.Fsync, Coordinators: []ops.StatusCoordinator{}, Nodes: []ops.StatusNode{}}
 	a.Version, _ = buildinfo.Get()
 	a.Node, _ = v.Self()
 	describeLayout(a, layout)

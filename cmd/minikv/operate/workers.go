@@ -17,12 +17,12 @@ func statusWorkers(rows []*metapb.WorkerRow) (workers []ops.StatusWorker) {
 	return workers
 }
 
-func judgeWorkers(a *ops.StatusAnswer, worse func(ops.Health, string, ...any)) {
+func judgeWorkers(a *ops.StatusAnswer, r *report) {
 	for _, w := range a.FailingWorkers {
 		if w.Name == object.Mover {
-			worse(ops.Degraded, "staged objects cannot be moved to volumes, and stay in the metadata: %s", w.Error)
+			r.add(ops.ProblemStagingStalled, "staged objects cannot be moved to volumes, and stay in the metadata: %s", w.Error)
 		} else {
-			worse(ops.Degraded, "the background worker %s fails: %s", w.Name, w.Error)
+			r.add(ops.ProblemWorkerFailing, "the background worker %s fails: %s", w.Name, w.Error)
 		}
 	}
 }

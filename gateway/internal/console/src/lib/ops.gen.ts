@@ -645,6 +645,13 @@ export type PrimaryRequest = {
   enable_versioning?: boolean;
 };
 
+export type Problem = {
+  code: string;
+  health: string;
+  message: string;
+  remedy?: string;
+};
+
 export type PromoteRequest = {
   bucket: string;
   force?: boolean;
@@ -1113,6 +1120,7 @@ export type StatusAnswer = {
   health: string;
   reasons: Array<string>;
   notes?: Array<string>;
+  problems: Array<Problem>;
   node: string;
   version: string;
   cluster?: string;

@@ -1,0 +1,128 @@
+package ops
+
+// Problem is one reason why a store is not healthy.
+type Problem struct {
+	Code    ProblemCode `json:"code"`             // stable name of the kind of problem; see the status codes reference
+	Health  Health      `json:"health"`           // degraded or unavailable
+	Message string      `json:"message"`          // the same text as in reasons
+	Remedy  string      `json:"remedy,omitempty"` // shell command that resolves the problem; absent if no command does
+}
+
+// ProblemCode names a kind of problem. Scripts depend on it: a released code keeps its meaning.
+type ProblemCode string
+
+// ProblemKind describes the problems that have one code.
+type ProblemKind struct {
+	Code    ProblemCode
+	Health  Health
+	Meaning string // in Markdown, for the reference page
+	Action  string // in Markdown: what an operator does, and when the problem has a remedy
+}
+
+var problemKinds []ProblemKind
+
+// ProblemKinds returns all kinds of problems, in the order of their declaration.
+func ProblemKinds() []ProblemKind { return problemKinds }
+
+func newProblem(code ProblemCode, health Health, meaning, action string) ProblemKind {
+	kind := ProblemKind{code, health, meaning, action}
+	problemKinds = append(problemKinds, kind)
+	return kind
+}
+
+// The problems that a status reports. docs/reference/status-codes.md is generated from this table.
+var (
+	ProblemClusterWaiting = newProblem("cluster-waiting", Unavailable,
+		"The node waits for other nodes before it can form or join a cluster.", "Start the nodes that the message names.")
+	ProblemClusterUninitialized = newProblem("cluster-uninitialized", Unavailable,
+		"The coordinators have a leader, but have not created the store yet.", "Start all nodes of the cluster.")
+	ProblemNoLeader = newProblem("no-leader", Unavailable,
+		"No coordinator is the leader.", "Start a majority of the coordinators. If they are lost, [restore the metadata](../guides/backup.md).")
+	ProblemLeaderUnreachable = newProblem("leader-unreachable", Unavailable,
+		"The leader does not answer this node.", "Check the network between the two nodes.")
+	ProblemLeaderFull = newProblem("leader-full", Unavailable,
+		"The leader's disk is full, so writes are refused.", "Free space. If another voter has space, the remedy is `minikv raft transfer`.")
+	ProblemCoordinatorUnreachable = newProblem("coordinator-unreachable", Degraded,
+		"A coordinator does not answer.", "Start its node.")
+	ProblemCoordinatorNotVoter = newProblem("coordinator-not-voter", Degraded,
+		"A coordinator has joined, but does not vote yet.", "It becomes a voter when it has caught up.")
+	ProblemCoordinatorNoContact = newProblem("coordinator-no-contact", Degraded,
+		"A coordinator has not heard from the leader.", "If this lasts, check that the leader can reach its address.")
+	ProblemCoordinatorBehind = newProblem("coordinator-behind", Degraded,
+		"A coordinator is far behind in applying the Raft log.", "If this lasts, check its disk and network.")
+	ProblemCoordinatorFull = newProblem("coordinator-full", Degraded,
+		"The disk of a follower is full.", "Free space.")
+	ProblemCoordinatorHalted = newProblem("coordinator-halted", Degraded,
+		"A coordinator has halted to preserve acknowledged writes that the others have lost.",
+		"See [Acknowledged writes that were lost](../guides/backup.md#acknowledged-writes-that-were-lost).")
+	ProblemWritesLost = newProblem("writes-lost", Degraded,
+		"The coordinators have lost acknowledged writes.", "See [Acknowledged writes that were lost](../guides/backup.md#acknowledged-writes-that-were-lost).")
+	ProblemMetadataDiffers = newProblem("metadata-differs", Degraded,
+		"The metadata of a coordinator differs from that of the others.", "Follow the steps in the message.")
+	ProblemMetadataCopiesMissing = newProblem("metadata-copies-missing", Degraded,
+		"A node has its metadata on fewer disks than it should.", "Free space on a disk, or add one.")
+
+	ProblemCertificateExpired = newProblem("certificate-expired", Degraded,
+		"A TLS certificate has expired.", "Replace the file.")
+	ProblemCertificateExpiring = newProblem("certificate-expiring", Degraded,
+		"A TLS certificate expires soon.", "Replace the file.")
+	ProblemKeyringLocked = newProblem("keyring-locked", Degraded,
+		"A gateway cannot unlock the key ring.", "Give it the [secret of the key ring](../guides/encryption.md#the-key-ring).")
+	ProblemGatewaySilent = newProblem("gateway-silent", Degraded,
+		"A gateway has stopped sending heartbeats.", "Start its node, or remove it with `minikv node remove`.")
+	ProblemSettingsDiffer = newProblem("settings-differ", Degraded,
+		"Nodes have different values of a setting that must be the same.", "Correct the setting, and restart those nodes.")
+	ProblemDataDirectoryCopied = newProblem("data-directory-copied", Degraded,
+		"Two processes run on copies of one data directory.", "Stop the second one permanently.")
+	ProblemClockSkew = newProblem("clock-skew", Degraded,
+		"The clock of a node differs from those of the others.", "Correct the clock.")
+
+	ProblemDiskFailed = newProblem("disk-failed", Degraded,
+		"A disk has returned errors or has hung.",
+		"Mount an empty disk at its path, then run the remedy, `minikv disk add --replace`. If it holds no data, the remedy is `minikv disk remove`.")
+	ProblemDiskMissing = newProblem("disk-missing", Degraded,
+		"A disk is not mounted.", "Mount it again. If it is lost, proceed as for `disk-failed`.")
+	ProblemDiskFull = newProblem("disk-full", Degraded,
+		"A disk of a node with several disks is full.", "Free space, delete objects, or add a disk.")
+	ProblemVolumeGone = newProblem("volume-gone", Degraded,
+		"A node has restarted with another data directory, and its former volume still has shards.",
+		"The remedy, `minikv node remove --force`, rebuilds them at once.")
+	ProblemVolumeUnreachable = newProblem("volume-unreachable", Degraded,
+		"A volume does not answer.", "Start its node. If no data depends on the volume, the remedy is `minikv node remove`.")
+	ProblemVolumeFull = newProblem("volume-full", Degraded,
+		"A volume accepts no new blobs, because its disk is full.", "Free space, delete objects, or add a node.")
+	ProblemVolumeDamaged = newProblem("volume-damaged", Degraded,
+		"Parts of a volume's files cannot be read.", "The remedy is `minikv verify --deep --repair`.")
+	ProblemSpacePending = newProblem("space-pending", Degraded,
+		"A disk is full, and deleted data is about to be removed from it.", "The message says when the space is free.")
+
+	ProblemShardsUnreadable = newProblem("shards-unreadable", Unavailable,
+		"Some shards have no reachable volume, so their objects cannot be read.", "Start the volumes that are down.")
+	ProblemShardsUnderReplicated = newProblem("shards-under-replicated", Degraded,
+		"Some shards have fewer volumes than the replication factor.", "`minikv rebalance status` shows the progress, or what blocks it.")
+	ProblemShardsReadOnly = newProblem("shards-read-only", Degraded,
+		"Some shards have no write quorum. New data goes to the others.", "Start the volumes that are down, or free space on those that are full.")
+	ProblemNoWritableShard = newProblem("no-writable-shard", Unavailable,
+		"No shard has a write quorum.", "Start the volumes that are down, or free space on those that are full.")
+	ProblemPoolUnreadable = newProblem("pool-unreadable", Unavailable,
+		"Some groups of an erasure-coded pool have too few reachable volumes to be read.", "Start the volumes that are down.")
+	ProblemPoolDegraded = newProblem("pool-degraded", Degraded,
+		"Some groups of an erasure-coded pool lack a volume.", "Bring the volume back, or replace its disk.")
+	ProblemReplicasMissing = newProblem("replicas-missing", Degraded,
+		"Replicas or pieces are missing or damaged, and can be repaired.", "Repair runs in the background. The remedy, `minikv repair`, runs it at once.")
+
+	ProblemStagingStalled = newProblem("staging-stalled", Degraded,
+		"Staged objects cannot be moved from the metadata to volumes.", "Resolve the cause in the message.")
+	ProblemWorkerFailing = newProblem("worker-failing", Degraded,
+		"A background worker of the store fails.", "Resolve the cause in the message.")
+	ProblemChangesLost = newProblem("changes-lost", Degraded,
+		"Changes of a bucket were dropped before a target received them.", "Bring the target up to date. The remedy, `minikv worker ack`, acknowledges the loss.")
+	ProblemReplicationIncomplete = newProblem("replication-incomplete", Degraded,
+		"A remote has refused some keys, or objects were left out.", "`minikv replicate status` names them.")
+	ProblemPairStuck = newProblem("pair-stuck", Degraded,
+		"A bucket has diverged from the other site of its pair, or a switch was interrupted.", "See [disaster recovery](../guides/disaster-recovery.md).")
+	ProblemDeliveryFailing = newProblem("delivery-failing", Degraded,
+		"Changes of a bucket cannot be delivered to a notification or replication target.", "Resolve the cause in the message.")
+	ProblemMoreWorkers = newProblem("more-workers", Degraded,
+		"More workers of buckets have problems than the status lists.", "`minikv worker ls` lists all of them.")
+)
