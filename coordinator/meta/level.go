@@ -21,7 +21,8 @@ import (
 //	12 soft delete, snapshots of buckets, restore jobs
 //	13 the change feed, bucket notifications, bucket replication
 //	14 erasure-coded pools, compression
-const Level = object.LevelPools
+//	15 recovery from lost disks; histories count shared bytes once
+const Level = object.LevelRecovery
 
 // LevelOf is the level that a command needs: the highest that proto/meta.proto says of a field that
 // is set in it. Who proposes one above the cluster's level makes sure before that every coordinator

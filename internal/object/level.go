@@ -16,3 +16,7 @@ const LevelChanges = 13
 
 // LevelPools is the format level of erasure-coded pools and compression.
 const LevelPools = 14
+
+// LevelRecovery is the format level of recovery from lost disks, and of histories that count shared
+// bytes once.
+const LevelRecovery = 15
