@@ -44,7 +44,8 @@ type proposal struct {
 	state  atomic.Int32
 	done   chan outcome // 1: never blocks
 	span   tracing.Span
-	queued time.Time // only if the span is recording
+	queued time.Time   // only if the span is recording
+	before []*proposal // go into the same entry, directly before this one
 }
 
 type outcome struct {
@@ -121,6 +122,43 @@ func (p *proposer) propose(ctx context.Context, c *metapb.Command) (_ *metapb.Re
 	if span.Recording() {
 		q.span, q.queued = span, time.Now()
 	}
+	return p.enqueue(ctx, q)
+}
+
+// proposeTogether is propose for several commands, which get an entry of their own. They are
+// applied in order, and no reader or crash sees a state between them. One that is refused does not
+// keep the others from taking effect.
+func (p *proposer) proposeTogether(ctx context.Context, commands []*metapb.Command) ([]*metapb.Result, error) {
+	const op = "consensus.Propose"
+	if !p.isLeader() {
+		return nil, errs.E(op, errs.NotLeader, "this coordinator is not the leader")
+	}
+	if len(commands) == 0 || len(commands) > groupCommandsMax {
+		return nil, errs.E(op, errs.Invalid, "an entry has 1 to %d commands, not %d", groupCommandsMax, len(commands))
+	}
+	all := make([]*proposal, len(commands))
+	for i, c := range commands {
+		raw, level, err := encodeCommand(c)
+		if err != nil {
+			return nil, errs.Wrap(op, err)
+		}
+		all[i] = &proposal{raw: raw, level: level, done: make(chan outcome, 1)}
+	}
+	last := all[len(all)-1]
+	last.before, last.weight = all[:len(all)-1], groupWeightMax+1
+	result, err := p.enqueue(ctx, last)
+	if err != nil {
+		return nil, err
+	}
+	var results []*metapb.Result
+	for _, q := range last.before { // their outcomes were sent first
+		results = append(results, (<-q.done).result)
+	}
+	return append(results, result), nil
+}
+
+func (p *proposer) enqueue(ctx context.Context, q *proposal) (*metapb.Result, error) {
+	const op = "consensus.Propose"
 	select {
 	case <-p.stop:
 		return nil, errs.E(op, errs.NotProposed, "shutting down")
@@ -276,10 +314,10 @@ func (p *proposer) gather(first *proposal) (group []*proposal, carried *proposal
 			return group, q
 		}
 		if q.state.CompareAndSwap(proposalQueued, proposalTaken) {
-			group = append(group, q)
+			group = append(append(group, q.before...), q)
 			bytes, weight = bytes+len(q.raw), weight+q.weight
 		}
-		if len(group) == groupCommandsMax {
+		if len(group) >= groupCommandsMax {
 			return group, nil
 		}
 		select {

@@ -105,6 +105,46 @@ func TestCommandsGatherWhileTwoEntriesAreOnTheirWay(t *testing.T) {
 	})
 }
 
+// TestCommandsProposedTogether get one entry, which no other command shares.
+func TestCommandsProposedTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &fakeRaft{held: true}
+		p := newProposer(r.apply, always, time.Now, always)
+		var wg sync.WaitGroup
+		for _, keys := range []string{"a", "b", "cde", "f"} {
+			wg.Go(func() {
+				var commands []*metapb.Command
+				for _, key := range keys {
+					commands = append(commands, sizedCommand(string(key), 10))
+				}
+				results, err := make([]*metapb.Result, 1), error(nil)
+				if len(commands) == 1 {
+					results[0], err = p.propose(t.Context(), commands[0])
+				} else {
+					results, err = p.proposeTogether(t.Context(), commands)
+				}
+				got := ""
+				for _, result := range results {
+					got += result.GetMessage()
+				}
+				if err != nil || got != keys {
+					t.Errorf("%s: %q, %v", keys, got, err)
+				}
+			})
+			synctest.Wait()
+		}
+		r.mu.Lock()
+		r.held = false
+		r.mu.Unlock()
+		close(r.futures[0].ready)
+		wg.Wait()
+		if len(r.entries) != 4 || len(r.entries[2].Commands) != 3 {
+			t.Errorf("the entries are %v", r.entries)
+		}
+		p.close(time.Second)
+	})
+}
+
 // TestAloneOneEntryIsOnItsWay, until others have to store entries too.
 func TestAloneOneEntryIsOnItsWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
