@@ -303,7 +303,7 @@ func (t *Topology) unfit(l *metapb.Layout) (away, full []uint32) {
 	now := t.cfg.Clock.Now()
 	for _, row := range l.Volumes {
 		switch silent, v := t.heard.Silent(row.Id, now); {
-		case row.State >= meta.VolumeOut || row.Address != "" && t.healthOf(silent) != Up:
+		case row.State >= meta.VolumeOut || row.Address != "" && t.healthOf(silent, v) != Up:
 			away = append(away, row.Number)
 		case v.Last.GetFull():
 			full = append(full, row.Number)

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/consensus"
+	"minikv/coordinator/meta"
 	"minikv/coordinator/register"
 	"minikv/coordinator/repair"
 	"minikv/coordinator/upkeep"
@@ -78,7 +79,7 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	c.epochAge.fs, c.epochAge.name = cfg.FS, cfg.FS.PathJoin(cfg.Dir, tickName)
 	c.clock.started, c.clock.startedAt = cfg.Clock.Now().Round(0), cfg.Clock.Elapsed()
 	c.repair, c.compare = c.newRepair(), c.newCompare()
-	c.Topology = &Topology{cfg: &c.cfg, meta: c, heard: &c.heard.Volumes}
+	c.Topology = &Topology{cfg: &c.cfg, meta: c, heard: &c.heard.Volumes, replaced: c.replacedVolumes}
 	if cfg.LevelOf != nil {
 		c.Topology.upgraded = func(ctx context.Context) error { return c.allKnow(ctx, "coordinator.Rebalance", object.LevelWorkers) }
 	}
@@ -106,6 +107,17 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 // errs.IndeterminateResult: it may take effect, now or later.
 func (c *Coordinator) Propose(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	return c.proposeIfRoom(ctx, cmd)
+}
+
+// ProposeTogether has the commands applied by one log entry, and gives their recorded results. It
+// is only for commands that need no format level and are admitted on a full disk.
+func (c *Coordinator) ProposeTogether(ctx context.Context, commands ...*metapb.Command) ([]*metapb.Result, error) {
+	for _, cmd := range commands {
+		if meta.LevelOf(cmd) > 1 || admissionOf(cmd) != admitted {
+			return nil, errs.E("coordinator.ProposeTogether", errs.Invalid, "%T must be proposed alone", cmd.Op)
+		}
+	}
+	return c.node.ProposeTogether(ctx, commands...)
 }
 
 // proposeAllowed proposes a command if the cluster's format level allows it.

@@ -45,7 +45,7 @@ func (c *Coordinator) duties() []upkeep.Duty {
 		}},
 		{Name: "hand over leadership on a full disk", Next: upkeep.Every(spaceEvery), Step: c.handOverIfFull},
 		{Name: "count buckets", Next: upkeep.Every(countEvery), Step: c.countBuckets},
-		{Name: "replace disks", Next: upkeep.Every(watchEvery), Step: c.replaceDisks},
+		{Name: "replace disks", Next: upkeep.Every(watchEvery), Step: c.retireVolumes},
 		c.clockDuty(),
 		c.trimDuty(),
 		c.feedDuty(),

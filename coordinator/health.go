@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/meta"
+	"minikv/coordinator/register"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
 	"minikv/proto/coordpb"
@@ -24,7 +25,7 @@ type Health string
 const (
 	Up      Health = "up"
 	Suspect Health = "suspect" // silent for suspectAfter
-	Down    Health = "down"    // silent for Config.DownAfter
+	Down    Health = "down"    // silent for Config.DownAfter, or its node reports that its disk is out of use
 )
 
 // Times of watching volumes.
@@ -46,9 +47,9 @@ type VolumeStatus struct {
 	Missing       uint64 // blobs that it lacks
 }
 
-func (t *Topology) healthOf(silent time.Duration) Health {
+func (t *Topology) healthOf(silent time.Duration, v register.HeardVolume) Health {
 	switch {
-	case silent >= t.cfg.DownAfter:
+	case v.Broken || silent >= t.cfg.DownAfter:
 		return Down
 	case silent >= min(suspectAfter, t.cfg.DownAfter):
 		return Suspect
@@ -97,7 +98,7 @@ func (t *Topology) volumeStatuses(l *metapb.Layout, missing map[uint32]uint64) [
 		}
 		n := row.Number
 		out = append(out, VolumeStatus{
-			Row: row, Health: t.healthOf(silent), Heard: v.At, Last: v.Last, Silent: silent, Shards: shards[n], Joining: joining[n],
+			Row: row, Health: t.healthOf(silent, v), Heard: v.At, Last: v.Last, Silent: silent, Shards: shards[n], Joining: joining[n],
 			Kept: kept[n], Missing: missing[n],
 		})
 	}
@@ -137,11 +138,11 @@ func (t *Topology) silentOnes(l *metapb.Layout) []*metapb.VolumeRow {
 	living := 0
 	var silent []*metapb.VolumeRow
 	for _, row := range l.Volumes {
-		age, _ := t.heard.Silent(row.Id, now)
+		age, v := t.heard.Silent(row.Id, now)
 		switch {
 		case row.State != meta.VolumeIn:
 		case !meta.TakesShards(row) && age < t.cfg.OutAfter: // it takes none of the others' shards
-		case row.Address == "" || age < t.cfg.DownAfter:
+		case row.Address == "" || t.healthOf(age, v) != Down:
 			living++
 		case age >= t.cfg.OutAfter:
 			silent = append(silent, row)

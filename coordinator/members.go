@@ -57,6 +57,7 @@ func (c *Coordinator) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordp
 	reply.Differences = register.DifferencesOf(c.heard.Nodes.Differences(c.cfg.Clock.Now()), r.Node)
 	reply.Predecessors, reply.Slow = predecessors(l, r), c.slowVolumes()
 	reply.Away, reply.Full = c.unfit(l)
+	reply.Claimed = c.claimedVolumes()
 	reply.Decided, reply.Held = c.node.Applied(), c.HeldIfShort()
 	if id := r.Info.GetCoordinator(); id != "" && id != c.ID() {
 		reply.Readers = c.heard.Readers.Tell(c.cfg.Clock.Now())

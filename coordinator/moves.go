@@ -21,7 +21,7 @@ import (
 func (t *Topology) move(ctx context.Context) {
 	cfg := rebalance.Config{
 		Log: t.cfg.Log.Named("moves"), Clock: t.cfg.Clock, Up: t.up, Started: t.started, Spread: t.cfg.Spread, Policy: t.cfg.Balance,
-		Report: t.report, Probe: t.cfg.Probe, Upgraded: t.upgraded,
+		Report: t.report, Probe: t.cfg.Probe, Upgraded: t.upgraded, Replaced: t.replaced,
 	}
 	if t.cfg.Care != nil {
 		cfg.Digests = t.cfg.Care.Digests
@@ -37,8 +37,7 @@ func (t *Topology) move(ctx context.Context) {
 func (t *Topology) up(number uint32) bool {
 	for _, row := range t.heard.Layout().GetVolumes() {
 		if row.Number == number {
-			silent, _ := t.heard.Silent(row.Id, t.cfg.Clock.Now())
-			return row.Address == "" || t.healthOf(silent) != Down
+			return row.Address == "" || t.healthOf(t.heard.Silent(row.Id, t.cfg.Clock.Now())) != Down
 		}
 	}
 	return false
@@ -61,6 +60,14 @@ func (t *Topology) report(row *metapb.VolumeRow) (*coordpb.NodeVolume, time.Time
 func (t *Topology) slowVolumes() []uint32 {
 	if m := t.mover.Load(); m != nil {
 		return m.Slow()
+	}
+	return nil
+}
+
+// claimedVolumes returns the volumes whose free space a rebuild needs.
+func (t *Topology) claimedVolumes() []uint32 {
+	if m := t.mover.Load(); m != nil {
+		return m.Claimed()
 	}
 	return nil
 }
@@ -164,7 +171,7 @@ func enoughLeft(op string, l *metapb.Layout, without []*metapb.VolumeRow) error 
 		}
 	}
 	if need := int(l.GetPools()[0].GetReplication()); left < need {
-		return errs.E(op, errs.Conflict, "only %d volumes would be left to hold shards, but blobs have %d replicas: add nodes first", left, need)
+		return errs.E(op, errs.Conflict, "only %d volumes would be left to hold shards, but blobs have %d replicas: add a disk or a node first", left, need)
 	}
 	return slotsCanLeave(op, l, without)
 }
@@ -172,14 +179,14 @@ func enoughLeft(op string, l *metapb.Layout, without []*metapb.VolumeRow) error 
 // AddNode takes the volumes of a node, or one by its number, in again: drained, lost or removed
 // ones. New nodes need no such thing: they register themselves.
 func (t *Topology) AddNode(ctx context.Context, name string) error {
-	return t.setStates(ctx, "coordinator.AddNode", name, meta.VolumeIn, false, func(*metapb.Layout, []*metapb.VolumeRow) error { return nil })
+	return t.setStates(ctx, "coordinator.AddNode", name, meta.VolumeIn, func(*metapb.Layout, []*metapb.VolumeRow) error { return nil })
 }
 
 // DrainNode has all shards of the volumes of a node move to others; the volumes go on serving until
 // they have. errs.Conflict: those that would be left in can't hold every replica.
 func (t *Topology) DrainNode(ctx context.Context, name string) error {
 	const op = "coordinator.DrainNode"
-	return t.setStates(ctx, op, name, meta.VolumeDraining, false, func(l *metapb.Layout, rows []*metapb.VolumeRow) error {
+	return t.setStates(ctx, op, name, meta.VolumeDraining, func(l *metapb.Layout, rows []*metapb.VolumeRow) error {
 		if err := enoughLeft(op, l, rows); err != nil {
 			return err
 		}
@@ -193,66 +200,105 @@ func (t *Topology) DrainNode(ctx context.Context, name string) error {
 }
 
 // RemoveNode forgets the volumes of a node for good, and tells of the blobs that only they are
-// known to have good. errs.Conflict: they still hold shards, or such blobs; with force, a shard
-// would be left without a quorum of other members that live.
+// known to have good. errs.Conflict: they still hold shards, or such blobs; with force, no replica
+// of a shard would be left, or too few pieces.
+//
+// If force leaves a shard without a quorum, the volumes must be down. They are then declared lost,
+// and are removed once their shards have been rebuilt from the last replicas.
 func (t *Topology) RemoveNode(ctx context.Context, name string, force bool) (lost repair.Last, err error) {
 	const op = "coordinator.RemoveNode"
-	err = t.setStates(ctx, op, name, meta.VolumeRemoved, force, func(l *metapb.Layout, rows []*metapb.VolumeRow) error {
-		goes := func(v uint32) bool {
-			return slices.ContainsFunc(rows, func(r *metapb.VolumeRow) bool { return r.Number == v })
-		}
-		if lost, err = repair.LastCopies(ctx, t.meta, goes); err != nil {
-			return errs.Wrap(op, err)
-		}
-		if !force && lost.Count > 0 {
-			return errs.E(op, errs.Conflict, "%s has the only known good copy of %s: wait until they are repaired, or use --force and lose them", name, &lost)
-		}
-		if !force {
-			return nil
-		}
-		if err := t.leavesQuorum(l, goes); err != nil {
-			return errs.Wrap(op, err)
+	l, rows, err := t.named(ctx, name)
+	if err != nil {
+		return lost, errs.Wrap(op, err)
+	}
+	goes := func(v uint32) bool {
+		return slices.ContainsFunc(rows, func(r *metapb.VolumeRow) bool { return r.Number == v })
+	}
+	if lost, err = repair.LastCopies(ctx, t.meta, goes); err != nil {
+		return lost, errs.Wrap(op, err)
+	}
+	if !force && lost.Count > 0 {
+		return lost, errs.E(op, errs.Conflict, "%s has the only known good copy of %s: wait until they are repaired, or use --force and lose them", name, &lost)
+	}
+	quorum := true
+	if force {
+		if quorum, err = t.leavesQuorum(l, goes); err != nil {
+			return lost, errs.Wrap(op, err)
 		}
 		if lost.Count > 0 {
 			t.cfg.Log.Error("forcibly removing a node that has the only good copies of blobs", zap.String("node", name), zap.Stringer("lost", &lost))
 		}
-		return nil
-	})
-	return lost, err
-}
-
-// leavesQuorum refuses when a shard of those that go would be left without a quorum of living
-// members, or a stripe without k pieces.
-func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) error {
-	for _, s := range l.Shards {
-		others := 0
-		for _, v := range s.Members {
-			if !goes(v) && t.up(v) {
-				others++
-			}
+	}
+	for _, row := range rows {
+		switch {
+		case row.State == meta.VolumeRemoved:
+		case quorum:
+			err = t.setState(ctx, op, row, meta.VolumeRemoved, force)
+		default:
+			err = t.declareLost(ctx, op, row)
 		}
-		if quorum := meta.Quorum(len(s.Members)); slices.ContainsFunc(s.Members, goes) && others < quorum {
-			return errs.E("", errs.Conflict, "shard %d would have %d live replicas; a quorum is %d", s.Shard, others, quorum)
+		if err != nil {
+			return lost, err
 		}
 	}
-	return t.leavesPieces(l, goes)
+	return lost, nil
+}
+
+// leavesQuorum reports whether every shard of the volumes that go keeps a quorum of live members.
+// It refuses if a shard would have no live replica, or a stripe fewer than k pieces, and if a
+// volume that works would cost a shard its quorum.
+func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) (bool, error) {
+	volumes := map[uint32]VolumeStatus{}
+	for _, v := range t.volumeStatuses(l, nil) {
+		volumes[v.Row.Number] = v
+	}
+	all := true
+	for _, s := range l.Shards {
+		affected, works, live, voting := slices.ContainsFunc(s.Joining, goes), false, 0, 0
+		for _, number := range s.Members {
+			switch v := volumes[number]; {
+			case goes(number):
+				affected, works = true, works || v.Health == Up && v.Row.GetState() != meta.VolumeRemoved
+			case v.Health != Down && v.Row.GetState() != meta.VolumeRemoved:
+				if live++; v.Row.GetState() < meta.VolumeOut {
+					voting++
+				}
+			}
+		}
+		switch quorum := meta.Quorum(len(s.Members)); {
+		case !affected || voting >= quorum:
+		case works:
+			return false, errs.E("", errs.Conflict, "shard %d would have %d live replicas; a quorum is %d: drain a volume that works instead",
+				s.Shard, voting, quorum)
+		case live == 0:
+			return false, errs.E("", errs.Conflict, "shard %d would have no live replica: bring one of its volumes back", s.Shard)
+		default:
+			all = false
+		}
+	}
+	return all, t.leavesPieces(l, goes)
+}
+
+// named returns the layout and the volumes that a name stands for. Volumes that were removed
+// before are left out unless it stands only for such.
+func (t *Topology) named(ctx context.Context, name string) (*metapb.Layout, []*metapb.VolumeRow, error) {
+	l, err := t.meta.layout(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	rows, err := volumesOf(l, name)
+	if some := slices.DeleteFunc(slices.Clone(rows), func(r *metapb.VolumeRow) bool { return r.State == meta.VolumeRemoved }); len(some) > 0 {
+		rows = some
+	}
+	return l, rows, err
 }
 
 // setStates moves the volumes of a node to a state, one entry each, once check has nothing against
 // it.
-func (t *Topology) setStates(ctx context.Context, op, name string, to uint32, force bool, check func(*metapb.Layout, []*metapb.VolumeRow) error) error {
-	l, err := t.meta.layout(ctx)
+func (t *Topology) setStates(ctx context.Context, op, name string, to uint32, check func(*metapb.Layout, []*metapb.VolumeRow) error) error {
+	l, rows, err := t.named(ctx, name)
 	if err != nil {
 		return errs.Wrap(op, err)
-	}
-	rows, err := volumesOf(l, name)
-	if err != nil {
-		return errs.Wrap(op, err)
-	}
-	if to != meta.VolumeRemoved || len(rows) > 1 { // volumes that were removed before stay so unless they are named
-		if some := slices.DeleteFunc(slices.Clone(rows), func(r *metapb.VolumeRow) bool { return r.State == meta.VolumeRemoved }); len(some) > 0 {
-			rows = some
-		}
 	}
 	if err := check(l, rows); err != nil {
 		return err
@@ -261,15 +307,23 @@ func (t *Topology) setStates(ctx context.Context, op, name string, to uint32, fo
 		if row.State == to {
 			continue
 		}
-		_, err := t.meta.propose(ctx, op, &metapb.Command{Op: &metapb.Command_SetVolumeState{SetVolumeState: &metapb.SetVolumeState{
-			Number: row.Number, From: row.State, To: to, Force: force,
-		}}})
-		if err != nil {
+		if err := t.setState(ctx, op, row, to, false); err != nil {
 			return err
 		}
-		t.cfg.Log.Info("a volume's state was changed", zap.Uint32("volume", row.Number), zap.String("node", row.Node),
-			zap.Uint32("from", row.State), zap.Uint32("to", to))
 	}
+	return nil
+}
+
+// setState changes the state of a volume for an operator.
+func (t *Topology) setState(ctx context.Context, op string, row *metapb.VolumeRow, to uint32, force bool) error {
+	_, err := t.meta.propose(ctx, op, &metapb.Command{Op: &metapb.Command_SetVolumeState{SetVolumeState: &metapb.SetVolumeState{
+		Number: row.Number, From: row.State, To: to, Force: force,
+	}}})
+	if err != nil {
+		return err
+	}
+	t.cfg.Log.Info("a volume's state was changed", zap.Uint32("volume", row.Number), zap.String("node", row.Node),
+		zap.Uint32("from", row.State), zap.Uint32("to", to))
 	t.keepLayout(ctx)
 	return nil
 }

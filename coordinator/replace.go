@@ -1,55 +1,81 @@
 package coordinator
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
-	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
 
-// replaceDisks retires the volumes for which a node reports a replacement: such a volume is drained
-// if it works, is out if it does not, and is removed once no data depends on it.
-func (c *Coordinator) replaceDisks(ctx context.Context, _ time.Time) error {
+// replacementFresh is the age up to which a node's heartbeat says which of its disks work.
+const replacementFresh = 3 * time.Second
+
+// replacedVolumes returns the volumes whose running node reports a replacement that is in.
+func (c *Coordinator) replacedVolumes() (numbers []uint32) {
 	l := c.heard.Volumes.Layout()
-	var all []error
 	for _, node := range c.heard.Nodes.All(c.cfg.Clock.Now()) {
+		if node.SilentMs > replacementFresh.Milliseconds() {
+			continue
+		}
 		for _, disk := range node.Info.GetDisks() {
 			successor := rowOf(l, disk.Volume)
-			if disk.Replaces == 0 || successor == nil || successor.State != meta.VolumeIn {
-				continue
+			replaced := func(v *metapb.VolumeRow) bool { return v.Number == disk.Replaces && v.Node == node.Node }
+			if successor != nil && successor.State == meta.VolumeIn && slices.ContainsFunc(l.Volumes, replaced) {
+				numbers = append(numbers, disk.Replaces)
 			}
-			for _, v := range c.volumeStatuses(l, nil) {
-				if v.Row.Number == disk.Replaces && v.Row.Node == node.Node && v.Row.State != meta.VolumeRemoved {
-					broken := slices.ContainsFunc(node.Info.Disks, func(d *coordpb.NodeDisk) bool { return d.Cause != "" && bytes.Equal(d.Volume, v.Row.Id) })
-					all = append(all, c.retireVolume(ctx, v, broken || v.Health == Down))
-				}
-			}
+		}
+	}
+	return numbers
+}
+
+// retireVolumes takes the volumes that an operator has replaced or declared lost out of the store.
+// A replaced volume is drained if it works, and is declared lost if it is down although its node
+// runs. Either is removed once no data depends on it.
+func (c *Coordinator) retireVolumes(ctx context.Context, _ time.Time) error {
+	const op = "coordinator.Replace"
+	l, replacedOnes := c.heard.Volumes.Layout(), c.replacedVolumes()
+	waits := func(v *metapb.VolumeRow) bool {
+		return v.State != meta.VolumeRemoved && (meta.DeclaredLost(v) || slices.Contains(replacedOnes, v.Number))
+	}
+	if !slices.ContainsFunc(l.GetVolumes(), waits) {
+		return nil
+	}
+	var all []error
+	for _, v := range c.volumeStatuses(l, nil) {
+		var err error
+		switch {
+		case !waits(v.Row):
+		case !meta.DeclaredLost(v.Row) && v.Health == Down:
+			err = c.declareLost(ctx, op, v.Row)
+		case v.Row.State == meta.VolumeIn:
+			err = c.setState(ctx, op, v.Row, meta.VolumeDraining, false)
+		case v.Shards == 0 && v.Joining == 0:
+			_, err = c.RemoveNode(ctx, fmt.Sprintf("#%d", v.Row.Number), false)
+		}
+		if !errs.Is(err, errs.Conflict) { // else it is too early, or the row has changed
+			all = append(all, err)
 		}
 	}
 	return errors.Join(all...)
 }
 
-func (t *Topology) retireVolume(ctx context.Context, v VolumeStatus, broken bool) (err error) {
-	const op = "coordinator.Replace"
-	name, to := fmt.Sprintf("#%d", v.Row.Number), uint32(meta.VolumeDraining)
-	if broken {
-		to = meta.VolumeOut
-	}
-	switch {
-	case v.Row.State < to:
-		err = t.setStates(ctx, op, name, to, false, func(*metapb.Layout, []*metapb.VolumeRow) error { return nil })
-	case v.Shards == 0 && v.Joining == 0:
-		_, err = t.RemoveNode(ctx, name, false)
-	}
-	if errs.Is(err, errs.Conflict) { // not yet
+// declareLost records an operator's word that a volume will not return: rebuilds no longer wait for
+// it. It stays a source for repair until it is removed.
+func (t *Topology) declareLost(ctx context.Context, op string, row *metapb.VolumeRow) error {
+	if meta.DeclaredLost(row) {
 		return nil
 	}
-	return err
+	if err := t.setState(ctx, op, row, meta.VolumeOut, false); err != nil {
+		return err
+	}
+	t.cfg.Log.Warn("a volume was declared lost: rebuilding its shards from the remaining replicas and pieces",
+		zap.Uint32("volume", row.Number), zap.String("node", row.Node))
+	return nil
 }

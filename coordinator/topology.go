@@ -7,7 +7,6 @@ import (
 
 	"minikv/coordinator/rebalance"
 	"minikv/coordinator/register"
-	"minikv/coordinator/upkeep"
 	"minikv/proto/metapb"
 )
 
@@ -20,12 +19,13 @@ type Topology struct {
 	started func(volume uint32) (time.Time, bool) // tells when a volume's process started; nil: nobody does
 	// upgraded returns nil if all coordinators know the format level of automatic rebalancing.
 	upgraded func(context.Context) error
+	replaced func() []uint32                 // see rebalance.Config.Replaced
 	mover    atomic.Pointer[rebalance.Mover] // while this coordinator leads
 }
 
 // topologyMeta is the coordinator, as far as it is needed.
 type topologyMeta interface {
-	upkeep.Metadata
+	rebalance.Metadata
 	layout(ctx context.Context) (*metapb.Layout, error)
 	propose(ctx context.Context, op string, cmd *metapb.Command) (*metapb.Result, error)
 }

@@ -77,7 +77,7 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax, Staging: opt.Staging,
 		WriteLimit: opt.WriteLimit, Day: opt.LifecycleDay, Compression: opt.Compression,
 		OnBadReplica: backend.OnBadReplica, Distance: backend.Distance, Slow: backend.Slow, Away: backend.Away, Full: backend.Full,
-		Unsynced: backend.Unsynced,
+		Claimed: backend.Claimed, Unsynced: backend.Unsynced,
 		OnInlineRefused: func(err error) {
 			g.log.Warn("small objects are stored on volumes until all coordinators support inline.max", zap.Error(err))
 		},

@@ -21,6 +21,12 @@ const (
 	VolumeRemoved  = 3 // for good: it is refused when it comes back
 )
 
+// DeclaredLost reports whether an operator has given up a volume. One that is out only because it
+// was silent for too long may still return with writes that no other volume has.
+func DeclaredLost(v *metapb.VolumeRow) bool {
+	return v.GetState() == VolumeRemoved || v.GetState() == VolumeOut && !v.Silent
+}
+
 // VolumeStateText is a volume's state in a word.
 func VolumeStateText(state uint32) string {
 	names := []string{VolumeIn: "in", VolumeDraining: "draining", VolumeOut: "out", VolumeRemoved: "removed"}

@@ -197,11 +197,22 @@ func (m *Mover) facts(l *metapb.Layout) *facts {
 		c.disk, c.unreported, reported[row.Number] = register.DiskOf(r), r == nil, at
 		f.volumes[row.Number] = c
 	}
+	var replaced []uint32
+	if m.cfg.Replaced != nil {
+		replaced = m.cfg.Replaced()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	f.failing = map[uint32]failedMove{}
+	for shard, failed := range m.failed {
+		if failed.blocked() {
+			f.failing[shard] = failed
+		}
+	}
 	f.sizes, f.pieces, f.missing = m.measured.sizes, m.measured.pieces, m.missing
 	f.measuring = f.sizes == nil && m.cfg.Digests != nil
 	for n, c := range f.volumes {
+		c.replaced = slices.Contains(replaced, n)
 		c.fresh, c.slow = m.fresh[n], m.loads[n] != nil && m.loads[n].slow
 		for _, r := range m.receipts {
 			if r.volume == n && r.at.After(reported[n].Add(-reportLag)) {

@@ -100,7 +100,7 @@ func TestBalanceComesToRest(t *testing.T) {
 			for _, from := range members {
 				for _, to := range p.plan.volumes {
 					next := replaced(members, []*volume{to}, []*volume{from})
-					if from.room == 0 || to.slow || !p.accepts(to, uint32(shard)) || diversity(next) < diversity(members) {
+					if from.room == 0 || to.slow || !p.accepts(to, uint32(shard), false) || diversity(next) < diversity(members) {
 						continue
 					}
 					w := p.weightOf(uint32(shard))
@@ -194,12 +194,12 @@ func TestWhatBlocksMoves(t *testing.T) {
 		l.Volumes = equalVolumes(4, 0)
 		return factsOf(l, everyone)
 	}
-	blocked := func(f *facts, even bool, cause string) {
+	blocked := func(f *facts, even bool, cause Cause) {
 		t.Helper()
 		p := f.plan(even)
 		require.Empty(t, p.moves)
 		require.Positive(t, p.blocked)
-		require.Equal(t, []string{cause}, p.causes)
+		require.Equal(t, []Cause{cause}, causesOf(p))
 		require.Equal(t, even, p.unfinished)
 	}
 	f := fresh()
@@ -207,9 +207,13 @@ func TestWhatBlocksMoves(t *testing.T) {
 	blocked(f, true, causeDown)
 
 	f = fresh()
-	f.layout.Volumes[0].State = meta.VolumeOut
+	f.layout.Volumes[0].State = meta.VolumeDraining
 	f.volumes[4] = condition{disk: register.Disk{Size: 100 * gib, Free: 9 * gib}}
 	blocked(f, false, causeFull)
+
+	f.layout.Volumes[0].State = meta.VolumeOut
+	f.volumes[4] = condition{disk: register.Disk{Size: 100 * gib, Free: 2 * gib, Reserve: 3 * gib, Full: true}}
+	blocked(f, false, causeNoSpace)
 
 	f = fresh()
 	f.missing = counts{}

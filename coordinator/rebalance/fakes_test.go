@@ -69,28 +69,42 @@ func newWorld(t testing.TB, shards, replication uint32, volumes int) *world {
 	return w
 }
 
-func (w *world) Propose(_ context.Context, c *metapb.Command) (*metapb.Result, error) {
+func (w *world) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
+	results, err := w.ProposeTogether(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return results[0], nil
+}
+
+func (w *world) ProposeTogether(_ context.Context, commands ...*metapb.Command) ([]*metapb.Result, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.refuse != nil {
-		if err := w.refuse(c); err != nil {
-			return nil, err
+	for _, c := range commands {
+		if w.refuse != nil {
+			if err := w.refuse(c); err != nil {
+				return nil, err
+			}
 		}
+		c.Level, c.TimeMs, c.Seed = meta.Level, max(c.TimeMs, int64(w.index)), make([]byte, 16)
 	}
-	c.Level, c.TimeMs, c.Seed = meta.Level, max(c.TimeMs, int64(w.index)), make([]byte, 16)
 	w.index++
 	b := w.db.NewBatch()
-	rs, err := w.m.Apply(b, w.index, &metapb.Entry{Level: meta.Level, Commands: []*metapb.Command{c}})
+	results, err := w.m.Apply(b, w.index, &metapb.Entry{Level: meta.Level, Commands: commands})
 	if err == nil {
 		err = b.SetApplied(w.index, 1)
 	}
 	if err == nil {
 		err = b.Commit()
 	}
-	if err != nil {
-		return nil, err
+	return results, err
+}
+
+func causesOf(p *plan) (causes []Cause) {
+	for _, b := range p.blocks {
+		causes = append(causes, b.Cause)
 	}
-	return rs[0], nil
+	return causes
 }
 
 func (w *world) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) { return w.m.Read(q) }
@@ -159,9 +173,18 @@ func (w *world) put(key string, without ...uint32) object.BlobID {
 	return id
 }
 
+// state changes a volume's state. It goes out as it does after out-after.
 func (w *world) state(volume, from, to uint32) {
 	w.t.Helper()
-	w.do(&metapb.Command{Op: &metapb.Command_SetVolumeState{SetVolumeState: &metapb.SetVolumeState{Number: volume, From: from, To: to}}})
+	set := &metapb.SetVolumeState{Number: volume, From: from, To: to, Silent: to == meta.VolumeOut}
+	w.do(&metapb.Command{Op: &metapb.Command_SetVolumeState{SetVolumeState: set}})
+}
+
+// declareLost takes a volume out as an operator does.
+func (w *world) declareLost(volume uint32) {
+	w.t.Helper()
+	set := &metapb.SetVolumeState{Number: volume, From: w.layout().Volumes[volume-1].State, To: meta.VolumeOut}
+	w.do(&metapb.Command{Op: &metapb.Command_SetVolumeState{SetVolumeState: set}})
 }
 
 func (w *world) set(s *metapb.SetRebalance) {

@@ -28,11 +28,12 @@ const (
 
 // job is one shard's move, from the acknowledgement of its epoch to the flip.
 type job struct {
-	m     *Mover
-	row   *metapb.ShardRow
-	pool  *metapb.PoolRow // pool 0
-	slot  *slotMove       // nil for a replicated shard
-	epoch uint64          // of the cluster, to prepare under
+	m       *Mover
+	row     *metapb.ShardRow
+	pool    *metapb.PoolRow // pool 0
+	slot    *slotMove       // nil for a replicated shard
+	volumes volumeRows      // as they were when the job began
+	epoch   uint64          // of the cluster, to prepare under
 
 	cancel context.CancelFunc
 
@@ -58,6 +59,24 @@ func (p *position) total() int64 {
 	}
 	return p.bytes
 }
+
+const phaseEnding = "ending"
+
+// volumeRows are the volumes of a layout.
+type volumeRows []*metapb.VolumeRow
+
+// row returns a volume's row. One that the layout lacks counts as removed.
+func (rows volumeRows) row(volume uint32) *metapb.VolumeRow {
+	if i := slices.IndexFunc(rows, func(v *metapb.VolumeRow) bool { return v.Number == volume }); i >= 0 {
+		return rows[i]
+	}
+	return &metapb.VolumeRow{Number: volume, State: meta.VolumeRemoved}
+}
+
+func (rows volumeRows) state(volume uint32) uint32 { return rows.row(volume).State }
+
+// expected reports whether a volume that does not answer may be back soon.
+func (rows volumeRows) expected(volume uint32) bool { return rows.state(volume) < meta.VolumeOut }
 
 var errPaused = errs.E("rebalance.job", errs.Unavailable, "moves are paused")
 
@@ -87,7 +106,7 @@ func (j *job) run(ctx context.Context) (err error) {
 	if err := j.copyAll(ctx, sources); err != nil {
 		return err
 	}
-	j.enter("ending")
+	j.enter(phaseEnding)
 	j.m.mu.Lock()
 	for _, v := range j.row.Joining { // before the flip, so that every plan counts these bytes
 		j.m.receipts = append(j.m.receipts, receipt{v, j.at.bytes, j.m.cfg.Clock.Now()})
@@ -96,8 +115,7 @@ func (j *job) run(ctx context.Context) (err error) {
 	if err := j.steady(); err != nil {
 		return err
 	}
-	_, err = j.m.propose(ctx, &metapb.Command{Op: &metapb.Command_FlipShard{FlipShard: &metapb.FlipShard{Shard: j.row.Shard, Epoch: j.row.Epoch}}})
-	return err
+	return j.flip(ctx)
 }
 
 // targets are the volumes that must have everything before the move ends: those that join. If none
@@ -107,6 +125,11 @@ func (j *job) targets() []uint32 {
 		return j.row.Joining
 	}
 	return meta.Next(j.row)
+}
+
+// leaving are the members that the move replaces or gives up.
+func (j *job) leaving() []uint32 {
+	return slices.DeleteFunc(slices.Clone(j.row.Leaving), func(v uint32) bool { return !slices.Contains(j.row.Members, v) })
 }
 
 func (j *job) enter(phase string) {
@@ -130,7 +153,8 @@ func (j *job) steady() error {
 }
 
 // fence has the replicas acknowledge the move's epoch (B2). It returns the members that did: enough
-// of them to meet every write quorum. A slot can do without its member.
+// of them to meet every write quorum, or all that were not declared lost (B10). A slot can do
+// without its member.
 func (j *job) fence(ctx context.Context) ([]uint32, error) {
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
@@ -161,7 +185,7 @@ func (j *job) fence(ctx context.Context) ([]uint32, error) {
 	if j.slot != nil {
 		return acknowledged, nil
 	}
-	if need := len(j.row.Members) - meta.Quorum(len(j.row.Members)) + 1; len(acknowledged) < need || len(acknowledged) > lists.SourcesMax {
+	if len(acknowledged) < listsNeeded(len(j.row.Members)) && !j.lastReplicas(acknowledged) || len(acknowledged) > lists.SourcesMax {
 		return nil, errs.WrapKind("rebalance.fence", errs.Unavailable, worst)
 	}
 	return acknowledged, nil
@@ -169,9 +193,11 @@ func (j *job) fence(ctx context.Context) ([]uint32, error) {
 
 // complete refuses to copy when a member does not answer and each of the others is known to lack
 // blobs. They may lack the same ones, and then no list names these. Repair brings them once that
-// member is back. A member that lacks nothing lists everything.
+// member is back. A member that lacks nothing lists everything. A rebuild does not wait for members
+// that were declared lost.
 func (j *job) complete(ctx context.Context, sources []uint32) error {
-	if len(sources) == len(j.row.Members) || j.slot != nil {
+	all := len(sources) == len(j.row.Members)
+	if j.slot != nil || all && !j.replacesLost() {
 		return nil
 	}
 	missing, err := j.m.missingCounts(ctx)
@@ -181,6 +207,9 @@ func (j *job) complete(ctx context.Context, sources []uint32) error {
 	of := missing[j.row.Shard]
 	if slices.ContainsFunc(sources, func(v uint32) bool { return of[v] == 0 }) {
 		return nil
+	}
+	if all || j.lastReplicas(sources) {
+		return j.noteUnlisted(ctx, sources)
 	}
 	return errs.E("rebalance.complete", errs.Unavailable, "all reachable replicas lack blobs that the unreachable ones may have")
 }
@@ -240,10 +269,12 @@ func (j *job) passed(batch []lists.Blob) {
 	j.m.mu.Lock()
 	defer j.m.mu.Unlock()
 	j.at.whole = len(batch) == 0
+	before := j.at.bytes
 	for i := range batch {
 		j.at.after = batch[i].ID
 		j.at.bytes += batch[i].Length
 	}
+	j.m.work.add(j.m.cfg.Clock.Now(), j.at.bytes-before)
 }
 
 // reader reads what a volume lists of a shard.
@@ -296,7 +327,7 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 	if len(got) != len(wants) {
 		return errs.E("rebalance.copy", errs.Other, "%d outcomes of %d blobs", len(got), len(wants))
 	}
-	return j.check(ctx, batch, wants, got)
+	return j.check(ctx, sources, batch, wants, got)
 }
 
 // from are the volumes that have the blob. Which one comes first depends on the blob, so that load
@@ -318,8 +349,8 @@ func (j *job) from(x lists.Blob, sources, slow []uint32) []uint32 {
 
 // check takes the outcomes in. A blob that failed and is still alive keeps the move from ending.
 // One that was undecided does not: if it is decided later, the joining volume gets a missing row.
-// Neither does a piece that cannot be rebuilt.
-func (j *job) check(ctx context.Context, batch []lists.Blob, wants []object.Want, got []object.Fetched) error {
+// Neither does a piece that cannot be rebuilt, or a blob that the last replicas cannot give.
+func (j *job) check(ctx context.Context, sources []uint32, batch []lists.Blob, wants []object.Want, got []object.Fetched) error {
 	var failed []lists.Blob
 	var causes []*object.Fetched
 	copied := int64(0)
@@ -333,7 +364,7 @@ func (j *job) check(ctx context.Context, batch []lists.Blob, wants []object.Want
 			failed, causes = append(failed, batch[k]), append(causes, &got[i])
 		}
 	}
-	j.m.copied(copied)
+	j.m.copied(j.row.Shard, copied)
 	if len(failed) == 0 {
 		return nil
 	}
@@ -345,16 +376,27 @@ func (j *job) check(ctx context.Context, batch []lists.Blob, wants []object.Want
 	for i, f := range causes {
 		switch {
 		case worth[i] != needed:
-		case j.slot != nil && j.slot.hopeless(f):
+		case j.hopeless(f, sources):
 			hopeless = append(hopeless, failed[i].ID)
+		case errs.Is(f.Err, errs.StorageFull):
+			return errs.Wrap("rebalance.copy", f.Err)
 		default:
 			return errs.WrapKind("rebalance.copy", errs.Unavailable, f.Err)
 		}
 	}
-	if len(hopeless) > 0 {
-		return j.giveUp(ctx, hopeless)
+	if j.slot != nil {
+		return j.noteMissing(ctx, hopeless, j.row.Joining)
 	}
-	return nil
+	return j.noteMissing(ctx, hopeless, slices.Concat(sources, j.row.Joining))
+}
+
+// hopeless reports whether a blob could be neither copied nor rebuilt, and no volume that may have
+// it is worth waiting for (B9, B10).
+func (j *job) hopeless(f *object.Fetched, sources []uint32) bool {
+	if j.slot != nil {
+		return !f.Own && !j.slot.silent && !slices.ContainsFunc(f.Away, j.volumes.expected)
+	}
+	return !f.Own && len(f.Away) == 0 && j.replacesLost() && j.lastReplicas(sources)
 }
 
 // value of a blob to the volume that joins.

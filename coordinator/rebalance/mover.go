@@ -3,6 +3,7 @@ package rebalance
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"sync"
@@ -35,6 +36,13 @@ type Volumes interface {
 	Fetch(ctx context.Context, volume uint32, wants []object.Want) ([]object.Fetched, error)
 }
 
+// Metadata is what the mover needs of its coordinator.
+type Metadata interface {
+	upkeep.Metadata
+	// ProposeTogether puts commands into one log entry, and returns the result of each.
+	ProposeTogether(ctx context.Context, commands ...*metapb.Command) ([]*metapb.Result, error)
+}
+
 // Config of a Mover.
 type Config struct {
 	Log   *zap.Logger
@@ -54,6 +62,9 @@ type Config struct {
 	Probe func(ctx context.Context, volume uint32) (*volumepb.StatsReply, error)
 	// Upgraded returns nil if all coordinators have this planner. Without it, they do.
 	Upgraded func(context.Context) error
+	// Replaced returns the volumes for which an operator has added a replacement. Without it, there
+	// are none.
+	Replaced func() []uint32
 	// MovesMax is how many shards move at once. 0: 8
 	MovesMax int
 }
@@ -73,7 +84,7 @@ const (
 
 // Mover carries out moves while its coordinator leads a term. Make a new one for each term.
 type Mover struct {
-	m   upkeep.Metadata
+	m   Metadata
 	v   Volumes
 	cfg Config
 
@@ -86,7 +97,8 @@ type Mover struct {
 	jobs     map[uint32]*job
 	failed   map[uint32]failedMove
 	progress Progress
-	rate     rate
+	rate     rate                  // of copied bytes
+	work     rate                  // of what moveCost describes
 	rebuilds map[uint32]*pace.Pace // by the volume that receives them
 	cleared  *metapb.MissingRow    // where clearing goes on
 	measured measurement
@@ -94,24 +106,20 @@ type Mover struct {
 	receipts []receipt
 	fresh    map[uint32]bool // volumes that had no shards when the current rebalancing began
 	// As of the last step.
-	rows    []*metapb.VolumeRow
-	missing counts
-	notes   []string
-	pending bool // an automatic rebalancing is about to start
-	limit   int64
+	rows         []*metapb.VolumeRow
+	missing      counts
+	notes        []string
+	pending      bool // an automatic rebalancing is about to start
+	limit        int64
+	volumeStates string
 
+	// Only Step uses these.
 	trigger trigger
-}
-
-// failedMove is a move that is to be tried again.
-type failedMove struct {
-	epoch uint64 // of the shard's row
-	again time.Time
-	at    position
+	logged  map[string]loggedBlock // by the kind of cause
 }
 
 // New makes a Mover; Run it.
-func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
+func New(m Metadata, v Volumes, cfg Config) *Mover {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
 	}
@@ -218,7 +226,8 @@ func (m *Mover) propose(ctx context.Context, c *metapb.Command) (*metapb.Result,
 }
 
 // endHopeless gives up moves of which a target is not in or not up, those to a disk that has become
-// too full, and those that lead away from the number of replicas that the pool asks for.
+// too full, those that lead away from the number of replicas that the pool asks for, and those that
+// have been blocked for long.
 func (m *Mover) endHopeless(ctx context.Context, f *facts) error {
 	l, usable := f.layout, map[uint32]bool{}
 	for _, v := range l.Volumes {
@@ -230,8 +239,8 @@ func (m *Mover) endHopeless(ctx context.Context, f *facts) error {
 		}
 		must := (&job{row: row}).targets()
 		wanted := meta.Towards(len(row.Members), len(meta.Next(row)), replicationOf(l, row))
-		wanted = wanted && !slices.ContainsFunc(row.Joining, func(v uint32) bool { return f.volumes[v].disk.Short() })
-		if wanted && !slices.ContainsFunc(must, func(v uint32) bool { return !usable[v] }) {
+		wanted = wanted && (f.restores(row) || !slices.ContainsFunc(row.Joining, func(v uint32) bool { return f.volumes[v].disk.Short() }))
+		if wanted && !m.stuck(row, usable) && !slices.ContainsFunc(must, func(v uint32) bool { return !usable[v] }) {
 			continue
 		}
 		r, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_CancelJoin{CancelJoin: &metapb.CancelJoin{Shard: row.Shard, Epoch: row.Epoch}}})
@@ -244,36 +253,57 @@ func (m *Mover) endHopeless(ctx context.Context, f *facts) error {
 		if j := m.jobs[row.Shard]; j != nil {
 			j.cancel()
 		}
+		if failed := m.failed[row.Shard]; failed.blocked() {
+			failed.again = m.cfg.Clock.Now().Add(retryCanceled)
+			m.failed[row.Shard] = failed
+		}
 		m.mu.Unlock()
 	}
 	return nil
 }
 
+// stuck reports whether a move has been blocked for cancelAfter. One that has copied everything and
+// waits for the repair of usable volumes is not stuck: another move would have to wait as well.
+func (m *Mover) stuck(row *metapb.ShardRow, usable map[uint32]bool) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f := m.failed[row.Shard]
+	if !f.blocked() || f.epoch != row.Epoch || m.paused || m.jobs[row.Shard] != nil || m.cfg.Clock.Now().Sub(f.since) < cancelAfter {
+		return false
+	}
+	return !f.at.whole || slices.ContainsFunc(meta.Next(row), func(v uint32) bool { return !usable[v] })
+}
+
 // begin goes on with the moves in the layout, and begins planned ones while there is room.
 func (m *Mover) begin(ctx context.Context, f *facts) error {
-	l, moving := f.layout, 0
-	for _, row := range layout.All(l) {
-		if meta.Moving(row) {
-			moving++
-			m.start(ctx, l, row)
-		}
-	}
+	l := f.layout
 	spread := l.GetRebalance().GetRunning()
-	p := f.plan(spread)
+	p := f.plan(spread).setAside(f.failing)
+	for _, move := range p.running {
+		m.start(ctx, l, layout.Shard(l, move.Shard))
+	}
 	moves := p.ready()
 	slices.SortStableFunc(moves, func(a, b Move) int { return cmp.Compare(b.lost, a.lost) }) // what is least safe goes first
 	m.planned(p, l.GetRebalance())
+	m.logBlocks(p.blocks)
+	retries, retrying := m.dueRetries(f, p)
 	if l.GetRebalance().GetPaused() {
 		return nil
 	}
-	if spread && moving == 0 && len(moves) == 0 && !p.unfinished {
+	if spread && len(p.running)+len(moves)+len(p.retries) == 0 && !p.unfinished {
 		done := false
 		_, err := m.propose(ctx, &metapb.Command{Op: &metapb.Command_SetRebalance{SetRebalance: &metapb.SetRebalance{Running: &done}}})
 		m.cfg.Log.Info("the shards are balanced")
 		return err
 	}
+	first := func(moves []Move, n int) []Move { return moves[:min(len(moves), max(0, n))] }
+	moves = slices.Concat(first(retries, max(1, m.cfg.MovesMax/2)-retrying), moves)
 	var g errgroup.Group // they are of different shards and groups, and share entries of the log
-	for _, move := range moves[:min(len(moves), max(0, m.cfg.MovesMax-moving))] {
+	for _, move := range first(moves, m.cfg.MovesMax-len(p.running)-retrying) {
+		if row := layout.Shard(l, move.Shard); meta.Moving(row) {
+			m.start(ctx, l, row)
+			continue
+		}
 		g.Go(func() error { return m.join(ctx, l, move) })
 	}
 	return g.Wait()
@@ -300,12 +330,12 @@ func (m *Mover) start(ctx context.Context, l *metapb.Layout, row *metapb.ShardRo
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now, failed := m.cfg.Clock.Now(), m.failed[row.Shard]
-	if m.paused || m.jobs[row.Shard] != nil || now.Before(failed.again) || ctx.Err() != nil {
+	if m.paused || m.jobs[row.Shard] != nil || len(m.jobs) >= m.cfg.MovesMax || now.Before(failed.again) || ctx.Err() != nil {
 		return
 	}
-	j := &job{m: m, row: row, pool: l.Pools[0], epoch: l.GetCluster().GetEpoch(), at: position{began: now}}
+	j := &job{m: m, row: row, pool: l.Pools[0], volumes: slices.Clone(l.Volumes), epoch: l.GetCluster().GetEpoch(), at: position{began: now}}
 	if layout.IsSlot(row.Shard) {
-		j.slot = &slotMove{group: slices.Clone(layout.Group(l, row.Shard)), volumes: slices.Clone(l.Volumes)}
+		j.slot = &slotMove{group: slices.Clone(layout.Group(l, row.Shard))}
 	}
 	if failed.epoch == row.Epoch && !failed.at.began.IsZero() {
 		j.at = failed.at
@@ -322,12 +352,18 @@ func (m *Mover) start(ctx context.Context, l *metapb.Layout, row *metapb.ShardRo
 func (m *Mover) ended(ctx context.Context, j *job, err error) {
 	m.mu.Lock()
 	delete(m.jobs, j.row.Shard)
-	if err != nil {
-		m.failed[j.row.Shard] = failedMove{j.row.Epoch, m.cfg.Clock.Now().Add(retryAfter), j.at}
-	} else {
+	now, failed := m.cfg.Clock.Now(), m.failed[j.row.Shard]
+	switch {
+	case err == nil:
 		delete(m.failed, j.row.Shard)
 		m.progress.Moved++
 		m.progress.movedBytes += j.at.bytes
+		m.work.add(now, moveCost)
+	case ctx.Err() != nil || errors.Is(err, errPaused): // it was stopped, and has not failed
+		failed.epoch, failed.leaving, failed.at, failed.since = j.row.Epoch, j.leaving(), j.at, now
+		m.failed[j.row.Shard] = failed
+	default:
+		m.failed[j.row.Shard] = failed.after(j, err, now)
 	}
 	m.mu.Unlock()
 	switch {
@@ -337,7 +373,7 @@ func (m *Mover) ended(ctx context.Context, j *job, err error) {
 		case m.wake <- struct{}{}:
 		default:
 		}
-	case ctx.Err() == nil:
+	case ctx.Err() == nil && !failed.blocked(): // else logBlocks reports it
 		m.cfg.Log.Info("cannot move a shard now", zap.Uint32("shard", j.row.Shard), zap.Error(err))
 	}
 }

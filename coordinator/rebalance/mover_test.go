@@ -123,18 +123,11 @@ func TestALostVolumeIsReplaced(t *testing.T) {
 		}
 		w.volumes[3].down = true
 		w.state(3, meta.VolumeIn, meta.VolumeOut)
-		lead(w, 30*time.Second)
-		n, moving := holding(w.layout(), 3)
-		require.NotZero(t, n, "what the staying members lack holds the flips up")
-		require.NotZero(t, moving)
-		var rows []*metapb.MissingRow // repair brings what those that stay lack
-		for _, x := range w.missing() {
-			if x.Volume != 3 {
-				w.volumes[x.Volume].blobs[object.BlobID(x.Blob)] = true
-				rows = append(rows, x)
-			}
-		}
-		w.do(&metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: &metapb.ClearMissing{Rows: rows}}})
+		p := lead(w, 30*time.Second).Progress()
+		n, _ := holding(w.layout(), 3)
+		require.Equal(t, []Block{{causeIncomplete, n, n}}, p.Blocks, "the shards of which both other members lack blobs")
+		w.whole(ids...)
+		w.repaired()
 		lead(w, 30*time.Second)
 		n, _ = holding(w.layout(), 3)
 		require.Zero(t, n)

@@ -21,9 +21,10 @@ type Move struct {
 	Bytes   int64 // to copy, as last measured
 	Reason  Reason
 
-	lost  int     // of a rebuild: the members of its shard or group that are out or removed
-	later bool    // another move must finish first
-	gap   float64 // by which share its source is fuller than its target; 0 unless that is why it moves
+	lost     int     // of a rebuild: the members of its shard or group that are out or removed
+	restores bool    // it restores redundancy or empties a replaced disk, so it may use all space down to the reserve
+	later    bool    // another move must finish first
+	gap      float64 // by which share its source is fuller than its target; 0 unless that is why it moves
 }
 
 // VolumeOf is a volume's row as placement sees it: it weighs as an operator said, or by its
@@ -70,6 +71,7 @@ type facts struct {
 	sizes   []int64          // bytes of each shard; nil: none has any
 	pieces  map[uint32]int64 // bytes of each slot of a group
 	missing counts
+	failing map[uint32]failedMove // the moves that keep failing
 	// measuring means that the sizes are not known yet. Only required moves are planned.
 	measuring bool
 }
@@ -79,6 +81,7 @@ type condition struct {
 	down       bool
 	unreported bool // it has not reported its disk to this leader yet
 	slow       bool
+	replaced   bool // an operator has added a disk in its place
 	fresh      bool // it had no shards when the current rebalancing began
 	disk       register.Disk
 	received   int64 // bytes that moves have copied to it and that disk may not include yet
@@ -99,14 +102,23 @@ func (f *facts) size(shard uint32) int64 {
 	return f.pieces[shard]
 }
 
+// restores is Move.restores for a move that is in the layout.
+func (f *facts) restores(row *metapb.ShardRow) bool {
+	return len(meta.Next(row)) > len(row.Members) || slices.ContainsFunc(row.Members, func(v uint32) bool {
+		return slices.Contains(row.Leaving, v) && (f.volumes[v].replaced || volumeRows(f.layout.Volumes).state(v) >= meta.VolumeOut)
+	})
+}
+
 // plan is all the moves that lead from a layout to its goal, in order.
 type plan struct {
 	moves        []Move
 	running      []Move // the moves that are in the layout
-	blocked      int    // moves that are needed and cannot start
+	retries      []Move // blocked moves that the mover tries again from time to time
+	blocked      int    // moves that are needed and cannot start or finish
 	blockedBytes int64
-	causes       []string // of the blocked moves, each once
+	blocks       []Block
 	volumes      []*volume
+	widest       int  // the most volumes that a shard or group needs
 	unfinished   bool // a rebalancing has more to do once an obstacle is gone
 }
 
@@ -114,27 +126,6 @@ type plan struct {
 func (p *plan) ready() []Move {
 	return slices.DeleteFunc(slices.Clone(p.moves), func(m Move) bool { return m.later })
 }
-
-func (p *plan) block(bytes int64, cause string) {
-	p.blocked++
-	p.blockedBytes += bytes
-	if !slices.Contains(p.causes, cause) {
-		p.causes = append(p.causes, cause)
-	}
-}
-
-// Why moves are blocked.
-const (
-	causeDown  = "a volume is down"
-	causeFew   = "too few volumes accept shards: add a node"
-	causeFull  = "they would fill a disk above 90 %: add a node, or free disk space"
-	causeSpare = "an erasure-coded pool has no spare disk: add a disk or a node"
-	causeOld   = "the other volumes run an older version, which cannot hold pieces: upgrade them"
-	causeZone  = "a zone or node would hold more pieces of a blob than may be lost: add a disk to the zone or node that lost one, " +
-		"or rebuild anyway with minikv node remove --force"
-	causeMissing   = "replicas must be repaired first"
-	causeMeasuring = "the leader is still measuring the disks and shards"
-)
 
 // plan returns the required moves, and with even also those that even out the volumes.
 func (f *facts) plan(even bool) *plan {
@@ -147,7 +138,7 @@ func (f *facts) plan(even bool) *plan {
 		return &p.plan
 	}
 	required, cause := len(p.moves), p.obstacle()
-	if cause == "" {
+	if cause == (Cause{}) {
 		p.optional()
 		switch {
 		case len(p.moves) > required:
@@ -170,7 +161,7 @@ func (f *facts) plan(even bool) *plan {
 	required = len(q.moves)
 	q.optional()
 	for _, m := range q.moves[required:] {
-		p.block(m.Bytes, cause)
+		p.block(m.Bytes, false, cause)
 	}
 	p.unfinished = len(q.moves) > required || p.obstacle() == causeMeasuring
 	return &p.plan
@@ -185,7 +176,8 @@ type volume struct {
 	shards     []uint32           // sorted
 	bytes      int64              // of the shards
 	pools      map[uint32]float64 // weightOf the shards, by pool
-	headroom   int64              // bytes that moves may still add
+	incoming   int64              // bytes that moves add to what its disk reports
+	restoring  bool               // one of these moves restores redundancy
 	held       int                // shards that it is a member of in the layout
 	heldBytes  int64
 }
@@ -193,6 +185,17 @@ type volume struct {
 func (v *volume) in() bool { return v.row.State == meta.VolumeIn }
 
 func (v *volume) lost() bool { return v.row.State >= meta.VolumeOut }
+
+// urgent reports whether moves off the volume may use all space down to the reserve.
+func (v *volume) urgent() bool { return v.lost() || v.replaced }
+
+// headroom is how many bytes moves may still add.
+func (v *volume) headroom(restores bool) int64 {
+	if restores {
+		return v.disk.Writable() - v.incoming
+	}
+	return v.disk.Headroom() - v.incoming
+}
 
 // roomOf returns a volume's weight, reduced by the space that other files take from it and by its
 // load steps. A weight need not be a number of bytes.
@@ -238,7 +241,7 @@ func newPlanner(f *facts) *planner {
 	}
 	for i, row := range l.Volumes {
 		c := f.volumes[row.Number]
-		v := &volume{condition: c, row: row, room: roomOf(row, c.disk), headroom: c.disk.Headroom() - c.received, pools: map[uint32]float64{}}
+		v := &volume{condition: c, row: row, room: roomOf(row, c.disk), incoming: c.received, pools: map[uint32]float64{}}
 		v.node = domain(nodes, row.Node, -i-1)
 		v.zone = domain(zones, row.Zone, v.node)
 		p.plan.volumes, p.byNumber[row.Number] = append(p.plan.volumes, v), v
@@ -247,7 +250,7 @@ func newPlanner(f *facts) *planner {
 	for _, row := range rows {
 		shard := layout.GroupOf(row.Shard)
 		if shard == row.Shard {
-			p.order = append(p.order, shard)
+			p.order, p.widest = append(p.order, shard), max(p.widest, p.width(shard))
 		}
 		for _, v := range p.lookup(row.Members) {
 			p.members[shard] = append(p.members[shard], v)
@@ -290,7 +293,7 @@ func (p *planner) apply(shard uint32, joining, leaving []*volume) Move {
 	}
 	m := Move{
 		Shard: number, Epoch: layout.Shard(p.layout, number).Epoch, Bytes: size * int64(len(joining)), later: p.busy[shard],
-		Reason: p.reasonOf(shard, joining, leaving),
+		Reason: p.reasonOf(shard, joining, leaving), restores: len(joining) > len(leaving) || slices.ContainsFunc(leaving, (*volume).urgent),
 	}
 	for _, v := range members {
 		if v.lost() && m.Reason.Kind == ReasonRebuild {
@@ -299,7 +302,7 @@ func (p *planner) apply(shard uint32, joining, leaving []*volume) Move {
 	}
 	for _, v := range joining {
 		p.give(v, shard)
-		v.headroom -= size
+		v.incoming, v.restoring = v.incoming+size, v.restoring || m.restores
 		m.Joining = append(m.Joining, v.row.Number)
 	}
 	for _, v := range leaving {
@@ -317,8 +320,8 @@ func replaced(members, joining, leaving []*volume) []*volume {
 }
 
 // accepts reports whether a volume can get a replica of a shard now.
-func (p *planner) accepts(v *volume, shard uint32) bool {
-	return v.room > 0 && !v.down && !v.unreported && v.headroom >= p.size(shard) && !slices.Contains(p.members[shard], v) &&
+func (p *planner) accepts(v *volume, shard uint32, restores bool) bool {
+	return v.room > 0 && !v.down && !v.unreported && v.headroom(restores) >= p.size(shard) && !slices.Contains(p.members[shard], v) &&
 		(!layout.IsSlot(shard) || v.takesSlots())
 }
 

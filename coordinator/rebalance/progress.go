@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"minikv/coordinator/meta"
@@ -19,13 +18,15 @@ type Progress struct {
 	Planning       bool          // what is due has not been taken up yet
 	Moving         int           // shards on their way
 	Planned        int           // further moves that are due and can begin
-	Blocked        int           // further moves that are due and can't begin: volumes are down, full or too few
+	Blocked        int           // further moves that are due and cannot begin or finish
+	Blocks         []Block       // the same by cause
+	Rebuilds       int           // those of the running and planned moves that restore redundancy
 	Moved          int           // moves that ended in this term
 	CopiedBytes    int64         // in this term
 	RemainingBytes int64         // of the moves on their way, and as an estimate of the planned ones
 	BytesPerSecond float64       // of late
 	ETA            time.Duration // until nothing is left; 0: nothing is, or unknown
-	Percent        float64       // of the bytes of the moves since there last was nothing to do in this term; 100 only when nothing is left
+	Percent        float64       // of the work since there last was nothing to do in this term; 100 only when nothing is left
 	Shards         []ShardProgress
 	// UnderReplicated are the shards with a member that lacks a blob, is down, out or removed, or with
 	// fewer members than the pool asks for.
@@ -74,7 +75,8 @@ func (m *Mover) Progress() Progress {
 
 // ProgressOf is taken by what is due in this layout, whether it has been taken up or not.
 func (m *Mover) ProgressOf(l *metapb.Layout) Progress {
-	due := m.facts(l).plan(l.GetRebalance().GetRunning())
+	f := m.facts(l)
+	due := f.plan(l.GetRebalance().GetRunning()).setAside(f.failing)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.progress
@@ -86,7 +88,7 @@ func (m *Mover) ProgressOf(l *metapb.Layout) Progress {
 }
 
 func (p *Progress) take(due *plan) {
-	p.plan, p.Planned, p.Moving, p.Blocked = due, len(due.moves), len(due.running), due.blocked
+	p.plan, p.Planned, p.Moving, p.Blocked, p.Blocks = due, len(due.moves), len(due.running), due.blocked, due.blocks
 }
 
 // measure adds what running jobs tell. m.mu is held.
@@ -102,7 +104,9 @@ func (m *Mover) measure(p Progress) Progress {
 		if i < 0 {
 			i, p.Reasons = len(p.Reasons), append(p.Reasons, ReasonCount{Reason: move.Reason})
 		}
-		p.Reasons[i].Moves++
+		if p.Reasons[i].Moves++; move.restores {
+			p.Rebuilds++
+		}
 		j := m.jobs[move.Shard]
 		if j == nil || move.later {
 			p.RemainingBytes += move.Bytes
@@ -121,21 +125,68 @@ func (m *Mover) measure(p Progress) Progress {
 		})
 	}
 	slices.SortFunc(p.Shards, func(a, b ShardProgress) int { return cmp.Compare(a.Shard, b.Shard) })
-	switch left := p.Planned + p.Moving + p.Blocked; {
+	done += int64(p.Moved-p.idleMoved) * moveCost
+	switch left := int64(p.Planned + p.Moving + p.Blocked); {
 	case left == 0 && p.Planning:
 		p.Percent = 0
 	case left == 0:
 		p.Percent = 100
-	case done+p.RemainingBytes > 0:
-		p.Percent = min(99.9, 100*float64(done)/float64(done+p.RemainingBytes))
 	default:
-		moved := p.Moved - p.idleMoved
-		p.Percent = 100 * float64(moved) / float64(moved+left)
+		p.Percent = min(99.9, 100*float64(done)/float64(done+p.RemainingBytes+left*moveCost))
 	}
-	if speed := min(cmp.Or(p.BytesPerSecond, float64(m.limit)), m.rateMax()); !p.Paused && p.Planned+p.Moving > 0 {
-		p.ETA = max(time.Second, timeFor(p.RemainingBytes, speed))
+	if moves, bytes := int64(p.Planned+p.Moving), p.RemainingBytes-due.blockedBytes; !p.Paused && moves > 0 {
+		p.ETA = max(time.Second, timeFor(bytes, m.rateMax()))
+		if speed := m.work.at(now); speed > 0 {
+			p.ETA = max(p.ETA, timeFor(bytes+moves*moveCost, speed))
+		}
 	}
 	return p
+}
+
+// moveCost is the work of a move besides its bytes, for the percentage and the time left: its log
+// entries and listings take about as long as a copy of this size. Bytes alone say little while the
+// shards are small, or have not been measured yet.
+const moveCost = 4 << 20
+
+// Claimed returns the volumes whose free space is needed to restore redundancy. New objects must
+// stay off them until those moves are done.
+func (m *Mover) Claimed() (volumes []uint32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.paused || m.progress.plan == nil {
+		return nil
+	}
+	for _, v := range m.progress.plan.volumes {
+		if v.claimed() && m.progress.Planned+m.progress.Moving > 0 {
+			volumes = append(volumes, v.row.Number)
+		}
+	}
+	return volumes
+}
+
+func (v *volume) claimed() bool { return v.restoring && v.headroom(true) < v.disk.Margin() }
+
+// spareNote warns if a store has a disk to spare, but too little free space to rebuild its fullest
+// volume. It returns "" otherwise, and while a rebuild is due.
+func (p *plan) spareNote() string {
+	var fullest *volume
+	takers, free := 0, 0.0
+	for _, v := range p.volumes {
+		if v.held > 0 && (!v.in() || v.down || v.unreported) {
+			return ""
+		}
+		if v.room > 0 && !v.down {
+			takers, free = takers+1, free+float64(max(0, v.disk.Writable()))
+			if fullest == nil || v.heldBytes > fullest.heldBytes {
+				fullest = v
+			}
+		}
+	}
+	if takers <= p.widest || float64(fullest.heldBytes) <= free-float64(max(0, fullest.disk.Writable())) {
+		return ""
+	}
+	return fmt.Sprintf("the other disks have too little free space to rebuild %s: if it fails, the rebuild waits for a replacement; "+
+		"add a disk or a node, or free disk space", nameOf(fullest.row))
 }
 
 // timeFor is the time that a copy takes, in whole seconds.
@@ -168,8 +219,16 @@ func (m *Mover) notesOf(p *plan) (notes []string) {
 			notes = append(notes, fmt.Sprintf("%s gets %d %% of its share of the data, because it was overloaded", nameOf(v.Row), 100-10*steps))
 		}
 	}
-	if p.blocked > 0 {
-		notes = append(notes, fmt.Sprintf("%d shard moves are blocked: %s", p.blocked, strings.Join(p.causes, "; ")))
+	for _, v := range p.volumes {
+		if v.claimed() && !m.paused && len(p.moves)+len(p.running) > 0 {
+			notes = append(notes, nameOf(v.row)+" takes no new objects until the rebuild is done, because that needs its free space")
+		}
+	}
+	if note := p.spareNote(); note != "" {
+		notes = append(notes, note)
+	}
+	for _, b := range p.blocks {
+		notes = append(notes, b.String())
 	}
 	return append(notes, m.notes...)
 }
@@ -203,26 +262,31 @@ func (m *Mover) healthy(l *metapb.Layout, missing counts) {
 	m.progress.UnderReplicated = n
 }
 
-func (m *Mover) copied(n int64) {
+// copied counts bytes that a move has copied. A move that copies is not blocked.
+func (m *Mover) copied(shard uint32, n int64) {
 	now := m.cfg.Clock.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.progress.CopiedBytes += n
 	m.rate.add(now, n)
+	if failed, has := m.failed[shard]; has && n > 0 {
+		failed.failures = 0
+		m.failed[shard] = failed
+	}
 }
 
 // rate is bytes per second over the last seconds.
 type rate struct {
 	slots [rateSlots]int64
 	last  int64 // the second of the newest slot
-	first int64 // the second of the first byte ever
+	first int64 // the second of the first byte after a pause
 }
 
 const rateSlots = 16
 
 func (r *rate) add(now time.Time, n int64) {
 	r.move(now)
-	if r.first == 0 {
+	if r.slots == [rateSlots]int64{} {
 		r.first = now.Unix()
 	}
 	r.slots[now.Unix()%rateSlots] += n

@@ -33,7 +33,7 @@ func (r Reason) required() bool {
 
 // reasonOf derives the reason from the volumes, so that a new leader can name it too.
 func (p *planner) reasonOf(shard uint32, joining, leaving []*volume) Reason {
-	if len(joining) != 1 || len(leaving) != 1 {
+	if len(joining) == 0 || len(joining) != len(leaving) {
 		return Reason{ReasonReplication, fmt.Sprintf("the replication factor is %d", p.replication)}
 	}
 	from, to := leaving[0], joining[0]

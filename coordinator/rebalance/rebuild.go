@@ -2,42 +2,30 @@ package rebalance
 
 import (
 	"context"
-	"slices"
 
 	"minikv/coordinator/lists"
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
-	"minikv/internal/object"
 	"minikv/internal/pace"
 	"minikv/proto/metapb"
 )
 
 // slotMove is what the job of a slot knows besides its row.
 type slotMove struct {
-	group   []*metapb.ShardRow
-	volumes []*metapb.VolumeRow
+	group []*metapb.ShardRow
 
 	siblings []uint32 // by slot: the members whose lists are read, or 0
 	silent   bool     // a volume that is not out has not answered
 }
-
-func (s *slotMove) state(volume uint32) uint32 {
-	if i := slices.IndexFunc(s.volumes, func(v *metapb.VolumeRow) bool { return v.Number == volume }); i >= 0 {
-		return s.volumes[i].State
-	}
-	return meta.VolumeRemoved
-}
-
-func (s *slotMove) expected(volume uint32) bool { return s.state(volume) < meta.VolumeOut }
 
 // listSiblings adds the lists of the other slots to that of the member, if it is among the sources
 // (B8). Unless the member is complete, k of them must answer, or all that were not removed.
 func (j *job) listSiblings(ctx context.Context, union *lists.Merge, sources []uint32) error {
 	const op = "rebalance.rebuild"
 	s, own, member := j.slot, layout.SlotOf(j.row.Shard), j.row.Members[0]
-	s.siblings, s.silent = make([]uint32, len(s.group)), len(sources) == 0 && s.expected(member)
-	answered, absent := 0, len(sources) == 0 && s.state(member) != meta.VolumeRemoved
+	s.siblings, s.silent = make([]uint32, len(s.group)), len(sources) == 0 && j.volumes.expected(member)
+	answered, absent := 0, len(sources) == 0 && j.volumes.state(member) != meta.VolumeRemoved
 	for slot, row := range s.group {
 		v := row.Members[0]
 		switch {
@@ -46,7 +34,7 @@ func (j *job) listSiblings(ctx context.Context, union *lists.Merge, sources []ui
 			s.siblings[slot] = v
 			answered++
 		default:
-			s.silent, absent = s.silent || s.expected(v), absent || s.state(v) != meta.VolumeRemoved
+			s.silent, absent = s.silent || j.volumes.expected(v), absent || j.volumes.state(v) != meta.VolumeRemoved
 		}
 	}
 	need := codeOf(j.row.Shard).Data()
@@ -71,28 +59,10 @@ func (j *job) copies(x lists.Blob, sources []uint32) (from []uint32) {
 		if j.m.cfg.Up(v) {
 			from = append(from, v)
 		} else {
-			j.slot.silent = j.slot.silent || j.slot.expected(v)
+			j.slot.silent = j.slot.silent || j.volumes.expected(v)
 		}
 	}
 	return from
-}
-
-// hopeless reports whether a piece could be neither copied nor rebuilt although every volume that
-// is not out has answered.
-func (s *slotMove) hopeless(f *object.Fetched) bool {
-	return !f.Own && !s.silent && !slices.ContainsFunc(f.Away, s.expected)
-}
-
-// giveUp writes missing rows for pieces that the joining volume cannot get, so that the move can
-// end (B9). Repair keeps looking for them.
-func (j *job) giveUp(ctx context.Context, pieces []object.BlobID) error {
-	report := &metapb.ReportMissing{}
-	for _, id := range pieces {
-		// Apply drops MissingLost for a joining volume.
-		report.Rows = append(report.Rows, &metapb.MissingRow{Blob: id[:], Volume: j.row.Joining[0], Reason: meta.MissingUnconfirmed})
-	}
-	_, err := j.m.propose(ctx, &metapb.Command{Op: &metapb.Command_ReportMissing{ReportMissing: report}})
-	return err
 }
 
 // paceOf returns the rate limit of a job. The limit counts for each volume that receives rebuilt

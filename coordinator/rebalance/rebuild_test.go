@@ -95,7 +95,7 @@ func TestLostSlotIsRebuilt(t *testing.T) {
 		delete(w.volumes[4].blobs, lost.Sibling(2))
 		w.volumes[2].down, w.volumes[4].down, w.volumes[5].down = true, true, true
 		w.state(2, meta.VolumeIn, meta.VolumeOut)
-		require.Equal(t, []uint32{6}, w.lead().Joining, "one list is too few")
+		require.Empty(t, w.lead().Joining, "one list is too few")
 
 		w.volumes[4].down = false
 		require.Equal(t, []uint32{6}, w.lead().Joining, "the volume that is down may have what is needed")

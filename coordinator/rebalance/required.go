@@ -12,6 +12,8 @@ import (
 // of replicas that its pool asks for, on volumes that are in.
 func (p *planner) required() {
 	for _, shard := range p.order {
+		var cause Cause
+		var hindered bool
 		for {
 			joining, leaving := p.resize(shard)
 			if len(joining)+len(leaving) == 0 {
@@ -20,18 +22,27 @@ func (p *planner) required() {
 			if len(joining)+len(leaving) == 0 {
 				break
 			}
+			if cause, hindered = p.hindrance(shard, leaving); hindered {
+				break
+			}
 			p.moves = append(p.moves, p.apply(shard, joining, leaving))
 		}
-		if members := p.members[shard]; !p.busy[shard] && (len(members) != p.width(shard) || slices.ContainsFunc(members, notIn)) {
-			p.block(p.size(shard), p.causeOf(shard))
+		members := p.members[shard]
+		if p.busy[shard] || len(members) == p.width(shard) && !slices.ContainsFunc(members, notIn) {
+			continue
 		}
+		restores := len(members) < p.width(shard) || slices.ContainsFunc(members, (*volume).urgent)
+		if !hindered {
+			cause = p.causeOf(shard, restores)
+		}
+		p.block(p.size(shard), restores, cause)
 	}
 }
 
 func notIn(v *volume) bool { return !v.in() }
 
 // causeOf explains why a shard has no move although it needs one.
-func (p *planner) causeOf(shard uint32) string {
+func (p *planner) causeOf(shard uint32, restores bool) Cause {
 	if len(p.members[shard]) > p.width(shard) {
 		return causeDown
 	}
@@ -52,6 +63,8 @@ func (p *planner) causeOf(shard uint32) string {
 			return causeMeasuring
 		case slot && !v.takesSlots():
 			cause = causeOld
+		case restores:
+			cause = causeNoSpace
 		default:
 			cause = causeFull
 		}
@@ -106,10 +119,22 @@ func (p *planner) lower(shard uint32) (joining, leaving []*volume) {
 	return nil, replaced(p.members[shard], nil, stay)
 }
 
-// replace moves a replica off a volume that is not in.
+// replace moves replicas off volumes that are not in: all that are lost and down at once, as far as
+// there are volumes for them, or else one.
 func (p *planner) replace(shard uint32) (joining, leaving []*volume) {
 	if layout.IsSlot(shard) {
 		return p.replaceSlot(shard)
+	}
+	for _, from := range p.members[shard] {
+		if !from.lost() || !from.down {
+			continue
+		}
+		if to := p.target(shard, append(p.staying(shard), joining...), from); to != nil {
+			joining, leaving = append(joining, to), append(leaving, from)
+		}
+	}
+	if len(joining) > 0 {
+		return joining, leaving
 	}
 	i := slices.IndexFunc(p.members[shard], notIn)
 	if i < 0 {
@@ -135,7 +160,7 @@ func (p *planner) target(shard uint32, stay []*volume, from *volume) (best *volu
 	}
 	extra := p.weightOf(shard)
 	for _, v := range p.plan.volumes {
-		if !p.accepts(v, shard) || slices.Contains(stay, v) || !p.mayReplace(shard, from, v) {
+		if !p.accepts(v, shard, from == nil || from.urgent()) || slices.Contains(stay, v) || !p.mayReplace(shard, from, v) {
 			continue
 		}
 		if best == nil || cmp.Or(

@@ -168,7 +168,7 @@ func TestReplicationChangesTwice(t *testing.T) {
 		for _, to := range []uint32{3, 1, 4, 2, 5, 3} {
 			w.refuse = hold
 			w.replication(to)
-			lead(w, 5*time.Second)
+			lead(w, 3*time.Second) // too short for the moves to count as blocked
 			members, moving := sizes(w.layout())
 			require.Equal(t, map[int]int{last: 12}, members)
 			if to == 2 {

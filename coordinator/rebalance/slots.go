@@ -183,7 +183,7 @@ func Stranded(l *metapb.Layout, leaving []*metapb.VolumeRow) (code object.Code, 
 	p.required()
 	for _, row := range leaving {
 		if v := p.byNumber[row.Number]; len(v.shards) > 0 {
-			return codeOf(v.shards[0]), p.causeOf(v.shards[0]) == causeZone
+			return codeOf(v.shards[0]), p.causeOf(v.shards[0], false) == causeZone
 		}
 	}
 	return 0, false

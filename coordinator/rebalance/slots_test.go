@@ -191,12 +191,12 @@ func TestWhatBlocksRebuilds(t *testing.T) {
 	for _, v := range l.Volumes[:3] {
 		v.State = meta.VolumeOut
 	}
-	require.Equal(t, []string{causeZone}, factsOf(l, everyone).plan(false).causes)
+	require.Equal(t, []Cause{causeZone}, causesOf(factsOf(l, everyone).plan(false)))
 	for _, v := range l.Volumes[:3] {
 		v.State = meta.VolumeRemoved
 	}
 	require.Zero(t, factsOf(l, everyone).plan(false).blocked)
 	l.Volumes[3].State = meta.VolumeOut
 	settleSlots(t, factsOf(l, everyone))
-	require.Equal(t, []string{causeSpare}, factsOf(l, everyone).plan(false).causes)
+	require.Equal(t, []Cause{causeSpare}, causesOf(factsOf(l, everyone).plan(false)))
 }

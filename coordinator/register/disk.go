@@ -55,8 +55,23 @@ func (d Disk) Headroom() int64 {
 	case d.Size == 0:
 		return math.MaxInt64
 	}
-	return d.Free - d.minFree() - min(marginMax, d.Size/32)
+	return d.Free - d.minFree() - d.Margin()
 }
+
+// Writable is how many bytes the volume accepts before it reaches its reserve. It can be negative.
+func (d Disk) Writable() int64 {
+	switch {
+	case d.Full:
+		return -1
+	case d.Size == 0:
+		return math.MaxInt64
+	}
+	return d.Free - d.Reserve
+}
+
+// Margin is the space that may be used up before the leader hears of it: by writes in flight, and
+// by segments that the volume allocates ahead of its data.
+func (d Disk) Margin() int64 { return min(marginMax, d.Size/32) }
 
 // Available is the space that the volume can use in total: what other files and the reserve leave.
 func (d Disk) Available() int64 { return max(0, d.Used+d.Free-d.Reserve) }

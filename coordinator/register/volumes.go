@@ -16,6 +16,7 @@ type HeardVolume struct {
 	Node, Zone string
 	At         time.Time
 	Last       *coordpb.NodeVolume
+	Broken     bool // its node has since reported that its disk is out of use
 }
 
 // Volumes remembers when volumes were heard of, while this coordinator leads.
@@ -23,6 +24,7 @@ type Volumes struct {
 	mu      sync.Mutex
 	since   time.Time              // this coordinator leads since then
 	volumes map[string]HeardVolume // by id
+	broken  map[string]bool        // ids of volumes whose disk is out of use
 	known   *metapb.Layout         // as of a moment ago; nil: not read yet in this term
 }
 
@@ -30,7 +32,7 @@ type Volumes struct {
 func (h *Volumes) Begin(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.since, h.known = now, nil
+	h.since, h.known, h.broken = now, nil, nil
 }
 
 // Age is how long the term lasts.
@@ -49,6 +51,15 @@ func (h *Volumes) Heard(r *coordpb.JoinRequest, now time.Time) {
 	for _, v := range r.Volumes {
 		if _, known := h.volumes[string(v.Incarnation)]; known || len(h.volumes) < heardMax {
 			h.volumes[string(v.Incarnation)] = HeardVolume{Node: r.Node, Zone: r.Zone, At: now, Last: v}
+		}
+		delete(h.broken, string(v.Incarnation))
+	}
+	for _, d := range r.Info.GetDisks() {
+		if d.Cause != "" && len(d.Volume) > 0 && len(h.broken) < heardMax {
+			if h.broken == nil {
+				h.broken = map[string]bool{}
+			}
+			h.broken[string(d.Volume)] = true
 		}
 	}
 }
@@ -80,6 +91,7 @@ func (h *Volumes) Silent(id []byte, now time.Time) (time.Duration, HeardVolume) 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	v := h.volumes[string(id)]
+	v.Broken = h.broken[string(id)]
 	from := h.since
 	if v.At.After(from) {
 		from = v.At

@@ -47,6 +47,8 @@ type Options struct {
 	Slow func(volume uint32) bool
 	// Away and Full report whether a volume is down, or has no space. nil: none is.
 	Away, Full func(volume uint32) bool
+	// Claimed reports whether a rebuild needs the free space of a volume. nil: none is.
+	Claimed func(volume uint32) bool
 	// Unsynced says that the volumes run with an fsync policy other than "always".
 	Unsynced bool
 	// Compression applies to objects for which no storage rule sets one. Unset: off.
@@ -98,6 +100,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 			Slow:          opt.Slow,
 			Away:          opt.Away,
 			Full:          opt.Full,
+			Claimed:       opt.Claimed,
 			Unsynced:      opt.Unsynced,
 		}),
 	}

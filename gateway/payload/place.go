@@ -2,6 +2,7 @@ package payload
 
 import (
 	"context"
+	"slices"
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -168,20 +169,30 @@ func (w *Write) choose(t table, b *blob) (*attempt, error) {
 		return a, err
 	}
 	w.mu.Lock()
+	claimed := false
 	for range skipRoundsMax * len(t.l.Shards) {
 		id := w.base.Blob(w.counter)
 		if w.counter++; w.counter >= object.CountersMax {
 			break
 		}
 		row := t.shard(id)
-		if t.written(row, func(v uint32) bool { return w.lane(v).bad == nil }) {
+		switch {
+		case !t.written(row, func(v uint32) bool { return w.lane(v).bad == nil }):
+		case slices.ContainsFunc(row.Members, w.s.claimed) || slices.ContainsFunc(row.Joining, w.s.claimed):
+			claimed = true
+		default:
 			w.mu.Unlock()
 			return w.newAttempt(t, b, id, nil), nil
 		}
 	}
 	defer w.mu.Unlock()
+	if claimed {
+		return nil, errs.E("payload.place", errs.StorageFull, "the free space is needed to rebuild a lost disk")
+	}
 	return nil, w.noQuorum()
 }
+
+func (s *Store) claimed(volume uint32) bool { return s.opt.Claimed != nil && s.opt.Claimed(volume) }
 
 // noQuorum says why no shard can be written. The caller holds mu.
 func (w *Write) noQuorum() error {

@@ -84,7 +84,7 @@ func (w *Write) volumeHealth(v uint32) health {
 		return full
 	case bad != nil || s.away(v) || s.stalled.has(v):
 		return unavailable
-	case s.opt.Full != nil && s.opt.Full(v):
+	case s.opt.Full != nil && s.opt.Full(v) || s.claimed(v):
 		return full
 	case s.suspected(v) || s.slow(v):
 		return sluggish

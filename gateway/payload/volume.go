@@ -37,6 +37,9 @@ type Options struct {
 	// Away and Full report whether the leader has found a volume to be down, or to have no space.
 	// Stripes avoid such volumes. nil: none is.
 	Away, Full func(volume uint32) bool
+	// Claimed reports whether a rebuild needs the free space of a volume. New blobs go to shards and
+	// groups without such a volume, or are refused with errs.StorageFull. nil: none is.
+	Claimed func(volume uint32) bool
 	// Unsynced accepts blobs that are not synced yet, although the store was created with the fsync
 	// policy "always": a single process may be started with another one.
 	Unsynced bool

@@ -7,6 +7,7 @@ package layout
 
 import (
 	"cmp"
+	"fmt"
 	"iter"
 	"slices"
 
@@ -19,6 +20,14 @@ func PoolOf(shard uint32) uint32 { return shard >> 16 }
 
 // IsSlot reports whether a shard belongs to an erasure-coded pool.
 func IsSlot(shard uint32) bool { return PoolOf(shard) != 0 }
+
+// Name returns the number of a replicated shard, or CODE/GROUP/SLOT.
+func Name(shard uint32) string {
+	if code, group, slot := object.SplitShard(shard); code != 0 {
+		return fmt.Sprintf("%v/%d/%d", code, group, slot)
+	}
+	return fmt.Sprint(shard)
+}
 
 // ValidSlot reports whether a number is that of a slot of some erasure code.
 func ValidSlot(shard uint32) bool {

@@ -35,7 +35,7 @@ type RebalanceAnswer struct {
 	LimitBytes     uint64           `json:"limit_bytes_per_second"` // bandwidth limit
 	Moving         int              `json:"moving"`                 // moves in progress
 	Planned        int              `json:"planned"`                // moves that have not started
-	Blocked        int              `json:"blocked"`                // moves that cannot start because volumes are down, full or too few
+	Blocked        int              `json:"blocked"`                // moves that cannot start or finish; blocks has the causes
 	Moved          int              `json:"moved"`                  // moves finished under the current leader
 	CopiedBytes    int64            `json:"copied_bytes"`           // bytes copied under the current leader
 	RemainingBytes int64            `json:"remaining_bytes"`        // estimate of the bytes left to copy
@@ -44,11 +44,13 @@ type RebalanceAnswer struct {
 	ETASeconds     float64          `json:"eta_seconds"`            // estimated time left; 0 if done or unknown
 	Shards         []RebalanceShard `json:"shards"`                 // the moves in progress
 
-	Auto    bool              `json:"auto"`              // whether the leader rebalances automatically (rebalance.auto)
-	Load    bool              `json:"load"`              // whether overloaded volumes give up shards (rebalance.load)
-	Reasons []RebalanceReason `json:"reasons,omitempty"` // the running and planned moves, counted by reason
-	Notes   []string          `json:"notes,omitempty"`   // what rebalancing waits for, and which volumes are slow or overloaded
-	Volumes []RebalanceVolume `json:"volumes,omitempty"` // fill and load of the volumes
+	Auto     bool              `json:"auto"`              // whether the leader rebalances automatically (rebalance.auto)
+	Load     bool              `json:"load"`              // whether overloaded volumes give up shards (rebalance.load)
+	Reasons  []RebalanceReason `json:"reasons,omitempty"` // the running and planned moves, counted by reason
+	Rebuilds int               `json:"rebuilds"`          // the running and planned moves that restore redundancy, or empty a replaced disk
+	Blocks   []RebalanceBlock  `json:"blocks,omitempty"`  // the blocked moves, counted by cause
+	Notes    []string          `json:"notes,omitempty"`   // what rebalancing waits for, and which volumes are slow or overloaded
+	Volumes  []RebalanceVolume `json:"volumes,omitempty"` // fill and load of the volumes
 }
 
 // RebalanceReason counts the moves that have the same reason.
@@ -56,6 +58,14 @@ type RebalanceReason struct {
 	Reason string `json:"reason"` // drain, rebuild, replication, weight, failure-domain, new-volume, full, overloaded or fill
 	Detail string `json:"detail"` // the reason in words
 	Moves  int    `json:"moves"`  // number of moves
+}
+
+// RebalanceBlock counts the moves that are blocked by the same kind of cause.
+type RebalanceBlock struct {
+	Cause    string `json:"cause"`    // volume-down, loss-unconfirmed, no-source, no-target, full, failure-domain, old-version, repair, measuring or error
+	Detail   string `json:"detail"`   // the cause in words, and what helps
+	Moves    int    `json:"moves"`    // number of moves
+	Rebuilds int    `json:"rebuilds"` // those of them that would restore redundancy, or empty a replaced disk
 }
 
 // RebalanceVolume is a volume as the planner sees it.

@@ -2084,6 +2084,7 @@ type JoinReply struct {
 	Slow          []uint32               `protobuf:"varint,140,rep,packed,name=slow,proto3" json:"slow,omitempty"`                         // volumes that gateways read from last and do not wait for
 	Away          []uint32               `protobuf:"varint,280,rep,packed,name=away,proto3" json:"away,omitempty"`                         // volumes whose heartbeats are missing; stripes avoid them
 	Full          []uint32               `protobuf:"varint,281,rep,packed,name=full,proto3" json:"full,omitempty"`                         // volumes that refuse writes for lack of space
+	Claimed       []uint32               `protobuf:"varint,330,rep,packed,name=claimed,proto3" json:"claimed,omitempty"`                   // volumes whose free space a rebuild needs; new blobs stay off them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2233,6 +2234,13 @@ func (x *JoinReply) GetAway() []uint32 {
 func (x *JoinReply) GetFull() []uint32 {
 	if x != nil {
 		return x.Full
+	}
+	return nil
+}
+
+func (x *JoinReply) GetClaimed() []uint32 {
+	if x != nil {
+		return x.Claimed
 	}
 	return nil
 }
@@ -2932,7 +2940,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\bahead_ms\x18F \x01(\x03R\aaheadMs\"6\n" +
 	"\x06Copies\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\tR\x05first\x12\x16\n" +
-	"\x06second\x18\x02 \x01(\tR\x06second\"\xbe\x04\n" +
+	"\x06second\x18\x02 \x01(\tR\x06second\"\xd9\x04\n" +
 	"\tJoinReply\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12;\n" +
 	"\avolumes\x18\x02 \x03(\v2!.minikv.coordinator.v1.NodeVolumeR\avolumes\x12!\n" +
@@ -2950,7 +2958,8 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06astray\x18I \x01(\bR\x06astray\x12\x13\n" +
 	"\x04slow\x18\x8c\x01 \x03(\rR\x04slow\x12\x13\n" +
 	"\x04away\x18\x98\x02 \x03(\rR\x04away\x12\x13\n" +
-	"\x04full\x18\x99\x02 \x03(\rR\x04full\"a\n" +
+	"\x04full\x18\x99\x02 \x03(\rR\x04full\x12\x19\n" +
+	"\aclaimed\x18\xca\x02 \x03(\rR\aclaimed\"a\n" +
 	"\x06Reader\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/internal/object"
+	"minikv/internal/layout"
 	"minikv/internal/ops"
 	"minikv/internal/units"
 )
@@ -94,7 +94,7 @@ func printRebalance(e *env, a *ops.RebalanceAnswer) error {
 	var rows [][]string
 	for _, s := range a.Shards {
 		rows = append(rows, []string{
-			shardText(s.Shard), fmt.Sprint(s.Leaving), fmt.Sprint(s.Joining), bytesText(uint64(s.Bytes)), bytesText(uint64(s.TotalBytes)), s.Phase,
+			layout.Name(s.Shard), fmt.Sprint(s.Leaving), fmt.Sprint(s.Joining), bytesText(uint64(s.Bytes)), bytesText(uint64(s.TotalBytes)), s.Phase,
 			orDash(s.Detail),
 		})
 	}
@@ -132,20 +132,12 @@ func printRebalancePlan(w io.Writer, a *ops.RebalancePlanAnswer) error {
 		})
 	}
 	for _, m := range a.Moves {
-		moves = append(moves, []string{shardText(m.Shard), fmt.Sprint(m.Leaving), fmt.Sprint(m.Joining), bytesText(uint64(m.Bytes)), m.Detail})
+		moves = append(moves, []string{layout.Name(m.Shard), fmt.Sprint(m.Leaving), fmt.Sprint(m.Joining), bytesText(uint64(m.Bytes)), m.Detail})
 	}
 	if err := tableIfAny(w, "VOLUME NODE DISK SHARDS SHARDS-AFTER BYTES BYTES-AFTER", volumes); err != nil {
 		return err
 	}
 	return tableIfAny(w, "SHARD FROM TO BYTES REASON", moves)
-}
-
-// shardText names a replicated shard by its number, and a slot by its code, group and position.
-func shardText(shard uint32) string {
-	if code, group, slot := object.SplitShard(shard); code != 0 {
-		return fmt.Sprintf("%v/%d/%d", code, group, slot)
-	}
-	return number(shard)
 }
 
 // tableIfAny prints an empty line and a table, unless it has no rows.

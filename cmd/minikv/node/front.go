@@ -20,6 +20,7 @@ type front struct {
 	slow    atomic.Pointer[[]uint32]        // volumes that the leader has found to be slow
 	away    atomic.Pointer[[]uint32]        // to be down
 	full    atomic.Pointer[[]uint32]        // to have no space
+	claimed atomic.Pointer[[]uint32]        // to need their free space for a rebuild
 }
 
 // heardEntry is an entry of a cluster's log. Another cluster may answer at the same addresses
@@ -39,6 +40,7 @@ func (f *front) heard(r *coordpb.JoinReply) {
 	f.slow.Store(&r.Slow)
 	f.away.Store(&r.Away)
 	f.full.Store(&r.Full)
+	f.claimed.Store(&r.Claimed)
 }
 
 // unread is what this node tells: see coordpb.NodeInfo.
@@ -69,6 +71,8 @@ func (c *cluster) slow(volume uint32) bool {
 
 func (c *cluster) away(volume uint32) bool { return listed(c.front.away.Load(), volume) }
 func (c *cluster) full(volume uint32) bool { return listed(c.front.full.Load(), volume) }
+
+func (c *cluster) claimed(volume uint32) bool { return listed(c.front.claimed.Load(), volume) }
 
 func listed(volumes *[]uint32, volume uint32) bool {
 	return volumes != nil && slices.Contains(*volumes, volume)

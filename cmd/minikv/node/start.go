@@ -102,8 +102,9 @@ func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *abou
 			operator.Serves(g.Objects, operate.Origins{Store: g.Origins, Owner: n.users[0].CanonicalID, Region: n.cfg.Region})
 		},
 		Volumes: store, Operations: n.startMonitor(operator), Ready: store.ready, Status: n.status,
-		Distance: store.distance, Slow: store.slow, Away: store.away, Full: store.full, OnBadReplica: store.badReplica,
-		Unsynced: n.cfg.Fsync != "always",
+		Distance: store.distance, Slow: store.slow, Away: store.away, Full: store.full, Claimed: store.claimed,
+		OnBadReplica: store.badReplica,
+		Unsynced:     n.cfg.Fsync != "always",
 	}, nil
 }
 

@@ -49,6 +49,7 @@ type backend interface {
 	slow(volume uint32) bool         // the leader says that requests should avoid it
 	away(volume uint32) bool         // that it is down
 	full(volume uint32) bool         // that it has no space
+	claimed(volume uint32) bool      // that a rebuild needs its free space
 	held() *coordpb.Held             // while writes are refused for want of space: what comes back; else nil
 	enter(ctx context.Context) error // waits until there is something to serve; nothing but operations is answered before
 	Close() error
@@ -248,9 +249,10 @@ func (s *storage) serves(o *objects.Objects) { s.front.objects.Store(o) }
 
 func (s *storage) distance(*metapb.VolumeRow) int { return 0 }
 
-func (s *storage) slow(uint32) bool { return false }
-func (s *storage) away(uint32) bool { return false }
-func (s *storage) full(uint32) bool { return false }
+func (s *storage) slow(uint32) bool    { return false }
+func (s *storage) away(uint32) bool    { return false }
+func (s *storage) full(uint32) bool    { return false }
+func (s *storage) claimed(uint32) bool { return false }
 
 func (s *storage) held() *coordpb.Held { return s.coord.HeldIfShort() }
 

@@ -27,10 +27,13 @@ func (n nodeOperator) rebalance(ctx context.Context, change *metapb.SetRebalance
 		LimitBytes: row.GetBytesPerSecond(), Moving: p.Moving, Planned: p.Planned, Blocked: p.Blocked, Moved: p.Moved, CopiedBytes: p.CopiedBytes,
 		RemainingBytes: p.RemainingBytes, BytesPerSecond: p.BytesPerSecond, Percent: p.Percent,
 		ETASeconds: p.ETA.Round(time.Second).Seconds(), Shards: []ops.RebalanceShard{},
-		Auto: p.Auto, Load: p.Load, Notes: p.Notes, Volumes: rebalanceVolumes(p.Volumes),
+		Auto: p.Auto, Load: p.Load, Rebuilds: p.Rebuilds, Notes: p.Notes, Volumes: rebalanceVolumes(p.Volumes),
 	}
 	for _, r := range p.Reasons {
 		a.Reasons = append(a.Reasons, ops.RebalanceReason{Reason: r.Kind, Detail: r.Detail, Moves: r.Moves})
+	}
+	for _, b := range p.Blocks {
+		a.Blocks = append(a.Blocks, ops.RebalanceBlock{Cause: b.Kind, Detail: b.Detail, Moves: b.Moves, Rebuilds: b.Rebuilds})
 	}
 	if a.LimitBytes == 0 {
 		a.LimitBytes = rebalance.BytesPerSecondDefault

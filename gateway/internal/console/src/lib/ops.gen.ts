@@ -706,8 +706,17 @@ export type RebalanceAnswer = {
   auto: boolean;
   load: boolean;
   reasons?: Array<RebalanceReason>;
+  rebuilds: number;
+  blocks?: Array<RebalanceBlock>;
   notes?: Array<string>;
   volumes?: Array<RebalanceVolume>;
+};
+
+export type RebalanceBlock = {
+  cause: string;
+  detail: string;
+  moves: number;
+  rebuilds: number;
 };
 
 export type RebalanceLimitRequest = {

@@ -1,0 +1,267 @@
+package rebalance
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/errs"
+	"minikv/internal/layout"
+)
+
+// Cause is why a move cannot start or cannot finish.
+type Cause struct {
+	Kind   string // one of the constants below
+	Detail string // for people, with the remedy
+}
+
+// Kinds of causes. They appear in the admin API, so they keep their meaning.
+const (
+	CauseDown        = "volume-down"
+	CauseUnconfirmed = "loss-unconfirmed"
+	CauseNoSource    = "no-source"
+	CauseNoTarget    = "no-target"
+	CauseFull        = "full"
+	CauseZone        = "failure-domain"
+	CauseOld         = "old-version"
+	CauseRepair      = "repair"
+	CauseMeasuring   = "measuring"
+	CauseError       = "error"
+)
+
+// The causes that the planner finds.
+var (
+	causeDown        = Cause{CauseDown, "a volume is down"}
+	causeUnconfirmed = Cause{CauseUnconfirmed, "volumes that are down may have writes that the other replicas lack: bring them back, " +
+		"or declare them lost with minikv disk add --replace or minikv node remove --force"}
+	causeNoSource = Cause{CauseNoSource, "no replica is reachable, or too few pieces are: bring back the volumes that are down"}
+	causeFew      = Cause{CauseNoTarget, "too few volumes accept shards: add a disk or a node"}
+	causeSpare    = Cause{CauseNoTarget, "an erasure-coded pool has no spare disk: add a disk or a node"}
+	causeFull     = Cause{CauseFull, "they would fill a disk above 90 %: add a disk or a node, or free disk space"}
+	causeNoSpace  = Cause{CauseFull, "the data does not fit on the disks that can take it: add a disk or a node, or free disk space"}
+	causeOld      = Cause{CauseOld, "the other volumes run an older version, which cannot hold pieces: upgrade them"}
+	causeZone     = Cause{CauseZone, "a zone or node would hold more pieces of a blob than may be lost: add a disk to the zone or node that lost one, " +
+		"or rebuild anyway with minikv node remove --force"}
+	causeMissing    = Cause{CauseRepair, "replicas must be repaired first"}
+	causeIncomplete = Cause{CauseRepair, "every reachable replica lacks blobs: if repair cannot find them, bring back the volumes that are down, " +
+		"or declare them lost with minikv disk add --replace or minikv node remove --force"}
+	causeMeasuring = Cause{CauseMeasuring, "the leader is still measuring the disks and shards"}
+)
+
+// Block counts the moves that are blocked by one kind of cause. Detail is that of the first.
+type Block struct {
+	Cause
+	Moves    int
+	Rebuilds int // those of the moves that would restore redundancy
+}
+
+func (b Block) String() string {
+	return fmt.Sprintf("%d shard moves are blocked: %s", b.Moves, b.Detail)
+}
+
+func (p *plan) block(bytes int64, rebuild bool, cause Cause) {
+	p.blocked++
+	p.blockedBytes += bytes
+	i := slices.IndexFunc(p.blocks, func(b Block) bool { return b.Kind == cause.Kind })
+	if i < 0 {
+		i, p.blocks = len(p.blocks), append(p.blocks, Block{Cause: cause})
+	}
+	if p.blocks[i].Moves++; rebuild {
+		p.blocks[i].Rebuilds++
+	}
+}
+
+// unlisted returns why the members of a shard or group that are up cannot tell a move what to
+// copy (B2, B8), or false if they can. from is the member that leaves a group.
+func (p *planner) unlisted(shard uint32, from *volume) (Cause, bool) {
+	members := p.members[shard]
+	if layout.IsSlot(shard) {
+		siblings, awaited := 0, false
+		for _, v := range members {
+			if v.down {
+				awaited = awaited || v.row.State != meta.VolumeRemoved
+			} else if v != from {
+				siblings++
+			}
+		}
+		complete := !from.down && p.missing[shard+uint32(slices.Index(members, from))][from.row.Number] == 0
+		return causeNoSource, awaited && !complete && siblings < codeOf(shard).Data()
+	}
+	sources, complete, awaited := 0, false, false
+	for _, v := range members {
+		if v.down {
+			awaited = awaited || !meta.DeclaredLost(v.row)
+		} else {
+			sources, complete = sources+1, complete || p.missing[shard][v.row.Number] == 0
+		}
+	}
+	switch {
+	case sources == 0:
+		return causeNoSource, true
+	case sources < listsNeeded(len(members)):
+		return causeUnconfirmed, awaited
+	}
+	return causeIncomplete, awaited && !complete
+}
+
+// listsNeeded is the number of members of which one is in every write quorum.
+func listsNeeded(members int) int { return members - meta.Quorum(members) + 1 }
+
+// hindrance returns why a move could start but not finish, or false if nothing is known against it.
+func (p *planner) hindrance(shard uint32, leaving []*volume) (Cause, bool) {
+	var from *volume
+	if len(leaving) > 0 {
+		from = leaving[0]
+	}
+	if cause, yes := p.unlisted(shard, from); yes || layout.IsSlot(shard) || from != nil && from.lost() {
+		return cause, yes
+	}
+	return causeDown, slices.ContainsFunc(p.members[shard], func(v *volume) bool { // the flip would wait for its repair
+		return v.down && !slices.Contains(leaving, v) && p.missing[shard][v.row.Number] > 0
+	})
+}
+
+// A move is blocked after it has failed stallFailures times in a row without getting further. It
+// then gives up its slot, and is tried again every retryBlocked in at most half of the slots. After
+// cancelAfter it is canceled, so that writes no longer depend on its target and the planner can
+// choose another move, which starts retryCanceled later or when the volumes change.
+const (
+	stallFailures = 3
+	retryBlocked  = 5 * time.Second
+	cancelAfter   = time.Minute
+	retryCanceled = 2 * time.Minute
+	logBlockAfter = 5 * time.Second // shorter blocks are part of a normal rebalancing
+)
+
+// failedMove is a move that is to be tried again.
+type failedMove struct {
+	epoch uint64 // of the shard's row
+	again time.Time
+	at    position
+
+	leaving  []uint32  // the members that it replaces
+	failures int       // in a row, without progress
+	since    time.Time // of the first of them in this epoch
+	cause    Cause     // of the last
+}
+
+func (f failedMove) blocked() bool { return f.failures >= stallFailures }
+
+// of reports whether the record is that of a planned move, and not of another one of its shard.
+func (f failedMove) of(m Move) bool { return !m.later && slices.Equal(f.leaving, m.Leaving) }
+
+// after returns the record of a move after another one of its jobs has failed.
+func (f failedMove) after(j *job, err error, now time.Time) failedMove {
+	resumed := f.epoch == j.row.Epoch
+	if resumed && (j.at.bytes > f.at.bytes || j.at.whole && !f.at.whole) {
+		f.failures = 0
+	}
+	if f.failures == 0 || !resumed {
+		f.since = now
+	}
+	f.epoch, f.at, f.again, f.cause = j.row.Epoch, j.at, now.Add(retryAfter), causeOfError(j, err)
+	f.leaving = j.leaving()
+	if f.failures++; f.blocked() {
+		f.again = now.Add(retryBlocked)
+	}
+	return f
+}
+
+func causeOfError(j *job, err error) Cause {
+	switch {
+	case errs.Is(err, errs.StorageFull):
+		return causeNoSpace
+	case j.phase == phaseEnding && errs.Is(err, errs.Unavailable):
+		return Cause{CauseRepair, fmt.Sprintf("%s (%s): minikv verify names the objects that cannot be repaired", causeMissing.Detail, errs.Message(err))}
+	}
+	return Cause{CauseError, fmt.Sprintf("they fail repeatedly, for example that of shard %s: %s", layout.Name(j.row.Shard), errs.Message(err))}
+}
+
+// setAside counts the moves that keep failing as blocked, and with them the later moves of their
+// shards and groups. It keeps those that can be tried again in p.retries.
+func (p *plan) setAside(failing map[uint32]failedMove) *plan {
+	held := map[uint32]Cause{}
+	blocked := func(m Move) bool {
+		group := layout.GroupOf(m.Shard)
+		if failed, fails := failing[m.Shard]; fails && failed.of(m) {
+			held[group], p.retries = failed.cause, append(p.retries, m)
+		}
+		cause, yes := held[group]
+		if yes {
+			p.block(m.Bytes, m.restores, cause)
+		}
+		return yes
+	}
+	p.running = slices.DeleteFunc(p.running, blocked)
+	p.moves = slices.DeleteFunc(p.moves, blocked)
+	return p
+}
+
+// dueRetries returns the blocked moves to try now, those that have waited longest first, and how
+// many are being tried already. It forgets the failures of moves that are no longer needed.
+func (m *Mover) dueRetries(f *facts, p *plan) (due []Move, running int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now, volumes := m.cfg.Clock.Now(), f.volumeStates()
+	changed := volumes != m.volumeStates
+	m.volumeStates = volumes
+	all := slices.Concat(p.running, p.moves, p.retries)
+	for shard, failed := range m.failed {
+		if !slices.ContainsFunc(all, func(x Move) bool { return x.Shard == shard && failed.of(x) }) {
+			delete(m.failed, shard)
+		} else if changed && failed.blocked() {
+			failed.again = now
+			m.failed[shard] = failed
+		}
+	}
+	for _, move := range p.retries {
+		if m.jobs[move.Shard] != nil {
+			running++
+		} else if !now.Before(m.failed[move.Shard].again) {
+			due = append(due, move)
+		}
+	}
+	slices.SortStableFunc(due, func(a, b Move) int { return m.failed[a.Shard].again.Compare(m.failed[b.Shard].again) })
+	return due, running
+}
+
+// volumeStates changes when something happens to the volumes that may unblock a move.
+func (f *facts) volumeStates() string {
+	s := []byte(topologyOf(f.layout))
+	for _, row := range f.layout.Volumes {
+		c := f.volumes[row.Number]
+		s = fmt.Appendln(s, row.Silent, c.down, c.disk.Full)
+	}
+	return string(s)
+}
+
+// loggedBlock is a kind of cause that blocks moves.
+type loggedBlock struct {
+	since  time.Duration
+	logged bool
+}
+
+// logBlocks logs a cause once when it has blocked moves for a while, and when it no longer does.
+func (m *Mover) logBlocks(blocks []Block) {
+	now, present := m.cfg.Clock.Elapsed(), map[string]loggedBlock{}
+	for _, b := range blocks {
+		l, known := m.logged[b.Kind]
+		if !known {
+			l.since = now
+		}
+		if !l.logged && now-l.since >= logBlockAfter && b.Kind != CauseMeasuring {
+			m.cfg.Log.Warn("shard moves are blocked", zap.Int("moves", b.Moves), zap.Int("rebuilds", b.Rebuilds), zap.String("cause", b.Detail))
+			l.logged = true
+		}
+		present[b.Kind] = l
+	}
+	for kind, l := range m.logged {
+		if _, lasts := present[kind]; l.logged && !lasts {
+			m.cfg.Log.Info("a cause no longer blocks shard moves", zap.String("cause", kind))
+		}
+	}
+	m.logged = present
+}

@@ -1,0 +1,150 @@
+package rebalance
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"minikv/coordinator/meta"
+	"minikv/coordinator/register"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// TestFailingMovesGiveUpTheirSlots: more moves fail than there are slots, and the others finish all
+// the same. The failing ones are reported with their cause, canceled, and tried again.
+func TestFailingMovesGiveUpTheirSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const shards, failing = 24, 12
+		w := newWorld(t, shards, 3, 4)
+		ids := putMany(w, 300)
+		damage := func(bad bool) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			for _, id := range ids {
+				for v := uint32(1); v <= 3 && id.Shard(shards) < failing; v++ {
+					w.volumes[v].bad[id] = bad
+				}
+			}
+		}
+		damage(true)
+		w.state(1, meta.VolumeIn, meta.VolumeDraining)
+		core, logs := observer.New(zap.WarnLevel)
+		m := New(w, w, Config{Up: w.up, Log: zap.New(core)})
+		ctx, cancel := context.WithCancel(t.Context())
+		var wg sync.WaitGroup
+		wg.Go(func() { m.Run(ctx) })
+		defer wg.Wait()
+		defer cancel()
+
+		for _, step := range []struct {
+			after    time.Duration
+			inLayout int
+		}{{30 * time.Second, failing}, {time.Minute, 0}} {
+			time.Sleep(step.after)
+			left, moving := holding(w.layout(), 1)
+			require.Equal(t, failing, left)
+			require.Equal(t, step.inLayout, moving)
+			p := m.ProgressOf(w.layout())
+			require.Equal(t, [3]int{0, 0, failing}, [3]int{p.Moving, p.Planned, p.Blocked})
+			require.Zero(t, p.ETA)
+			require.Len(t, p.Blocks, 1)
+			require.Equal(t, CauseError, p.Blocks[0].Kind)
+			require.Contains(t, fmt.Sprint(p.Notes), "nowhere")
+		}
+		require.Equal(t, 1, logs.FilterMessage("shard moves are blocked").Len())
+
+		damage(false)
+		time.Sleep(retryCanceled)
+		left, _ := holding(w.layout(), 1)
+		require.Zero(t, left)
+		require.Zero(t, m.Progress().Blocked)
+		w.whole(ids...)
+	})
+}
+
+// TestAStuckDrainMakesWayForARebuild: a member that was to stay is lost during the move.
+func TestAStuckDrainMakesWayForARebuild(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 3, 5)
+		ids := append(putMany(w, 20), w.put("without 2", 2))
+		w.state(1, meta.VolumeIn, meta.VolumeDraining)
+		p := lead(w, 20*time.Second).Progress()
+		require.Len(t, p.Blocks, 1)
+		require.Equal(t, CauseRepair, p.Blocks[0].Kind)
+
+		w.volumes[2].down = true
+		w.state(2, meta.VolumeIn, meta.VolumeOut)
+		lead(w, cancelAfter+15*time.Second)
+		require.Equal(t, []uint32{3, 4, 5}, w.layout().Shards[0].Members)
+		w.whole(ids...)
+	})
+}
+
+// TestRebuildsUseTheSpaceDownToTheReserve, and so do moves off a replaced disk. While that space is
+// needed, new objects stay off the target.
+func TestRebuildsUseTheSpaceDownToTheReserve(t *testing.T) {
+	for _, state := range []uint32{meta.VolumeOut, meta.VolumeDraining} {
+		l := layoutOf(8, 3, equalVolumes(3, 0)...)
+		l.Volumes = equalVolumes(4, 0)
+		l.Volumes[0].State = state
+		f := factsOf(l, everyone)
+		f.sizes = []int64{12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib}
+		f.volumes[1] = condition{replaced: state == meta.VolumeDraining}
+		for _, x := range []struct {
+			free    int64
+			moves   int
+			claimed []uint32
+		}{{100 * gib, 8, nil}, {99 * gib, 8, []uint32{4}}, {90 * gib, 7, nil}, {87 * gib, 7, []uint32{4}}} {
+			f.volumes[4] = condition{disk: register.Disk{Size: 100 * gib, Free: x.free, Reserve: 3 * gib}}
+			m := New(nil, nil, Config{})
+			m.planned(f.plan(false), nil)
+			p := m.Progress()
+			require.Equal(t, [2]int{x.moves, 8 - x.moves}, [2]int{p.Rebuilds, p.Blocked})
+			require.Equal(t, x.claimed, m.Claimed())
+			if p.Blocked > 0 {
+				require.Equal(t, []Block{{causeNoSpace, 1, 1}}, p.Blocks)
+			}
+		}
+	}
+}
+
+// TestASpareWithoutSpaceIsReported before a disk fails.
+func TestASpareWithoutSpaceIsReported(t *testing.T) {
+	f := factsOf(layoutOf(4, 3, equalVolumes(4, 0)...), everyone)
+	f.sizes = []int64{25 * gib, 25 * gib, 25 * gib, 25 * gib}
+	for free, warns := range map[int64]bool{40 * gib: false, 20 * gib: true} {
+		for v := range f.volumes {
+			f.volumes[v] = condition{disk: register.Disk{Size: 100 * gib, Free: free}}
+		}
+		require.Equal(t, warns, f.plan(false).spareNote() != "")
+	}
+}
+
+// TestEstimatesCountMoves, not only bytes: shards may be small, or not measured yet.
+func TestEstimatesCountMoves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := New(nil, nil, Config{})
+		m.copied(0, 1) // long ago
+		m.work.add(time.Now(), 1)
+		time.Sleep(time.Hour)
+		m.planned(&plan{moves: make([]Move, 300)}, &metapb.RebalanceRow{})
+		for range 10 { // ten moves a second, of one small blob each
+			time.Sleep(time.Second)
+			for range 10 {
+				m.copied(0, 100)
+				m.ended(t.Context(), &job{row: &metapb.ShardRow{}, at: position{bytes: 100, after: object.BlobID{1}}}, nil)
+			}
+		}
+		p := m.Progress()
+		require.InDelta(t, 25, p.Percent, 1)
+		require.InDelta(t, 30, p.ETA.Seconds(), 3)
+	})
+}

@@ -1,0 +1,143 @@
+package rebalance
+
+import (
+	"context"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// This file has what the rebuild of a replicated shard does about blobs that it cannot copy (B10,
+// B11).
+
+// carriedMax bounds the missing rows that a flip carries: it is the limit of one command.
+const carriedMax = 10000
+
+// replacesLost reports whether the move takes a replicated shard off a volume that is out or
+// removed.
+func (j *job) replacesLost() bool {
+	return j.slot == nil && slices.ContainsFunc(j.leaving(), func(v uint32) bool { return !j.volumes.expected(v) })
+}
+
+// lastReplicas reports whether some members are not among the sources, and an operator has declared
+// each of them lost.
+func (j *job) lastReplicas(sources []uint32) bool {
+	awaited := func(v uint32) bool { return !slices.Contains(sources, v) && !meta.DeclaredLost(j.volumes.row(v)) }
+	return j.slot == nil && len(sources) > 0 && len(sources) < len(j.row.Members) && !slices.ContainsFunc(j.row.Members, awaited)
+}
+
+// eachMissing calls visit with the missing rows that some volumes have in the job's shard, in the
+// order of their blobs.
+func (j *job) eachMissing(ctx context.Context, volumes []uint32, visit func(object.BlobID, *metapb.MissingRow) error) error {
+	q := &metapb.MissingQuery{Limit: carriedMax}
+	for _, v := range j.volumes {
+		if !slices.Contains(volumes, v.Number) {
+			q.Skip = append(q.Skip, v.Number)
+		}
+	}
+	for {
+		a, err := j.m.m.Read(ctx, &metapb.Query{Q: &metapb.Query_Missing{Missing: q}})
+		if err != nil {
+			return err
+		}
+		for _, row := range a.GetMissing().GetRows() {
+			id, err := object.BlobIDFrom(row.Blob)
+			if err == nil && id.Shard(j.pool.Shards) == j.row.Shard && slices.Contains(volumes, row.Volume) {
+				err = visit(id, row)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if q.After = a.GetMissing().GetNext(); q.After == nil {
+			return nil
+		}
+	}
+}
+
+// noteUnlisted gives the joining volumes missing rows for the blobs that every source lacks, since
+// no list will name those. It must come before the lists are read: if a lost volume returns, repair
+// can clear the sources' rows at any time.
+func (j *job) noteUnlisted(ctx context.Context, sources []uint32) error {
+	var blobs []object.BlobID
+	var last object.BlobID
+	lacking, total := 0, 0
+	err := j.eachMissing(ctx, sources, func(id object.BlobID, _ *metapb.MissingRow) (err error) {
+		if id != last {
+			last, lacking = id, 0
+		}
+		if lacking++; lacking == len(sources) {
+			blobs, total = append(blobs, id), total+1
+		}
+		if len(blobs) == batchBlobs {
+			blobs, err = nil, j.noteMissing(ctx, blobs, j.row.Joining)
+		}
+		return err
+	})
+	if err == nil {
+		err = j.noteMissing(ctx, blobs, j.row.Joining)
+	}
+	if err == nil && total > 0 && j.at.after == (object.BlobID{}) && !j.at.whole {
+		j.m.cfg.Log.Warn("rebuilding a shard from replicas that lack blobs; minikv verify names their objects", zap.Uint32("shard", j.row.Shard),
+			zap.Uint32s("sources", sources), zap.Int("blobs", total))
+	}
+	return errs.Wrap("rebalance.noteUnlisted", err)
+}
+
+// noteMissing writes missing rows for blobs that some volumes cannot get. Repair keeps looking for
+// them.
+func (j *job) noteMissing(ctx context.Context, blobs []object.BlobID, volumes []uint32) error {
+	report := &metapb.ReportMissing{}
+	for _, id := range blobs {
+		for _, v := range volumes {
+			// Apply drops MissingLost for a joining volume.
+			report.Rows = append(report.Rows, &metapb.MissingRow{Blob: id[:], Volume: v, Reason: meta.MissingUnconfirmed})
+		}
+	}
+	if len(report.Rows) == 0 {
+		return nil
+	}
+	_, err := j.m.propose(ctx, &metapb.Command{Op: &metapb.Command_ReportMissing{ReportMissing: report}})
+	return err
+}
+
+// flip ends the move. Apply refuses that while one of the next members has a missing row. A rebuild
+// must not wait for rows that may never be repaired, so it clears them, flips and writes them again
+// in one log entry (B11).
+func (j *job) flip(ctx context.Context) error {
+	const op = "rebalance.flip"
+	flip := &metapb.Command{Op: &metapb.Command_FlipShard{FlipShard: &metapb.FlipShard{Shard: j.row.Shard, Epoch: j.row.Epoch}}}
+	_, refusal := j.m.propose(ctx, flip)
+	if !errs.Is(refusal, errs.Unavailable) || !j.replacesLost() {
+		return refusal
+	}
+	cleared, written := new(metapb.ClearMissing), new(metapb.ReportMissing)
+	err := j.eachMissing(ctx, meta.Next(j.row), func(_ object.BlobID, row *metapb.MissingRow) error {
+		if len(cleared.Rows) == carriedMax {
+			return refusal
+		}
+		again := &metapb.MissingRow{Blob: row.Blob, Volume: row.Volume, Reason: row.Reason}
+		if slices.Contains(j.row.Joining, row.Volume) { // see noteMissing
+			again.Reason = meta.MissingUnconfirmed
+		}
+		cleared.Rows, written.Rows = append(cleared.Rows, row), append(written.Rows, again)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	results, err := j.m.m.ProposeTogether(ctx, &metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: cleared}}, flip,
+		&metapb.Command{Op: &metapb.Command_ReportMissing{ReportMissing: written}})
+	if err != nil {
+		return errs.Wrap(op, err)
+	}
+	if i := slices.IndexFunc(results, (*metapb.Result).GetFailed); i >= 0 {
+		return errs.E(op, errs.Kind(results[i].Kind), "%s", results[i].Message)
+	}
+	return nil
+}
