@@ -58,7 +58,10 @@ func (t *txn) releaseParts(op *metapb.ReleaseParts, res *metapb.Result) error {
 
 // releaseBody drops parts until limit slices are dropped.
 func (t *txn) releaseBody(body []byte, limit uint32, r *metapb.ReleaseResult) error {
-	slices := uint32(0)
+	slices, row := uint32(0), new(metapb.BodyRow) // an aborted upload has no row
+	if _, err := t.load(bodyKey(body), row); err != nil {
+		return err
+	}
 	err := scanTable(t.b, tableKey(tableParts, body), func(k, v []byte) (bool, error) {
 		if slices >= limit {
 			r.Done = false
@@ -71,10 +74,11 @@ func (t *txn) releaseBody(body []byte, limit uint32, r *metapb.ReleaseResult) er
 		slices += max(1, uint32(len(p.Slices)))
 		r.Released++
 		t.remove(bytes.Clone(k))
-		return true, t.dropSlices(p)
+		return true, t.changeSlices(p, partRef(row, p.Number), noRef)
 	})
 	if err == nil && r.Done {
 		t.remove(bodyKey(body))
+		t.setUncounted(body, row.NextPart > 0, false)
 	}
 	return err
 }

@@ -139,6 +139,7 @@ func (t *txn) amend(bucket *metapb.BucketRef, name, version string, res *metapb.
 		}
 		t.arrives(b, p.row)
 		t.wrote(0, pastRowBytes+2*len(name)+proto.Size(was))
+		t.writesTo(b)
 	}
 	if t.c.GetPutAcl() == nil { // ACLs are not replicated
 		t.noteAmended(b, p.row)

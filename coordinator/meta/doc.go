@@ -18,4 +18,5 @@
 //	    leaves a row with their run for as long.
 //	M9  A write names the revision of the bucket's documents that allowed it. It is refused when
 //	    the bucket has another one.
+//	M10 Data counts as kept, or for a snapshot, once and only while no live object has it (holds.go).
 package meta

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -82,10 +81,14 @@ func (t *txn) arrives(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	}
 }
 
-// wrote counts what a client's write adds, as long as it could push something out of the history.
-// Deletes and restores take no new room.
+// pushesOut reports whether what the command writes could push something out of a history.
+// Restores take no new room.
+func (t *txn) pushesOut() bool { return t.m.stats.KeptRows > 0 && t.c.GetPutBack() == nil }
+
+// wrote adds to the stored sums of what clients have written. Leaders of release 599c349 trim by
+// them.
 func (t *txn) wrote(volumeBytes, metadataBytes int) {
-	if t.m.stats.KeptRows > 0 && t.c.GetPutBack() == nil {
+	if t.pushesOut() {
 		t.stats.writtenBytes += int64(volumeBytes)
 		t.stats.writtenMetadataBytes += int64(metadataBytes)
 	}
@@ -111,14 +114,10 @@ func (t *txn) keep(b *metapb.BucketRow, key string, kind byte, was *metapb.Objec
 	if !t.needsPast(b, kind, was) {
 		return nil
 	}
-	if err := t.addBody(was); err != nil {
-		return err
-	}
-	return t.storePast(b, key, kind, was, last)
+	return t.storePast(b, key, kind, was, noRef, last)
 }
 
-// retire is discard for the current object of a key. The history takes over its reference, which
-// saves reading and writing the row of its run.
+// retire is discard for the current object of a key. The history takes over its reference.
 func (t *txn) retire(b *metapb.BucketRow, key string, l leave) error {
 	if !t.needsPast(b, pastCurrent, l.row) {
 		return t.discard(b, key, l)
@@ -127,10 +126,11 @@ func (t *txn) retire(b *metapb.BucketRow, key string, l leave) error {
 		return err
 	}
 	t.unqueue(l.row)
-	return t.storePast(b, key, pastCurrent, l.row, true)
+	return t.storePast(b, key, pastCurrent, l.row, liveRef, true)
 }
 
-func (t *txn) storePast(b *metapb.BucketRow, key string, kind byte, was *metapb.ObjectRow, last bool) error {
+// storePast adds a row to the history. from is the reference that it takes over, or noRef.
+func (t *txn) storePast(b *metapb.BucketRow, key string, kind byte, was *metapb.ObjectRow, from ref, last bool) error {
 	u, err := t.usage(keptUsageKey(b.Id), true)
 	if err != nil {
 		return err
@@ -140,32 +140,62 @@ func (t *txn) storePast(b *metapb.BucketRow, key string, kind byte, was *metapb.
 			return err
 		}
 	}
-	now, row, used := t.version(), &metapb.PastRow{Was: was, By: t.by, TimeMs: t.now(), Last: last}, len(t.arena)
-	if err := t.store(pastKey(b.Id, key, kind, now), row); err != nil {
-		return err
+	now, row := t.version(), &metapb.PastRow{Was: was, By: t.by, TimeMs: t.now(), Last: last}
+	if t.countsOnce() && !(last && neverShared(b, was)) {
+		row.Held, row.Last = true, false
 	}
 	t.put(orderKey(b.Id, now, kind, key), []byte{})
 	t.recorded = true
-	t.countKept(u, row, key, len(t.arena)-used, 1)
+	return t.putPast(b, key, pastKey(b.Id, key, kind, now), row, from)
+}
+
+// neverShared reports whether an object that goes has inline bytes that no other row has or will
+// have: copies and restores duplicate them. It needs no hold, which saves small overwrites a row.
+func neverShared(b *metapb.BucketRow, o *metapb.ObjectRow) bool {
+	return o.Inline && b.Versioning == metapb.Versioning_UNVERSIONED && len(o.Since) == 0 && len(o.InlineOf) == 0
+}
+
+// putPast stores a PastRow that is in no sums, counts it, and gives it its reference.
+func (t *txn) putPast(b *metapb.BucketRow, key string, rowKey []byte, row *metapb.PastRow, from ref) error {
+	used := len(t.arena)
+	if err := t.store(rowKey, row); err != nil {
+		return err
+	}
+	if err := t.countPast(b, key, row, len(t.arena)-used, 1); err != nil {
+		return err
+	}
+	return t.changeReference(row.Was, from, pastRef(b.Id, row))
+}
+
+// countPast adds a PastRow with a value of that size to the sums (1), or takes it out (-1). That
+// includes its data only if it has no hold.
+func (t *txn) countPast(b *metapb.BucketRow, key string, row *metapb.PastRow, valueBytes int, by int64) error {
+	switch {
+	case row.Spared && row.Held:
+		return nil
+	case row.Spared:
+		return t.countSpared(b, by*int64(row.Was.Size))
+	}
+	u, err := t.usage(keptUsageKey(b.Id), true)
+	if err != nil {
+		return err
+	}
+	size := Space{Metadata: uint64(pastRowBytes + 2*len(key) + valueBytes)}
+	if row.Last {
+		size.add(row.Was.Size, row.Was.Inline)
+	}
+	t.sumKept(u, by, by*int64(size.Volumes), by*int64(size.Metadata))
 	return nil
 }
 
-// countKept adds a PastRow with a value of that size to the sums (1), or takes it out (-1).
-func (t *txn) countKept(u *metapb.UsageRow, row *metapb.PastRow, key string, valueBytes int, by int64) {
-	onVolumes, inMetadata := int64(0), int64(pastRowBytes+2*len(key)+valueBytes)
-	switch {
-	case !row.Last:
-	case row.Was.Inline:
-		inMetadata += int64(row.Was.Size)
-	default:
-		onVolumes = int64(row.Was.Size)
-	}
-	u.KeptRows = uint64(int64(u.KeptRows) + by)
-	u.KeptBytes = uint64(int64(u.KeptBytes) + by*onVolumes)
-	u.KeptMetadataBytes = uint64(int64(u.KeptMetadataBytes) + by*inMetadata)
-	t.stats.keptRows += by
-	t.stats.keptBytes += by * onVolumes
-	t.stats.keptMetadataBytes += by * inMetadata
+// sumKept changes the sums of a bucket's history, and those of the store.
+func (t *txn) sumKept(u *metapb.UsageRow, rows, onVolumes, inMetadata int64) {
+	u.KeptRows = uint64(int64(u.KeptRows) + rows)
+	u.KeptBytes = uint64(int64(u.KeptBytes) + onVolumes)
+	u.KeptMetadataBytes = uint64(int64(u.KeptMetadataBytes) + inMetadata)
+	t.stats.keptRows += rows
+	t.stats.keptBytes += onVolumes
+	t.stats.keptMetadataBytes += inMetadata
 }
 
 // changeHistory changes the HistoryRow of a bucket, which it creates if necessary.
@@ -199,30 +229,4 @@ func floorOf(c *metapb.ClusterRow, b *metapb.BucketRow, h *metapb.HistoryRow) *m
 		return latest(h.Floor, c.HistoryFloor)
 	}
 	return latest(h.Floor, c.HistoryFloor, c.KeepSince)
-}
-
-// shareInline counts one more reference to inline bytes.
-func (t *txn) shareInline(version []byte) error {
-	row := new(metapb.SharedRow)
-	if _, err := t.load(sharedKey(version), row); err != nil {
-		return err
-	}
-	row.References++
-	return t.store(sharedKey(version), row)
-}
-
-// unshareInline counts one reference less. It returns false if that was the last one.
-func (t *txn) unshareInline(version []byte) (shared bool, err error) {
-	if t.m.cluster.Level < object.LevelSoftDelete {
-		return false, nil
-	}
-	row := new(metapb.SharedRow)
-	if found, err := t.load(sharedKey(version), row); err != nil || !found {
-		return false, err
-	}
-	if row.References--; row.References == 0 {
-		t.remove(sharedKey(version))
-		return true, nil
-	}
-	return true, t.store(sharedKey(version), row)
 }

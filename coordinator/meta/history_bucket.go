@@ -55,10 +55,28 @@ func (t *txn) forgetBucket(b *metapb.BucketRow) error {
 	return cmpErr(t.removeDocuments(b.Id), t.dropUsage(keptUsageKey(b.Id)))
 }
 
+// disownDeleted keeps the deleted buckets of an account that is removed from coming back.
+func (t *txn) disownDeleted(account string) error {
+	if t.m.cluster.Level < object.LevelRecovery {
+		return nil
+	}
+	return scanTable(t.b, []byte{tableDeleted}, func(k, _ []byte) (bool, error) {
+		key, h := historyKey(k[len(k)-bucketIDLen:]), new(metapb.HistoryRow)
+		if _, err := t.load(key, h); err != nil || h.Deleted.GetOwner() != account {
+			return true, err
+		}
+		h.Ownerless = true
+		return true, t.store(key, h)
+	})
+}
+
 // revive brings back a deleted bucket, empty, with its id, documents and quota. The uploads that
 // were open are aborted first: they are in no sums any more.
 func (t *txn) revive(h *metapb.HistoryRow) error {
 	b := proto.CloneOf(h.Deleted)
+	if h.Ownerless {
+		return refuse(errs.Conflict, "bucket %q cannot be restored, because its account was removed", b.Name)
+	}
 	if other, err := t.bucketNamed(b.Name); err != nil || other != nil {
 		return cmpErr(err, refuse(errs.Conflict, "another bucket has the name %q by now: delete it, or copy the objects from the alias %s",
 			b.Name, object.Alias(b.Name, "TIME")))

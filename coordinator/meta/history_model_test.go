@@ -129,7 +129,7 @@ func (m *historyModel) write() {
 	t := m.t
 	b, key := rapid.SampledFrom(m.buckets).Draw(t, "bucket"), rapid.SampledFrom(modelKeys).Draw(t, "key")
 	var c *metapb.Command
-	switch n := rapid.IntRange(0, 9).Draw(t, "write"); n {
+	switch n := rapid.IntRange(0, 13).Draw(t, "write"); n {
 	case 0, 1:
 		c = putCommand(b, key, newObject(fmt.Sprint(m.h.index), 3), staged("abc"), nil)
 	case 2:
@@ -138,11 +138,36 @@ func (m *historyModel) write() {
 		c = deleteCommand(b, &metapb.DeleteKey{Key: key})
 	case 4:
 		c = &metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: key, Tags: []*metapb.Pair{{Name: "n", Value: fmt.Sprint(m.h.index)}}}}}
+	case 5, 6:
+		op := copyOp(rapid.SampledFrom(m.buckets).Draw(t, "from"), rapid.SampledFrom(modelKeys).Draw(t, "source"), key)
+		op.Bucket = b
+		c = copyCommand(op)
+	case 7, 8:
+		c = m.multipart(b, key)
 	default:
 		c = m.command(t)
 	}
 	c.By = rapid.SampledFrom([]string{"ann", "bob"}).Draw(t, "by")
 	m.do(c)
+}
+
+// multipart returns the completion of an upload of two parts: a new one, and perhaps a copy of a
+// part of any object.
+func (m *historyModel) multipart(b *metapb.BucketRef, key string) *metapb.Command {
+	if m.do(createUpload(b, key)).Failed {
+		return deleteCommand(b, &metapb.DeleteKey{Key: key})
+	}
+	u, from := m.uploads[len(m.uploads)-1], rapid.SampledFrom(m.buckets).Draw(m.t, "from")
+	m.do(u.partCommand(1, key, m.h.written(object.PartBytesMin)))
+	op := u.complete()
+	op.Parts = []*metapb.CompletePart{{Number: 1, Etag: fmt.Sprintf("%x", newObject(key, 0).Etag)}}
+	for source := range slices.Values(slices.Sorted(maps.Keys(m.now[from.Name].objects))) {
+		if src := m.h.get(from, source); !src.Inline && !m.do(copyPartOf(u, 2, from, source, src)).Failed {
+			op.Parts = append(op.Parts, &metapb.CompletePart{Number: 2, Etag: fmt.Sprintf("%x", src.Etag)})
+			break
+		}
+	}
+	return completeCommand(op)
 }
 
 // view compares a past moment with its copy (I20). It may be refused only below the floor.
@@ -209,7 +234,8 @@ func (m *historyModel) restore(then bucketCopy) {
 }
 
 // Every past view equals the copy that was taken at that moment, under random operations, trims,
-// snapshots and restores. References and sums agree with a count of everything, all along.
+// snapshots, restores and a raise of the format level. References and sums agree with a count of
+// everything, all along.
 func TestHistoryModel(t *testing.T) {
 	checks := flag.Lookup("rapid.checks").Value
 	defer func(was string) { require.NoError(t, checks.Set(was)) }(checks.String())
@@ -226,6 +252,7 @@ func TestHistoryModelAtLength(t *testing.T) {
 func checkHistoryModel(tb *testing.T) {
 	defer func(keys, rows int) { walkKeysMax, putBackRowsMax = keys, rows }(walkKeysMax, putBackRowsMax)
 	walkKeysMax, putBackRowsMax = 3, 2
+	defer func() { countSlicesMax = countSlicesClient }()
 	views := 0
 	rapid.Check(tb, func(t *rapid.T) {
 		h := newHarness(rapidTB{tb, t}, 1)
@@ -233,6 +260,8 @@ func checkHistoryModel(tb *testing.T) {
 			world: &world{h: h}, t: t, now: map[string]bucketCopy{}, snapshots: map[string]bucketCopy{}, changed: map[string]modelChange{},
 			entries: []*metapb.Entry{{Level: Level, Commands: []*metapb.Command{h.first()}}}, answers: [][]*metapb.Result{nil},
 		}
+		countSlicesMax = rapid.SampledFrom([]int{0, 1, countSlicesClient}).Draw(t, "slices")
+		m.do(raiseCommand(rapid.SampledFrom([]uint32{object.LevelPools, Level, Level}).Draw(t, "level")))
 		m.do(setSoftDelete("", 3600))
 		for i := range 2 {
 			m.buckets = append(m.buckets, &metapb.BucketRef{Name: fmt.Sprint("bucket", i)})
@@ -242,7 +271,7 @@ func checkHistoryModel(tb *testing.T) {
 		m.do(setVersioning(m.buckets[1], metapb.Versioning_ENABLED))
 		for range rapid.IntRange(10, 40).Draw(t, "steps") {
 			then := rapid.SampledFrom(m.copies).Draw(t, "then")
-			switch rapid.IntRange(0, 23).Draw(t, "step") {
+			switch rapid.IntRange(0, 27).Draw(t, "step") {
 			case 12, 13:
 				m.restore(then)
 			case 14, 15:
@@ -278,6 +307,16 @@ func checkHistoryModel(tb *testing.T) {
 				}
 				m.do(deleteCommand(b, keys...))
 				m.do(&metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: b}}})
+			case 24:
+				m.do(raiseCommand(Level))
+			case 25, 26:
+				m.do(trimCommand(nil, 0, rapid.Uint32Range(0, 2).Draw(t, "limit")))
+			case 27: // the parts of dead bodies
+				for _, e := range h.queue() {
+					if len(e.Row.BodyId) > 0 {
+						m.do(&metapb.Command{Op: &metapb.Command_ReleaseParts{ReleaseParts: &metapb.ReleaseParts{QueueKey: e.Key, Limit: 1}}})
+					}
+				}
 			default:
 				m.write()
 			}
@@ -286,6 +325,10 @@ func checkHistoryModel(tb *testing.T) {
 				require.True(t, m.view(s), "snapshot %s", s.moment)
 			}
 		}
+		m.do(raiseCommand(Level))
+		for m.do(trimCommand(nil, 0, 0)).GetTrimmed().More {
+		}
+		require.Zero(t, h.stats().Uncounted)
 		for _, then := range m.copies {
 			if m.view(then) {
 				views++
@@ -296,54 +339,4 @@ func checkHistoryModel(tb *testing.T) {
 		require.Equal(t, h.hash(), other.hash(), "replicas differ")
 	})
 	require.NotZero(tb, views)
-}
-
-// auditHistory recounts the shared inline bytes and the sums of the history.
-func auditHistory(t require.TestingT, h *harness) {
-	inline, want := map[string]uint64{}, new(txn)
-	sums := map[string]*metapb.UsageRow{}
-	for _, table := range []byte{tableObjects, tableVersions, tablePast} {
-		require.NoError(t, scanTable(h.db, []byte{table}, func(k, v []byte) (bool, error) {
-			row := &metapb.PastRow{Was: new(metapb.ObjectRow)}
-			if table != tablePast {
-				require.NoError(t, decodeRow(v, row.Was))
-			} else {
-				require.NoError(t, decodeRow(v, row))
-				id := k[1:objectKeyAt]
-				key, rest, _ := cutEscaped(k[objectKeyAt:])
-				_, ordered, _ := h.db.Get(nil, orderKey(id, rest[1:], rest[0], key))
-				require.True(t, ordered)
-				if sums[string(id)] == nil {
-					sums[string(id)] = new(metapb.UsageRow)
-				}
-				if row.Spared {
-					want.stats.snapshotBytes += int64(row.Was.Size)
-				} else {
-					want.countKept(sums[string(id)], row, key, len(v), 1)
-				}
-			}
-			if row.Was.Inline {
-				inline[string(inlineOf(row.Was))]++
-			}
-			return true, nil
-		}))
-	}
-	shared := 0
-	for version, references := range inline {
-		row := new(metapb.SharedRow)
-		_, err := load(h.db, sharedKey([]byte(version)), row)
-		require.NoError(t, err)
-		require.Equal(t, references, 1+row.References)
-		shared += min(1, int(row.References))
-	}
-	require.Equal(t, []int{shared, h.rows(tablePast)}, []int{h.rows(tableShared), h.rows(tablePastOrder)})
-	for id, sum := range sums {
-		row := new(metapb.UsageRow)
-		_, err := load(h.db, []byte(keptUsageKey([]byte(id))), row)
-		require.NoError(t, err)
-		require.True(t, proto.Equal(sum, row), "%v and %v", sum, row)
-	}
-	s, n := h.stats(), want.stats
-	require.Equal(t, []int64{n.keptRows, n.keptBytes, n.keptMetadataBytes, n.snapshotBytes},
-		[]int64{int64(s.KeptRows), int64(s.KeptBytes), int64(s.KeptMetadataBytes), int64(s.SnapshotBytes)})
 }

@@ -18,10 +18,13 @@ type history struct {
 	c         *metapb.ClusterRow
 	now       []byte // the stamp after all changes that r has
 	restoring bool   // a restore job runs
+	nowMs     int64  // the time of the last command; 0: unknown
+	// trustsTimes is set for the commands below object.LevelRecovery; see boundTime.
+	trustsTimes bool
 }
 
 func (t *txn) history() history {
-	return history{t.b, t.m.cluster, t.present().Stamp, t.m.stats.Restoring > 0}
+	return history{t.b, t.m.cluster, t.present().Stamp, t.m.stats.Restoring > 0, t.now(), !t.countsOnce()}
 }
 
 func (v *view) history() (history, error) {
@@ -31,6 +34,9 @@ func (v *view) history() (history, error) {
 		_, err = load(v.s, statsKey, stats)
 	}
 	p.restoring = stats.Restoring > 0
+	if ms := v.m.appliedMs.Load(); ms > 0 {
+		p.nowMs = max(ms, p.c.SureMs)
+	}
 	return p, err
 }
 
@@ -40,6 +46,10 @@ type incarnation struct {
 	h        *metapb.HistoryRow // empty if it has none
 	at       *metapb.Moment
 	snapshot bool
+
+	// Set by dated.
+	floor     *metapb.Moment
+	createdMs int64
 }
 
 func (i incarnation) deleted() bool { return i.h.Deleted != nil }
@@ -88,10 +98,15 @@ func (p history) find(name, moment string) (incarnation, error) {
 	if err != nil {
 		return incarnation{}, err
 	}
+	for n := range all {
+		if all[n], err = p.dated(all[n]); err != nil {
+			return incarnation{}, err
+		}
+	}
 	newest := all[len(all)-1]
 	if moment == "" {
 		i, err := p.lastWithObjects(all)
-		i.at = latest(floorOf(p.c, i.b, i.h), &metapb.Moment{Stamp: createdAt(i.b)})
+		i.at = latest(i.floor, &metapb.Moment{Stamp: createdAt(i.b)})
 		return i, err
 	}
 	m, err := object.ParseMoment(moment)
@@ -143,13 +158,12 @@ func (p history) lastWithObjects(all []incarnation) (incarnation, error) {
 
 // existed reports whether the bucket was there at the moment.
 func (i incarnation) existed() bool {
-	created := before(createdAt(i.b), i.at.Stamp) && (i.at.TimeMs == 0 || i.b.CreatedMs < i.at.TimeMs)
+	created := before(createdAt(i.b), i.at.Stamp) && (i.at.TimeMs == 0 || i.createdMs < i.at.TimeMs)
 	return i.snapshot || created && !(i.deleted() && before(i.h.DeletedAt.Stamp, i.at.Stamp))
 }
 
 // notKept explains why a bucket can't be shown as of its moment. It is empty if it can.
 func (p history) notKept(i incarnation) string {
-	floor := floorOf(p.c, i.b, i.h)
 	switch {
 	case i.snapshot:
 		return ""
@@ -157,15 +171,15 @@ func (p history) notKept(i incarnation) string {
 		return fmt.Sprintf("soft delete is off for bucket %q", i.b.Name)
 	case i.deleted() && before(i.h.DeletedAt.Stamp, i.at.Stamp):
 		return fmt.Sprintf("bucket %q was deleted at %s", i.b.Name, object.MomentText(i.h.DeletedAt.TimeMs))
-	case !i.existed() || before(i.at.Stamp, floor.Stamp) || i.at.TimeMs != 0 && i.at.TimeMs < floor.TimeMs:
-		return fmt.Sprintf("the oldest time that is kept of bucket %q is %s", i.b.Name, object.MomentText(oldestMs(i.b, floor)))
+	case !i.existed() || before(i.at.Stamp, i.floor.Stamp) || i.at.TimeMs != 0 && i.at.TimeMs < i.floor.TimeMs:
+		return fmt.Sprintf("the oldest time that is kept of bucket %q is %s", i.b.Name, object.MomentText(i.oldestMs()))
 	}
 	return ""
 }
 
 // oldestMs returns the first whole second that a bucket can be shown as of.
-func oldestMs(b *metapb.BucketRow, floor *metapb.Moment) int64 {
-	return (max(floor.TimeMs, b.CreatedMs+1) + msPerSecond - 1) / msPerSecond * msPerSecond
+func (i incarnation) oldestMs() int64 {
+	return (max(i.floor.TimeMs, i.createdMs+1) + msPerSecond - 1) / msPerSecond * msPerSecond
 }
 
 // shown is find for a moment that can be shown; otherwise errs.NoSuchBucket.
@@ -257,10 +271,9 @@ func (p history) moment(q *metapb.MomentQuery) (*metapb.MomentAnswer, error) {
 	if err != nil {
 		return nil, err
 	}
-	floor := floorOf(p.c, i.b, i.h)
 	a := &metapb.MomentAnswer{
 		Bucket: i.b, At: i.at, NotKept: p.notKept(i), Deleted: i.deleted(), Snapshot: i.snapshot, Off: periodOf(p.c, i.b) == 0,
-		Complete: !before(createdAt(i.b), floor.Stamp) && i.b.CreatedMs >= floor.TimeMs,
+		Complete: !before(createdAt(i.b), i.floor.Stamp) && i.createdMs >= i.floor.TimeMs,
 	}
 	if a.Complete && before(i.at.Stamp, createdAt(i.b)) {
 		a.At = &metapb.Moment{Stamp: createdAt(i.b), TimeMs: i.at.TimeMs}

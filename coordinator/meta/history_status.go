@@ -87,11 +87,15 @@ func (p history) namesAfter(after string) ([]string, error) {
 }
 
 func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHistory, error) {
+	i, err := p.dated(i)
+	if err != nil {
+		return nil, err
+	}
 	d := &metapb.BucketHistory{
-		Bucket: i.b, KeepS: periodOf(p.c, i.b), Floor: floorOf(p.c, i.b, i.h), Kept: new(metapb.UsageRow),
+		Bucket: i.b, KeepS: periodOf(p.c, i.b), Kept: new(metapb.UsageRow),
 		DeletedMs: i.h.DeletedAt.GetTimeMs(), CutMs: i.h.CutMs,
 	}
-	d.Floor = latest(d.Floor, &metapb.Moment{Stamp: momentAfter(createdAt(i.b), 0).Stamp, TimeMs: oldestMs(i.b, d.Floor)})
+	d.Floor = latest(i.floor, &metapb.Moment{Stamp: momentAfter(createdAt(i.b), 0).Stamp, TimeMs: i.oldestMs()})
 	end, err := p.trimEnd(i.b, i.h, nowMs-int64(d.KeepS)*msPerSecond, false)
 	if err != nil {
 		return nil, err
@@ -109,7 +113,9 @@ func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHisto
 	return d, scan(p.r, slices.Concat(table, i.h.Swept), prefixEnd(table), func(k, _ []byte) (bool, error) {
 		place, row := k[len(table):], new(metapb.PastRow)
 		_, err := load(p.r, pastKey(i.b.Id, string(place[versionLen+1:]), place[versionLen], place[:versionLen]), row)
-		d.OldestMs, d.Due = row.TimeMs, before(place[:versionLen], end)
+		if d.Due = before(place[:versionLen], end); err == nil {
+			d.OldestMs, err = p.changeTime(place[:versionLen], row.TimeMs)
+		}
 		return false, err
 	})
 }

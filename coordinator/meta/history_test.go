@@ -55,7 +55,11 @@ func (h *harness) shows(bucket, moment string) bool {
 }
 
 func keepingHarness(t *testing.T) (*harness, *metapb.BucketRef) {
-	h := newHarness(t, 1)
+	return keepingHarnessAt(t, Level)
+}
+
+func keepingHarnessAt(t *testing.T, level uint32) (*harness, *metapb.BucketRef) {
+	h := harnessAt(t, level)
 	h.do(setSoftDelete("", 60))
 	return h, h.bucket("photos")
 }

@@ -2,9 +2,12 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 
 	"minikv/coordinator/kv"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
 )
 
 // Table T turns times into stamps. It has a row for each second in which a history changed, with
@@ -17,10 +20,11 @@ func timeKey(ms int64) []byte {
 var timesEnd = []byte{tableTimes + 1}
 
 // noteTime comes after a command that changed a history. Rows of later seconds were written by a
-// clock that was ahead; their changes count for this second.
+// clock that was ahead; their changes count for this second. If it is this command's clock that is
+// known to be wrong, they stay, and its change counts for the last of them.
 func (t *txn) noteTime() error {
 	second := t.now() / msPerSecond
-	if t.m.noted == second {
+	if t.m.noted == second || t.countsOnce() && t.c.TimeMs < t.m.cluster.SureMs && second < t.m.lastSecond.Load() {
 		return nil
 	}
 	key, first, ahead := timeKey(t.now()), []byte(nil), false
@@ -41,7 +45,32 @@ func (t *txn) noteTime() error {
 		first = t.present().Stamp
 	}
 	t.m.noted = second
+	t.m.lastSecond.Store(max(0, second))
 	return t.b.Set(key, first)
+}
+
+// correctsTime reports whether table T has rows from a clock that was ahead. Any command corrects
+// them, so that their changes are not taken for part of the next change, which may be much later.
+func (t *txn) correctsTime() bool {
+	return t.m.cluster.GetLevel() >= object.LevelRecovery && t.now()/msPerSecond < t.m.lastSecond.Load()
+}
+
+// LastChangeMs returns the beginning of the last second in which a history changed, or 0. For
+// concurrent use.
+func (m *Machine) LastChangeMs() int64 { return m.lastSecond.Load() * msPerSecond }
+
+// timeBefore returns the last row of table T before a key. Without one, the stamp is nil.
+func timeBefore(r kv.Reader, key []byte) (second int64, stamp []byte, err error) {
+	it, err := r.Iter([]byte{tableTimes}, key)
+	if err != nil {
+		return 0, nil, err
+	}
+	if it.Last() {
+		second = int64(binary.BigEndian.Uint64(it.Key()[1:]))
+		stamp, err = it.Value()
+		stamp = bytes.Clone(stamp)
+	}
+	return second, stamp, cmpErr(err, it.Close())
 }
 
 // stampAt returns the stamp of the first change in or after the second of a time, or else now.
@@ -51,4 +80,64 @@ func stampAt(r kv.Reader, ms int64, now []byte) ([]byte, error) {
 		return false, nil
 	})
 	return now, err
+}
+
+// firstTimeOf returns the first second whose moment is not before a stamp, in milliseconds: the one
+// after the last row of table T with an earlier stamp, or 0 if there is no such row.
+func (p history) firstTimeOf(stamp []byte) (int64, error) {
+	last, _, err := timeBefore(p.r, timesEnd)
+	low, high := int64(0), last+1
+	for low < high && err == nil {
+		middle := low + (high-low)/2
+		var at []byte
+		if at, err = stampAt(p.r, middle*msPerSecond, p.now); before(at, stamp) {
+			low = middle + 1
+		} else {
+			high = middle
+		}
+	}
+	return low * msPerSecond, err
+}
+
+// boundTime returns the time of a moment before which a bucket cannot be shown: its floor, or its
+// creation. The stored time is from a clock that was ahead if it is still in the future, or if a
+// later change has an earlier time. Then only the stamp counts, as far back as the period goes.
+func (p history) boundTime(b *metapb.BucketRow, stamp []byte, ms int64) (_ int64, wrong bool, err error) {
+	if p.trustsTimes || ms == 0 {
+		return ms, false, nil
+	}
+	second, earlier, err := timeBefore(p.r, timeKey(ms))
+	nowMs := p.nowMs
+	if earlier != nil && !before(earlier, stamp) {
+		nowMs = cmp.Or(nowMs, second*msPerSecond)
+	} else if err != nil || nowMs == 0 || ms <= nowMs+msPerSecond {
+		return ms, false, err
+	}
+	first, err := p.firstTimeOf(stamp)
+	return min(ms, max(first, nowMs-int64(periodOf(p.c, b))*msPerSecond)), true, err
+}
+
+// dated returns a bucket with the times that limit its history.
+func (p history) dated(i incarnation) (_ incarnation, err error) {
+	i.floor = floorOf(p.c, i.b, i.h)
+	if i.floor.TimeMs, _, err = p.boundTime(i.b, i.floor.Stamp, i.floor.TimeMs); err != nil {
+		return i, err
+	}
+	created, wrong, err := p.boundTime(i.b, createdAt(i.b), i.b.CreatedMs)
+	if i.createdMs = created; wrong {
+		i.createdMs-- // a moment shows what was created before it
+	}
+	return i, err
+}
+
+// changeTime returns the time of the change at a stamp. That is the one that its row has, unless
+// table T was corrected since.
+func (p history) changeTime(at []byte, ms int64) (int64, error) {
+	from, err := stampAt(p.r, ms, p.now)
+	to, errTo := stampAt(p.r, ms+msPerSecond, p.now)
+	if err = cmpErr(err, errTo); err != nil || !before(at, from) && before(at, to) {
+		return ms, err
+	}
+	after, err := p.firstTimeOf(momentAfter(at, 0).Stamp)
+	return max(1, after-msPerSecond), err
 }

@@ -19,8 +19,17 @@ const (
 func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 	out := new(metapb.TrimResult)
 	res.Value = &metapb.Result_Trimmed{Trimmed: out}
+	// The bodies come first, so that the caller learns what earlier trims have freed.
+	t.slicesLeft = countSlicesTrim
+	waiting, err := t.countBodies()
+	if out.More = waiting; err != nil {
+		return err
+	}
+	t.noteFreed(out)
 	if len(op.BucketId) == 0 {
-		return t.trimTimes(op.BeforeMs)
+		err := t.recount(limited(op.Limit, trimRowsMax, trimRowsMax))
+		out.More = int64(t.m.stats.Uncounted)+t.stats.uncounted > 0
+		return cmpErr(err, t.trimTimes(op.BeforeMs))
 	}
 	past, h := t.history(), new(metapb.HistoryRow)
 	if found, err := t.load(historyKey(op.BucketId), h); err != nil || !found {
@@ -40,16 +49,21 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 		return err
 	}
 	limit, read, table := uint64(limited(op.Limit, trimRowsMax, trimRowsMax)), 0, tableKey(tablePastOrder, b.Id)
+	kept, err := t.usage(keptUsageKey(b.Id), false)
+	if err != nil {
+		return err
+	}
 	ended, floor := true, floorOf(past.c, b, h).Stamp
 	err = scan(t.b, slices.Concat(table, h.Swept), prefixEnd(table), func(k, _ []byte) (bool, error) {
 		place := k[len(table):]
 		at := bytes.Clone(place[:versionLen])
-		enough := forSpace && out.Bytes >= op.Bytes && out.MetadataBytes >= op.MetadataBytes
+		exhausted := t.countsOnce() && kept.GetKeptBytes() == 0 // further rows would free nothing on volumes
+		enough := forSpace && (out.Bytes >= op.Bytes || exhausted) && out.MetadataBytes >= op.MetadataBytes
 		if enough || !before(at, end) {
 			ended = false
 			return false, nil
 		}
-		if out.More = out.Rows == limit || read > trimBytesMax; out.More {
+		if out.More = out.Rows == limit || read > trimBytesMax || t.slicesLeft == 0; out.More {
 			ended = false
 			return false, nil
 		}
@@ -65,16 +79,24 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 			}
 		}
 		h.Swept, read = append(bytes.Clone(place), 0), read+size
-		out.Rows, out.Bytes, out.MetadataBytes = out.Rows+1, uint64(-t.stats.keptBytes), uint64(-t.stats.keptMetadataBytes)
+		out.Rows++
+		t.noteFreed(out)
 		return true, nil
 	})
 	if err != nil {
 		return err
 	}
+	out.More = out.More || t.slicesLeft == 0
 	if ended && h.Deleted != nil && before(h.DeletedAt.Stamp, end) {
 		return t.forgetBucket(b)
 	}
 	return t.store(historyKey(b.Id), h)
+}
+
+// noteFreed sets how many bytes have stopped counting as kept in this command.
+func (t *txn) noteFreed(out *metapb.TrimResult) {
+	out.Bytes = uint64(int64(t.charged.Volumes) - t.stats.keptBytes)
+	out.MetadataBytes = uint64(int64(t.charged.Metadata) - t.stats.keptMetadataBytes)
 }
 
 // momentAfter returns the first moment that shows the command with a stamp and a time.
@@ -114,33 +136,25 @@ func (t *txn) trimRow(b *metapb.BucketRow, order []byte, snapshots []*metapb.Sna
 	if err := decodeRow(value, row); err != nil {
 		return nil, 0, err
 	}
-	if row.Spared {
-		err = t.countSpared(b, row, -1)
-	} else {
-		var u *metapb.UsageRow
-		if u, err = t.usage(keptUsageKey(b.Id), true); err == nil {
-			t.countKept(u, row, key, size, -1)
-		}
-	}
-	if err != nil {
+	if err := t.countPast(b, key, row, size, -1); err != nil {
 		return nil, 0, err
 	}
+	from := pastRef(b.Id, row)
 	// The first snapshot after the row came shows it, if the row was still there.
 	i, _ := slices.BinarySearchFunc(snapshots, append(bytes.Clone(sinceOf(row.Was)), 0), func(s *metapb.SnapshotRow, since []byte) int {
 		return bytes.Compare(s.At.Stamp, since)
 	})
 	if row.Spared = kind == pastCurrent && i < len(snapshots) && !before(at, snapshots[i].At.Stamp); row.Spared {
-		return row, size, cmpErr(t.countSpared(b, row, 1), t.store(rowKey, row))
+		return row, size, t.putPast(b, key, rowKey, row, from)
 	}
 	t.remove(rowKey)
 	t.remove(order)
-	return row, size, t.dropReference(row.Was)
+	return row, size, t.changeReference(row.Was, from, noRef)
 }
 
-// countSpared adds an object that only snapshots hold to the sums that quotas bound (1), or takes
-// it out (-1). The sums of a bucket that was deleted meanwhile no longer have it.
-func (t *txn) countSpared(b *metapb.BucketRow, row *metapb.PastRow, by int64) error {
-	size := by * int64(row.Was.Size)
+// countSpared adds bytes that only snapshots hold to the sums that quotas bound, or takes them out.
+// The sums of a bucket that was deleted meanwhile no longer have them.
+func (t *txn) countSpared(b *metapb.BucketRow, size int64) error {
 	t.stats.snapshotBytes += size
 	u, err := t.usage(bucketUsageKey(b.Id), false)
 	if err != nil || u == nil {
@@ -171,6 +185,9 @@ func (t *txn) trimTimes(beforeMs int64) error {
 	c := t.clusterNow()
 	c.HistoryFloor = latest(c.HistoryFloor, &metapb.Moment{TimeMs: beforeMs})
 	t.m.noted = 0
+	if t.m.lastSecond.Load() < beforeMs/msPerSecond {
+		t.m.lastSecond.Store(0)
+	}
 	return cmpErr(t.setCluster(c), t.b.DeleteRange([]byte{tableTimes}, timeKey(beforeMs)))
 }
 

@@ -207,7 +207,7 @@ func (c *identityChange) endAccount(id string) error {
 	if err != nil {
 		return err
 	}
-	return c.t.dropUsage(accountUsageKey(id))
+	return cmpErr(c.t.disownDeleted(id), c.t.dropUsage(accountUsageKey(id)))
 }
 
 func (c *identityChange) oldKey(key string) (*metapb.AccessKeyRow, error) {

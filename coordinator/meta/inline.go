@@ -39,13 +39,29 @@ func inlineOf(o *metapb.ObjectRow) []byte {
 	return o.Version
 }
 
-// dropInline queues the bytes of a version that is gone: readers that found it still
-// get them for a while.
-func (t *txn) dropInline(version []byte) error {
-	if shared, err := t.unshareInline(version); err != nil || shared {
-		return err
+// changeInline replaces a reference to the inline bytes of an object, and reports whether any is
+// left. Bytes with one live reference have no SharedRow.
+func (t *txn) changeInline(o *metapb.ObjectRow, from, to ref) (left bool, err error) {
+	if to == noRef && t.m.cluster.Level < object.LevelSoftDelete {
+		return false, nil
 	}
-	return t.enqueue(&metapb.QueueRow{Inline: version})
+	key, row := sharedKey(inlineOf(o)), new(metapb.SharedRow)
+	found, err := t.load(key, row)
+	if err != nil {
+		return false, err
+	}
+	total := row.References + 1
+	if err := t.changeAndCharge(references{&total, &row.Holds}, from, to, o.Size, true); err != nil {
+		return false, err
+	}
+	if total > 1 || len(row.Holds) > 0 {
+		row.References = total - 1
+		return true, t.store(key, row)
+	}
+	if found {
+		t.remove(key)
+	}
+	return total > 0, nil
 }
 
 // copyInline gives a version the bytes of another: they are few.

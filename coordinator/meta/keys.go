@@ -58,6 +58,8 @@ import (
 //	 N | bucket id (8) | name                        SnapshotRow
 //	 D | name, escaped | bucket id (8)               -             deleted buckets that are kept
 //	 I | version (12)                                SharedRow     further references to an InlineRow
+//	 Q | body id (16)                                -             its parts are not yet counted as it is held
+//	 Q |                                             key in h      where the recount of an upgraded store continues
 //	 T | Unix second (8)                             stamp         of the first change in that second
 //	 Y | stamp (12)                                  RestoreRow    restore jobs
 //
@@ -125,6 +127,7 @@ const (
 	tableSnapshots     = 'N'
 	tableDeleted       = 'D'
 	tableShared        = 'I'
+	tableUncounted     = 'Q'
 	tableTimes         = 'T'
 	tableRestores      = 'Y'
 	tableFeeds         = 'l'

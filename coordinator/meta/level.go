@@ -46,6 +46,9 @@ func (t *txn) announceLevel() error {
 
 // raiseLevel notes that commands of this one's level are in use; the caller stores the row.
 func (t *txn) raiseLevel(c *metapb.ClusterRow) {
+	if c.Level < object.LevelRecovery && t.c.Level >= object.LevelRecovery {
+		t.startRecount()
+	}
 	c.Level = max(c.Level, t.c.Level)
 	t.startClock(c)
 }

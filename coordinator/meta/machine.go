@@ -26,6 +26,9 @@ type Machine struct {
 	shared     atomic.Pointer[metapb.ClusterRow] // cluster, for other goroutines
 	// feedsChanged is like identities, for the FeedRows.
 	feedsChanged atomic.Uint64
+	writes       recentWrites
+	lastSecond   atomic.Int64 // of table T; 0 if it is empty
+	appliedMs    atomic.Int64 // the time of the last command; 0 before the first. Only queries use it.
 
 	// Of Apply.
 	txn       txn
@@ -57,7 +60,12 @@ func New(db *kv.DB) (*Machine, error) {
 		usages:    usages{make(map[string]*metapb.UsageRow), make(map[string]bool)},
 		feeds:     feeds{make(map[string]*metapb.FeedRow), make(map[string]bool)},
 	}
-	m.txn.m, m.txn.feeds = m, make(map[string]*metapb.FeedRow)
+	m.txn.m, m.txn.feeds, m.writes.all = m, make(map[string]*metapb.FeedRow), Writes{}
+	second, _, err := timeBefore(db, timesEnd)
+	if err != nil {
+		return nil, err
+	}
+	m.lastSecond.Store(second)
 	applied, _, err := db.Applied()
 	if err != nil {
 		return nil, err
@@ -167,6 +175,8 @@ func (m *Machine) command(t *txn) (*metapb.Result, error) {
 // absorb takes over what a committed transaction changed in cached rows.
 func (m *Machine) absorb(t *txn) error {
 	m.queued = t.queued
+	m.appliedMs.Store(t.c.TimeMs)
+	m.noteWrites(t)
 	m.absorbUsages(t)
 	m.absorbFeeds(t)
 	m.absorbStripes(t.stripes)
@@ -210,7 +220,7 @@ func (m *Machine) count(d *counters) {
 		{&s.InlineObjects, d.inlineObjects}, {&s.InlineBytes, d.inlineBytes},
 		{&s.StagedObjects, d.stagedObjects}, {&s.StagedBytes, d.stagedBytes},
 		{&s.KeptRows, d.keptRows}, {&s.KeptBytes, d.keptBytes}, {&s.KeptMetadataBytes, d.keptMetadataBytes},
-		{&s.SnapshotBytes, d.snapshotBytes}, {&s.Restoring, d.restoring}, {&s.PushedOut, d.pushedOut},
+		{&s.SnapshotBytes, d.snapshotBytes}, {&s.Restoring, d.restoring}, {&s.PushedOut, d.pushedOut}, {&s.Uncounted, d.uncounted},
 		{&s.WrittenBytes, d.writtenBytes}, {&s.WrittenMetadataBytes, d.writtenMetadataBytes},
 	} {
 		*c.to = uint64(int64(*c.to) + c.by)

@@ -24,7 +24,10 @@ func (t *txn) withinQuota() error {
 		if r == nil {
 			continue
 		}
-		used, before := r.Bytes+r.UploadBytes+r.SnapshotBytes, old.GetBytes()+old.GetUploadBytes()+old.GetSnapshotBytes()+t.uncounted.bytes
+		// Data passes to a snapshot when its last live reference goes, also in another account. That
+		// is no reason to refuse the command that drops the reference.
+		snapshots := max(old.GetSnapshotBytes(), r.SnapshotBytes)
+		used, before := r.Bytes+r.UploadBytes+r.SnapshotBytes, old.GetBytes()+old.GetUploadBytes()+snapshots+t.uncounted.bytes
 		what := "bucket"
 		if c.key[1] == 'a' {
 			what = "account"

@@ -6,8 +6,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// addRun counts one more reference to a run that is alive.
-func (t *txn) addRun(base []byte) error {
+// changeRun replaces a reference to a run that is alive. Without references, the run is queued for
+// deletion (M3).
+func (t *txn) changeRun(base []byte, from, to ref) error {
 	row := new(metapb.RunRow)
 	found, err := t.load(runKey(base), row)
 	if err != nil {
@@ -16,25 +17,23 @@ func (t *txn) addRun(base []byte) error {
 	if !found || row.References == 0 {
 		return broken("run %x is referenced and not alive", base)
 	}
-	row.References++
-	return t.store(runKey(base), row)
-}
-
-// dropRun counts one reference less; at 0 the run is queued for deletion (M3).
-func (t *txn) dropRun(base []byte) error {
-	row := new(metapb.RunRow)
-	found, err := t.load(runKey(base), row)
-	if err != nil {
+	if err := t.changeAndCharge(references{&row.References, &row.Holds}, from, to, row.Run.GetLength(), false); err != nil {
 		return err
 	}
-	if !found || row.References == 0 {
-		return broken("run %x is referenced and not alive", base)
-	}
-	row.References--
 	if err := t.store(runKey(base), row); err != nil || row.References > 0 {
 		return err
 	}
 	return t.enqueue(&metapb.QueueRow{Run: row.Run})
+}
+
+// changeSlices replaces the references of a part to its runs.
+func (t *txn) changeSlices(p *metapb.PartRow, from, to ref) error {
+	for _, s := range p.Slices {
+		if err := t.changeRun(object.RunOfSlice(s).Base, from, to); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // enqueue appends to the deletion queue.
@@ -46,41 +45,52 @@ func (t *txn) enqueue(row *metapb.QueueRow) error {
 	return t.store(key, row)
 }
 
-// livingBody is the row of what was uploaded in parts and has references.
-func (t *txn) livingBody(id []byte) (*metapb.BodyRow, error) {
+// changeBody replaces a reference to what was uploaded in parts. Without references, the parts are
+// released through the queue, in bounded commands (M6).
+func (t *txn) changeBody(id []byte, from, to ref) error {
 	row := new(metapb.BodyRow)
 	found, err := t.load(bodyKey(id), row)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if !found || row.References == 0 {
-		return nil, broken("body %x is referenced and not alive", id)
+		return broken("body %x is referenced and not alive", id)
 	}
-	return row, nil
+	if err := (references{&row.References, &row.Holds}).change(from, to); err != nil {
+		return err
+	}
+	if err := t.countBody(id, row); err != nil || row.References > 0 {
+		return err
+	}
+	return t.enqueue(&metapb.QueueRow{BodyId: id})
 }
 
-// addBody counts one more reference to what the object row points to.
-func (t *txn) addBody(o *metapb.ObjectRow) error {
+// changeReference replaces a reference to the data of an object row. noRef as from adds one, and as
+// to drops one.
+func (t *txn) changeReference(o *metapb.ObjectRow, from, to ref) error {
 	switch run := object.RunOf(o); {
+	case from == to:
 	case run != nil:
-		return t.addRun(run.Base)
+		return t.changeRun(run.Base, from, to)
 	case len(o.BodyId) > 0:
-		row, err := t.livingBody(o.BodyId)
-		if err != nil {
+		return t.changeBody(o.BodyId, from, to)
+	case o.Inline:
+		// Readers that have found the object still get its bytes while they are in the queue.
+		if left, err := t.changeInline(o, from, to); err != nil || left {
 			return err
 		}
-		row.References++
-		return t.store(bodyKey(o.BodyId), row)
-	case o.Inline:
-		return t.shareInline(inlineOf(o))
+		return t.enqueue(&metapb.QueueRow{Inline: inlineOf(o)})
 	}
 	return nil
 }
 
+// addBody counts one more version that has the data of an object row.
+func (t *txn) addBody(o *metapb.ObjectRow) error { return t.changeReference(o, noRef, liveRef) }
+
 // dropBody lets go of the bytes of a version that leaves.
 func (t *txn) dropBody(l leave) error {
 	t.unqueue(l.row)
-	return t.dropReference(l.row)
+	return t.changeReference(l.row, liveRef, noRef)
 }
 
 // unqueue removes the rows by which a version that leaves waits to expire or to be moved.
@@ -88,28 +98,6 @@ func (t *txn) unqueue(o *metapb.ObjectRow) {
 	if t.dropDue(o); o.Staged {
 		t.remove(stagedKey(inlineOf(o)))
 	}
-}
-
-// dropReference counts one reference less to what the object row points to. At 0 a body's parts are
-// released through the queue, in bounded commands (M6).
-func (t *txn) dropReference(o *metapb.ObjectRow) error {
-	switch run := object.RunOf(o); {
-	case run != nil:
-		return t.dropRun(run.Base)
-	case len(o.BodyId) > 0:
-		row, err := t.livingBody(o.BodyId)
-		if err != nil {
-			return err
-		}
-		row.References--
-		if err := t.store(bodyKey(o.BodyId), row); err != nil || row.References > 0 {
-			return err
-		}
-		return t.enqueue(&metapb.QueueRow{BodyId: o.BodyId})
-	case o.Inline:
-		return t.dropInline(inlineOf(o))
-	}
-	return nil
 }
 
 // current is the row that a plain GET of the key answers with; nil when there is none.
@@ -137,6 +125,7 @@ func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRo
 	t.addTerm(b, row)
 	t.arrives(b, row)
 	t.wrote(0, rowBytesWritten(key, row))
+	t.writesRow(b, key, row)
 	if row.Staged {
 		if err := t.stage(b, key, row); err != nil {
 			return err

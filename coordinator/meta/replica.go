@@ -151,6 +151,7 @@ func (t *txn) publishReplica(b *metapb.BucketRow, key string, row *metapb.Object
 	row.Etag, row.EtagParts, row.Checksum, row.Tags, row.Lock = v.Etag, v.EtagParts, v.Checksum, v.Tags, v.Lock
 	row.ExpiresMs = v.ExpiresMs
 	t.wrote(0, rowBytesWritten(key, row))
+	t.writesRow(b, key, row)
 	if row.Staged {
 		if err := t.stage(b, key, row); err != nil {
 			return err
@@ -238,6 +239,7 @@ func (t *txn) amendObject(b *metapb.BucketRow, op *metapb.AmendReplica, p place,
 				return err
 			}
 			t.arrives(b, row)
+			t.writesTo(b)
 		}
 	case was.Lock.GetHold() != row.Lock.GetHold():
 		kind = metapb.ChangeKind_CHANGE_LEGAL_HOLD

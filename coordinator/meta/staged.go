@@ -124,7 +124,7 @@ func (t *txn) moveItem(item *metapb.MoveItem) (bool, error) {
 		return false, err
 	}
 	t.remove(stagedKey(item.Version))
-	if shared, err := t.unshareInline(item.Version); err != nil {
+	if shared, err := t.changeInline(row, liveRef, noRef); err != nil {
 		return false, err
 	} else if !shared { // else the history still reads them
 		t.remove(inlineKey(item.Version))

@@ -46,6 +46,11 @@ type txn struct {
 	recorded  bool                       // a history has changed
 	feeds     map[string]*metapb.FeedRow // changed, by bucket id; nil: removed
 	renaming  struct{ from, to string }  // set during a move
+
+	slicesLeft int               // that the command may still count; see countBody
+	charged    Space             // bytes that have begun to count as kept
+	writer     *metapb.BucketRow // that a client writes to; see noteWrites
+	written    Space
 }
 
 type change struct {
@@ -57,7 +62,7 @@ type counters struct {
 	buckets, objects, bytes, uploads, queued, missing, sessions, inlineObjects, inlineBytes int64
 	stagedObjects, stagedBytes                                                              int64
 	keptRows, keptBytes, keptMetadataBytes, snapshotBytes                                   int64
-	writtenBytes, writtenMetadataBytes, restoring, pushedOut                                int64
+	writtenBytes, writtenMetadataBytes, restoring, pushedOut, uncounted                     int64
 }
 
 // begin makes the transaction empty for the next command.
@@ -70,6 +75,7 @@ func (t *txn) begin(b *kv.Batch, index uint64, number uint16, c *metapb.Command)
 	t.buckets, t.ended, t.usages = t.buckets[:0], t.ended[:0], t.usages[:0]
 	t.arena, t.pending, t.places = t.arena[:0], t.pending[:0], t.places[:0]
 	t.ahead, t.usageKeys.of = change{}, nil
+	t.slicesLeft, t.charged, t.writer, t.written = countSlicesMax, Space{}, nil, Space{}
 	clear(t.feeds)
 }
 
@@ -129,7 +135,7 @@ func (t *txn) commit() error {
 	if err := t.writePending(); err != nil {
 		return err
 	}
-	if t.recorded {
+	if t.recorded || t.correctsTime() {
 		if err := t.noteTime(); err != nil {
 			return err
 		}

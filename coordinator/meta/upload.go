@@ -163,10 +163,8 @@ func (t *txn) copyPart(op *metapb.CopyPart, res *metapb.Result) error {
 	if row.Slices, err = t.slicesOf(src, op.Offset, op.Length, t.partSlicesMax(op.Number)); err != nil {
 		return err
 	}
-	for _, s := range row.Slices {
-		if err := t.addRun(object.RunOfSlice(s).Base); err != nil {
-			return err
-		}
+	if err := t.changeSlices(row, noRef, liveRef); err != nil {
+		return err
 	}
 	return t.storePart(b, upKey, up, row, res)
 }
@@ -192,6 +190,7 @@ func (t *txn) newRun(up *metapb.UploadRow, w *metapb.Written, size uint64) ([]*m
 }
 
 func (t *txn) storePart(b *metapb.BucketRow, upKey []byte, up *metapb.UploadRow, row *metapb.PartRow, res *metapb.Result) error {
+	t.writesTo(b)
 	key := partKey(up.Id, row.Number)
 	old := new(metapb.PartRow)
 	found, err := t.load(key, old)
@@ -199,7 +198,7 @@ func (t *txn) storePart(b *metapb.BucketRow, upKey []byte, up *metapb.UploadRow,
 		return err
 	}
 	if found {
-		if err := t.dropSlices(old); err != nil {
+		if err := t.changeSlices(old, liveRef, noRef); err != nil {
 			return err
 		}
 	}
@@ -219,15 +218,6 @@ func (t *txn) storePart(b *metapb.BucketRow, upKey []byte, up *metapb.UploadRow,
 	}
 	res.Value = &metapb.Result_Put{Put: put}
 	return t.store(key, row)
-}
-
-func (t *txn) dropSlices(p *metapb.PartRow) error {
-	for _, s := range p.Slices {
-		if err := t.dropRun(object.RunOfSlice(s).Base); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // checkPart refuses a part without the checksum that the upload will need of it.

@@ -85,6 +85,9 @@ func placeOf(r getter, b *metapb.BucketRow, key, version string) (p place, err e
 // push makes row the newest version of a key of a versioned bucket; old is its current
 // object, nil: it has none.
 func (t *txn) push(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) error {
+	if row.DeleteMarker && old == nil { // it deletes nothing, and only adds a row
+		t.writesRow(b, key, row)
+	}
 	t.lockNew(b, row)
 	s, err := stackOf(t, b.Id, key)
 	if err != nil {

@@ -2414,10 +2414,16 @@ func (x *WorkerRow) GetPair() *StandbyPair {
 // BodyRow counts the object rows that point to a body of parts. Its id is the upload's or the
 // write's id.
 type BodyRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	References    uint64                 `protobuf:"varint,1,opt,name=references,proto3" json:"references,omitempty"`
-	Parts         uint32                 `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"`
-	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	References uint64                 `protobuf:"varint,1,opt,name=references,proto3" json:"references,omitempty"`
+	Parts      uint32                 `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"`
+	Size       uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Holds      []*Hold                `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`
+	// How the parts hold their runs; unset: like live objects. While that changes, next_part is above
+	// 0, and the parts before it hold them as parts_next says.
+	PartsHold     *Hold  `protobuf:"bytes,5,opt,name=parts_hold,json=partsHold,proto3" json:"parts_hold,omitempty"`
+	PartsNext     *Hold  `protobuf:"bytes,6,opt,name=parts_next,json=partsNext,proto3" json:"parts_next,omitempty"`
+	NextPart      uint32 `protobuf:"varint,7,opt,name=next_part,json=nextPart,proto3" json:"next_part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2469,6 +2475,34 @@ func (x *BodyRow) GetParts() uint32 {
 func (x *BodyRow) GetSize() uint64 {
 	if x != nil {
 		return x.Size
+	}
+	return 0
+}
+
+func (x *BodyRow) GetHolds() []*Hold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+func (x *BodyRow) GetPartsHold() *Hold {
+	if x != nil {
+		return x.PartsHold
+	}
+	return nil
+}
+
+func (x *BodyRow) GetPartsNext() *Hold {
+	if x != nil {
+		return x.PartsNext
+	}
+	return nil
+}
+
+func (x *BodyRow) GetNextPart() uint32 {
+	if x != nil {
+		return x.NextPart
 	}
 	return 0
 }
@@ -3678,6 +3712,7 @@ type RunRow struct {
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"` // lowest prepare epoch of its blobs
 	Run           *Run                   `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`
 	References    uint64                 `protobuf:"varint,3,opt,name=references,proto3" json:"references,omitempty"`
+	Holds         []*Hold                `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3731,6 +3766,13 @@ func (x *RunRow) GetReferences() uint64 {
 		return x.References
 	}
 	return 0
+}
+
+func (x *RunRow) GetHolds() []*Hold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
 }
 
 // QueueRow is a dead run (or a dead body whose parts are still to be released) waiting
@@ -16402,6 +16444,7 @@ type StatsAnswer struct {
 	Restoring            uint64       `protobuf:"varint,26,opt,name=restoring,proto3" json:"restoring,omitempty"`                   // restore jobs that have not ended
 	Pools                []*PoolStats `protobuf:"bytes,280,rep,name=pools,proto3" json:"pools,omitempty"`                           // the erasure-coded pools that hold data, sorted by number
 	PushedOut            uint64       `protobuf:"varint,330,opt,name=pushed_out,json=pushedOut,proto3" json:"pushed_out,omitempty"` // PastRows that were trimmed for lack of space
+	Uncounted            uint64       `protobuf:"varint,331,opt,name=uncounted,proto3" json:"uncounted,omitempty"`                  // bodies and recounts that wait for a TrimHistory without a bucket; level 15
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -16614,6 +16657,13 @@ func (x *StatsAnswer) GetPools() []*PoolStats {
 func (x *StatsAnswer) GetPushedOut() uint64 {
 	if x != nil {
 		return x.PushedOut
+	}
+	return 0
+}
+
+func (x *StatsAnswer) GetUncounted() uint64 {
+	if x != nil {
+		return x.Uncounted
 	}
 	return 0
 }
@@ -17332,12 +17382,15 @@ func (x *Moment) GetTimeMs() int64 {
 // PastRow is an object that was replaced or deleted, or a version that was removed. It has a
 // reference of its own to the object's bytes.
 type PastRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Was           *ObjectRow             `protobuf:"bytes,1,opt,name=was,proto3" json:"was,omitempty"`
-	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"` // who replaced or removed it
-	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	Last          bool                   `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`     // the version was removed for good, so its size counts for the space limit
-	Spared        bool                   `protobuf:"varint,5,opt,name=spared,proto3" json:"spared,omitempty"` // its period is over, and a snapshot holds it
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Was    *ObjectRow             `protobuf:"bytes,1,opt,name=was,proto3" json:"was,omitempty"`
+	By     string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"` // who replaced or removed it
+	TimeMs int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Last   bool                   `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`     // the version was removed for good, so its size counts for the space limit
+	Spared bool                   `protobuf:"varint,5,opt,name=spared,proto3" json:"spared,omitempty"` // its period is over, and a snapshot holds it
+	// Its reference is in a Hold, which decides whether its data counts; level 15. Otherwise last and
+	// spared decide that.
+	Held          bool `protobuf:"varint,6,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17407,10 +17460,18 @@ func (x *PastRow) GetSpared() bool {
 	return false
 }
 
+func (x *PastRow) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
 // SharedRow counts the references to an InlineRow beyond the first.
 type SharedRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	References    uint64                 `protobuf:"varint,1,opt,name=references,proto3" json:"references,omitempty"`
+	Holds         []*Hold                `protobuf:"bytes,2,rep,name=holds,proto3" json:"holds,omitempty"` // of all references, including the first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17452,6 +17513,75 @@ func (x *SharedRow) GetReferences() uint64 {
 	return 0
 }
 
+func (x *SharedRow) GetHolds() []*Hold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+// Hold counts those references to a run, a body or inline bytes that come from the history of one
+// bucket; level 15. See coordinator/meta/holds.go.
+type Hold struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`                        // 1 for a snapshot, 2 for the period, 3 a part that waits for its release
+	BucketId      []byte                 `protobuf:"bytes,2,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // empty: any bucket
+	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Hold) Reset() {
+	*x = Hold{}
+	mi := &file_meta_proto_msgTypes[200]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Hold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Hold) ProtoMessage() {}
+
+func (x *Hold) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[200]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Hold.ProtoReflect.Descriptor instead.
+func (*Hold) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{200}
+}
+
+func (x *Hold) GetKind() uint32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
+func (x *Hold) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *Hold) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // HistoryRow belongs to a bucket that has had PastRows, snapshots or a period of its own.
 type HistoryRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -17461,14 +17591,15 @@ type HistoryRow struct {
 	CutMs         int64                  `protobuf:"varint,4,opt,name=cut_ms,json=cutMs,proto3" json:"cut_ms,omitempty"` // when it was last trimmed for lack of space
 	Deleted       *BucketRow             `protobuf:"bytes,5,opt,name=deleted,proto3" json:"deleted,omitempty"`           // set while the bucket is deleted
 	DeletedAt     *Moment                `protobuf:"bytes,6,opt,name=deleted_at,json=deletedAt,proto3" json:"deleted_at,omitempty"`
-	Quota         *UsageRow              `protobuf:"bytes,7,opt,name=quota,proto3" json:"quota,omitempty"` // of the deleted bucket
+	Quota         *UsageRow              `protobuf:"bytes,7,opt,name=quota,proto3" json:"quota,omitempty"`          // of the deleted bucket
+	Ownerless     bool                   `protobuf:"varint,8,opt,name=ownerless,proto3" json:"ownerless,omitempty"` // the account of the deleted bucket was removed; level 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HistoryRow) Reset() {
 	*x = HistoryRow{}
-	mi := &file_meta_proto_msgTypes[200]
+	mi := &file_meta_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17480,7 +17611,7 @@ func (x *HistoryRow) String() string {
 func (*HistoryRow) ProtoMessage() {}
 
 func (x *HistoryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[200]
+	mi := &file_meta_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17493,7 +17624,7 @@ func (x *HistoryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRow.ProtoReflect.Descriptor instead.
 func (*HistoryRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{200}
+	return file_meta_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *HistoryRow) GetName() string {
@@ -17545,6 +17676,13 @@ func (x *HistoryRow) GetQuota() *UsageRow {
 	return nil
 }
 
+func (x *HistoryRow) GetOwnerless() bool {
+	if x != nil {
+		return x.Ownerless
+	}
+	return false
+}
+
 type SnapshotRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -17555,7 +17693,7 @@ type SnapshotRow struct {
 
 func (x *SnapshotRow) Reset() {
 	*x = SnapshotRow{}
-	mi := &file_meta_proto_msgTypes[201]
+	mi := &file_meta_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17567,7 +17705,7 @@ func (x *SnapshotRow) String() string {
 func (*SnapshotRow) ProtoMessage() {}
 
 func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[201]
+	mi := &file_meta_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17580,7 +17718,7 @@ func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRow.ProtoReflect.Descriptor instead.
 func (*SnapshotRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{201}
+	return file_meta_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *SnapshotRow) GetName() string {
@@ -17615,7 +17753,7 @@ type RestoreSpec struct {
 
 func (x *RestoreSpec) Reset() {
 	*x = RestoreSpec{}
-	mi := &file_meta_proto_msgTypes[202]
+	mi := &file_meta_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17627,7 +17765,7 @@ func (x *RestoreSpec) String() string {
 func (*RestoreSpec) ProtoMessage() {}
 
 func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[202]
+	mi := &file_meta_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17640,7 +17778,7 @@ func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSpec.ProtoReflect.Descriptor instead.
 func (*RestoreSpec) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{202}
+	return file_meta_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *RestoreSpec) GetPrefix() string {
@@ -17723,7 +17861,7 @@ type RestoreCounts struct {
 
 func (x *RestoreCounts) Reset() {
 	*x = RestoreCounts{}
-	mi := &file_meta_proto_msgTypes[203]
+	mi := &file_meta_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17735,7 +17873,7 @@ func (x *RestoreCounts) String() string {
 func (*RestoreCounts) ProtoMessage() {}
 
 func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[203]
+	mi := &file_meta_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17748,7 +17886,7 @@ func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCounts.ProtoReflect.Descriptor instead.
 func (*RestoreCounts) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{203}
+	return file_meta_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *RestoreCounts) GetExamined() uint64 {
@@ -17828,7 +17966,7 @@ type RestoreRow struct {
 
 func (x *RestoreRow) Reset() {
 	*x = RestoreRow{}
-	mi := &file_meta_proto_msgTypes[204]
+	mi := &file_meta_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17840,7 +17978,7 @@ func (x *RestoreRow) String() string {
 func (*RestoreRow) ProtoMessage() {}
 
 func (x *RestoreRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[204]
+	mi := &file_meta_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17853,7 +17991,7 @@ func (x *RestoreRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRow.ProtoReflect.Descriptor instead.
 func (*RestoreRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{204}
+	return file_meta_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *RestoreRow) GetId() []byte {
@@ -17951,7 +18089,7 @@ type SetSoftDelete struct {
 
 func (x *SetSoftDelete) Reset() {
 	*x = SetSoftDelete{}
-	mi := &file_meta_proto_msgTypes[205]
+	mi := &file_meta_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17963,7 +18101,7 @@ func (x *SetSoftDelete) String() string {
 func (*SetSoftDelete) ProtoMessage() {}
 
 func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[205]
+	mi := &file_meta_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17976,7 +18114,7 @@ func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSoftDelete.ProtoReflect.Descriptor instead.
 func (*SetSoftDelete) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{205}
+	return file_meta_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *SetSoftDelete) GetBucket() string {
@@ -17996,7 +18134,7 @@ func (x *SetSoftDelete) GetKeepS() uint32 {
 // TrimHistory drops the oldest PastRows of a bucket.
 type TrimHistory struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
-	BucketId []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // empty: it drops the times of stamps instead
+	BucketId []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // empty: it drops the times of stamps, and counts what is uncounted
 	BeforeMs int64                  `protobuf:"varint,2,opt,name=before_ms,json=beforeMs,proto3" json:"before_ms,omitempty"`
 	Limit    uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // rows
 	// If one is set, space is short: it ends when it has dropped that much of both, and restore jobs
@@ -18009,7 +18147,7 @@ type TrimHistory struct {
 
 func (x *TrimHistory) Reset() {
 	*x = TrimHistory{}
-	mi := &file_meta_proto_msgTypes[206]
+	mi := &file_meta_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18021,7 +18159,7 @@ func (x *TrimHistory) String() string {
 func (*TrimHistory) ProtoMessage() {}
 
 func (x *TrimHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[206]
+	mi := &file_meta_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18034,7 +18172,7 @@ func (x *TrimHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimHistory.ProtoReflect.Descriptor instead.
 func (*TrimHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{206}
+	return file_meta_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *TrimHistory) GetBucketId() []byte {
@@ -18084,7 +18222,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_meta_proto_msgTypes[207]
+	mi := &file_meta_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18096,7 +18234,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[207]
+	mi := &file_meta_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18109,7 +18247,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{207}
+	return file_meta_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *TrimResult) GetRows() uint64 {
@@ -18151,7 +18289,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_meta_proto_msgTypes[208]
+	mi := &file_meta_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18163,7 +18301,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[208]
+	mi := &file_meta_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18176,7 +18314,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{208}
+	return file_meta_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *PurgeHistory) GetBucketId() []byte {
@@ -18206,7 +18344,7 @@ type SetSnapshot struct {
 
 func (x *SetSnapshot) Reset() {
 	*x = SetSnapshot{}
-	mi := &file_meta_proto_msgTypes[209]
+	mi := &file_meta_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18218,7 +18356,7 @@ func (x *SetSnapshot) String() string {
 func (*SetSnapshot) ProtoMessage() {}
 
 func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[209]
+	mi := &file_meta_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18231,7 +18369,7 @@ func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSnapshot.ProtoReflect.Descriptor instead.
 func (*SetSnapshot) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{209}
+	return file_meta_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *SetSnapshot) GetBucket() string {
@@ -18274,7 +18412,7 @@ type StartRestore struct {
 
 func (x *StartRestore) Reset() {
 	*x = StartRestore{}
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18286,7 +18424,7 @@ func (x *StartRestore) String() string {
 func (*StartRestore) ProtoMessage() {}
 
 func (x *StartRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18299,7 +18437,7 @@ func (x *StartRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRestore.ProtoReflect.Descriptor instead.
 func (*StartRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{210}
+	return file_meta_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *StartRestore) GetBucket() string {
@@ -18342,7 +18480,7 @@ type PutBack struct {
 
 func (x *PutBack) Reset() {
 	*x = PutBack{}
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18354,7 +18492,7 @@ func (x *PutBack) String() string {
 func (*PutBack) ProtoMessage() {}
 
 func (x *PutBack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18367,7 +18505,7 @@ func (x *PutBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBack.ProtoReflect.Descriptor instead.
 func (*PutBack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{211}
+	return file_meta_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *PutBack) GetJob() []byte {
@@ -18453,7 +18591,7 @@ type PutBackItem struct {
 
 func (x *PutBackItem) Reset() {
 	*x = PutBackItem{}
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18465,7 +18603,7 @@ func (x *PutBackItem) String() string {
 func (*PutBackItem) ProtoMessage() {}
 
 func (x *PutBackItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18478,7 +18616,7 @@ func (x *PutBackItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBackItem.ProtoReflect.Descriptor instead.
 func (*PutBackItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{212}
+	return file_meta_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *PutBackItem) GetKey() string {
@@ -18521,7 +18659,7 @@ type InterruptRestore struct {
 
 func (x *InterruptRestore) Reset() {
 	*x = InterruptRestore{}
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18533,7 +18671,7 @@ func (x *InterruptRestore) String() string {
 func (*InterruptRestore) ProtoMessage() {}
 
 func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18546,7 +18684,7 @@ func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterruptRestore.ProtoReflect.Descriptor instead.
 func (*InterruptRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{213}
+	return file_meta_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *InterruptRestore) GetJob() []byte {
@@ -18583,7 +18721,7 @@ type HistoryQuery struct {
 
 func (x *HistoryQuery) Reset() {
 	*x = HistoryQuery{}
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18595,7 +18733,7 @@ func (x *HistoryQuery) String() string {
 func (*HistoryQuery) ProtoMessage() {}
 
 func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18608,7 +18746,7 @@ func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryQuery.ProtoReflect.Descriptor instead.
 func (*HistoryQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{214}
+	return file_meta_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *HistoryQuery) GetBucket() string {
@@ -18650,7 +18788,7 @@ type HistoryAnswer struct {
 
 func (x *HistoryAnswer) Reset() {
 	*x = HistoryAnswer{}
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18662,7 +18800,7 @@ func (x *HistoryAnswer) String() string {
 func (*HistoryAnswer) ProtoMessage() {}
 
 func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18675,7 +18813,7 @@ func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryAnswer.ProtoReflect.Descriptor instead.
 func (*HistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{215}
+	return file_meta_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *HistoryAnswer) GetKeepS() uint32 {
@@ -18716,7 +18854,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18728,7 +18866,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18741,7 +18879,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{216}
+	return file_meta_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *BucketHistory) GetBucket() *BucketRow {
@@ -18818,7 +18956,7 @@ type MomentQuery struct {
 
 func (x *MomentQuery) Reset() {
 	*x = MomentQuery{}
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18830,7 +18968,7 @@ func (x *MomentQuery) String() string {
 func (*MomentQuery) ProtoMessage() {}
 
 func (x *MomentQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18843,7 +18981,7 @@ func (x *MomentQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentQuery.ProtoReflect.Descriptor instead.
 func (*MomentQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{217}
+	return file_meta_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *MomentQuery) GetBucket() string {
@@ -18876,7 +19014,7 @@ type MomentAnswer struct {
 
 func (x *MomentAnswer) Reset() {
 	*x = MomentAnswer{}
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18888,7 +19026,7 @@ func (x *MomentAnswer) String() string {
 func (*MomentAnswer) ProtoMessage() {}
 
 func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18901,7 +19039,7 @@ func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentAnswer.ProtoReflect.Descriptor instead.
 func (*MomentAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{218}
+	return file_meta_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *MomentAnswer) GetBucket() *BucketRow {
@@ -18975,7 +19113,7 @@ type RestorePlanQuery struct {
 
 func (x *RestorePlanQuery) Reset() {
 	*x = RestorePlanQuery{}
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18987,7 +19125,7 @@ func (x *RestorePlanQuery) String() string {
 func (*RestorePlanQuery) ProtoMessage() {}
 
 func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19000,7 +19138,7 @@ func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanQuery.ProtoReflect.Descriptor instead.
 func (*RestorePlanQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{219}
+	return file_meta_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *RestorePlanQuery) GetJob() []byte {
@@ -19050,7 +19188,7 @@ type RestorePlanAnswer struct {
 
 func (x *RestorePlanAnswer) Reset() {
 	*x = RestorePlanAnswer{}
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19062,7 +19200,7 @@ func (x *RestorePlanAnswer) String() string {
 func (*RestorePlanAnswer) ProtoMessage() {}
 
 func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19075,7 +19213,7 @@ func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanAnswer.ProtoReflect.Descriptor instead.
 func (*RestorePlanAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{220}
+	return file_meta_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *RestorePlanAnswer) GetStep() *PutBack {
@@ -19121,7 +19259,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19133,7 +19271,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19146,7 +19284,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{221}
+	return file_meta_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *Change) GetKey() string {
@@ -19200,7 +19338,7 @@ type RestoresQuery struct {
 
 func (x *RestoresQuery) Reset() {
 	*x = RestoresQuery{}
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19212,7 +19350,7 @@ func (x *RestoresQuery) String() string {
 func (*RestoresQuery) ProtoMessage() {}
 
 func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19225,7 +19363,7 @@ func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresQuery.ProtoReflect.Descriptor instead.
 func (*RestoresQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{222}
+	return file_meta_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *RestoresQuery) GetIds() [][]byte {
@@ -19250,7 +19388,7 @@ type DeletedQuery struct {
 
 func (x *DeletedQuery) Reset() {
 	*x = DeletedQuery{}
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19262,7 +19400,7 @@ func (x *DeletedQuery) String() string {
 func (*DeletedQuery) ProtoMessage() {}
 
 func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19275,7 +19413,7 @@ func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedQuery.ProtoReflect.Descriptor instead.
 func (*DeletedQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{223}
+	return file_meta_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *DeletedQuery) GetBucket() string {
@@ -19329,7 +19467,7 @@ type RestoresAnswer struct {
 
 func (x *RestoresAnswer) Reset() {
 	*x = RestoresAnswer{}
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19341,7 +19479,7 @@ func (x *RestoresAnswer) String() string {
 func (*RestoresAnswer) ProtoMessage() {}
 
 func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19354,7 +19492,7 @@ func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresAnswer.ProtoReflect.Descriptor instead.
 func (*RestoresAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{224}
+	return file_meta_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *RestoresAnswer) GetJobs() []*RestoreRow {
@@ -19378,7 +19516,7 @@ type DiffQuery struct {
 
 func (x *DiffQuery) Reset() {
 	*x = DiffQuery{}
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19390,7 +19528,7 @@ func (x *DiffQuery) String() string {
 func (*DiffQuery) ProtoMessage() {}
 
 func (x *DiffQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19403,7 +19541,7 @@ func (x *DiffQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffQuery.ProtoReflect.Descriptor instead.
 func (*DiffQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{225}
+	return file_meta_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *DiffQuery) GetBucket() string {
@@ -19452,7 +19590,7 @@ type DiffAnswer struct {
 
 func (x *DiffAnswer) Reset() {
 	*x = DiffAnswer{}
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19464,7 +19602,7 @@ func (x *DiffAnswer) String() string {
 func (*DiffAnswer) ProtoMessage() {}
 
 func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19477,7 +19615,7 @@ func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffAnswer.ProtoReflect.Descriptor instead.
 func (*DiffAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{226}
+	return file_meta_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *DiffAnswer) GetChanges() []*Change {
@@ -19520,7 +19658,7 @@ type FeedRow struct {
 
 func (x *FeedRow) Reset() {
 	*x = FeedRow{}
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19532,7 +19670,7 @@ func (x *FeedRow) String() string {
 func (*FeedRow) ProtoMessage() {}
 
 func (x *FeedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19545,7 +19683,7 @@ func (x *FeedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRow.ProtoReflect.Descriptor instead.
 func (*FeedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{227}
+	return file_meta_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *FeedRow) GetBucket() string {
@@ -19652,7 +19790,7 @@ type ChangeRow struct {
 
 func (x *ChangeRow) Reset() {
 	*x = ChangeRow{}
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19664,7 +19802,7 @@ func (x *ChangeRow) String() string {
 func (*ChangeRow) ProtoMessage() {}
 
 func (x *ChangeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19677,7 +19815,7 @@ func (x *ChangeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRow.ProtoReflect.Descriptor instead.
 func (*ChangeRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{228}
+	return file_meta_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ChangeRow) GetNumber() uint64 {
@@ -19854,7 +19992,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19866,7 +20004,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19879,7 +20017,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{229}
+	return file_meta_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *Client) GetAddress() string {
@@ -19921,7 +20059,7 @@ type WorkerSet struct {
 
 func (x *WorkerSet) Reset() {
 	*x = WorkerSet{}
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19933,7 +20071,7 @@ func (x *WorkerSet) String() string {
 func (*WorkerSet) ProtoMessage() {}
 
 func (x *WorkerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19946,7 +20084,7 @@ func (x *WorkerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSet.ProtoReflect.Descriptor instead.
 func (*WorkerSet) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{230}
+	return file_meta_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *WorkerSet) GetKind() string {
@@ -19973,7 +20111,7 @@ type OpenFeed struct {
 
 func (x *OpenFeed) Reset() {
 	*x = OpenFeed{}
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19985,7 +20123,7 @@ func (x *OpenFeed) String() string {
 func (*OpenFeed) ProtoMessage() {}
 
 func (x *OpenFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19998,7 +20136,7 @@ func (x *OpenFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenFeed.ProtoReflect.Descriptor instead.
 func (*OpenFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{231}
+	return file_meta_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *OpenFeed) GetBucket() *BucketRef {
@@ -20023,7 +20161,7 @@ type TrimFeed struct {
 
 func (x *TrimFeed) Reset() {
 	*x = TrimFeed{}
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20035,7 +20173,7 @@ func (x *TrimFeed) String() string {
 func (*TrimFeed) ProtoMessage() {}
 
 func (x *TrimFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20048,7 +20186,7 @@ func (x *TrimFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimFeed.ProtoReflect.Descriptor instead.
 func (*TrimFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{232}
+	return file_meta_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *TrimFeed) GetBucketId() []byte {
@@ -20108,7 +20246,7 @@ type UpdateWorker struct {
 
 func (x *UpdateWorker) Reset() {
 	*x = UpdateWorker{}
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20120,7 +20258,7 @@ func (x *UpdateWorker) String() string {
 func (*UpdateWorker) ProtoMessage() {}
 
 func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20133,7 +20271,7 @@ func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorker.ProtoReflect.Descriptor instead.
 func (*UpdateWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{233}
+	return file_meta_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *UpdateWorker) GetBucketId() []byte {
@@ -20192,7 +20330,7 @@ type ChangesQuery struct {
 
 func (x *ChangesQuery) Reset() {
 	*x = ChangesQuery{}
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20204,7 +20342,7 @@ func (x *ChangesQuery) String() string {
 func (*ChangesQuery) ProtoMessage() {}
 
 func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20217,7 +20355,7 @@ func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesQuery.ProtoReflect.Descriptor instead.
 func (*ChangesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{234}
+	return file_meta_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *ChangesQuery) GetBucketId() []byte {
@@ -20269,7 +20407,7 @@ type ChangesAnswer struct {
 
 func (x *ChangesAnswer) Reset() {
 	*x = ChangesAnswer{}
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20281,7 +20419,7 @@ func (x *ChangesAnswer) String() string {
 func (*ChangesAnswer) ProtoMessage() {}
 
 func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20294,7 +20432,7 @@ func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesAnswer.ProtoReflect.Descriptor instead.
 func (*ChangesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{235}
+	return file_meta_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *ChangesAnswer) GetFeed() *FeedRow {
@@ -20350,7 +20488,7 @@ type FeedsQuery struct {
 
 func (x *FeedsQuery) Reset() {
 	*x = FeedsQuery{}
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20362,7 +20500,7 @@ func (x *FeedsQuery) String() string {
 func (*FeedsQuery) ProtoMessage() {}
 
 func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20375,7 +20513,7 @@ func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsQuery.ProtoReflect.Descriptor instead.
 func (*FeedsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{236}
+	return file_meta_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *FeedsQuery) GetChangedAfter() uint64 {
@@ -20401,7 +20539,7 @@ type FeedsAnswer struct {
 
 func (x *FeedsAnswer) Reset() {
 	*x = FeedsAnswer{}
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20413,7 +20551,7 @@ func (x *FeedsAnswer) String() string {
 func (*FeedsAnswer) ProtoMessage() {}
 
 func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20426,7 +20564,7 @@ func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsAnswer.ProtoReflect.Descriptor instead.
 func (*FeedsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{237}
+	return file_meta_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *FeedsAnswer) GetFeeds() []*FeedState {
@@ -20450,7 +20588,7 @@ type FeedState struct {
 
 func (x *FeedState) Reset() {
 	*x = FeedState{}
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20462,7 +20600,7 @@ func (x *FeedState) String() string {
 func (*FeedState) ProtoMessage() {}
 
 func (x *FeedState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20475,7 +20613,7 @@ func (x *FeedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedState.ProtoReflect.Descriptor instead.
 func (*FeedState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{238}
+	return file_meta_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *FeedState) GetBucketId() []byte {
@@ -20541,7 +20679,7 @@ type ReplicationState struct {
 
 func (x *ReplicationState) Reset() {
 	*x = ReplicationState{}
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20553,7 +20691,7 @@ func (x *ReplicationState) String() string {
 func (*ReplicationState) ProtoMessage() {}
 
 func (x *ReplicationState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20566,7 +20704,7 @@ func (x *ReplicationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationState.ProtoReflect.Descriptor instead.
 func (*ReplicationState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{239}
+	return file_meta_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *ReplicationState) GetRules() []*RuleStart {
@@ -20657,7 +20795,7 @@ type RuleStart struct {
 
 func (x *RuleStart) Reset() {
 	*x = RuleStart{}
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20669,7 +20807,7 @@ func (x *RuleStart) String() string {
 func (*RuleStart) ProtoMessage() {}
 
 func (x *RuleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20682,7 +20820,7 @@ func (x *RuleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleStart.ProtoReflect.Descriptor instead.
 func (*RuleStart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{240}
+	return file_meta_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *RuleStart) GetSelector() uint64 {
@@ -20715,7 +20853,7 @@ type ReplicationWalk struct {
 
 func (x *ReplicationWalk) Reset() {
 	*x = ReplicationWalk{}
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20727,7 +20865,7 @@ func (x *ReplicationWalk) String() string {
 func (*ReplicationWalk) ProtoMessage() {}
 
 func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20740,7 +20878,7 @@ func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationWalk.ProtoReflect.Descriptor instead.
 func (*ReplicationWalk) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{241}
+	return file_meta_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *ReplicationWalk) GetId() uint64 {
@@ -20809,7 +20947,7 @@ type ParkedRow struct {
 
 func (x *ParkedRow) Reset() {
 	*x = ParkedRow{}
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20821,7 +20959,7 @@ func (x *ParkedRow) String() string {
 func (*ParkedRow) ProtoMessage() {}
 
 func (x *ParkedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20834,7 +20972,7 @@ func (x *ParkedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkedRow.ProtoReflect.Descriptor instead.
 func (*ParkedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{242}
+	return file_meta_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *ParkedRow) GetKey() string {
@@ -20903,7 +21041,7 @@ type ReplicationRules struct {
 
 func (x *ReplicationRules) Reset() {
 	*x = ReplicationRules{}
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20915,7 +21053,7 @@ func (x *ReplicationRules) String() string {
 func (*ReplicationRules) ProtoMessage() {}
 
 func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20928,7 +21066,7 @@ func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationRules.ProtoReflect.Descriptor instead.
 func (*ReplicationRules) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{243}
+	return file_meta_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ReplicationRules) GetRules() []*RuleSelector {
@@ -20949,7 +21087,7 @@ type RuleSelector struct {
 
 func (x *RuleSelector) Reset() {
 	*x = RuleSelector{}
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20961,7 +21099,7 @@ func (x *RuleSelector) String() string {
 func (*RuleSelector) ProtoMessage() {}
 
 func (x *RuleSelector) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20974,7 +21112,7 @@ func (x *RuleSelector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSelector.ProtoReflect.Descriptor instead.
 func (*RuleSelector) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{244}
+	return file_meta_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *RuleSelector) GetRemote() string {
@@ -21016,7 +21154,7 @@ type ReplicationProgress struct {
 
 func (x *ReplicationProgress) Reset() {
 	*x = ReplicationProgress{}
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21028,7 +21166,7 @@ func (x *ReplicationProgress) String() string {
 func (*ReplicationProgress) ProtoMessage() {}
 
 func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21041,7 +21179,7 @@ func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationProgress.ProtoReflect.Descriptor instead.
 func (*ReplicationProgress) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{245}
+	return file_meta_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ReplicationProgress) GetSentObjects() uint64 {
@@ -21122,7 +21260,7 @@ type ParkChange struct {
 
 func (x *ParkChange) Reset() {
 	*x = ParkChange{}
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21134,7 +21272,7 @@ func (x *ParkChange) String() string {
 func (*ParkChange) ProtoMessage() {}
 
 func (x *ParkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21147,7 +21285,7 @@ func (x *ParkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkChange.ProtoReflect.Descriptor instead.
 func (*ParkChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{246}
+	return file_meta_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ParkChange) GetBucketId() []byte {
@@ -21208,7 +21346,7 @@ type UpdateReplication struct {
 
 func (x *UpdateReplication) Reset() {
 	*x = UpdateReplication{}
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21220,7 +21358,7 @@ func (x *UpdateReplication) String() string {
 func (*UpdateReplication) ProtoMessage() {}
 
 func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21233,7 +21371,7 @@ func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReplication.ProtoReflect.Descriptor instead.
 func (*UpdateReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{247}
+	return file_meta_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *UpdateReplication) GetBucketId() []byte {
@@ -21299,7 +21437,7 @@ type ReplicationQuery struct {
 
 func (x *ReplicationQuery) Reset() {
 	*x = ReplicationQuery{}
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21311,7 +21449,7 @@ func (x *ReplicationQuery) String() string {
 func (*ReplicationQuery) ProtoMessage() {}
 
 func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21324,7 +21462,7 @@ func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationQuery.ProtoReflect.Descriptor instead.
 func (*ReplicationQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{248}
+	return file_meta_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ReplicationQuery) GetBucketId() []byte {
@@ -21373,7 +21511,7 @@ type ReplicationAnswer struct {
 
 func (x *ReplicationAnswer) Reset() {
 	*x = ReplicationAnswer{}
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21385,7 +21523,7 @@ func (x *ReplicationAnswer) String() string {
 func (*ReplicationAnswer) ProtoMessage() {}
 
 func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21398,7 +21536,7 @@ func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationAnswer.ProtoReflect.Descriptor instead.
 func (*ReplicationAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{249}
+	return file_meta_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *ReplicationAnswer) GetWorkers() []*WorkerRow {
@@ -21439,7 +21577,7 @@ type PairState struct {
 
 func (x *PairState) Reset() {
 	*x = PairState{}
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21451,7 +21589,7 @@ func (x *PairState) String() string {
 func (*PairState) ProtoMessage() {}
 
 func (x *PairState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21464,7 +21602,7 @@ func (x *PairState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PairState.ProtoReflect.Descriptor instead.
 func (*PairState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{250}
+	return file_meta_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *PairState) GetId() []byte {
@@ -21539,7 +21677,7 @@ type StandbyPair struct {
 
 func (x *StandbyPair) Reset() {
 	*x = StandbyPair{}
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21551,7 +21689,7 @@ func (x *StandbyPair) String() string {
 func (*StandbyPair) ProtoMessage() {}
 
 func (x *StandbyPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21564,7 +21702,7 @@ func (x *StandbyPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyPair.ProtoReflect.Descriptor instead.
 func (*StandbyPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{251}
+	return file_meta_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *StandbyPair) GetState() *PairState {
@@ -21628,7 +21766,7 @@ type LaneRow struct {
 
 func (x *LaneRow) Reset() {
 	*x = LaneRow{}
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21640,7 +21778,7 @@ func (x *LaneRow) String() string {
 func (*LaneRow) ProtoMessage() {}
 
 func (x *LaneRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21653,7 +21791,7 @@ func (x *LaneRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneRow.ProtoReflect.Descriptor instead.
 func (*LaneRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{252}
+	return file_meta_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *LaneRow) GetTerm() uint32 {
@@ -21693,7 +21831,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21705,7 +21843,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21718,7 +21856,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{253}
+	return file_meta_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *Replica) GetPair() []byte {
@@ -21792,7 +21930,7 @@ type ReplicaVersion struct {
 
 func (x *ReplicaVersion) Reset() {
 	*x = ReplicaVersion{}
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21804,7 +21942,7 @@ func (x *ReplicaVersion) String() string {
 func (*ReplicaVersion) ProtoMessage() {}
 
 func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21817,7 +21955,7 @@ func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVersion.ProtoReflect.Descriptor instead.
 func (*ReplicaVersion) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{254}
+	return file_meta_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *ReplicaVersion) GetVersion() []byte {
@@ -21926,7 +22064,7 @@ type AmendReplica struct {
 
 func (x *AmendReplica) Reset() {
 	*x = AmendReplica{}
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21938,7 +22076,7 @@ func (x *AmendReplica) String() string {
 func (*AmendReplica) ProtoMessage() {}
 
 func (x *AmendReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21951,7 +22089,7 @@ func (x *AmendReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AmendReplica.ProtoReflect.Descriptor instead.
 func (*AmendReplica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{255}
+	return file_meta_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *AmendReplica) GetBucket() *BucketRef {
@@ -22004,7 +22142,7 @@ type SetPair struct {
 
 func (x *SetPair) Reset() {
 	*x = SetPair{}
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22016,7 +22154,7 @@ func (x *SetPair) String() string {
 func (*SetPair) ProtoMessage() {}
 
 func (x *SetPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22029,7 +22167,7 @@ func (x *SetPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPair.ProtoReflect.Descriptor instead.
 func (*SetPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{256}
+	return file_meta_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *SetPair) GetBucket() *BucketRef {
@@ -22087,7 +22225,7 @@ type SaveVersions struct {
 
 func (x *SaveVersions) Reset() {
 	*x = SaveVersions{}
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22099,7 +22237,7 @@ func (x *SaveVersions) String() string {
 func (*SaveVersions) ProtoMessage() {}
 
 func (x *SaveVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22112,7 +22250,7 @@ func (x *SaveVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveVersions.ProtoReflect.Descriptor instead.
 func (*SaveVersions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{257}
+	return file_meta_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *SaveVersions) GetFrom() *BucketRef {
@@ -22146,7 +22284,7 @@ type VersionRef struct {
 
 func (x *VersionRef) Reset() {
 	*x = VersionRef{}
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22158,7 +22296,7 @@ func (x *VersionRef) String() string {
 func (*VersionRef) ProtoMessage() {}
 
 func (x *VersionRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22171,7 +22309,7 @@ func (x *VersionRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRef.ProtoReflect.Descriptor instead.
 func (*VersionRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{258}
+	return file_meta_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *VersionRef) GetKey() string {
@@ -22200,7 +22338,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22212,7 +22350,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22225,7 +22363,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{259}
+	return file_meta_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -22260,7 +22398,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22272,7 +22410,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22285,7 +22423,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{260}
+	return file_meta_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -22307,7 +22445,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22319,7 +22457,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22332,7 +22470,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{261}
+	return file_meta_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -22368,7 +22506,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22380,7 +22518,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22393,7 +22531,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{262}
+	return file_meta_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -22422,7 +22560,7 @@ type StorageRule struct {
 
 func (x *StorageRule) Reset() {
 	*x = StorageRule{}
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22434,7 +22572,7 @@ func (x *StorageRule) String() string {
 func (*StorageRule) ProtoMessage() {}
 
 func (x *StorageRule) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22447,7 +22585,7 @@ func (x *StorageRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
 func (*StorageRule) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{263}
+	return file_meta_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *StorageRule) GetStorageClass() string {
@@ -22485,7 +22623,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22497,7 +22635,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22510,7 +22648,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{264}
+	return file_meta_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *SetStorage) GetBucket() string {
@@ -22776,13 +22914,19 @@ const file_meta_proto_rawDesc = "" +
 	"\x04head\x18\xcd\x01 \x01(\x04R\x04head\x12\x1c\n" +
 	"\toldest_ms\x18\xce\x01 \x01(\x03R\boldestMs\x12C\n" +
 	"\vreplication\x18\xe6\x01 \x01(\v2 .minikv.meta.v1.ReplicationStateR\vreplication\x120\n" +
-	"\x04pair\x18\xfa\x01 \x01(\v2\x1b.minikv.meta.v1.StandbyPairR\x04pair\"S\n" +
+	"\x04pair\x18\xfa\x01 \x01(\v2\x1b.minikv.meta.v1.StandbyPairR\x04pair\"\x86\x02\n" +
 	"\aBodyRow\x12\x1e\n" +
 	"\n" +
 	"references\x18\x01 \x01(\x04R\n" +
 	"references\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\rR\x05parts\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x04R\x04size\"\xb6\x04\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\x12*\n" +
+	"\x05holds\x18\x04 \x03(\v2\x14.minikv.meta.v1.HoldR\x05holds\x123\n" +
+	"\n" +
+	"parts_hold\x18\x05 \x01(\v2\x14.minikv.meta.v1.HoldR\tpartsHold\x123\n" +
+	"\n" +
+	"parts_next\x18\x06 \x01(\v2\x14.minikv.meta.v1.HoldR\tpartsNext\x12\x1b\n" +
+	"\tnext_part\x18\a \x01(\rR\bnextPart\"\xb6\x04\n" +
 	"\tUploadRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
@@ -22913,13 +23057,14 @@ const file_meta_proto_rawDesc = "" +
 	"\x06sealed\x18\x03 \x01(\fR\x06sealed\x12\x12\n" +
 	"\x04ring\x18\x04 \x01(\rR\x04ring\x12\x1d\n" +
 	"\n" +
-	"created_ms\x18\x05 \x01(\x03R\tcreatedMs\"e\n" +
+	"created_ms\x18\x05 \x01(\x03R\tcreatedMs\"\x91\x01\n" +
 	"\x06RunRow\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x12\x1e\n" +
 	"\n" +
 	"references\x18\x03 \x01(\x04R\n" +
-	"references\"\xda\x01\n" +
+	"references\x12*\n" +
+	"\x05holds\x18\x04 \x03(\v2\x14.minikv.meta.v1.HoldR\x05holds\"\xda\x01\n" +
 	"\bQueueRow\x12\x1b\n" +
 	"\tqueued_ms\x18\x01 \x01(\x03R\bqueuedMs\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.minikv.meta.v1.RunR\x03run\x12\x17\n" +
@@ -23944,7 +24089,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vQueueAnswer\x124\n" +
 	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"\f\n" +
 	"\n" +
-	"StatsQuery\"\xba\a\n" +
+	"StatsQuery\"\xd9\a\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +
@@ -23975,7 +24120,8 @@ const file_meta_proto_rawDesc = "" +
 	"\trestoring\x18\x1a \x01(\x04R\trestoring\x120\n" +
 	"\x05pools\x18\x98\x02 \x03(\v2\x19.minikv.meta.v1.PoolStatsR\x05pools\x12\x1e\n" +
 	"\n" +
-	"pushed_out\x18\xca\x02 \x01(\x04R\tpushedOut\"j\n" +
+	"pushed_out\x18\xca\x02 \x01(\x04R\tpushedOut\x12\x1d\n" +
+	"\tuncounted\x18\xcb\x02 \x01(\x04R\tuncounted\"j\n" +
 	"\fMissingQuery\x120\n" +
 	"\x05after\x18\x01 \x01(\v2\x1a.minikv.meta.v1.MissingRowR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
@@ -24023,17 +24169,23 @@ const file_meta_proto_rawDesc = "" +
 	"\bchecksum\x18\x03 \x01(\v2\x18.minikv.meta.v1.ChecksumR\bchecksum\"7\n" +
 	"\x06Moment\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\fR\x05stamp\x12\x17\n" +
-	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"\x8b\x01\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"\x9f\x01\n" +
 	"\aPastRow\x12+\n" +
 	"\x03was\x18\x01 \x01(\v2\x19.minikv.meta.v1.ObjectRowR\x03was\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x17\n" +
 	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x16\n" +
-	"\x06spared\x18\x05 \x01(\bR\x06spared\"+\n" +
+	"\x06spared\x18\x05 \x01(\bR\x06spared\x12\x12\n" +
+	"\x04held\x18\x06 \x01(\bR\x04held\"W\n" +
 	"\tSharedRow\x12\x1e\n" +
 	"\n" +
 	"references\x18\x01 \x01(\x04R\n" +
-	"references\"\x97\x02\n" +
+	"references\x12*\n" +
+	"\x05holds\x18\x02 \x03(\v2\x14.minikv.meta.v1.HoldR\x05holds\"M\n" +
+	"\x04Hold\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1b\n" +
+	"\tbucket_id\x18\x02 \x01(\fR\bbucketId\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\"\xb5\x02\n" +
 	"\n" +
 	"HistoryRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
@@ -24043,7 +24195,8 @@ const file_meta_proto_rawDesc = "" +
 	"\adeleted\x18\x05 \x01(\v2\x19.minikv.meta.v1.BucketRowR\adeleted\x125\n" +
 	"\n" +
 	"deleted_at\x18\x06 \x01(\v2\x16.minikv.meta.v1.MomentR\tdeletedAt\x12.\n" +
-	"\x05quota\x18\a \x01(\v2\x18.minikv.meta.v1.UsageRowR\x05quota\"I\n" +
+	"\x05quota\x18\a \x01(\v2\x18.minikv.meta.v1.UsageRowR\x05quota\x12\x1c\n" +
+	"\townerless\x18\b \x01(\bR\townerless\"I\n" +
 	"\vSnapshotRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +
 	"\x02at\x18\x02 \x01(\v2\x16.minikv.meta.v1.MomentR\x02at\"\xa3\x02\n" +
@@ -24548,7 +24701,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 265)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 266)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -24754,77 +24907,78 @@ var file_meta_proto_goTypes = []any{
 	(*Moment)(nil),                    // 201: minikv.meta.v1.Moment
 	(*PastRow)(nil),                   // 202: minikv.meta.v1.PastRow
 	(*SharedRow)(nil),                 // 203: minikv.meta.v1.SharedRow
-	(*HistoryRow)(nil),                // 204: minikv.meta.v1.HistoryRow
-	(*SnapshotRow)(nil),               // 205: minikv.meta.v1.SnapshotRow
-	(*RestoreSpec)(nil),               // 206: minikv.meta.v1.RestoreSpec
-	(*RestoreCounts)(nil),             // 207: minikv.meta.v1.RestoreCounts
-	(*RestoreRow)(nil),                // 208: minikv.meta.v1.RestoreRow
-	(*SetSoftDelete)(nil),             // 209: minikv.meta.v1.SetSoftDelete
-	(*TrimHistory)(nil),               // 210: minikv.meta.v1.TrimHistory
-	(*TrimResult)(nil),                // 211: minikv.meta.v1.TrimResult
-	(*PurgeHistory)(nil),              // 212: minikv.meta.v1.PurgeHistory
-	(*SetSnapshot)(nil),               // 213: minikv.meta.v1.SetSnapshot
-	(*StartRestore)(nil),              // 214: minikv.meta.v1.StartRestore
-	(*PutBack)(nil),                   // 215: minikv.meta.v1.PutBack
-	(*PutBackItem)(nil),               // 216: minikv.meta.v1.PutBackItem
-	(*InterruptRestore)(nil),          // 217: minikv.meta.v1.InterruptRestore
-	(*HistoryQuery)(nil),              // 218: minikv.meta.v1.HistoryQuery
-	(*HistoryAnswer)(nil),             // 219: minikv.meta.v1.HistoryAnswer
-	(*BucketHistory)(nil),             // 220: minikv.meta.v1.BucketHistory
-	(*MomentQuery)(nil),               // 221: minikv.meta.v1.MomentQuery
-	(*MomentAnswer)(nil),              // 222: minikv.meta.v1.MomentAnswer
-	(*RestorePlanQuery)(nil),          // 223: minikv.meta.v1.RestorePlanQuery
-	(*RestorePlanAnswer)(nil),         // 224: minikv.meta.v1.RestorePlanAnswer
-	(*Change)(nil),                    // 225: minikv.meta.v1.Change
-	(*RestoresQuery)(nil),             // 226: minikv.meta.v1.RestoresQuery
-	(*DeletedQuery)(nil),              // 227: minikv.meta.v1.DeletedQuery
-	(*RestoresAnswer)(nil),            // 228: minikv.meta.v1.RestoresAnswer
-	(*DiffQuery)(nil),                 // 229: minikv.meta.v1.DiffQuery
-	(*DiffAnswer)(nil),                // 230: minikv.meta.v1.DiffAnswer
-	(*FeedRow)(nil),                   // 231: minikv.meta.v1.FeedRow
-	(*ChangeRow)(nil),                 // 232: minikv.meta.v1.ChangeRow
-	(*Client)(nil),                    // 233: minikv.meta.v1.Client
-	(*WorkerSet)(nil),                 // 234: minikv.meta.v1.WorkerSet
-	(*OpenFeed)(nil),                  // 235: minikv.meta.v1.OpenFeed
-	(*TrimFeed)(nil),                  // 236: minikv.meta.v1.TrimFeed
-	(*UpdateWorker)(nil),              // 237: minikv.meta.v1.UpdateWorker
-	(*ChangesQuery)(nil),              // 238: minikv.meta.v1.ChangesQuery
-	(*ChangesAnswer)(nil),             // 239: minikv.meta.v1.ChangesAnswer
-	(*FeedsQuery)(nil),                // 240: minikv.meta.v1.FeedsQuery
-	(*FeedsAnswer)(nil),               // 241: minikv.meta.v1.FeedsAnswer
-	(*FeedState)(nil),                 // 242: minikv.meta.v1.FeedState
-	(*ReplicationState)(nil),          // 243: minikv.meta.v1.ReplicationState
-	(*RuleStart)(nil),                 // 244: minikv.meta.v1.RuleStart
-	(*ReplicationWalk)(nil),           // 245: minikv.meta.v1.ReplicationWalk
-	(*ParkedRow)(nil),                 // 246: minikv.meta.v1.ParkedRow
-	(*ReplicationRules)(nil),          // 247: minikv.meta.v1.ReplicationRules
-	(*RuleSelector)(nil),              // 248: minikv.meta.v1.RuleSelector
-	(*ReplicationProgress)(nil),       // 249: minikv.meta.v1.ReplicationProgress
-	(*ParkChange)(nil),                // 250: minikv.meta.v1.ParkChange
-	(*UpdateReplication)(nil),         // 251: minikv.meta.v1.UpdateReplication
-	(*ReplicationQuery)(nil),          // 252: minikv.meta.v1.ReplicationQuery
-	(*ReplicationAnswer)(nil),         // 253: minikv.meta.v1.ReplicationAnswer
-	(*PairState)(nil),                 // 254: minikv.meta.v1.PairState
-	(*StandbyPair)(nil),               // 255: minikv.meta.v1.StandbyPair
-	(*LaneRow)(nil),                   // 256: minikv.meta.v1.LaneRow
-	(*Replica)(nil),                   // 257: minikv.meta.v1.Replica
-	(*ReplicaVersion)(nil),            // 258: minikv.meta.v1.ReplicaVersion
-	(*AmendReplica)(nil),              // 259: minikv.meta.v1.AmendReplica
-	(*SetPair)(nil),                   // 260: minikv.meta.v1.SetPair
-	(*SaveVersions)(nil),              // 261: minikv.meta.v1.SaveVersions
-	(*VersionRef)(nil),                // 262: minikv.meta.v1.VersionRef
-	(*CreatePool)(nil),                // 263: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 264: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 265: minikv.meta.v1.PoolStats
-	(*Frames)(nil),                    // 266: minikv.meta.v1.Frames
-	(*StorageRule)(nil),               // 267: minikv.meta.v1.StorageRule
-	(*SetStorage)(nil),                // 268: minikv.meta.v1.SetStorage
-	(*descriptorpb.FieldOptions)(nil), // 269: google.protobuf.FieldOptions
+	(*Hold)(nil),                      // 204: minikv.meta.v1.Hold
+	(*HistoryRow)(nil),                // 205: minikv.meta.v1.HistoryRow
+	(*SnapshotRow)(nil),               // 206: minikv.meta.v1.SnapshotRow
+	(*RestoreSpec)(nil),               // 207: minikv.meta.v1.RestoreSpec
+	(*RestoreCounts)(nil),             // 208: minikv.meta.v1.RestoreCounts
+	(*RestoreRow)(nil),                // 209: minikv.meta.v1.RestoreRow
+	(*SetSoftDelete)(nil),             // 210: minikv.meta.v1.SetSoftDelete
+	(*TrimHistory)(nil),               // 211: minikv.meta.v1.TrimHistory
+	(*TrimResult)(nil),                // 212: minikv.meta.v1.TrimResult
+	(*PurgeHistory)(nil),              // 213: minikv.meta.v1.PurgeHistory
+	(*SetSnapshot)(nil),               // 214: minikv.meta.v1.SetSnapshot
+	(*StartRestore)(nil),              // 215: minikv.meta.v1.StartRestore
+	(*PutBack)(nil),                   // 216: minikv.meta.v1.PutBack
+	(*PutBackItem)(nil),               // 217: minikv.meta.v1.PutBackItem
+	(*InterruptRestore)(nil),          // 218: minikv.meta.v1.InterruptRestore
+	(*HistoryQuery)(nil),              // 219: minikv.meta.v1.HistoryQuery
+	(*HistoryAnswer)(nil),             // 220: minikv.meta.v1.HistoryAnswer
+	(*BucketHistory)(nil),             // 221: minikv.meta.v1.BucketHistory
+	(*MomentQuery)(nil),               // 222: minikv.meta.v1.MomentQuery
+	(*MomentAnswer)(nil),              // 223: minikv.meta.v1.MomentAnswer
+	(*RestorePlanQuery)(nil),          // 224: minikv.meta.v1.RestorePlanQuery
+	(*RestorePlanAnswer)(nil),         // 225: minikv.meta.v1.RestorePlanAnswer
+	(*Change)(nil),                    // 226: minikv.meta.v1.Change
+	(*RestoresQuery)(nil),             // 227: minikv.meta.v1.RestoresQuery
+	(*DeletedQuery)(nil),              // 228: minikv.meta.v1.DeletedQuery
+	(*RestoresAnswer)(nil),            // 229: minikv.meta.v1.RestoresAnswer
+	(*DiffQuery)(nil),                 // 230: minikv.meta.v1.DiffQuery
+	(*DiffAnswer)(nil),                // 231: minikv.meta.v1.DiffAnswer
+	(*FeedRow)(nil),                   // 232: minikv.meta.v1.FeedRow
+	(*ChangeRow)(nil),                 // 233: minikv.meta.v1.ChangeRow
+	(*Client)(nil),                    // 234: minikv.meta.v1.Client
+	(*WorkerSet)(nil),                 // 235: minikv.meta.v1.WorkerSet
+	(*OpenFeed)(nil),                  // 236: minikv.meta.v1.OpenFeed
+	(*TrimFeed)(nil),                  // 237: minikv.meta.v1.TrimFeed
+	(*UpdateWorker)(nil),              // 238: minikv.meta.v1.UpdateWorker
+	(*ChangesQuery)(nil),              // 239: minikv.meta.v1.ChangesQuery
+	(*ChangesAnswer)(nil),             // 240: minikv.meta.v1.ChangesAnswer
+	(*FeedsQuery)(nil),                // 241: minikv.meta.v1.FeedsQuery
+	(*FeedsAnswer)(nil),               // 242: minikv.meta.v1.FeedsAnswer
+	(*FeedState)(nil),                 // 243: minikv.meta.v1.FeedState
+	(*ReplicationState)(nil),          // 244: minikv.meta.v1.ReplicationState
+	(*RuleStart)(nil),                 // 245: minikv.meta.v1.RuleStart
+	(*ReplicationWalk)(nil),           // 246: minikv.meta.v1.ReplicationWalk
+	(*ParkedRow)(nil),                 // 247: minikv.meta.v1.ParkedRow
+	(*ReplicationRules)(nil),          // 248: minikv.meta.v1.ReplicationRules
+	(*RuleSelector)(nil),              // 249: minikv.meta.v1.RuleSelector
+	(*ReplicationProgress)(nil),       // 250: minikv.meta.v1.ReplicationProgress
+	(*ParkChange)(nil),                // 251: minikv.meta.v1.ParkChange
+	(*UpdateReplication)(nil),         // 252: minikv.meta.v1.UpdateReplication
+	(*ReplicationQuery)(nil),          // 253: minikv.meta.v1.ReplicationQuery
+	(*ReplicationAnswer)(nil),         // 254: minikv.meta.v1.ReplicationAnswer
+	(*PairState)(nil),                 // 255: minikv.meta.v1.PairState
+	(*StandbyPair)(nil),               // 256: minikv.meta.v1.StandbyPair
+	(*LaneRow)(nil),                   // 257: minikv.meta.v1.LaneRow
+	(*Replica)(nil),                   // 258: minikv.meta.v1.Replica
+	(*ReplicaVersion)(nil),            // 259: minikv.meta.v1.ReplicaVersion
+	(*AmendReplica)(nil),              // 260: minikv.meta.v1.AmendReplica
+	(*SetPair)(nil),                   // 261: minikv.meta.v1.SetPair
+	(*SaveVersions)(nil),              // 262: minikv.meta.v1.SaveVersions
+	(*VersionRef)(nil),                // 263: minikv.meta.v1.VersionRef
+	(*CreatePool)(nil),                // 264: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 265: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 266: minikv.meta.v1.PoolStats
+	(*Frames)(nil),                    // 267: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 268: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 269: minikv.meta.v1.SetStorage
+	(*descriptorpb.FieldOptions)(nil), // 270: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	4,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	6,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	266, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	267, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
 	5,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
 	5,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
 	9,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
@@ -24832,8 +24986,8 @@ var file_meta_proto_depIdxs = []int32{
 	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
 	15,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
 	201, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	267, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
-	255, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	268, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	256, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
 	9,   // 12: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
 	10,  // 13: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
 	11,  // 14: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
@@ -24849,440 +25003,445 @@ var file_meta_proto_depIdxs = []int32{
 	18,  // 24: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
 	6,   // 25: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
 	5,   // 26: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	243, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
-	255, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
-	11,  // 29: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 30: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 31: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 32: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 33: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
-	30,  // 34: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
-	10,  // 35: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
-	7,   // 36: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
-	126, // 37: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
-	9,   // 38: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
-	9,   // 39: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
-	34,  // 40: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
-	9,   // 41: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
-	39,  // 42: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
-	5,   // 43: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	5,   // 44: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	267, // 45: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
-	201, // 46: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
-	201, // 47: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
-	52,  // 48: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
-	53,  // 49: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	233, // 50: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
-	257, // 51: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
-	74,  // 52: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	75,  // 53: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	76,  // 54: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	77,  // 55: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	79,  // 56: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	82,  // 57: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	84,  // 58: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	86,  // 59: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	89,  // 60: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	92,  // 61: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	94,  // 62: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	96,  // 63: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	97,  // 64: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	99,  // 65: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	100, // 66: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	101, // 67: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	104, // 68: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	105, // 69: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	106, // 70: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	108, // 71: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	81,  // 72: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	91,  // 73: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	93,  // 74: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
-	54,  // 75: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
-	59,  // 76: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
-	60,  // 77: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
-	61,  // 78: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
-	62,  // 79: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
-	55,  // 80: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
-	63,  // 81: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
-	65,  // 82: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
-	66,  // 83: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
-	67,  // 84: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
-	68,  // 85: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	57,  // 86: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	109, // 87: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	110, // 88: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	111, // 89: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	112, // 90: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	113, // 91: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	114, // 92: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	116, // 93: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	117, // 94: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	118, // 95: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	115, // 96: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	263, // 97: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	264, // 98: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
-	119, // 99: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	107, // 100: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	268, // 101: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
-	78,  // 102: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	120, // 103: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	121, // 104: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	122, // 105: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	235, // 106: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	236, // 107: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	237, // 108: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	209, // 109: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	210, // 110: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	212, // 111: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	213, // 112: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	214, // 113: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	215, // 114: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	217, // 115: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	250, // 116: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
-	251, // 117: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
-	260, // 118: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
-	259, // 119: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
-	261, // 120: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
-	33,  // 121: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	35,  // 122: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	58,  // 123: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	56,  // 124: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	39,  // 125: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	69,  // 126: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	69,  // 127: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 128: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	69,  // 129: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	64,  // 130: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	21,  // 131: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	69,  // 132: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	15,  // 133: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	69,  // 134: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	14,  // 135: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 136: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	71,  // 137: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	24,  // 138: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	72,  // 139: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	45,  // 140: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	46,  // 141: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	43,  // 142: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	263, // 143: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
-	80,  // 144: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	9,   // 145: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	69,  // 146: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 147: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	234, // 148: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	247, // 149: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
-	69,  // 150: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	10,  // 151: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	11,  // 152: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 153: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 154: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 155: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 156: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	69,  // 157: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 158: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	83,  // 159: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	70,  // 160: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	85,  // 161: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	69,  // 162: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	87,  // 163: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	73,  // 164: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	69,  // 165: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 166: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	88,  // 167: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	69,  // 168: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 169: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	11,  // 170: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 171: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 172: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	12,  // 173: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 174: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 175: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	70,  // 176: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	73,  // 177: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	69,  // 178: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 179: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	90,  // 180: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	69,  // 181: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 182: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	69,  // 183: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 184: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 185: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	69,  // 186: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 187: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 188: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 189: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 190: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 191: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	30,  // 192: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	69,  // 193: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	95,  // 194: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	10,  // 195: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	70,  // 196: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	95,  // 197: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	88,  // 198: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	10,  // 199: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	70,  // 200: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	10,  // 201: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	95,  // 202: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	98,  // 203: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	73,  // 204: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	10,  // 205: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	85,  // 206: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	95,  // 207: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	69,  // 208: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	102, // 209: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	73,  // 210: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	103, // 211: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	90,  // 212: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	83,  // 213: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	70,  // 214: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	44,  // 215: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	44,  // 216: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	249, // 217: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
-	121, // 218: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	123, // 219: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	70,  // 220: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	16,  // 221: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	126, // 222: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	128, // 223: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	29,  // 224: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	130, // 225: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	131, // 226: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	36,  // 227: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	38,  // 228: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	37,  // 229: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	49,  // 230: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	46,  // 231: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	43,  // 232: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	47,  // 233: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	45,  // 234: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	27,  // 235: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	125, // 236: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	211, // 237: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	205, // 238: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	208, // 239: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	10,  // 240: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 241: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	8,   // 242: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	127, // 243: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 244: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	18,  // 245: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	126, // 246: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	129, // 247: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	135, // 248: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	149, // 249: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	151, // 250: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	164, // 251: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	171, // 252: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	173, // 253: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	175, // 254: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	178, // 255: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	180, // 256: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	183, // 257: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	185, // 258: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	188, // 259: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	190, // 260: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	194, // 261: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	192, // 262: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	197, // 263: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	153, // 264: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	136, // 265: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	138, // 266: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	140, // 267: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	145, // 268: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	142, // 269: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	168, // 270: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	147, // 271: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	159, // 272: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	238, // 273: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	240, // 274: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	161, // 275: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	154, // 276: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	101, // 277: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	218, // 278: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	221, // 279: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	223, // 280: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	226, // 281: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	229, // 282: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	252, // 283: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	227, // 284: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
-	133, // 285: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	53,  // 286: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	16,  // 287: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	150, // 288: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	152, // 289: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	165, // 290: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	172, // 291: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	174, // 292: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	176, // 293: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	179, // 294: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	182, // 295: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	184, // 296: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	187, // 297: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	189, // 298: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	191, // 299: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	196, // 300: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	193, // 301: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	198, // 302: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	24,  // 303: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	137, // 304: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	139, // 305: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	141, // 306: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	146, // 307: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	143, // 308: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	169, // 309: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	148, // 310: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	160, // 311: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	239, // 312: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	241, // 313: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	162, // 314: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	155, // 315: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	157, // 316: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	219, // 317: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	222, // 318: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	224, // 319: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	228, // 320: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	230, // 321: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	253, // 322: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	16,  // 323: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	80,  // 324: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	35,  // 325: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	33,  // 326: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 327: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 328: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 329: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 330: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	35,  // 331: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	144, // 332: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	37,  // 333: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	16,  // 334: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	37,  // 335: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	38,  // 336: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	35,  // 337: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	40,  // 338: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	16,  // 339: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	16,  // 340: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	18,  // 341: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	31,  // 342: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	24,  // 343: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	156, // 344: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	24,  // 345: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	5,   // 346: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	16,  // 347: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	158, // 348: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	124, // 349: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	18,  // 350: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	24,  // 351: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	27,  // 352: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	163, // 353: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	24,  // 354: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 355: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	167, // 356: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	166, // 357: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	24,  // 358: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 359: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	170, // 360: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	166, // 361: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	18,  // 362: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	16,  // 363: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 364: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	32,  // 365: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	16,  // 366: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 367: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	31,  // 368: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	16,  // 369: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	177, // 370: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	29,  // 371: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 372: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	31,  // 373: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	4,   // 374: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	181, // 375: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	49,  // 376: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	45,  // 377: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	43,  // 378: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	46,  // 379: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	47,  // 380: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	43,  // 381: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	42,  // 382: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	186, // 383: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	20,  // 384: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	27,  // 385: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	27,  // 386: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	265, // 387: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	44,  // 388: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	44,  // 389: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	44,  // 390: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	5,   // 391: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	195, // 392: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	199, // 393: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	200, // 394: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	5,   // 395: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	10,  // 396: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	18,  // 397: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	201, // 398: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	16,  // 399: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	201, // 400: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	37,  // 401: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	201, // 402: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	206, // 403: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	207, // 404: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	206, // 405: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	216, // 406: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	220, // 407: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	16,  // 408: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	201, // 409: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	37,  // 410: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	205, // 411: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	16,  // 412: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	201, // 413: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	80,  // 414: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	206, // 415: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	215, // 416: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	207, // 417: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	225, // 418: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	208, // 419: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	225, // 420: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	16,  // 421: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 422: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	11,  // 423: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	233, // 424: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	69,  // 425: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	231, // 426: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	16,  // 427: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	232, // 428: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	27,  // 429: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	80,  // 430: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	242, // 431: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	231, // 432: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	244, // 433: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	245, // 434: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	248, // 435: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	246, // 436: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	246, // 437: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	27,  // 438: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	246, // 439: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	2,   // 440: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
-	254, // 441: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
-	258, // 442: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
-	10,  // 443: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 444: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
-	14,  // 445: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
-	69,  // 446: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
-	69,  // 447: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
-	3,   // 448: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
-	254, // 449: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
-	69,  // 450: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
-	69,  // 451: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
-	262, // 452: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
-	267, // 453: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	269, // 454: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	269, // 455: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	456, // [456:456] is the sub-list for method output_type
-	456, // [456:456] is the sub-list for method input_type
-	456, // [456:456] is the sub-list for extension type_name
-	454, // [454:456] is the sub-list for extension extendee
-	0,   // [0:454] is the sub-list for field type_name
+	244, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
+	256, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	204, // 29: minikv.meta.v1.BodyRow.holds:type_name -> minikv.meta.v1.Hold
+	204, // 30: minikv.meta.v1.BodyRow.parts_hold:type_name -> minikv.meta.v1.Hold
+	204, // 31: minikv.meta.v1.BodyRow.parts_next:type_name -> minikv.meta.v1.Hold
+	11,  // 32: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 33: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 34: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 35: minikv.meta.v1.UploadRow.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 36: minikv.meta.v1.UploadRow.seal:type_name -> minikv.meta.v1.Seal
+	30,  // 37: minikv.meta.v1.UploadRow.started_by:type_name -> minikv.meta.v1.Principal
+	10,  // 38: minikv.meta.v1.PartRow.checksums:type_name -> minikv.meta.v1.Checksum
+	7,   // 39: minikv.meta.v1.PartRow.slices:type_name -> minikv.meta.v1.Slice
+	126, // 40: minikv.meta.v1.CompletedRow.result:type_name -> minikv.meta.v1.PutResult
+	9,   // 41: minikv.meta.v1.IdentityRow.inline:type_name -> minikv.meta.v1.Pair
+	9,   // 42: minikv.meta.v1.IdentityRow.tags:type_name -> minikv.meta.v1.Pair
+	34,  // 43: minikv.meta.v1.IdentityRow.versions:type_name -> minikv.meta.v1.PolicyVersion
+	9,   // 44: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
+	39,  // 45: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
+	5,   // 46: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
+	204, // 47: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
+	5,   // 48: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
+	268, // 49: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	201, // 50: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
+	201, // 51: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
+	52,  // 52: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
+	53,  // 53: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
+	234, // 54: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	258, // 55: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
+	74,  // 56: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	75,  // 57: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	76,  // 58: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	77,  // 59: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	79,  // 60: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	82,  // 61: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	84,  // 62: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	86,  // 63: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	89,  // 64: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	92,  // 65: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	94,  // 66: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	96,  // 67: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	97,  // 68: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	99,  // 69: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	100, // 70: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	101, // 71: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	104, // 72: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	105, // 73: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	106, // 74: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	108, // 75: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	81,  // 76: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	91,  // 77: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	93,  // 78: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	54,  // 79: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
+	59,  // 80: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
+	60,  // 81: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
+	61,  // 82: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
+	62,  // 83: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
+	55,  // 84: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
+	63,  // 85: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
+	65,  // 86: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
+	66,  // 87: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
+	67,  // 88: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
+	68,  // 89: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
+	57,  // 90: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	109, // 91: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	110, // 92: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	111, // 93: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	112, // 94: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	113, // 95: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	114, // 96: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	116, // 97: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	117, // 98: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	118, // 99: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	115, // 100: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	264, // 101: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	265, // 102: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	119, // 103: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	107, // 104: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	269, // 105: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	78,  // 106: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	120, // 107: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	121, // 108: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	122, // 109: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	236, // 110: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	237, // 111: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	238, // 112: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	210, // 113: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	211, // 114: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	213, // 115: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	214, // 116: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	215, // 117: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	216, // 118: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	218, // 119: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	251, // 120: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	252, // 121: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	261, // 122: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
+	260, // 123: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
+	262, // 124: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
+	33,  // 125: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	35,  // 126: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	58,  // 127: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	56,  // 128: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	39,  // 129: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	69,  // 130: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	69,  // 131: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 132: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	69,  // 133: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	64,  // 134: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	21,  // 135: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	69,  // 136: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	15,  // 137: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	69,  // 138: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	14,  // 139: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 140: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	71,  // 141: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	24,  // 142: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	72,  // 143: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	45,  // 144: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	46,  // 145: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	43,  // 146: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	264, // 147: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	80,  // 148: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	9,   // 149: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	69,  // 150: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 151: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	235, // 152: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	248, // 153: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	69,  // 154: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	10,  // 155: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	11,  // 156: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 157: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 158: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 159: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 160: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	69,  // 161: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 162: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	83,  // 163: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	70,  // 164: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	85,  // 165: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	69,  // 166: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	87,  // 167: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	73,  // 168: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	69,  // 169: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 170: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	88,  // 171: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	69,  // 172: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 173: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	11,  // 174: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 175: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 176: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	12,  // 177: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 178: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 179: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	70,  // 180: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	73,  // 181: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	69,  // 182: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 183: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	90,  // 184: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	69,  // 185: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 186: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	69,  // 187: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 188: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 189: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	69,  // 190: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 191: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 192: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 193: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 194: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 195: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	30,  // 196: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	69,  // 197: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	95,  // 198: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	10,  // 199: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	70,  // 200: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	95,  // 201: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	88,  // 202: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	10,  // 203: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	70,  // 204: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	10,  // 205: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	95,  // 206: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	98,  // 207: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	73,  // 208: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	10,  // 209: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	85,  // 210: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	95,  // 211: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	69,  // 212: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	102, // 213: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	73,  // 214: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	103, // 215: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	90,  // 216: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	83,  // 217: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	70,  // 218: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	44,  // 219: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	44,  // 220: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	250, // 221: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	121, // 222: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	123, // 223: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	70,  // 224: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	16,  // 225: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	126, // 226: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	128, // 227: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	29,  // 228: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	130, // 229: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	131, // 230: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	36,  // 231: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	38,  // 232: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	37,  // 233: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	49,  // 234: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	46,  // 235: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	43,  // 236: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	47,  // 237: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	45,  // 238: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	27,  // 239: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	125, // 240: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	212, // 241: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	206, // 242: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	209, // 243: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	10,  // 244: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 245: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	8,   // 246: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	127, // 247: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 248: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	18,  // 249: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	126, // 250: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	129, // 251: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	135, // 252: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	149, // 253: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	151, // 254: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	164, // 255: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	171, // 256: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	173, // 257: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	175, // 258: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	178, // 259: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	180, // 260: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	183, // 261: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	185, // 262: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	188, // 263: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	190, // 264: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	194, // 265: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	192, // 266: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	197, // 267: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	153, // 268: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	136, // 269: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	138, // 270: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	140, // 271: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	145, // 272: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	142, // 273: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	168, // 274: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	147, // 275: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	159, // 276: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	239, // 277: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	241, // 278: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	161, // 279: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	154, // 280: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	101, // 281: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	219, // 282: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	222, // 283: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	224, // 284: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	227, // 285: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	230, // 286: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	253, // 287: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	228, // 288: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	133, // 289: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	53,  // 290: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	16,  // 291: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	150, // 292: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	152, // 293: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	165, // 294: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	172, // 295: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	174, // 296: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	176, // 297: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	179, // 298: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	182, // 299: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	184, // 300: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	187, // 301: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	189, // 302: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	191, // 303: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	196, // 304: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	193, // 305: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	198, // 306: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	24,  // 307: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	137, // 308: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	139, // 309: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	141, // 310: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	146, // 311: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	143, // 312: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	169, // 313: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	148, // 314: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	160, // 315: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	240, // 316: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	242, // 317: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	162, // 318: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	155, // 319: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	157, // 320: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	220, // 321: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	223, // 322: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	225, // 323: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	229, // 324: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	231, // 325: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	254, // 326: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	16,  // 327: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	80,  // 328: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	35,  // 329: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	33,  // 330: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 331: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 332: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 333: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 334: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	35,  // 335: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	144, // 336: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	37,  // 337: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	16,  // 338: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	37,  // 339: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	38,  // 340: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	35,  // 341: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	40,  // 342: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	16,  // 343: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	16,  // 344: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	18,  // 345: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	31,  // 346: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	24,  // 347: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	156, // 348: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	24,  // 349: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	5,   // 350: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	16,  // 351: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	158, // 352: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	124, // 353: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	18,  // 354: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	24,  // 355: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	27,  // 356: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	163, // 357: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	24,  // 358: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 359: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	167, // 360: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	166, // 361: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	24,  // 362: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 363: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	170, // 364: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	166, // 365: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	18,  // 366: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	16,  // 367: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 368: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	32,  // 369: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	16,  // 370: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 371: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	31,  // 372: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	16,  // 373: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	177, // 374: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	29,  // 375: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 376: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	31,  // 377: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	4,   // 378: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	181, // 379: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	49,  // 380: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	45,  // 381: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	43,  // 382: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	46,  // 383: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	47,  // 384: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	43,  // 385: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	42,  // 386: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	186, // 387: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	20,  // 388: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	27,  // 389: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	27,  // 390: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	266, // 391: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	44,  // 392: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	44,  // 393: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	44,  // 394: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	5,   // 395: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	195, // 396: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	199, // 397: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	200, // 398: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	5,   // 399: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	10,  // 400: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	18,  // 401: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	204, // 402: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
+	201, // 403: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	16,  // 404: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	201, // 405: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	37,  // 406: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	201, // 407: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	207, // 408: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	208, // 409: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	207, // 410: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	217, // 411: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	221, // 412: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	16,  // 413: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	201, // 414: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	37,  // 415: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	206, // 416: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	16,  // 417: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	201, // 418: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	80,  // 419: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	207, // 420: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	216, // 421: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	208, // 422: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	226, // 423: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	209, // 424: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	226, // 425: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	16,  // 426: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 427: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	11,  // 428: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	234, // 429: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	69,  // 430: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	232, // 431: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	16,  // 432: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	233, // 433: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	27,  // 434: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	80,  // 435: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	243, // 436: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	232, // 437: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	245, // 438: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	246, // 439: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	249, // 440: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	247, // 441: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	247, // 442: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	27,  // 443: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	247, // 444: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	2,   // 445: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
+	255, // 446: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
+	259, // 447: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	10,  // 448: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 449: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	14,  // 450: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	69,  // 451: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	69,  // 452: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	3,   // 453: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	255, // 454: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	69,  // 455: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	69,  // 456: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	263, // 457: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	268, // 458: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	270, // 459: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	270, // 460: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	461, // [461:461] is the sub-list for method output_type
+	461, // [461:461] is the sub-list for method input_type
+	461, // [461:461] is the sub-list for extension type_name
+	459, // [459:461] is the sub-list for extension extendee
+	0,   // [0:459] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -25474,16 +25633,16 @@ func file_meta_proto_init() {
 		(*Answer_Replication)(nil),
 	}
 	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[205].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[234].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[263].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[206].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[235].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[264].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   265,
+			NumMessages:   266,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

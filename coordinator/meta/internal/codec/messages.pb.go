@@ -509,6 +509,10 @@ func (e *encoder) encodeRunRow(x *metapb.RunRow) {
 		e.varint(24)
 		e.varint(uint64(x.References))
 	}
+	for _, v := range x.Holds {
+		e.varint(34)
+		e.other(v)
+	}
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }
 
@@ -1193,6 +1197,8 @@ func (d *Decoder) decodePastRow(b []byte) *metapb.PastRow {
 			x.Last = r.varint() != 0
 		case 40:
 			x.Spared = r.varint() != 0
+		case 48:
+			x.Held = r.varint() != 0
 		default:
 			d.failed = true
 		}
@@ -1226,6 +1232,10 @@ func (e *encoder) encodePastRow(x *metapb.PastRow) {
 	if x.Spared {
 		e.varint(40)
 		e.bool(x.Spared)
+	}
+	if x.Held {
+		e.varint(48)
+		e.bool(x.Held)
 	}
 	e.b = append(e.b, x.ProtoReflect().GetUnknown()...)
 }

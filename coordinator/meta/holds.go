@@ -1,0 +1,330 @@
+package meta
+
+import (
+	"bytes"
+	"slices"
+
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// Copies, versions and rows of histories share data. From object.LevelRecovery on, the row that
+// counts the references to a run, a body or inline bytes also lists those that come from histories:
+// its holds. Data is charged once, to the sums of one history, and only while it has no other
+// reference. Every change of a reference compares the charge before and after, so the order in
+// which references come and go does not matter.
+//
+// The bytes of a body are those of the runs of its parts, which other bodies and objects may share.
+// So a body passes its charge on: its parts hold their runs as the body is held. That can be too
+// much work for one command, and then continues in later ones (M6); see countBody.
+
+// refKind says what a reference comes from. The values are stored in metapb.Hold.
+type refKind uint32
+
+const (
+	refLive     refKind = iota // a version, a part of an open upload, or a PastRow that is not Held
+	refSpared                  // a PastRow that stays only for a snapshot
+	refKept                    // a PastRow within its period
+	refReleased                // a part of a body that a history has dropped, until it is released
+	refNone                    // no reference; it is never stored
+)
+
+// ref is a reference to data, or the charge for that data.
+type ref struct {
+	kind   refKind
+	bucket string // the id of the bucket with the history; empty if it is not recorded
+}
+
+var liveRef, noRef = ref{kind: refLive}, ref{kind: refNone}
+
+func refOfHold(h *metapb.Hold) ref { return ref{refKind(h.GetKind()), string(h.GetBucketId())} }
+
+// hold returns the stored form of a reference, which is nil for a live one.
+func (r ref) hold(count uint64) *metapb.Hold {
+	if r == liveRef {
+		return nil
+	}
+	return &metapb.Hold{Kind: uint32(r.kind), BucketId: []byte(r.bucket), Count: count}
+}
+
+// pastRef returns the reference that a row of a bucket's history has to its data.
+func pastRef(bucket []byte, row *metapb.PastRow) ref {
+	switch {
+	case !row.Held:
+		return liveRef
+	case row.Spared:
+		return ref{refSpared, string(bucket)}
+	}
+	return ref{refKept, string(bucket)}
+}
+
+// holdsMax bounds the size of a row whose data is in the histories of many buckets. The references
+// of further buckets are counted without their ids, and so only in the sums of the store.
+const holdsMax = 64
+
+// references are the counts in the row of a run, a body or inline bytes.
+type references struct {
+	total *uint64
+	holds *[]*metapb.Hold
+}
+
+// charge returns the reference that the data counts for. A snapshot goes before a period, because
+// trimming cannot free what it holds. Among buckets, it is the one that got its reference last.
+func (r references) charge() ref {
+	held, charged := uint64(0), noRef
+	for _, h := range *r.holds {
+		if held += h.Count; refKind(h.Kind) < charged.kind || refKind(h.Kind) == charged.kind && len(h.BucketId) > 0 {
+			charged = refOfHold(h)
+		}
+	}
+	if held < *r.total {
+		return liveRef
+	}
+	return charged
+}
+
+func (r references) index(of ref) int {
+	return slices.IndexFunc(*r.holds, func(h *metapb.Hold) bool { return refOfHold(h) == of })
+}
+
+// change replaces one reference by another. Either can be noRef.
+func (r references) change(from, to ref) error {
+	if from != noRef {
+		*r.total--
+	}
+	if to != noRef {
+		*r.total++
+	}
+	if from != noRef && from != liveRef {
+		i := r.index(from)
+		if i < 0 {
+			i = r.index(ref{kind: from.kind})
+		}
+		if i < 0 {
+			return broken("the history of bucket %x drops a reference that it does not hold", from.bucket)
+		}
+		if (*r.holds)[i].Count--; (*r.holds)[i].Count == 0 {
+			*r.holds = slices.Delete(*r.holds, i, i+1)
+		}
+	}
+	if to != noRef && to != liveRef {
+		i, count := r.index(to), uint64(1)
+		if i < 0 && len(*r.holds) >= holdsMax {
+			to.bucket = ""
+			i = r.index(to)
+		}
+		if i >= 0 {
+			count += (*r.holds)[i].Count
+			*r.holds = slices.Delete(*r.holds, i, i+1)
+		}
+		*r.holds = append(*r.holds, to.hold(count))
+	}
+	return nil
+}
+
+// changeAndCharge changes a reference to data of a size, and moves its charge accordingly.
+func (t *txn) changeAndCharge(r references, from, to ref, size uint64, inline bool) error {
+	was := r.charge()
+	if err := r.change(from, to); err != nil {
+		return err
+	}
+	now := r.charge()
+	if now == was {
+		return nil
+	}
+	if now.kind == refKept && was.kind != refKept {
+		t.charged.add(size, inline)
+	}
+	return cmpErr(t.charge(was, -int64(size), inline), t.charge(now, int64(size), inline))
+}
+
+// charge adds bytes, which may be negative, to the sums that a reference counts for. The bucket may
+// be gone by the time the parts of a body are counted.
+func (t *txn) charge(r ref, bytes int64, inline bool) error {
+	switch r.kind {
+	case refKept:
+		u, err := t.usage(keptUsageKey([]byte(r.bucket)), false)
+		if u == nil {
+			u = new(metapb.UsageRow)
+		}
+		if inline {
+			t.sumKept(u, 0, 0, bytes)
+		} else {
+			t.sumKept(u, 0, bytes, 0)
+		}
+		return err
+	case refSpared:
+		b, err := t.bucketWithHistory([]byte(r.bucket))
+		if err != nil || b == nil {
+			t.stats.snapshotBytes += bytes
+			return err
+		}
+		return t.countSpared(b, bytes)
+	}
+	return nil
+}
+
+// bucketWithHistory returns the row of a bucket that has a HistoryRow, or nil if it is deleted.
+func (t *txn) bucketWithHistory(id []byte) (*metapb.BucketRow, error) {
+	h, b := new(metapb.HistoryRow), new(metapb.BucketRow)
+	if found, err := t.load(historyKey(id), h); err != nil || !found || h.Deleted != nil {
+		return nil, err
+	}
+	_, err := t.load(bucketKey(h.Name), b)
+	return b, err
+}
+
+// Limits of the slices of parts that one command counts. Only TrimHistory can count any part.
+const (
+	countSlicesClient = 128
+	countSlicesTrim   = slicesMax
+)
+
+// countSlicesMax is the limit for the commands of clients. Tests lower it.
+var countSlicesMax = countSlicesClient
+
+// recountKey is the key of the row that says where the recount of the PastRows continues.
+var recountKey = []byte{tableUncounted}
+
+func uncountedKey(body []byte) []byte { return tableKey(tableUncounted, body) }
+
+// partRef returns the reference that the slices of a body's part have to their runs.
+func partRef(body *metapb.BodyRow, number uint32) ref {
+	if number < body.NextPart {
+		return refOfHold(body.PartsNext)
+	}
+	return refOfHold(body.PartsHold)
+}
+
+// countBody makes the parts of a body hold their runs as the body is held, as far as the command
+// may go, and stores the row. A body that it cannot finish waits in tableUncounted.
+func (t *txn) countBody(id []byte, row *metapb.BodyRow) error {
+	waited := row.NextPart > 0
+	for {
+		if row.NextPart == 0 {
+			have, want := refOfHold(row.PartsHold), references{&row.References, &row.Holds}.charge()
+			if want == noRef {
+				want = ref{kind: refReleased}
+			}
+			if have == want || have == liveRef && row.References == 0 {
+				break
+			}
+			row.PartsNext, row.NextPart = want.hold(0), 1
+		}
+		done, err := t.countParts(id, row)
+		if err != nil {
+			return err
+		}
+		if !done {
+			break
+		}
+		row.PartsHold, row.PartsNext, row.NextPart = row.PartsNext, nil, 0
+	}
+	t.setUncounted(id, waited, row.NextPart > 0)
+	return t.store(bodyKey(id), row)
+}
+
+// setUncounted adds a body to tableUncounted, or removes it.
+func (t *txn) setUncounted(body []byte, was, is bool) {
+	switch {
+	case is && !was:
+		t.put(uncountedKey(body), []byte{})
+		t.stats.uncounted++
+	case was && !is:
+		t.remove(uncountedKey(body))
+		t.stats.uncounted--
+	}
+}
+
+// countParts changes the references of the parts from row.NextPart on, and reports whether it has
+// reached the end.
+func (t *txn) countParts(id []byte, row *metapb.BodyRow) (done bool, err error) {
+	if t.slicesLeft == 0 {
+		return false, nil
+	}
+	from, to, done := refOfHold(row.PartsHold), refOfHold(row.PartsNext), true
+	err = scan(t.b, partKey(id, row.NextPart), prefixEnd(tableKey(tableParts, id)), func(_, v []byte) (bool, error) {
+		p := new(metapb.PartRow)
+		if err := decodeRow(v, p); err != nil {
+			return false, err
+		}
+		if done = max(1, len(p.Slices)) <= t.slicesLeft; !done {
+			t.slicesLeft = 0
+			return false, nil
+		}
+		t.slicesLeft, row.NextPart = t.slicesLeft-max(1, len(p.Slices)), p.Number+1
+		return true, t.changeSlices(p, from, to)
+	})
+	return done, err
+}
+
+// countBodies continues with the bodies that wait, and reports whether any is left.
+func (t *txn) countBodies() (more bool, err error) {
+	if t.m.stats.Uncounted == 0 {
+		return false, nil
+	}
+	err = scan(t.b, uncountedKey([]byte{0}), []byte{tableUncounted + 1}, func(k, _ []byte) (bool, error) {
+		id, row := bytes.Clone(k[1:]), new(metapb.BodyRow)
+		if found, err := t.load(bodyKey(id), row); err != nil || !found {
+			return false, cmpErr(err, broken("body %x waits to be counted and has no row", id))
+		}
+		err := t.countBody(id, row)
+		more = row.NextPart > 0
+		return !more, err
+	})
+	return more, err
+}
+
+// startRecount is for the command that raises a store to object.LevelRecovery. Each of its PastRows
+// counts its own size until recount has given it a hold, so the sums are consistent all along.
+func (t *txn) startRecount() {
+	if t.m.stats.KeptRows > 0 || t.m.stats.SnapshotBytes > 0 {
+		t.put(recountKey, []byte{tablePast})
+		t.stats.uncounted++
+	}
+}
+
+// recount gives holds to the next PastRows of an upgraded store.
+func (t *txn) recount(limit uint32) error {
+	from, found, err := t.Get(nil, recountKey)
+	if err != nil || !found {
+		return err
+	}
+	var next []byte
+	read := 0
+	err = scan(t.b, from, []byte{tablePast + 1}, func(k, v []byte) (bool, error) {
+		if limit == 0 || read > trimBytesMax {
+			next = bytes.Clone(k)
+			return false, nil
+		}
+		limit, read = limit-1, read+len(v)
+		return true, t.recountRow(bytes.Clone(k), v)
+	})
+	if t.put(recountKey, next); next == nil {
+		t.stats.uncounted--
+	}
+	return err
+}
+
+func (t *txn) recountRow(rowKey, value []byte) error {
+	row := new(metapb.PastRow)
+	if err := decodeRow(value, row); err != nil || row.Held {
+		return err
+	}
+	key, _, err := cutEscaped(rowKey[1+bucketIDLen:])
+	if err != nil {
+		return err
+	}
+	b, _, err := t.history().bucketByID(rowKey[1:1+bucketIDLen], "")
+	if err != nil {
+		return err
+	}
+	if err := t.countPast(b, key, row, len(value), -1); err != nil {
+		return err
+	}
+	row.Held, row.Last = true, false
+	return t.putPast(b, key, rowKey, row, liveRef)
+}
+
+// countsOnce reports whether new PastRows get holds.
+func (t *txn) countsOnce() bool { return t.m.cluster.Level >= object.LevelRecovery }
