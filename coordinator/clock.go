@@ -118,13 +118,20 @@ func (r clockReading) warning() string {
 		"correct the clock or, if it is right, run %s", by, accept)
 }
 
-// stamp is the time of new entries. A clock that is behind must not make new objects old.
+// stamp is the time of new entries. A clock that is behind must not make new objects old. Nor must
+// it date a change before the last one, which would make histories take that one's time for wrong.
 func (c *Coordinator) stamp() time.Time {
 	r := c.localClock()
+	at := later(r.wall, time.UnixMilli(r.cluster.GetSureMs()))
 	if r.ahead() < -clockSlack {
-		return r.trusted
+		at = r.trusted
 	}
-	return later(r.wall, time.UnixMilli(r.cluster.GetSureMs()))
+	if r.ahead() < -time.Second {
+		if last := time.UnixMilli(c.node.LastChangeMs()); last.Sub(r.trusted) <= clockSlack {
+			return later(at, last)
+		}
+	}
+	return at
 }
 
 // expiryTime is the time by which objects expire. It is never after the wall clock, and it does not
@@ -139,6 +146,16 @@ func (c *Coordinator) expiryTime() time.Time {
 		return later(limit, time.UnixMilli(0))
 	}
 	return r.wall
+}
+
+// historyTime is the time by which soft delete periods end. A start with a clock that is ahead
+// looks like a downtime, and would end them all at once. So a long downtime counts only as the
+// trusted time catches up.
+func (c *Coordinator) historyTime() time.Time {
+	if r := c.localClock(); r.ahead() > clockSlack {
+		return r.trusted
+	}
+	return c.expiryTime()
 }
 
 func later(a, b time.Time) time.Time {
@@ -220,10 +237,10 @@ func (c *Coordinator) handOverForClock(ctx context.Context) error {
 	return c.node.TransferTo(to.Incarnation)
 }
 
-// unused reports whether the store has no data that time could affect: no objects or uploads, and
-// no bucket but that of the REST API.
+// unused reports whether the store has no data that time could affect: no objects, uploads or
+// history, and no bucket but that of the REST API.
 func (c *Coordinator) unused(ctx context.Context) bool {
-	if s := c.Counts(); s == nil || s.Objects+s.Uploads > 0 || s.Buckets > 1 {
+	if s := c.Counts(); s == nil || s.Objects+s.Uploads+s.KeptRows > 0 || s.Buckets > 1 {
 		return false
 	}
 	a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: &metapb.ListBucketsQuery{Limit: 1}}})

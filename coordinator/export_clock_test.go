@@ -15,3 +15,6 @@ func (c *Coordinator) CheckClock(ctx context.Context) error {
 func (c *Coordinator) ExpireDue(ctx context.Context) error {
 	return c.expireDue(ctx, c.expiryTime().UnixMilli())
 }
+
+// Trimmer returns the step of a new trimmer.
+func (c *Coordinator) Trimmer() func(context.Context, time.Time) error { return c.trimDuty().Step }

@@ -26,7 +26,7 @@ type heldCache struct {
 	next time.Time
 }
 
-// short says that writes are refused for want of space, here or on a volume.
+// short reports whether this coordinator's disk or any volume is full. Writes may still work.
 func (c *Coordinator) short() bool {
 	if c.space.isShort() || c.cfg.VolumeFull != nil && c.cfg.VolumeFull() {
 		return true
@@ -92,7 +92,7 @@ func (c *Coordinator) Held() *coordpb.Held {
 	return c.held.last
 }
 
-// HeldIfShort is Held while writes are refused for want of space; else nil.
+// HeldIfShort is Held while a disk is full; else nil.
 func (c *Coordinator) HeldIfShort() *coordpb.Held {
 	if !c.short() {
 		return nil

@@ -1,14 +1,15 @@
 package coordinator
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"time"
 
 	"minikv/coordinator/meta"
-	"minikv/coordinator/register"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/layout"
 	"minikv/internal/object"
@@ -26,8 +27,9 @@ const (
 	trimSlices   = 64               // for space, all buckets give up their oldest 1/64 of the time before any gives more
 )
 
-// A disk is almost full if it takes fewer writes than those of so many steps, plus the segments
-// that a volume allocates ahead.
+// Writes are about to lack space if there is no room for those of so many more steps. So that one
+// large upload does not count as such a rate, the room must also be below almostFullBytes or a
+// hundredth of the store, and in any case below a tenth of it.
 const (
 	almostFullSteps = 10
 	almostFullBytes = 512 << 20
@@ -36,20 +38,25 @@ const (
 // fullStepMin is the least that a full disk takes: volumes free whole segments.
 const fullStepMin = 32 << 20
 
-// room is an amount of space on volumes and in the metadata.
-type room struct{ volumes, metadata uint64 }
+// Bounds of finding the shared bytes in the histories of a store below object.LevelRecovery.
+const (
+	overcountRowsMax = 1_000_000
+	overcountCost    = 10 // it is repeated after so many times what it took
+)
 
-// trimmer ends what soft delete keeps: by age, above the space limit, and on a full disk. It lives
-// for one term of the leader. Its times are those of the steady clock.
+// trimmer ends what soft delete keeps: by age, above the space limit, and while writes lack space.
+// It lives for one term of the leader. Its times are those of the steady clock.
 type trimmer struct {
 	c       *Coordinator
 	pause   time.Duration
 	ageAt   time.Duration // when the periods are looked at next
 	timesAt time.Duration // when the table of times is trimmed next
-	written *room         // the counters that have had their effect; nil: not read yet
+
+	owed    meta.Writes   // writes that have not been compared with the limit yet
+	limitAt time.Duration // when they are
 
 	fullAt   time.Duration // when a full disk may take more
-	fullFree int64         // the headroom at the last look
+	fullFree int64         // the room for writes at the last look
 	percent  uint64        // of the disk that a full disk took last; 0: it is not full
 }
 
@@ -59,29 +66,76 @@ func (c *Coordinator) hurried() bool {
 }
 
 func (c *Coordinator) trimDuty() upkeep.Duty {
-	t := &trimmer{c: c, pause: trimEvery}
+	c.node.TakeWrites() // the previous leader has dealt with them
+	t := &trimmer{c: c, pause: trimEvery, owed: meta.Writes{}}
 	return upkeep.Duty{Name: "trim soft-deleted objects", Next: func(time.Time) time.Duration { return t.pause }, Step: t.step}
 }
 
 func (t *trimmer) step(ctx context.Context, _ time.Time) error {
-	if t.pause = trimEvery; t.c.node.Cluster().GetLevel() < object.LevelSoftDelete {
+	c, cluster := t.c, t.c.node.Cluster()
+	if t.pause = trimEvery; cluster.GetLevel() < object.LevelSoftDelete {
 		return nil
 	}
-	if t.c.cfg.Clock.Elapsed() >= t.ageAt {
+	writes := c.node.TakeWrites()
+	counted, err := t.count(ctx)
+	if err != nil {
+		return err
+	}
+	// Until a restored store is resumed, another backup may need the data that its history holds.
+	paused := cluster.Keep
+	if !paused && c.cfg.Clock.Elapsed() >= t.ageAt {
 		if err := t.trimByAge(ctx); err != nil {
 			return err
 		}
 	}
-	if stats := t.c.Counts(); stats != nil {
-		return t.makeRoom(ctx, stats)
+	if c.Counts().GetKeptRows() == 0 {
+		t.percent = 0
+		clear(t.owed)
+		return nil
 	}
-	return nil
+	l, err := c.layout(ctx)
+	if err != nil {
+		return err
+	}
+	size, err := t.capacity(l)
+	if err != nil {
+		return err
+	}
+	if err := t.makeRoom(ctx, l, size, writes); err != nil || paused {
+		return err
+	}
+	for by, s := range writes {
+		t.owed.Add(by, s)
+	}
+	if !counted || c.cfg.Clock.Elapsed() < t.limitAt {
+		return nil
+	}
+	return t.enforceLimit(ctx, meta.Space{Volumes: cmp.Or(c.cfg.SoftDeleteLimit, size.Volumes/10), Metadata: size.Metadata / 10})
+}
+
+// count has the state machine finish the sums that were too much work for one command, and reports
+// whether it has. The same command corrects the times of changes after a clock that was ahead.
+func (t *trimmer) count(ctx context.Context) (done bool, err error) {
+	c := t.c
+	more := c.Counts().GetUncounted() > 0 ||
+		c.node.Cluster().GetLevel() >= object.LevelRecovery && c.node.LastChangeMs() > c.stamp().UnixMilli()
+	for n := 0; more && n < trimCommands; n++ {
+		r, err := t.trim(ctx, &metapb.TrimHistory{})
+		if err != nil {
+			return false, err
+		}
+		more = r.More
+	}
+	if more {
+		t.pause = time.Millisecond
+	}
+	return !more, nil
 }
 
 // trimByAge drops what is older than its bucket's period, or was purged.
 func (t *trimmer) trimByAge(ctx context.Context) error {
 	c := t.c
-	began, now := time.Now(), c.expiryTime().UnixMilli()
+	began, now := time.Now(), c.historyTime().UnixMilli()
 	kept, err := t.buckets(ctx, now)
 	if err != nil {
 		return err
@@ -132,125 +186,190 @@ func (t *trimmer) trim(ctx context.Context, op *metapb.TrimHistory) (*metapb.Tri
 	return r.GetTrimmed(), err
 }
 
-// makeRoom drops the oldest kept objects. Above the limit, and on a disk that is almost full, that
-// is as much as clients have written since the last step: deletes take no new room, and so push out
-// nothing.
-func (t *trimmer) makeRoom(ctx context.Context, stats *metapb.StatsAnswer) error {
-	c, total := t.c, room{stats.WrittenBytes, stats.WrittenMetadataBytes}
-	last := *cmp.Or(t.written, &total)
-	if t.written = &total; stats.KeptRows == 0 {
-		t.percent = 0
+// kept returns the sums of all histories.
+func (t *trimmer) kept() meta.Space {
+	s := t.c.Counts()
+	return meta.Space{Volumes: s.GetKeptBytes(), Metadata: s.GetKeptMetadataBytes()}
+}
+
+// enforceLimit lets the writes since its last call push out as much as they have added, as far as
+// the histories are above the limit. Deletes take no new room, and so push out nothing.
+func (t *trimmer) enforceLimit(ctx context.Context, limit meta.Space) error {
+	c, writes := t.c, t.owed
+	t.owed = meta.Writes{}
+	excess := t.kept().Minus(limit)
+	if excess.Volumes > 0 && total(writes).Volumes > 0 && c.node.Cluster().GetLevel() < object.LevelRecovery {
+		began := time.Now()
+		shared, err := c.node.Overcount(overcountRowsMax)
+		if err != nil {
+			return err
+		}
+		t.limitAt = c.cfg.Clock.Elapsed() + min(overcountCost*time.Since(began), time.Minute)
+		excess = excess.Minus(meta.Space{Volumes: shared})
+	}
+	return t.pushOut(ctx, writes, excess)
+}
+
+func total(writes meta.Writes) (sum meta.Space) {
+	for _, s := range writes {
+		sum = sum.Plus(s)
+	}
+	return sum
+}
+
+// pushOut drops as much as was written, but no more than most. Each bucket that was written to pays
+// with its own history first, then with those of its account, and then with all. The largest writer
+// comes first, so that a flood does not cost the others anything while it has a history of its own.
+func (t *trimmer) pushOut(ctx context.Context, writes meta.Writes, most meta.Space) error {
+	if total(writes).Min(most) == (meta.Space{}) {
 		return nil
 	}
-	size, err := t.capacity(ctx)
+	all, err := t.buckets(ctx, t.c.cfg.Clock.Now().UnixMilli())
 	if err != nil {
 		return err
 	}
-	written, kept := room{total.volumes - last.volumes, total.metadata - last.metadata}, room{stats.KeptBytes, stats.KeptMetadataBytes}
-	limit, free := room{cmp.Or(c.cfg.SoftDeleteLimit, size.volumes/10), size.metadata / 10}, t.headroom()
-	if written.volumes > 0 && kept.volumes > 0 && free < int64(almostFullSteps*written.volumes+min(almostFullBytes, size.volumes/10)) {
-		limit.volumes = 0
-		c.hurryUntil.Store(int64(c.cfg.Clock.Elapsed() + trimHurry))
+	for _, scope := range []func(meta.Writer) meta.Writer{
+		func(w meta.Writer) meta.Writer { return w },
+		func(w meta.Writer) meta.Writer { return meta.Writer{Owner: w.Owner} },
+		func(meta.Writer) meta.Writer { return meta.Writer{} },
+	} {
+		debts, histories := meta.Writes{}, map[meta.Writer][]*metapb.BucketHistory{}
+		for w, s := range writes {
+			debts[scope(w)] = debts[scope(w)].Plus(s)
+		}
+		for _, b := range all.Buckets {
+			w := scope(meta.Writer{BucketID: string(b.Bucket.Id), Owner: b.Bucket.Owner})
+			histories[w] = append(histories[w], b)
+		}
+		for _, w := range slices.SortedFunc(maps.Keys(debts), func(a, b meta.Writer) int {
+			return cmp.Compare(debts[b].Volumes+debts[b].Metadata, debts[a].Volumes+debts[a].Metadata)
+		}) {
+			freed, err := t.dropOldest(ctx, histories[w], debts[w].Min(most))
+			if err != nil {
+				return err
+			}
+			debts[w], most = debts[w].Minus(freed), most.Minus(freed)
+		}
+		writes = debts
 	}
-	full := t.forFullDisk(kept, size, free)
-	return t.dropOldest(ctx, room{
-		max(full.volumes, min(written.volumes, kept.volumes-min(kept.volumes, limit.volumes))),
-		max(full.metadata, min(written.metadata, kept.metadata-min(kept.metadata, limit.metadata))),
-	})
+	return nil
 }
 
-// forFullDisk returns what a full disk takes: a hundredth of its size, and twice as much each time
-// that this has been freed and was not enough.
-func (t *trimmer) forFullDisk(kept, size room, free int64) (drop room) {
-	c, now := t.c, t.c.cfg.Clock.Elapsed()
-	if !c.short() {
+// makeRoom drops history, also below the limit, while writes lack space or are about to. In the
+// second case, it takes the bytes on volumes out of writes, because they have had their effect.
+func (t *trimmer) makeRoom(ctx context.Context, l *metapb.Layout, size meta.Space, writes meta.Writes) error {
+	c, written := t.c, total(writes).Volumes
+	margin := int64(min(almostFullSteps*written, max(almostFullBytes, size.Volumes/100), size.Volumes/10))
+	free, err := c.writeRoom(ctx, l, margin)
+	if err != nil {
+		return err
+	}
+	if written > 0 && free < margin && t.kept().Volumes > 0 {
+		c.hurryUntil.Store(int64(c.cfg.Clock.Elapsed() + trimHurry))
+		if err := t.pushOut(ctx, writes, meta.Space{Volumes: written}); err != nil {
+			return err
+		}
+		for by, s := range writes {
+			writes[by] = meta.Space{Metadata: s.Metadata}
+		}
+	}
+	drop := t.forFullDisk(size, free, c.metadataLacksRoom(ctx))
+	if drop == (meta.Space{}) {
+		return nil
+	}
+	all, err := t.buckets(ctx, c.cfg.Clock.Now().UnixMilli())
+	if err == nil {
+		_, err = t.dropOldest(ctx, all.Buckets, drop)
+	}
+	return err
+}
+
+// forFullDisk returns what to drop while writes are refused: a hundredth of the disks, and twice as
+// much each time that this has been freed and was not enough.
+func (t *trimmer) forFullDisk(size meta.Space, free int64, metadataFull bool) (drop meta.Space) {
+	c, now, kept := t.c, t.c.cfg.Clock.Elapsed(), t.kept()
+	if free >= 0 && !metadataFull {
 		t.percent = 0
 		return drop
 	}
 	if now < t.fullAt {
 		return drop
 	}
-	freeing := t.percent > 0 && (c.backlog.Load() || free > t.fullFree+int64(size.volumes/1000))
+	freeing := t.percent > 0 && (c.backlog.Load() || free > t.fullFree+int64(size.Volumes/1000))
 	if t.fullAt, t.fullFree = now+trimFullWait, free; freeing {
 		return drop
 	}
 	t.percent = min(max(1, 2*t.percent), 100)
-	drop.volumes = min(kept.volumes, max(fullStepMin, size.volumes/100)*t.percent)
-	if c.space.isShort() {
+	drop.Volumes = min(kept.Volumes, max(fullStepMin, size.Volumes/100)*t.percent)
+	if metadataFull {
 		// The same share of the rows. A hundredth of the disk in rows could be the whole history.
-		share := float64(size.metadata/100*t.percent) / float64(max(1, kept.volumes+kept.metadata))
-		if drop.metadata = kept.metadata; share < 1 && t.percent < 100 {
-			drop.metadata = uint64(share * float64(kept.metadata))
+		share := float64(size.Metadata/100*t.percent) / float64(max(1, kept.Volumes+kept.Metadata))
+		if drop.Metadata = kept.Metadata; share < 1 && t.percent < 100 {
+			drop.Metadata = uint64(share * float64(kept.Metadata))
 		}
 	}
 	return drop
 }
 
-// headroom returns how many more bytes the fullest volume takes. It can be negative.
-func (t *trimmer) headroom() int64 {
-	c, least := t.c, int64(math.MaxInt64/2)
-	if c.cfg.VolumeFull != nil { // the volume of a single process shares the coordinator's disk
-		if free, total, err := c.cfg.Space(); err == nil {
-			least = int64(free) - int64(c.cfg.MinFree(total))
-		}
-	}
-	for _, h := range c.heard.Volumes.All() {
-		if d := register.DiskOf(h.Last); d.Size > 0 && c.cfg.Clock.Now().Sub(h.At) < suspectAfter {
-			least = min(least, d.Free-d.Reserve)
-		}
-	}
-	return least
-}
-
 // capacity returns how many bytes of objects the volumes can hold in the default pool, and the size
 // of this coordinator's disk.
-func (t *trimmer) capacity(ctx context.Context) (size room, err error) {
-	l, err := t.c.layout(ctx)
-	if err != nil {
-		return size, err
-	}
-	if _, size.metadata, err = t.c.cfg.Space(); err != nil {
+func (t *trimmer) capacity(l *metapb.Layout) (size meta.Space, err error) {
+	if _, size.Metadata, err = t.c.cfg.Space(); err != nil {
 		return size, err
 	}
 	for _, v := range l.Volumes {
 		if v.State == meta.VolumeIn {
-			size.volumes += v.Capacity
+			size.Volumes += v.Capacity
 		}
 	}
-	size.volumes = uint64(float64(size.volumes) / layout.Overhead(layout.Pool(l, l.GetCluster().GetDefaultPool())))
-	size.volumes = cmp.Or(size.volumes, size.metadata) // the volume of a single process states none
+	size.Volumes = uint64(float64(size.Volumes) / layout.Overhead(layout.Pool(l, l.GetCluster().GetDefaultPool())))
+	size.Volumes = cmp.Or(size.Volumes, size.Metadata) // the volume of a single process states none
 	return size, nil
 }
 
-// dropOldest drops an amount of kept objects, the oldest of all buckets first.
-func (t *trimmer) dropOldest(ctx context.Context, left room) error {
-	for left != (room{}) {
+// dropOldest drops an amount from some histories, the oldest rows first, and returns what that has
+// freed. It keeps the descriptions of the histories current.
+func (t *trimmer) dropOldest(ctx context.Context, histories []*metapb.BucketHistory, want meta.Space) (freed meta.Space, err error) {
+	for left := want; left != (meta.Space{}); {
 		now := t.c.cfg.Clock.Now().UnixMilli()
-		kept, err := t.buckets(ctx, now)
-		if err != nil {
-			return err
-		}
-		all := slices.DeleteFunc(kept.Buckets, func(b *metapb.BucketHistory) bool {
-			return b.OldestMs == 0 || left.metadata == 0 && b.Kept.GetKeptBytes() == 0
+		some := slices.DeleteFunc(slices.Clone(histories), func(b *metapb.BucketHistory) bool {
+			return b.OldestMs == 0 || left.Metadata == 0 && b.Kept.GetKeptBytes() == 0
 		})
-		if len(all) == 0 {
-			return nil
+		if len(some) == 0 {
+			break
 		}
-		slices.SortFunc(all, func(a, b *metapb.BucketHistory) int { return cmp.Compare(a.OldestMs, b.OldestMs) })
-		end, rows := all[0].OldestMs+max(1000, (now-all[0].OldestMs)/trimSlices), uint64(0)
-		for _, b := range all {
-			for more := b.OldestMs < end; more && left != (room{}); {
-				r, err := t.trim(ctx, &metapb.TrimHistory{BucketId: b.Bucket.Id, BeforeMs: end, Bytes: left.volumes, MetadataBytes: left.metadata})
+		slices.SortFunc(some, func(a, b *metapb.BucketHistory) int { return cmp.Compare(a.OldestMs, b.OldestMs) })
+		end, rows := some[0].OldestMs+max(1000, (now-some[0].OldestMs)/trimSlices), uint64(0)
+		if len(some) == 1 {
+			end = math.MaxInt64
+		}
+		for _, b := range some {
+			for more := b.OldestMs < end; more && left != (meta.Space{}); {
+				r, err := t.trim(ctx, &metapb.TrimHistory{BucketId: b.Bucket.Id, BeforeMs: end, Bytes: left.Volumes, MetadataBytes: left.Metadata})
 				if err != nil {
-					return err
+					return freed, err
 				}
-				left = room{left.volumes - min(left.volumes, r.Bytes), left.metadata - min(left.metadata, r.MetadataBytes)}
-				more, rows = r.More, rows+r.Rows
+				freed = freed.Plus(meta.Space{Volumes: r.Bytes, Metadata: r.MetadataBytes})
+				left, more, rows = want.Minus(freed), r.More, rows+r.Rows
+				if !more || left == (meta.Space{}) {
+					t.refresh(b)
+				}
 			}
 		}
 		if rows == 0 {
-			return nil
+			break
 		}
 	}
-	return nil
+	return freed, nil
+}
+
+// refresh reads again what a bucket keeps. One that is gone keeps nothing.
+func (t *trimmer) refresh(b *metapb.BucketHistory) {
+	b.OldestMs, b.Kept = 0, nil
+	a := t.c.stored(&metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{Bucket: b.Bucket.Name}}})
+	for _, now := range a.GetHistory().GetBuckets() {
+		if bytes.Equal(now.Bucket.Id, b.Bucket.Id) {
+			b.OldestMs, b.Kept = now.OldestMs, now.Kept
+		}
+	}
 }

@@ -13,6 +13,10 @@ func StoredAccount(digits string) *Account {
 	return &Account{AccountID: digits, CanonicalID: digits + hex.EncodeToString(h[:])[len(digits):], DisplayName: digits}
 }
 
+// IsStored reports whether a canonical id is that of an account of the metadata, which may have
+// been removed. The other accounts come from the settings.
+func IsStored(canonicalID string) bool { return storedAccount(canonicalID) != nil }
+
 // accountDigits is how many digits an account id has.
 const accountDigits = 12
 

@@ -20,9 +20,6 @@ const (
 	stripeFactor = 4
 	stripeHang   = 8 * time.Second
 	stalledFor   = 30 * time.Second // that stripes avoid a volume that hangs, unless it stores a blob
-	// groupsMin is the number of usable groups below which blobs are written as replicas. Fewer would
-	// concentrate the writes on a few volumes.
-	groupsMin = object.Groups / 16
 )
 
 // takeParity takes the memory for the parity of a blob that is full, if it is to be a stripe. The
@@ -115,7 +112,7 @@ func (w *Write) chooseStripe(t table, b *blob) (*attempt, error) {
 	accept := healthy
 	if w.counter < object.StripeCountersMax && next() != healthy {
 		groups := w.countGroups(t, known)
-		for n := groups[healthy]; n < groupsMin; n += groups[accept] {
+		for n := groups[healthy]; n < object.GroupsWritableMin; n += groups[accept] {
 			if accept++; accept == unavailable {
 				return nil, nil
 			}
@@ -204,7 +201,7 @@ func (a *attempt) judgeLate(took time.Duration, hung bool) error {
 	if len(late) == 0 {
 		return nil
 	}
-	if !hopeless && (a.b.stripeTries+1 >= stripeTriesMax || w.countGroups(a.t, map[uint32]health{})[healthy] < groupsMin) {
+	if !hopeless && (a.b.stripeTries+1 >= stripeTriesMax || w.countGroups(a.t, map[uint32]health{})[healthy] < object.GroupsWritableMin) {
 		return nil
 	}
 	err := errs.E("payload.place", errs.Timeout, "a piece was not written within %v", took.Round(time.Millisecond))

@@ -256,7 +256,7 @@ var settings = []*setting{
 		usage: "time that a new store keeps deleted and overwritten objects; change it later with minikv undo set",
 		set:   to(func(c *Config) *time.Duration { return &c.SoftDelete }, ParseSoftDelete)},
 	{key: "soft-delete.limit", typ: "size", def: "auto", group: groupAdvanced, allowed: "auto (a tenth of what the volumes can hold) or a size from 1KiB",
-		usage: "size of the kept objects above which new writes push out the oldest of them",
+		usage: "size of the kept data above which new writes push out the oldest, first that of their own bucket",
 		set:   to(func(c *Config) *int64 { return &c.SoftDeleteLimit }, sizeIn(1<<10, 1<<60, true))},
 	{key: "changes.keep", typ: "duration", def: "1h", group: groupAdvanced, allowed: "a duration from 1s to 365d",
 		usage: "time that a bucket's change feed keeps a change, so that watchers can resume",

@@ -18,6 +18,9 @@ const (
 	PiecesMax = 16 // the slot has four bits in an id
 	// Groups is the number of placement groups of a coded pool. Each has one slot for each piece.
 	Groups = 256
+	// GroupsWritableMin is the number of usable groups below which a pool takes no stripes. Fewer
+	// would concentrate the writes on a few volumes.
+	GroupsWritableMin = Groups / 16
 	// StripeCountersMax bounds the counters of stripes: the slot takes the upper four bits.
 	StripeCountersMax = 1 << 20
 )

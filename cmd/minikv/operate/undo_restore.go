@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"minikv/gateway/documents"
+	"minikv/gateway/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -102,7 +103,22 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 		return u.fail(errs.Conflict, "bucket %q was deleted, and another bucket has its name by now: delete that one, or copy the objects "+
 			"from the alias %s", name, object.Alias(name, to))
 	}
+	if err := u.checkOwner(t); err != nil {
+		return err
+	}
 	return conflictOfState(f(t))
+}
+
+// checkOwner refuses to bring back a deleted bucket whose account was removed: nobody could use it.
+func (u undo) checkOwner(t target) error {
+	if !t.Deleted || !iam.IsStored(t.Bucket.Owner) {
+		return nil
+	}
+	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Caller{Caller: &metapb.CallerQuery{Id: t.Bucket.Owner}}})
+	if err == nil && a.GetCaller().GetCaller() == nil {
+		err = u.fail(errs.Conflict, "bucket %q cannot be restored, because its account was removed; minikv undo purge %[1]s erases it", t.Bucket.Name)
+	}
+	return err
 }
 
 func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }

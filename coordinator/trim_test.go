@@ -1,0 +1,222 @@
+package coordinator_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/coordinator"
+	"minikv/coordinator/meta"
+	"minikv/internal/metaclient"
+	"minikv/internal/object"
+	"minikv/internal/vfs"
+	"minikv/proto/metapb"
+)
+
+// keeping is a store with soft delete whose trimmer the test runs.
+type keeping struct {
+	*coordinator.Coordinator
+	t     *testing.T
+	cfg   coordinator.Config
+	m     *metaclient.Client
+	clock *clock
+	full  atomic.Bool
+	trim  func(context.Context, time.Time) error
+}
+
+// atHistoryLevels runs a test in an upgraded store and in a new one. Their disk has a size, and
+// their limit is so many blobs.
+func atHistoryLevels(t *testing.T, disk, limit uint64, f func(s *keeping)) {
+	for _, level := range []uint32{object.LevelPools, meta.Level} {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			s, cfg := &keeping{t: t, clock: &clock{now: time.UnixMilli(1_800_000_000_000)}}, testConfig(t, vfs.NewMem(), "/c")
+			cfg.Clock, cfg.FoundLevel, cfg.SoftDelete, cfg.SoftDeleteLimit = s.clock, level, time.Hour, limit*testBlobSize
+			cfg.Space = func() (uint64, uint64, error) { return 1 << 40, disk, nil }
+			cfg.MinFree, cfg.VolumeFull = func(uint64) uint64 { return 0 }, s.full.Load
+			s.cfg = cfg
+			s.open()
+			s.step()
+			f(s)
+		})
+	}
+}
+
+func (s *keeping) open() {
+	s.Coordinator = open(s.t, s.cfg)
+	s.m, s.trim = connect(s.t, s.Coordinator), s.Trimmer()
+}
+
+func (s *keeping) step() {
+	s.clock.move(5 * time.Second)
+	must(s.t, s.trim(s.t.Context(), s.clock.Now()))
+}
+
+func (s *keeping) do(cmd *metapb.Command) *metapb.Result {
+	r, err := s.m.Do(s.t.Context(), cmd)
+	must(s.t, err)
+	return r
+}
+
+// bucket creates a bucket whose history has so many objects of a size in blobs, which may be 0.
+func (s *keeping) bucket(name, owner string, objects int, blobs uint32) *metapb.BucketRef {
+	row := s.do(&metapb.Command{Op: &metapb.Command_CreateBucket{CreateBucket: &metapb.CreateBucket{Name: name, Owner: owner}}}).GetBucket()
+	b := &metapb.BucketRef{Name: name, Id: row.Id}
+	for i := range objects {
+		if blobs > 0 {
+			putRun(s.t, s.m, b, fmt.Sprint(i), blobs)
+		} else {
+			must(s.t, put(s.t.Context(), s.m, b, fmt.Sprint(i)))
+		}
+	}
+	s.step()
+	for i := range objects {
+		deleteKey(s.t, s.m, b, fmt.Sprint(i))
+	}
+	s.step()
+	return b
+}
+
+// rows returns how many rows the history of each bucket has, by name.
+func (s *keeping) rows() (rows []uint64) {
+	a, err := s.Read(s.t.Context(), &metapb.Query{Q: &metapb.Query_History{History: &metapb.HistoryQuery{}}})
+	must(s.t, err)
+	for _, b := range a.GetHistory().Buckets {
+		rows = append(rows, b.Kept.KeptRows)
+	}
+	return rows
+}
+
+func (s *keeping) copy(b *metapb.BucketRef, from, to string) {
+	s.do(&metapb.Command{Op: &metapb.Command_CopyObject{CopyObject: &metapb.CopyObject{Bucket: b, Key: to, Source: &metapb.Source{Bucket: b, Key: from}}}})
+}
+
+func TestAWritePushesOutItsBucketThenItsAccountThenTheStore(t *testing.T) {
+	atHistoryLevels(t, 1<<40, 4, func(s *keeping) {
+		s.bucket("a", "other", 2, 1)
+		s.bucket("b", "writer", 2, 1)
+		c := s.bucket("c", "writer", 0, 0)
+		putRun(s.t, s.m, c, "x", 1)
+		putRun(s.t, s.m, c, "y", 4)
+		s.step()
+		deleteKey(s.t, s.m, c, "x")
+		deleteKey(s.t, s.m, c, "y")
+		s.step()
+		require.Equal(s.t, []uint64{2, 2, 2}, s.rows(), "deletes push out nothing")
+		putRun(s.t, s.m, c, "first", 1)
+		s.step()
+		require.Equal(s.t, []uint64{2, 2, 1}, s.rows())
+
+		d := s.bucket("d", "writer", 0, 0)
+		putRun(s.t, s.m, d, "second", 1)
+		s.step()
+		require.Equal(s.t, []uint64{2, 1, 1, 0}, s.rows())
+
+		putRun(s.t, s.m, s.bucket("e", "third", 0, 0), "third", 1)
+		s.step()
+		require.Equal(s.t, []uint64{1, 1, 1, 0, 0}, s.rows())
+	})
+}
+
+// Copies store no bytes, so they take no store above its limit, also before its level is raised.
+func TestCopiesPushOutNothing(t *testing.T) {
+	atHistoryLevels(t, 1<<40, 8, func(s *keeping) {
+		victim, b := s.bucket("a", "victim", 2, 1), s.bucket("b", "writer", 0, 0)
+		putRun(s.t, s.m, b, "source", 4)
+		for range 11 {
+			s.copy(b, "source", "copy")
+		}
+		putRun(s.t, s.m, victim, "new", 1)
+		s.step()
+		require.Equal(s.t, []uint64{2, 10}, s.rows())
+		_, err := s.RaiseFormat(s.t.Context())
+		must(s.t, err)
+		s.step()
+		require.EqualValues(s.t, 2*testBlobSize, s.Counts().KeptBytes)
+	})
+}
+
+func TestAFloodOfRowsPushesOutItsOwn(t *testing.T) {
+	const limit = 20 << 10
+	for name, flood := range map[string]func(s *keeping, b *metapb.BucketRef, i int){
+		"copies": func(s *keeping, b *metapb.BucketRef, _ int) { s.copy(b, "source", "copy") },
+		"tags": func(s *keeping, b *metapb.BucketRef, i int) {
+			tags := []*metapb.Pair{{Name: fmt.Sprint(i), Value: strings.Repeat("v", 1000)}}
+			s.do(&metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{Bucket: b, Key: "source", Tags: tags}}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			atHistoryLevels(t, 10*limit, 1000, func(s *keeping) {
+				s.bucket("a", "victim", 5, 0)
+				b := s.bucket("b", "writer", 0, 0)
+				must(s.t, put(s.t.Context(), s.m, b, "source"))
+				for i := range 300 {
+					if flood(s, b, i); i%50 == 49 {
+						s.step()
+					}
+				}
+				require.EqualValues(s.t, 5, s.rows()[0])
+				require.InDelta(s.t, limit, s.Counts().KeptMetadataBytes, 1500)
+			})
+		})
+	}
+}
+
+// I11: below the limit, the history gives way only while writes are refused.
+func TestHistoryGivesWayWhileWritesLackSpace(t *testing.T) {
+	atHistoryLevels(t, 1<<30, 1000, func(s *keeping) {
+		s.bucket("a", "o", 4, 8)
+		s.full.Store(true)
+		s.step()
+		s.full.Store(false)
+		s.step()
+		require.Equal(s.t, []uint64{3}, s.rows())
+	})
+}
+
+// I15: a change under a clock that has jumped back does not redate the changes before it.
+func TestAClockThatJumpsBackKeepsTheTimesOfChanges(t *testing.T) {
+	atHistoryLevels(t, 1<<40, 1000, func(s *keeping) {
+		b := s.bucket("bucket", "o", 0, 0)
+		s.clock.move(30 * time.Minute)
+		putRun(s.t, s.m, b, "a", 1)
+		putRun(s.t, s.m, b, "b", 1)
+		s.step()
+		then := object.MomentText(s.clock.Now().UnixMilli())
+		s.step()
+		deleteKey(s.t, s.m, b, "a")
+		s.clock.jump(-20 * time.Minute)
+		deleteKey(s.t, s.m, b, "b")
+		s.clock.jump(20 * time.Minute)
+		s.clock.move(50 * time.Minute)
+		s.step()
+		a, err := s.Read(s.t.Context(), &metapb.Query{Asker: &metapb.Asker{Level: meta.Level}, Q: &metapb.Query_ListObjects{
+			ListObjects: &metapb.ListObjectsQuery{Bucket: object.Alias(b.Name, then), Limit: 10},
+		}})
+		must(s.t, err)
+		require.Len(s.t, a.GetListObjects().Entries, 2)
+	})
+}
+
+// I15: a start with a clock that is ahead ends no period, also if only a deleted bucket is left.
+func TestAClockThatIsAheadErasesNoHistory(t *testing.T) {
+	for _, ahead := range []time.Duration{30 * time.Hour, 400 * 24 * time.Hour} {
+		atHistoryLevels(t, 1<<40, 1000, func(s *keeping) {
+			b := s.bucket("bucket", "o", 1, 1)
+			s.do(&metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: b}}})
+			must(s.t, s.Close())
+			s.clock.jump(ahead)
+			s.open()
+			must(s.t, s.CheckClock(s.t.Context()))
+			s.step()
+			require.Equal(s.t, []uint64{1}, s.rows())
+			s.clock.move(2 * time.Hour)
+			s.step()
+			require.Empty(s.t, s.rows(), "the period still ends")
+		})
+	}
+}
