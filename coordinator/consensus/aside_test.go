@@ -28,8 +28,17 @@ func cutStore(t testing.TB) (fs *vfs.Mem, ids []string, h [32]byte) {
 	return fs, ids, h
 }
 
-// TestDamagedSnapshotsAreSetAside and, without any other, end the start (C4).
+// TestDamagedSnapshotsAreSetAside if the log reaches back to an older one. Without any, the start
+// is refused and changes nothing (C4).
 func TestDamagedSnapshotsAreSetAside(t *testing.T) {
+	fs, meta, _, h := leaderWithSnapshot(t)
+	change(t, fs, fs.PathJoin(testDir, snapshotDir, meta.ID, snapshotMeta), func(b []byte) { b[20] ^= 1 })
+	n := openNode(t, testOptions(t, fs, testDir))
+	awaitReady(t, n)
+	if _, err := fs.Stat(fs.PathJoin(testDir, snapshotDir, meta.ID+badSuffix)); err != nil || hash(t, n) != h {
+		t.Fatalf("the snapshot was not kept, or the state differs: %v", err)
+	}
+
 	fs, ids, _ := cutStore(t)
 	must(t, fs.RemoveAll(fs.PathJoin(testDir, stateDir)))
 	for _, id := range ids {
@@ -40,8 +49,8 @@ func TestDamagedSnapshotsAreSetAside(t *testing.T) {
 			t.Fatalf("it started without a state: %v", err)
 		}
 		for _, id := range ids {
-			if _, err := fs.Stat(fs.PathJoin(testDir, snapshotDir, id+badSuffix)); err != nil {
-				t.Fatalf("the snapshot was not kept for people: %v", err)
+			if _, err := fs.Stat(fs.PathJoin(testDir, snapshotDir, id)); err != nil {
+				t.Fatalf("a refused start has moved the snapshot: %v", err)
 			}
 		}
 	}

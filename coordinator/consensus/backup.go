@@ -32,6 +32,7 @@ type Checkpointed struct {
 	Layout      *metapb.Layout
 	Stats       *metapb.StatsAnswer
 	Outer       meta.Outer
+	Loss        *Loss // only from Export
 }
 
 // Backup gives f a checkpoint that holds everything acknowledged before the call, as a tar
@@ -55,7 +56,11 @@ func (n *Node) Backup(ctx context.Context, f func(at Checkpointed, tar io.Reader
 	if err := n.state.checkpoint(dir); err != nil {
 		return errs.Wrap(op, err)
 	}
-	at, err := inspect(fs, dir, n.opts.KV, nil)
+	if err := verifyStore(fs, dir); err != nil {
+		n.suspectDamage()
+		return errs.Wrap(op, err)
+	}
+	at, err := describe(fs, dir, n.opts.KV, nil)
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
@@ -77,9 +82,9 @@ func (s *state) checkpoint(dir string) error {
 	return s.db.Checkpoint(dir)
 }
 
-// inspect opens a store that no one else has open, lets change have it, if not nil,
+// describe opens a store that no one else has open, lets change have it, if not nil,
 // and says what it holds.
-func inspect(fs vfs.FS, dir string, o kv.Options, change func(*kv.DB) error) (at Checkpointed, err error) {
+func describe(fs vfs.FS, dir string, o kv.Options, change func(*kv.DB) error) (at Checkpointed, err error) {
 	db, err := kv.Open(markerFS{fs}, dir, o)
 	if err != nil {
 		return at, err
@@ -148,7 +153,7 @@ func restoreInto(fs vfs.FS, dir string, tar io.Reader, o kv.Options, change func
 	if err := readTar(fs, in, tar); err != nil {
 		return at, err
 	}
-	at, err = inspect(fs, in, o, func(db *kv.DB) error {
+	at, err = describe(fs, in, o, func(db *kv.DB) error {
 		if change != nil {
 			if err := change(db); err != nil {
 				return err
@@ -238,7 +243,7 @@ func restoredTerm(fs vfs.FS, dir string, term uint64) error {
 func (n *Node) rehome(addr raft.ServerAddress) error {
 	const op = "consensus.rehome"
 	name := n.opts.FS.PathJoin(n.opts.Dir, restoredName)
-	if _, err := readSealed(n.opts.FS, name, restoredMagic); vfs.IsNotExist(err) {
+	if _, err := n.opts.FS.Stat(name); vfs.IsNotExist(err) { // it has no content that could be damaged
 		return nil
 	} else if err != nil {
 		return errs.Wrap(op, err)

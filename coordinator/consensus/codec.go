@@ -71,10 +71,10 @@ func (codec) Decode(b []byte, l *raft.Log) error {
 	if len(b) < codecHeader+codecTrailer {
 		return errs.E(op, errs.Corrupt, "a log entry of %d bytes is too short", len(b))
 	}
-	body := b[:len(b)-codecTrailer]
-	if got, want := crc32c.Checksum(body), binary.BigEndian.Uint32(b[len(body):]); got != want {
-		return errs.E(op, errs.Corrupt, "a log entry has CRC32C %08x, not %08x", got, want)
+	if !checksumMatches(b) {
+		return errs.E(op, errs.Corrupt, "a log entry does not match its checksum")
 	}
+	body := b[:len(b)-codecTrailer]
 	if b[0] != codecVersion {
 		return errs.E(op, errs.Unsupported, "a log entry has version %d; this program reads version %d", b[0], codecVersion)
 	}
@@ -97,4 +97,10 @@ func (codec) Decode(b []byte, l *raft.Log) error {
 		l.Extensions = bytes.Clone(body[codecHeader+dataLen:])
 	}
 	return nil
+}
+
+// checksumMatches verifies an encoded entry, which must have room for its checksum.
+func checksumMatches(b []byte) bool {
+	body := b[:len(b)-codecTrailer]
+	return crc32c.Checksum(body) == binary.BigEndian.Uint32(b[len(body):])
 }

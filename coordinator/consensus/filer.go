@@ -16,10 +16,11 @@ import (
 // index, when it cut the tail off the log.
 type filer struct {
 	*segment.Filer
-	fs    vfs.FS
-	dir   string
-	fatal func(error)
-	spare *spares
+	fs     vfs.FS
+	dir    string
+	fatal  func(error)
+	spare  *spares
+	synced *syncedFile
 
 	mu       sync.Mutex // guards rotating
 	rotated  *sync.Cond
@@ -31,7 +32,7 @@ var _ types.SegmentFiler = (*filer)(nil)
 
 func newFiler(fs vfs.FS, dir string, fatal func(error)) *filer {
 	spare := newSpares(walfs.RaftWAL(fs), fs, fatal)
-	f := &filer{Filer: segment.NewFiler(dir, spare), fs: fs, dir: dir, fatal: fatal, spare: spare}
+	f := &filer{Filer: segment.NewFiler(dir, spare), fs: fs, dir: dir, fatal: fatal, spare: spare, synced: openSynced(fs, dir)}
 	f.rotated = sync.NewCond(&f.mu)
 	return f
 }
@@ -45,7 +46,7 @@ func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 		return nil, err
 	}
 	f.setRotating(false)
-	return &tailWriter{w, f}, nil
+	return &tailWriter{w, f, info.ID}, nil
 }
 
 // RecoverTail opens the tail after repairTail has made it whole.
@@ -54,7 +55,7 @@ func (f *filer) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error)
 	if err != nil {
 		return nil, err
 	}
-	return &tailWriter{w, f}, nil
+	return &tailWriter{w, f, info.ID}, nil
 }
 
 // Open opens a sealed segment for reading.
@@ -92,7 +93,17 @@ func (f *filer) close() {
 
 type tailWriter struct {
 	types.SegmentWriter
-	f *filer
+	f  *filer
+	id uint64 // of the segment
+}
+
+// Append writes and syncs a batch, and then notes its last entry in SYNCED.
+func (w *tailWriter) Append(entries []types.LogEntry) error {
+	err := w.SegmentWriter.Append(entries)
+	if err == nil && len(entries) > 0 {
+		w.f.synced.note(syncedMark{w.id, entries[len(entries)-1].Index})
+	}
+	return err
 }
 
 // Sealed is asked after every append; a sealed tail is rotated next.

@@ -242,14 +242,18 @@ func TestTears(t *testing.T) {
 		last   uint64                  // of 20 entries
 		kind   errs.Kind               // or refused
 	}{
-		"nothing":                      {func([]byte, int) {}, 20, 0},
-		"a byte of the last batch":     {func(b []byte, end int) { b[end-20] ^= 1 }, 19, 0},
-		"the last commit frame":        {func(b []byte, end int) { clear(b[end-8 : end]) }, 19, 0},
-		"half of the last batch":       {func(b []byte, end int) { clear(b[end-12 : end]) }, 19, 0},
-		"rubbish behind the end":       {func(b []byte, end int) { copy(b[end:], "rubbish that is no frame at all") }, 20, 0},
-		"a stale frame behind the end": {func(b []byte, end int) { copy(b[end:], b[walFileHeader:walFileHeader+64]) }, 20, 0},
-		"a stale batch further behind": {func(b []byte, end int) { copy(b[end+4096:], b[walFileHeader:end]) }, 20, 0},
-		"an earlier batch":             {func(b []byte, end int) { b[walFileHeader+12] ^= 1 }, 0, errs.Corrupt},
+		"nothing":                                          {func([]byte, int) {}, 20, 0},
+		"a byte of the last batch":                         {func(b []byte, end int) { b[end-20] ^= 1 }, 19, 0},
+		"the last commit frame":                            {func(b []byte, end int) { clear(b[end-8 : end]) }, 19, 0},
+		"half of the last batch":                           {func(b []byte, end int) { clear(b[end-12 : end]) }, 19, 0},
+		"rubbish behind the end":                           {func(b []byte, end int) { copy(b[end:], "rubbish that is no frame at all") }, 20, 0},
+		"a stale frame behind the end":                     {func(b []byte, end int) { copy(b[end:], b[walFileHeader:walFileHeader+64]) }, 20, 0},
+		"a stale batch further behind":                     {func(b []byte, end int) { copy(b[end+4096:], b[walFileHeader:end]) }, 20, 0},
+		"an earlier batch":                                 {func(b []byte, end int) { b[walFileHeader+12] ^= 1 }, 0, errs.Corrupt},
+		"a sector of zeros in the middle":                  {func(b []byte, _ int) { clear(b[512:1024]) }, 0, errs.Corrupt},
+		"the first sector":                                 {func(b []byte, _ int) { clear(b[:512]) }, 0, errs.Corrupt},
+		"the batch before the last, with its commit frame": {func(b []byte, end int) { clear(b[end-120 : end-80]) }, 0, errs.Corrupt},
+		"the batch before a torn one":                      {func(b []byte, end int) { b[end-84] ^= 1; clear(b[end-8 : end]) }, 0, errs.Corrupt},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
@@ -258,7 +262,8 @@ func TestTears(t *testing.T) {
 			s, err := openLog(o)
 			must(t, err)
 			appendEntries(t, s, 1, 20)
-			must(t, s.wal.Close()) // not certified: as after a crash
+			must(t, s.wal.Close())                                  // not certified: as after a crash
+			must(t, fs.Remove(fs.PathJoin(testLogDir, syncedName))) // a power failure may leave it behind
 			change(t, fs, tailFile(t, fs), func(b []byte) { x.change(b, usedEnd(b)) })
 			s, err = openLog(o)
 			if x.kind != 0 {
@@ -276,22 +281,14 @@ func TestTears(t *testing.T) {
 			must(t, s.Close())
 			b, err := vfs.ReadFile(fs, tailFile(t, fs), 1<<30)
 			must(t, err)
-			w := tailWalk{r: bytes.NewReader(b), size: int64(len(b))}
-			must(t, w.walk())
-			if w.entries != 30 || len(bytes.TrimRight(b[w.end:], "\x00")) != 0 {
-				t.Fatalf("%d entries, and something behind them", w.entries)
+			if w := scanSegment(b, 1); w.whole != 30 || len(bytes.TrimRight(b[w.end:], "\x00")) != 0 {
+				t.Fatalf("%d entries, and something behind them", w.whole)
 			}
 		})
 	}
 }
 
-func usedEnd(b []byte) int {
-	w := tailWalk{r: bytes.NewReader(b), size: int64(len(b))}
-	if err := w.walk(); err != nil {
-		panic(err)
-	}
-	return int(w.end)
-}
+func usedEnd(b []byte) int { return scanSegment(b, 1).end }
 
 // TestACleanlyClosedLogMayNotShrink: the last batch is damage then, not a tear.
 func TestACleanlyClosedLogMayNotShrink(t *testing.T) {

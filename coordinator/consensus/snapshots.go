@@ -37,6 +37,8 @@ type snapshotStore struct {
 	dir string
 	now func() time.Time
 	may func() error // take another snapshot; nil: always
+	// damaged, if not nil, is called when a snapshot has failed its verification.
+	damaged func()
 
 	mu   sync.Mutex // guards open and the folder's entries
 	open map[string]int
@@ -171,13 +173,19 @@ func (s *snapshotStore) setMembers(id string, servers ...raft.Server) error {
 	return writeSealed(s.fs, s.fs.PathJoin(s.dir, id, snapshotMeta), snapshotMagic, b)
 }
 
-// Open streams a snapshot as tar. It stays until the reader is closed.
+// Open verifies a snapshot, so that damage does not spread, and streams it as tar. It stays until the reader is closed.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	const op = "consensus.snapshotStore.Open"
 	s.mu.Lock()
 	s.open[id]++
 	s.mu.Unlock()
 	m, err := s.readMeta(id)
+	if err == nil {
+		err = verifyStore(s.fs, s.fs.PathJoin(s.dir, id, snapshotDB))
+	}
+	if errs.Is(err, errs.Corrupt) && s.damaged != nil {
+		s.damaged()
+	}
 	if err != nil {
 		s.release(id)
 		return nil, nil, errs.Wrap(op, err)
@@ -223,6 +231,15 @@ func (s *snapshotStore) reap() {
 		if s.open[id] == 0 {
 			s.remove(id)
 		}
+	}
+}
+
+// discard removes a damaged snapshot, unless it is being read.
+func (s *snapshotStore) discard(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.open[id] == 0 {
+		s.remove(id)
 	}
 }
 
@@ -282,6 +299,9 @@ func (k *sink) finish() error {
 			return err
 		}
 		k.in = nil
+		if err := verifyStore(fs, fs.PathJoin(k.tmp, snapshotDB)); err != nil { // older leaders send what they have
+			return err
+		}
 	}
 	size, err := tarSize(fs, fs.PathJoin(k.tmp, snapshotDB))
 	if err != nil {

@@ -1,118 +1,204 @@
 package consensus
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"io"
+	"path"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/hashicorp/raft-wal/segment"
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
+	"minikv/internal/integrity"
 	"minikv/internal/vfs"
 )
 
-// replayed is how many entries go into one batch.
-const replayed = 64
-
 // Export gives f what the folder of a stopped coordinator holds, as Backup does: its state, and
 // every entry of its log. That includes entries of which it never heard that they were decided: a
-// lost majority may have acknowledged them. written is when the last entry was appended. The folder
-// stays as it would after a start and an end.
+// lost majority may have acknowledged them. written is when the last entry was appended.
+//
+// Export also takes a damaged folder, and changes none of its files. It starts from the intact
+// database or snapshot that loses least, and applies every entry that it can read, also those
+// behind an unreadable one. If no database is intact, it starts from the readable rows of one.
+// Checkpointed.Loss says what is left out.
 func Export(fs vfs.FS, dir string, f func(at Checkpointed, written time.Time, tar io.Reader) error) (err error) {
 	const op = "consensus.Export"
-	if _, err := fs.Stat(fs.PathJoin(dir, nodeName)); err != nil {
-		return errs.E(op, errs.Invalid, "%s is not a coordinator's directory: %v", dir, err)
-	}
-	var failed error
-	o := Options{FS: fs, Dir: dir, Fatal: func(err error) { failed = err }}
-	if err := o.setDefaults(); err != nil {
-		return err
-	}
-	n := &Node{opts: o, noise: newNoise(), notify: make(chan bool, 1), term: newWatched(), stop: make(chan struct{})}
-	copied := &state{fs: fs, dir: fs.PathJoin(dir, backupDir)}
-	defer func() {
-		if cerr := n.closeStores(); err == nil {
-			err = cerr
-		}
-		if rerr := fs.RemoveAll(copied.dir); err == nil {
-			err = rerr
-		}
-		if err == nil {
-			err = failed
-		}
-		err = errs.Wrap(op, err)
-	}()
-	if err := n.openStores(); err != nil {
-		return err
-	}
-	if err := fs.MkdirAll(copied.dir, 0o700); err != nil {
-		return err
-	}
-	if err := n.state.checkpoint(copied.path(1)); err != nil { // what was not decided must not get into the coordinator's own state
-		return err
-	}
-	written, err := n.replayInto(copied)
+	defer func() { err = errs.Wrap(op, err) }()
+	in, err := inspect(fs, dir, integrity.Deep)
 	if err != nil {
 		return err
 	}
-	at, err := inspect(fs, copied.path(1), kv.Options{}, nil)
+	if !in.has(nodeName) && !in.has(logDir) {
+		return errs.E("", errs.Invalid, "%s is not a coordinator's directory", dir)
+	}
+	// What was not decided must not get into the coordinator's own state.
+	copied := &state{fs: fs, dir: in.path(backupDir), opts: kv.Options{OnFatal: func(string) {}}}
+	defer func() { err = cmp.Or(err, fs.RemoveAll(copied.dir)) }()
+	if err := errors.Join(fs.RemoveAll(copied.dir), fs.MkdirAll(copied.dir, 0o700)); err != nil {
+		return err
+	}
+	loss := Loss{Damage: slices.DeleteFunc(in.Findings(fs, dir), func(integrity.Finding) bool { return !in.Damaged() })}
+	written, err := in.salvageInto(copied, &loss)
+	if err != nil {
+		return err
+	}
+	at, err := describe(fs, copied.path(1), kv.Options{}, nil)
+	if at.Layout.GetCluster() == nil && in.Damaged() {
+		return errs.E("", errs.Corrupt, "too little of the metadata in %s can be read (%s): restore a backup instead", dir, integrity.Describe(loss.Damage))
+	}
 	if err != nil {
 		return err
 	}
 	if at.Index == 0 {
-		return errs.E(op, errs.Invalid, "the coordinator in %s has no data", dir)
+		return errs.E("", errs.Invalid, "the coordinator in %s has no data", dir)
 	}
 	tar, err := tarDir(fs, copied.path(1))
 	if err != nil {
 		return err
 	}
 	defer tar.Close()
+	at.Loss = &loss
 	return f(at, written, tar)
 }
 
-// replayInto applies what the log has beyond a copy of the state.
-func (n *Node) replayInto(s *state) (written time.Time, err error) {
+// Loss is what Export could not read.
+type Loss struct {
+	Damage    []integrity.Finding
+	Entries   uint64    // of the log, each with one or more writes
+	After     time.Time // when the last entry before the first lost one was appended; zero: unknown
+	RowRanges int       // ranges of keys that are missing from the database
+}
+
+// salvageInto fills the first database of s.
+func (in *inspection) salvageInto(s *state, loss *Loss) (written time.Time, err error) {
+	base, intact := in.bestStore()
+	if intact && base != "" {
+		if err := cloneStore(in.fs, in.path(base), s.path(1)); err != nil {
+			return written, err
+		}
+	}
+	if !intact {
+		if loss.RowRanges, err = salvageRows(in.fs, in.path(base), s.path(1)); err != nil {
+			return written, fmt.Errorf("no database in %s can be read (%s): restore a backup instead: %w", in.dir, integrity.Describe(loss.Damage), err)
+		}
+	}
 	if s.db, s.machine, err = s.openNumber(1); err != nil {
 		return written, err
 	}
-	defer func() {
-		if err == nil {
-			err = s.db.Flush()
-		}
-		if cerr := s.close(); err == nil {
-			err = cerr
-		}
-	}()
-	at, err := covered(s.db)
-	if err != nil {
+	defer func() { err = errors.Join(err, s.db.Flush(), s.close()) }()
+	log := &salvagedLog{in: in}
+	last, term := max(in.LogIndex, in.Synced), uint64(0)
+	if _, term, err = s.db.Applied(); err != nil {
 		return written, err
-	}
-	last, err := n.log.LastIndex()
-	if err != nil {
-		return written, err
-	}
-	for from := at + 1; from <= last; from += replayed {
-		b := s.db.NewBatch()
-		var l raft.Log
-		for i := from; i < from+replayed && i <= last && err == nil; i++ {
-			if err = n.log.GetLog(i, &l); err == nil && l.Type == raft.LogCommand {
-				_, _, err = applyOne(s.machine, b, &l)
-			}
-		}
-		if err == nil {
-			err = b.SetApplied(l.Index, l.Term)
-		}
-		if err != nil {
-			b.Close()
-			return written, err
-		}
-		if err = b.Commit(); err != nil {
-			return written, err
-		}
 	}
 	var l raft.Log
-	if last > 0 {
-		err = n.log.GetLog(last, &l)
+	if at, _ := covered(s.db); log.read(at, &l) == nil {
+		written = l.AppendedAt
 	}
-	return l.AppendedAt, err
+	err = s.replay(last, func(index uint64, l *raft.Log) error {
+		if log.read(index, l) == nil {
+			written, term = l.AppendedAt, l.Term
+			return nil
+		}
+		if loss.Entries++; loss.Entries == 1 {
+			loss.After = written
+		}
+		*l = raft.Log{Index: index, Term: term, Type: raft.LogNoop}
+		return nil
+	})
+	return written, err
+}
+
+// bestStore returns the database to start from: the newest intact one that the log continues, ""
+// for an empty one, or else a damaged one.
+func (in *inspection) bestStore() (name string, intact bool) {
+	var all []store
+	if in.state.name != "" {
+		all = append(all, in.state)
+	} else { // CURRENT is damaged
+		for _, dir := range below(in.fs, in.path(stateDir), currentName, tmpSuffix) {
+			s := store{name: path.Join(stateDir, in.fs.PathBase(dir))}
+			s.covered, s.intact = in.checkStore(s.name, true)
+			all = append(all, s)
+		}
+	}
+	for _, s := range in.snapshots {
+		all = append(all, store{name: path.Join(s.name, snapshotDB), covered: s.covered, intact: s.intact})
+	}
+	if len(in.segments) == 0 || in.segments[0].MinIndex == 1 || len(all) == 0 {
+		all = append(all, store{intact: true})
+	}
+	best := all[0]
+	for _, s := range all {
+		if s.intact && (!best.intact || s.covered > best.covered) {
+			best = s
+		}
+	}
+	return best.name, best.intact
+}
+
+func salvageRows(fs vfs.FS, from, to string) (gaps int, err error) {
+	db, err := kv.Open(markerFS{fs}, to, kv.Options{})
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, db.Flush(), db.Close()) }()
+	if gaps, err = kv.Salvage(fs, from, db); err != nil {
+		return 0, err
+	}
+	if at, err := covered(db); err != nil || at == 0 {
+		return 0, cmp.Or(err, errs.E("", errs.Corrupt, "its position in the Raft log cannot be read"))
+	}
+	return gaps, nil
+}
+
+// salvagedLog reads the intact entries of a log, with one segment in memory.
+type salvagedLog struct {
+	in   *inspection
+	of   *segmentReport
+	scan *segmentScan
+}
+
+func (s *salvagedLog) read(index uint64, l *raft.Log) error {
+	if s.of == nil || !s.of.holds(index) {
+		i := slices.IndexFunc(s.in.segments, func(r segmentReport) bool { return r.holds(index) })
+		if i < 0 {
+			return raft.ErrLogNotFound
+		}
+		s.of = &s.in.segments[i]
+		s.scan, _ = readSegment(s.in.fs, s.in.path(path.Join(logDir, segment.FileName(s.of.SegmentInfo))), s.of.BaseIndex) // the inspection has the error
+	}
+	i, found := slices.BinarySearchFunc(s.scan.entries, index, func(e entryFrame, index uint64) int { return cmp.Compare(e.index, index) })
+	if !found {
+		return raft.ErrLogNotFound
+	}
+	return codec{}.Decode(s.scan.encoded(s.scan.entries[i]), l)
+}
+
+func isTable(name string) bool { return strings.HasSuffix(name, ".sst") }
+
+// cloneStore copies a database that nobody writes to. Its tables are linked where that is possible.
+func cloneStore(fs vfs.FS, from, to string) error {
+	names, err := dirFiles(fs, from)
+	if err == nil {
+		err = fs.MkdirAll(to, 0o700)
+	}
+	buf := make([]byte, tarCopyBytes)
+	for _, name := range names {
+		src, dst := fs.PathJoin(from, name), fs.PathJoin(to, name)
+		if err != nil || isTable(name) && fs.Link(src, dst) == nil {
+			continue
+		}
+		var f vfs.File
+		if f, err = fs.Open(src); err == nil {
+			err = errors.Join(untarFile(fs, dst, f, buf), f.Close())
+		}
+	}
+	return cmp.Or(err, vfs.SyncDir(fs, to))
 }

@@ -25,25 +25,18 @@ var _ types.SegmentReader = (*unindexed)(nil)
 func openUnindexed(fs vfs.FS, dir string, info types.SegmentInfo) (types.SegmentReader, error) {
 	const op = "consensus.openUnindexed"
 	name := fs.PathJoin(dir, segment.FileName(info))
-	f, err := fs.Open(name)
+	s, _, err := checkSegment(fs, dir, info, 0, syncedMark{})
 	if err != nil {
+		return nil, errs.Wrap(op+": "+name, err)
+	}
+	u := &unindexed{info: info}
+	for _, e := range s.entries[:s.whole] {
+		u.offsets = append(u.offsets, int64(e.at))
+	}
+	if u.f, err = fs.Open(name); err != nil {
 		return nil, err
 	}
-	st, err := f.Stat()
-	if err != nil {
-		f.Close()
-		return nil, err
-	}
-	w := tailWalk{r: f, size: st.Size()}
-	err = w.walk()
-	if err == nil && w.entries < info.MaxIndex+1-info.BaseIndex {
-		err = errs.E(op, errs.Corrupt, "%s ends at entry %d, not at %d", name, info.BaseIndex+w.entries-1, info.MaxIndex)
-	}
-	if err != nil {
-		f.Close()
-		return nil, errs.Wrap(op, err)
-	}
-	return &unindexed{f: f, info: info, offsets: w.offsets[:w.entries]}, nil
+	return u, nil
 }
 
 // GetLog reads the bytes of an entry.

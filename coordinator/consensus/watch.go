@@ -184,3 +184,17 @@ func (n *Node) Status() Status {
 // Announce wakes whoever waits for Changed: something that Ready depends on changed outside the
 // node.
 func (n *Node) Announce() { n.term.change() }
+
+// syncMark makes SYNCED durable once a second.
+func (n *Node) syncMark() {
+	t := time.NewTicker(noteAfter)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+			n.log.filer.synced.sync()
+		case <-n.stop:
+			return
+		}
+	}
+}

@@ -59,7 +59,7 @@ func (i *Iter) Err() error { return errs.Wrap("kv.Iter", i.it.Error()) }
 
 // Close ends the iteration and gives the first error of it.
 func (i *Iter) Close() error {
-	if i.db != nil {
+	if i.db != nil && !i.db.readOnly {
 		i.db.tidy(i.it.Stats())
 	}
 	return errs.Wrap("kv.Iter", i.it.Close())

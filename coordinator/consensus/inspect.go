@@ -1,0 +1,398 @@
+package consensus
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/hashicorp/raft-wal/segment"
+	"github.com/hashicorp/raft-wal/types"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/integrity"
+	"minikv/internal/vfs"
+)
+
+const (
+	// startTableBytesMax bounds the database whose tables every start verifies, to about 50 ms. The
+	// scrub verifies a larger one soon afterwards.
+	startTableBytesMax = 64 << 20
+	// deepCheckName is an empty file that has the next start verify all tables, whatever their size.
+	deepCheckName = "CHECK"
+	// runningPasses is how often a file of a running coordinator must fail in a row. It may have been
+	// removed or appended to during one pass.
+	runningPasses = 3
+)
+
+var (
+	logMetaFile = path.Join(logDir, walMetaName)
+	currentFile = path.Join(stateDir, currentName)
+)
+
+// Inspect is the integrity.Inspector of a coordinator's directory.
+func Inspect(fs vfs.FS, dir string, mode integrity.Mode) (*integrity.Report, error) {
+	in, err := inspect(fs, dir, mode)
+	if err != nil {
+		return nil, err
+	}
+	return &in.Report, nil
+}
+
+// inspection is a report, and what a repair needs to know beyond it.
+type inspection struct {
+	integrity.Report
+	fs     vfs.FS
+	dir    string
+	deep   bool
+	tables map[any]error // the results so far, by tableKey
+	err    error         // the first one that is not damage
+
+	state     store
+	snapshots []store // newest first
+	meta      *walState
+	segments  []segmentReport
+}
+
+// store is the live database or a snapshot.
+type store struct {
+	name    string // relative to the coordinator's directory; "" if there is no live database
+	covered uint64 // the entry up to which it needs none of the log
+	intact  bool   // as far as it was verified
+
+	// Of a snapshot.
+	index, term uint64
+	listed      bool // its META is intact
+}
+
+type segmentReport struct {
+	types.SegmentInfo
+	damaged bool
+	last    uint64 // its newest intact entry; 0: it has none
+}
+
+func inspect(fs vfs.FS, dir string, mode integrity.Mode) (*inspection, error) {
+	if err := checkFormats(fs, dir); err != nil {
+		return nil, err
+	}
+	tables := map[any]error{}
+	pass := func(deep bool) *inspection {
+		in := &inspection{fs: fs, dir: dir, deep: deep, tables: tables}
+		in.run()
+		return in
+	}
+	in := pass(mode != integrity.Start || worthDeepCheck(fs, dir))
+	if !in.deep && in.err == nil && (len(in.Damage) > 0 || !in.Usable) {
+		in = pass(true)
+	}
+	for i := 1; mode == integrity.Running && i < runningPasses && len(in.Damage) > 0 && in.err == nil; i++ {
+		earlier := in.Damage
+		in = pass(true)
+		in.Damage = slices.DeleteFunc(in.Damage, func(d integrity.Damage) bool {
+			return !slices.ContainsFunc(earlier, func(e integrity.Damage) bool { return e.File == d.File })
+		})
+	}
+	return in, errs.Wrap("consensus.Inspect", in.err)
+}
+
+// worthDeepCheck reports whether the database is small, or the last run has found damage in it.
+func worthDeepCheck(fs vfs.FS, dir string) bool {
+	if _, err := fs.Stat(fs.PathJoin(dir, deepCheckName)); err == nil {
+		return true
+	}
+	total := int64(0)
+	for _, db := range below(fs, fs.PathJoin(dir, stateDir)) {
+		size, _ := tarSize(fs, db) // the inspection reports what cannot be read
+		total += size
+	}
+	return total <= startTableBytesMax
+}
+
+func (in *inspection) path(name string) string { return in.fs.PathJoin(in.dir, name) }
+
+func (in *inspection) has(name string) bool {
+	_, err := in.fs.Stat(in.path(name))
+	return !vfs.IsNotExist(err)
+}
+
+// note records the result of checking a file, and reports whether the file is intact.
+func (in *inspection) note(file string, err error) bool {
+	switch {
+	case err == nil:
+		in.Intact[file] = true
+	case vfs.IsNotExist(err):
+		in.Damage = append(in.Damage, integrity.Damage{File: file, Cause: errs.E("", errs.Corrupt, "it is missing")})
+	case integrity.IsDamage(err):
+		text := strings.Replace(errs.Plain(err), in.path(file), "it", 1)
+		in.Damage = append(in.Damage, integrity.Damage{File: file, Cause: errs.E("", errs.Corrupt, "%s", text)})
+	default:
+		in.err = cmp.Or(in.err, err)
+	}
+	return err == nil
+}
+
+// run reads the files in the opposite order of that in which a coordinator lets one depend on
+// another, so that it also works beside a running one.
+func (in *inspection) run() {
+	in.Intact = map[string]bool{}
+	in.checkState()
+	in.checkSnapshots()
+	in.checkLog()
+	in.checkNode()
+	if len(in.snapshots) > 0 && in.snapshots[0].index > in.LogIndex {
+		in.LogTerm, in.LogIndex = in.snapshots[0].term, in.snapshots[0].index
+	}
+	in.judge()
+}
+
+func (in *inspection) checkNode() {
+	if !in.has(nodeName) && !in.has(logDir) && !in.has(stateDir) && !in.has(snapshotDir) {
+		return // a new directory
+	}
+	b, err := readSealed(in.fs, in.path(nodeName), nodeMagic)
+	if in.note(nodeName, err) {
+		in.ID = hex.EncodeToString(b)
+	}
+}
+
+func (in *inspection) checkState() {
+	b, err := readSealed(in.fs, in.path(currentFile), currentMagic)
+	if vfs.IsNotExist(err) { // a start creates an empty database
+		in.state.intact = true
+		return
+	}
+	if number, _ := strconv.ParseUint(string(b), 10, 64); in.note(currentFile, err) {
+		in.state.name = path.Join(stateDir, stateName(number))
+		in.state.covered, in.state.intact = in.checkStore(in.state.name, true)
+	}
+}
+
+// checkStore verifies a database. Only a live one can have been torn by a crash.
+func (in *inspection) checkStore(name string, live bool) (at uint64, intact bool) {
+	before := len(in.Damage)
+	for _, f := range kv.Check(in.fs, in.path(name), func(db *kv.DB) {
+		tables, err := db.Tables()
+		for _, t := range tables {
+			in.checkTable(path.Join(name, t.Name), t.Size)
+		}
+		if len(in.Damage) == before && err == nil {
+			at, err = covered(db)
+		}
+		if err != nil {
+			in.note(name, errs.WrapKind("", errs.Corrupt, err))
+		}
+	}) {
+		damaged := len(in.Damage)
+		if in.note(path.Join(name, f.Name), f.Err); len(in.Damage) > damaged {
+			in.Damage[damaged].MaybeTorn = live && f.MaybeTorn && damaged == before
+		}
+	}
+	return at, len(in.Damage) == before || in.Damage[before].MaybeTorn
+}
+
+func (in *inspection) checkTable(name string, size int64) {
+	info, err := in.fs.Stat(in.path(name))
+	if err == nil && info.Size() != size {
+		err = errs.E("", errs.Corrupt, "it has %d bytes instead of %d", info.Size(), size)
+	}
+	if err == nil && !in.deep {
+		return
+	}
+	if err == nil {
+		key := tableKey(name, info)
+		if _, checked := in.tables[key]; !checked {
+			in.tables[key] = kv.CheckTable(in.fs, in.path(name))
+		}
+		if err = in.tables[key]; vfs.IsNotExist(err) {
+			delete(in.tables, key) // another link to it may be left
+		}
+	}
+	in.note(name, err)
+}
+
+// tableKey is the same for all hard links to a table, so that snapshots cost few reads.
+func tableKey(name string, info vfs.FileInfo) any {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
+		return [3]any{path.Base(name), st.Ino, info.Size()}
+	}
+	return name
+}
+
+// verifyStore returns errs.Corrupt if a database that nobody writes to is damaged.
+func verifyStore(fs vfs.FS, dir string) error {
+	in := &inspection{fs: fs, dir: dir, deep: true, tables: map[any]error{}}
+	in.Intact = map[string]bool{}
+	if _, intact := in.checkStore(".", false); in.err == nil && !intact {
+		return errs.E("", errs.Corrupt, "the metadata is damaged: %s", integrity.Describe(in.Findings(fs, dir)))
+	}
+	return in.err
+}
+
+func (in *inspection) checkSnapshots() {
+	ids, err := (&snapshotStore{fs: in.fs, dir: in.path(snapshotDir)}).ids()
+	if err != nil && !vfs.IsNotExist(err) {
+		in.note(snapshotDir, err)
+	}
+	for _, id := range ids {
+		in.snapshots = append(in.snapshots, in.checkSnapshot(id, id))
+	}
+}
+
+func (in *inspection) checkSnapshot(folder, id string) store {
+	snaps := &snapshotStore{fs: in.fs, dir: in.path(snapshotDir)}
+	s := store{name: path.Join(snapshotDir, folder)}
+	_, _ = fmt.Sscanf(id, "%d-%d-", &s.index, &s.term) // another name has no intact META
+	m, err := snaps.readMetaIn(folder, id)
+	s.listed = in.note(path.Join(s.name, snapshotMeta), err)
+	if s.intact = s.listed; !in.deep {
+		return s
+	}
+	db := path.Join(s.name, snapshotDB)
+	if s.covered, s.intact = in.checkStore(db, false); s.intact && s.listed {
+		s.intact = in.note(db, snaps.checkSize(folder, m))
+	}
+	return s
+}
+
+func (in *inspection) checkLog() {
+	dir := in.path(logDir)
+	mark := readSynced(in.fs, dir)
+	b, err := readSealed(in.fs, in.path(logMetaFile), walMetaMagic)
+	var meta walState
+	if err == nil {
+		meta, err = decodeWALState(logMetaFile, b)
+	}
+	if err == nil && mark.index > 0 && mark.segment >= meta.NextSegmentID {
+		err = errs.E("", errs.Corrupt, "it is older than the segments of the Raft log")
+	}
+	if err != nil {
+		meta = walState{Segments: in.segmentsByName()}
+		if vfs.IsNotExist(err) && len(meta.Segments)+len(in.snapshots) == 0 && !in.has(currentFile) {
+			return // a new directory
+		}
+	}
+	if in.note(logMetaFile, err) {
+		in.meta = &meta
+	}
+	in.Term, in.VoteTerm = stableNumber(meta, string(keyCurrentTerm)), stableNumber(meta, keyVoteTerm)
+	for _, info := range meta.Segments {
+		s, synced, err := checkSegment(in.fs, dir, info, meta.Certified, mark)
+		r := segmentReport{SegmentInfo: info, damaged: !in.note(path.Join(logDir, segment.FileName(info)), err)}
+		entries := s.entries[:s.whole]
+		if r.damaged {
+			entries = s.entries
+		}
+		for _, e := range slices.Backward(entries) {
+			if r.holds(e.index) {
+				r.last, in.LogTerm, in.LogIndex = e.index, e.term, e.index
+				break
+			}
+		}
+		in.Synced, in.segments = max(in.Synced, synced), append(in.segments, r)
+	}
+}
+
+// holds reports whether an entry of the segment's file is part of the log.
+func (r *segmentReport) holds(index uint64) bool {
+	return index >= r.MinIndex && (r.MaxIndex == 0 || index <= r.MaxIndex)
+}
+
+// segmentsByName describes the segments without META. Each ends where a later one begins.
+func (in *inspection) segmentsByName() (all []types.SegmentInfo) {
+	for _, name := range below(in.fs, in.path(logDir)) {
+		var info types.SegmentInfo
+		if _, err := fmt.Sscanf(in.fs.PathBase(name), "%020d-%016x.wal", &info.BaseIndex, &info.ID); err == nil {
+			info.MinIndex = info.BaseIndex
+			all = append(all, info)
+		}
+	}
+	slices.SortFunc(all, func(a, b types.SegmentInfo) int { return cmp.Compare(a.ID, b.ID) })
+	for i := len(all) - 2; i >= 0; i-- {
+		if all[i].MaxIndex = all[i+1].BaseIndex - 1; all[i].MaxIndex < all[i].BaseIndex {
+			all = slices.Delete(all, i, i+1) // the log was cut before it
+		}
+	}
+	return all
+}
+
+// stableNumber decodes a number as raft-wal stores it.
+func stableNumber(m walState, key string) uint64 {
+	if b := m.Stable[key]; len(b) == 8 {
+		return binary.LittleEndian.Uint64(b)
+	}
+	return 0
+}
+
+// usable reports whether Raft can start from a snapshot: the live database has all that it has, or
+// can be restored from it.
+func (in *inspection) usable(s store) bool {
+	return s.listed && (s.intact || in.state.intact && in.state.covered >= s.index)
+}
+
+// base returns the last entry of the newest usable snapshot, or 0.
+func (in *inspection) base() uint64 {
+	if i := slices.IndexFunc(in.snapshots, in.usable); i >= 0 {
+		return in.snapshots[i].index
+	}
+	return 0
+}
+
+// keptSegments returns the segments behind the last damaged one.
+func (in *inspection) keptSegments() []segmentReport {
+	for i, s := range slices.Backward(in.segments) {
+		if s.damaged {
+			return in.segments[i+1:]
+		}
+	}
+	return in.segments
+}
+
+// judge decides whether a usable snapshot and the intact end of the log together hold every entry.
+// The live database is derived from them.
+func (in *inspection) judge() {
+	kept := in.keptSegments()
+	if in.Usable = in.has(nodeName) == (in.ID != "") && !in.damaged(nodeName) && !in.damaged(logMetaFile) &&
+		(len(kept) > 0 || len(in.segments) == 0); !in.Usable {
+		return
+	}
+	first, last := uint64(0), uint64(0) // of the log; 0: it is empty
+	for _, s := range kept {
+		if s.last > 0 {
+			first, last = cmp.Or(first, s.MinIndex), s.last
+		}
+	}
+	complete := func(base uint64) bool {
+		if first == 0 {
+			return base >= max(in.LogIndex, in.Synced) && (base > 0 || in.state.intact && in.state.covered == 0)
+		}
+		return first <= base+1 && max(base, last) >= in.LogIndex
+	}
+	if in.Usable = complete(in.base()) || complete(in.baseSetAside()); !in.Usable && !in.Damaged() {
+		in.note(snapshotDir, errs.E("", errs.Corrupt, "no snapshot reaches the beginning of the Raft log, or the log is missing"))
+	}
+}
+
+// baseSetAside is base for the snapshots that were set aside and are intact: see takeBack.
+func (in *inspection) baseSetAside() (index uint64) {
+	quiet := &inspection{fs: in.fs, dir: in.dir, deep: true, tables: in.tables}
+	quiet.Intact = map[string]bool{}
+	for _, name := range below(in.fs, in.path(snapshotDir)) {
+		if id, aside := strings.CutSuffix(in.fs.PathBase(name), badSuffix); aside {
+			if s := quiet.checkSnapshot(id+badSuffix, id); s.listed && s.intact {
+				index = max(index, s.index)
+			}
+		}
+	}
+	return index
+}
+
+// damaged reports whether a file is damaged, or one below a directory.
+func (in *inspection) damaged(name string) bool {
+	return slices.ContainsFunc(in.Damage, func(d integrity.Damage) bool { return d.File == name || strings.HasPrefix(d.File, name+"/") })
+}

@@ -1,0 +1,272 @@
+package consensus
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"io"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"go.uber.org/zap"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/integrity"
+	"minikv/internal/pace"
+	"minikv/internal/vfs"
+)
+
+// discardDamage verifies the directory before anything in it is changed. It refuses one that may
+// lack an acknowledged entry, and removes from any other what is damaged and can be rebuilt.
+func (n *Node) discardDamage() error {
+	fs, dir := n.opts.FS, n.opts.Dir
+	in, err := inspect(fs, dir, integrity.Start)
+	if err != nil {
+		return err
+	}
+	if !in.Usable {
+		return integrity.Refuse(dir, in.Findings(fs, dir))
+	}
+	if in.Damaged() {
+		n.opts.Log.Warn("the metadata is damaged, and is rebuilt from its intact files without a loss",
+			zap.String("damage", integrity.Describe(in.Findings(fs, dir))))
+	}
+	snaps := &snapshotStore{fs: fs, dir: in.path(snapshotDir)}
+	for _, s := range in.snapshots {
+		if !in.usable(s) {
+			if err := snaps.setAside(path.Base(s.name)); err != nil {
+				return err
+			}
+		}
+	}
+	if kept := in.keptSegments(); len(kept) < len(in.segments) { // raft-wal removes the files
+		next := *in.meta
+		next.Segments = next.Segments[len(in.segments)-len(kept):]
+		if err := (&walMeta{fs: fs, name: in.path(logMetaFile), fatal: func(error) {}}).replaceLocked(next); err != nil {
+			return err
+		}
+	}
+	if !in.state.intact { // openState then starts an empty database
+		if err := errors.Join(fs.RemoveAll(in.path(currentFile)), vfs.SyncDir(fs, in.path(stateDir))); err != nil {
+			return err
+		}
+	}
+	if in.Damaged() {
+		n.suspectDamage() // a snapshot may be left that only Repair can replace
+	}
+	if in.has(deepCheckName) {
+		return fs.Remove(in.path(deepCheckName))
+	}
+	return nil
+}
+
+// requestDeepCheck has the next start verify all tables. The process is about to end.
+func (n *Node) requestDeepCheck() {
+	_ = vfs.AtomicWriteFile(n.opts.FS, n.opts.FS.PathJoin(n.opts.Dir, deepCheckName), nil, 0o600) // else the scrub finds the damage
+}
+
+// Suspect receives when the node has come across damage that it can go on with.
+func (n *Node) Suspect() <-chan struct{} { return n.suspect }
+
+func (n *Node) suspectDamage() {
+	select {
+	case n.suspect <- struct{}{}:
+	default:
+	}
+}
+
+// Fetch passes the tar stream of the leader's Backup to read.
+type Fetch func(ctx context.Context, read func(tar io.Reader) error) error
+
+// Repair replaces the damaged files of a running coordinator. It writes the small files again from
+// memory. It rebuilds the database from an intact snapshot and the log, or else from the leader's
+// database, if fetch is not nil. A new snapshot then takes the place of damaged snapshots and
+// segments. Only another inspection shows whether all damage is gone.
+func (n *Node) Repair(ctx context.Context, fetch Fetch) error {
+	const op = "consensus.Repair"
+	n.scrubbing.Lock()
+	defer n.scrubbing.Unlock()
+	in, err := inspect(n.opts.FS, n.opts.Dir, integrity.Running)
+	if err == nil {
+		err = n.rewriteSmallFiles(in)
+	}
+	if err == nil && in.state.name != "" && in.damaged(in.state.name) {
+		err = n.replaceState(ctx, in, fetch)
+	}
+	if err != nil || !in.damaged(snapshotDir) && len(in.keptSegments()) == len(in.segments) {
+		return errs.Wrap(op, err)
+	}
+	if err = n.Snapshot(ctx); err != nil {
+		return errs.Wrap(op, err)
+	}
+	if in, err = inspect(n.opts.FS, n.opts.Dir, integrity.Running); err != nil {
+		return err
+	}
+	if len(in.snapshots) == 0 || in.damaged(in.snapshots[0].name) || in.damaged(stateDir) {
+		return errs.E(op, errs.Corrupt, "no intact snapshot could be taken")
+	}
+	for _, s := range in.snapshots[1:] {
+		if in.damaged(s.name) {
+			n.snaps.discard(path.Base(s.name))
+		}
+	}
+	if len(in.keptSegments()) < len(in.segments) {
+		err = n.log.dropCovered(in.snapshots[0].index)
+	}
+	return errs.Wrap(op, err)
+}
+
+func (n *Node) rewriteSmallFiles(in *inspection) error {
+	var all []error
+	if in.damaged(nodeName) {
+		id, err := hex.DecodeString(string(n.id))
+		all = append(all, err, writeSealed(in.fs, in.path(nodeName), nodeMagic, id))
+	}
+	if in.damaged(logMetaFile) {
+		all = append(all, n.log.meta.rewrite())
+	}
+	if in.damaged(currentFile) {
+		n.state.mu.RLock()
+		all = append(all, n.state.writeCurrent(n.state.number))
+		n.state.mu.RUnlock()
+	}
+	return errors.Join(all...)
+}
+
+// replaceState builds a new database from the first source that works.
+func (n *Node) replaceState(ctx context.Context, in *inspection, fetch Fetch) error {
+	var sources []func(dir string) error
+	for _, s := range in.snapshots {
+		if s.intact {
+			sources = append(sources, func(dir string) error { return cloneStore(in.fs, in.path(path.Join(s.name, snapshotDB)), dir) })
+		}
+	}
+	if !slices.ContainsFunc(in.Damage, func(d integrity.Damage) bool { return isTable(d.File) }) {
+		sources = append(sources, n.state.rewrite)
+	}
+	if first, _ := n.log.FirstIndex(); first == 1 {
+		sources = append(sources, func(string) error { return nil })
+	}
+	if fetch != nil && !n.alone() {
+		sources = append(sources, func(dir string) error {
+			if err := n.StepDown(); err != nil {
+				return err
+			}
+			return fetch(ctx, func(tar io.Reader) error { return readTar(in.fs, dir, tar) })
+		})
+	}
+	err := errs.E("", errs.Corrupt, "there is no intact snapshot or other coordinator to rebuild the database from")
+	for _, fill := range sources {
+		if err = n.rebuildState(ctx, fill); err == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	return err
+}
+
+// catchUpMax bounds the wait of a follower for the entries that the leader's database has.
+const catchUpMax = 30 * time.Second
+
+// rebuildState has fill make a database, applies the rest of the log to it, and makes it the live
+// one. Reads and Apply wait only for the last entries.
+func (n *Node) rebuildState(ctx context.Context, fill func(dir string) error) (err error) {
+	live := n.state
+	next := &state{fs: live.fs, dir: live.fs.PathJoin(live.dir, "rebuilt"+tmpSuffix), opts: live.opts}
+	defer live.fs.RemoveAll(next.dir) // or the next start does
+	live.mu.RLock()
+	restores := live.restores
+	live.mu.RUnlock()
+	if err := errors.Join(live.fs.RemoveAll(next.dir), live.fs.MkdirAll(next.dir, 0o700), fill(next.path(1))); err != nil {
+		return err
+	}
+	if _, err := live.fs.Stat(next.path(1)); err == nil {
+		if err := verifyStore(live.fs, next.path(1)); err != nil {
+			return err
+		}
+	}
+	if next.db, next.machine, err = next.openNumber(1); err != nil {
+		return err
+	}
+	defer next.close()
+	ahead, _, err := next.db.Applied()
+	for late := time.Now().Add(catchUpMax); err == nil && n.Applied() < ahead; err = pace.Sleep(ctx, watchEvery) {
+		if time.Now().After(late) {
+			return errs.E("", errs.Timeout, "this coordinator has not caught up with the leader")
+		}
+	}
+	catchUp := func() error { return errors.Join(next.replay(n.Applied(), n.log.readEntry), next.db.Flush()) }
+	if err = errors.Join(err, catchUp()); err != nil {
+		return err
+	}
+	live.mu.Lock()
+	defer live.mu.Unlock()
+	noted := n.newestSnapshot()
+	if live.db == nil || live.restores != restores || !n.log.onlyMarkers(n.Applied()+1, noted) {
+		return errs.E("", errs.Conflict, "the database was replaced or closed meanwhile")
+	}
+	if err := catchUp(); err != nil {
+		return err
+	}
+	// Without the note, a start would take the database for older than the newest snapshot (C4).
+	if err = errors.Join(noteSnapshot(next.db, noted), next.db.Flush(), next.close(), live.fs.RemoveAll(live.path(live.number+1))); err != nil {
+		return err
+	}
+	if err := live.fs.Rename(next.path(1), live.path(live.number+1)); err != nil {
+		return err
+	}
+	live.restores++
+	return live.switchTo(live.number + 1)
+}
+
+// rewrite copies all rows to a new database in dir. Unlike a checkpoint, it reads neither the
+// MANIFEST nor the options.
+func (s *state) rewrite(dir string) error {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	to, err := kv.Open(markerFS{s.fs}, dir, s.opts)
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.db.CopyTo(to), to.Flush(), to.Close())
+}
+
+// readEntry is GetLog for a log that may be damaged: no error is fatal.
+func (s *logStore) readEntry(index uint64, l *raft.Log) error {
+	if s.cache.get(index, l) {
+		return nil
+	}
+	if first, err := s.wal.FirstIndex(); err != nil || first == 0 || index < first {
+		return errors.Join(err, raft.ErrLogNotFound)
+	}
+	return s.wal.GetLog(index, l)
+}
+
+// dropCovered removes all entries up to one that a snapshot covers, without the trailing entries
+// that Raft keeps. A segment's file goes with its last entry.
+func (s *logStore) dropCovered(covered uint64) error {
+	first, err := s.wal.FirstIndex()
+	if err != nil || first == 0 || first > covered {
+		return err
+	}
+	if err := s.cutHistory(covered); err != nil {
+		return err
+	}
+	s.filer.awaitRotation()
+	s.cache.remove(first, covered)
+	return s.wal.DeleteRange(first, covered)
+}
+
+// onlyMarkers reports whether the entries from first to last are in the log and have no commands.
+// That is not so while a leader's snapshot is stored and not yet restored.
+func (s *logStore) onlyMarkers(first, last uint64) bool {
+	var l raft.Log
+	for i := first; i <= last; i++ {
+		if s.readEntry(i, &l) != nil || l.Type == raft.LogCommand {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,216 @@
+package kv
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"slices"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/record"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/sstable/block"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"minikv/internal/errs"
+)
+
+// File is a file of a store, and the result of checking it.
+type File struct {
+	Name string
+	Err  error // nil: it is intact
+	// MaybeTorn says that the store opens all the same, in an earlier state. Pebble takes a bad
+	// record for the end of its MANIFEST, which is right only after a crash.
+	MaybeTorn bool
+}
+
+// Table is a file with rows.
+type Table struct {
+	Name    string
+	Size    int64
+	largest []byte // key
+}
+
+// Check verifies the files that describe the store in dir, and changes nothing. If they allow it,
+// it calls use with the store opened read-only, where damage is an error and never fatal. The last
+// of the files is the MANIFEST, or "." if there is none.
+func Check(fs vfs.FS, dir string, use func(*DB)) []File {
+	desc, err := pebble.Peek(dir, fs)
+	if err == nil && !desc.Exists {
+		err = errs.E("", errs.Corrupt, "the database has no MANIFEST")
+	}
+	if err != nil {
+		return []File{{Name: ".", Err: asDamage(err)}}
+	}
+	var files []File
+	if desc.OptionsFilename != "" {
+		if files = append(files, File{Name: fs.PathBase(desc.OptionsFilename), Err: checkOptions(fs, desc.OptionsFilename)}); files[0].Err != nil {
+			fs = withoutFile{fs, files[0].Name} // the rows do not depend on it
+		}
+	}
+	manifest := File{Name: fs.PathBase(desc.ManifestFilename), Err: checkManifest(fs, desc.ManifestFilename)}
+	db, err := openReadOnly(fs, dir)
+	if err != nil {
+		manifest.Err = errors.Join(manifest.Err, asDamage(err))
+		return append(files, manifest)
+	}
+	defer db.Close() // nothing was written
+	use(db)
+	manifest.MaybeTorn = manifest.Err != nil
+	return append(files, manifest)
+}
+
+// asDamage marks an error of Pebble as errs.Corrupt, unless it came from the file system.
+func asDamage(err error) error {
+	_, system := errors.AsType[syscall.Errno](err)
+	_, path := errors.AsType[*os.PathError](err)
+	if err == nil || system || path || errors.Is(err, os.ErrPermission) || errs.KindOf(err) != errs.Other {
+		return err
+	}
+	return errs.WrapKind("", errs.Corrupt, err)
+}
+
+// optionsBytesMax is far above the 3 KiB that Pebble writes.
+const optionsBytesMax = 1 << 20
+
+// checkOptions finds what would keep Pebble from opening the store. The file has no checksum.
+func checkOptions(fs vfs.FS, name string) error {
+	f, err := fs.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, optionsBytesMax))
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(b, func(c byte) bool { return c < ' ' && c != '\n' && c != '\t' }) || !bytes.HasPrefix(b, []byte("[Version]")) {
+		return errs.E("", errs.Corrupt, "it is not a text of options")
+	}
+	o := &pebble.Options{}
+	o.EnsureDefaults()
+	if o.CheckCompatibility(fs.PathDir(name), string(b)) != nil {
+		return errs.E("", errs.Corrupt, "its options cannot be parsed")
+	}
+	return nil
+}
+
+func checkManifest(fs vfs.FS, name string) error {
+	f, err := fs.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for records := record.NewReader(f, 0); ; {
+		at := records.Offset()
+		r, err := records.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if err == nil {
+			_, err = io.Copy(io.Discard, r)
+		}
+		if err = asDamage(err); errs.Is(err, errs.Corrupt) {
+			return errs.E("", errs.Corrupt, "the record at byte %d is incomplete or does not match its checksum", at)
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+// unlocked keeps Pebble from creating its lock file.
+type unlocked struct{ vfs.FS }
+
+func (unlocked) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+// withoutFile hides a file from listings.
+type withoutFile struct {
+	vfs.FS
+	name string
+}
+
+func (w withoutFile) List(dir string) ([]string, error) {
+	names, err := w.FS.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return name == w.name }), err
+}
+
+func openReadOnly(fs vfs.FS, dir string) (*DB, error) {
+	const smallest = 256 << 10
+	back := newBackoff(unlocked{fs}, nil)
+	o := Options{CacheBytes: smallest, MemTableBytes: smallest}.pebble(back)
+	o.ReadOnly, o.DisableTableStats, o.DisableConsistencyCheck = true, true, true
+	o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {} // the read returns it
+	p, err := pebble.Open(dir, o)
+	if err != nil {
+		return nil, err
+	}
+	return &DB{p: p, back: back, readOnly: true}, nil
+}
+
+// Tables lists the tables that hold the store's rows.
+func (d *DB) Tables() (all []Table, err error) {
+	levels, err := d.p.SSTables()
+	for _, t := range slices.Concat(levels...) {
+		all = append(all, Table{t.BackingSSTNum.String() + ".sst", int64(t.Size), t.Largest.UserKey})
+	}
+	return all, errs.Wrap("kv.Tables", err)
+}
+
+func openTable(fs vfs.FS, name string) (*sstable.Reader, vfs.File, error) {
+	f, err := fs.Open(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	var r *sstable.Reader
+	readable, err := sstable.NewSimpleReadable(f)
+	if err == nil {
+		r, err = sstable.NewReader(context.Background(), readable, Options{}.pebble(newBackoff(fs, nil)).MakeReaderOptions())
+	}
+	if err != nil {
+		f.Close()
+		return nil, nil, err
+	}
+	return r, f, nil
+}
+
+// CheckTable verifies the checksums of all blocks of a table.
+func CheckTable(fs vfs.FS, name string) error {
+	r, f, err := openTable(fs, name)
+	var layout *sstable.Layout
+	if err == nil {
+		defer r.Close() // and f
+		layout, err = r.Layout()
+	}
+	if err = asDamage(err); errs.Is(err, errs.Corrupt) {
+		return errs.E("", errs.Corrupt, "its index or footer does not match its checksum")
+	} else if err != nil {
+		return err
+	}
+	var blocks []block.Handle
+	for _, h := range layout.Data {
+		blocks = append(blocks, h.Handle)
+	}
+	for _, h := range layout.Filter {
+		blocks = append(blocks, h.Handle)
+	}
+	blocks = slices.Concat(blocks, layout.Index, layout.ValueBlock, []block.Handle{
+		layout.TopIndex, layout.RangeDel, layout.RangeKey, layout.ValueIndex, layout.Properties, layout.MetaIndex, layout.BlobReferenceIndex,
+	})
+	var b []byte
+	for _, h := range blocks {
+		if h.Length == 0 {
+			continue
+		}
+		b = slices.Grow(b[:0], int(h.Length+block.TrailerLen))[:h.Length+block.TrailerLen]
+		if n, err := f.ReadAt(b, int64(h.Offset)); n < len(b) {
+			return err
+		}
+		if block.ValidateChecksum(block.ChecksumTypeCRC32c, b, h) != nil {
+			return errs.E("", errs.Corrupt, "the block at byte %d does not match its checksum", h.Offset)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,126 @@
+package kv
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"minikv/internal/errs"
+)
+
+// salvageBatchBytes bounds the memory of Salvage.
+const salvageBatchBytes = 4 << 20
+
+// Salvage copies the readable rows of the damaged store in dir to an empty one, and returns how
+// many ranges of keys it has left out. It leaves out every row whose newest value may be in a
+// damaged block, so that no older value takes its place.
+func Salvage(fs vfs.FS, dir string, to *DB) (gaps int, err error) {
+	const op = "kv.Salvage"
+	files := Check(fs, dir, func(from *DB) { gaps, err = from.copyReadable(to) })
+	if manifest := files[len(files)-1]; manifest.Err != nil && !manifest.MaybeTorn {
+		return 0, errs.Wrap(op, manifest.Err)
+	}
+	return gaps, errs.Wrap(op, err)
+}
+
+func (d *DB) copyReadable(to *DB) (gaps int, err error) {
+	tables, err := d.Tables()
+	if err != nil {
+		return 0, err
+	}
+	var end []byte // above all keys
+	for _, t := range tables {
+		if above := append(slices.Clone(t.largest), 0); bytes.Compare(above, end) > 0 {
+			end = above
+		}
+	}
+	for from := []byte{}; from != nil; gaps++ {
+		last, unreadable, err := d.copyFrom(from, to)
+		if err != nil || unreadable == nil {
+			return gaps, err
+		}
+		from = d.nextReadable(last, end)
+	}
+	return gaps, nil
+}
+
+// CopyTo copies the rows of one moment to an empty store.
+func (d *DB) CopyTo(to *DB) error {
+	_, unreadable, err := d.copyFrom(nil, to)
+	return errs.Wrap("kv.CopyTo", errors.Join(unreadable, err))
+}
+
+// copyFrom copies rows from a key on, up to the end or to the first that cannot be read. last is
+// the last key that it has copied, or from.
+func (d *DB) copyFrom(from []byte, to *DB) (last []byte, unreadable, err error) {
+	it, err := d.p.NewIter(nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	last = slices.Clone(from)
+	b := to.p.NewBatch()
+	defer func() { b.Close() }()
+	for ok := it.SeekGE(from); ok && err == nil; ok = it.Next() {
+		value, readErr := it.ValueAndErr()
+		if readErr != nil {
+			break
+		}
+		last = append(last[:0], it.Key()...)
+		if err = b.Set(it.Key(), value, nil); err == nil && b.Len() > salvageBatchBytes {
+			err = b.Commit(pebble.NoSync)
+			b.Close()
+			b = to.p.NewBatch()
+		}
+	}
+	unreadable = it.Close()
+	if err == nil {
+		err = b.Commit(pebble.NoSync)
+	}
+	return last, unreadable, err
+}
+
+// nextReadable returns a key above after from which rows can be read again, or nil. It takes keys
+// for fractions, and goes ahead in steps that double, so it skips about twice the damaged range at
+// most. It then walks back to where the damage ends.
+func (d *DB) nextReadable(after, end []byte) []byte {
+	probe := make([]byte, len(after)+8)
+	for bit := len(probe)*8 - 1; bit >= 0; bit-- {
+		clear(probe)
+		copy(probe, after)
+		if !addBit(probe, bit) || bytes.Compare(probe, end) > 0 {
+			break
+		}
+		if key, ok := d.firstOfRun(after, probe); ok {
+			return key
+		}
+	}
+	key, _ := d.firstOfRun(after, end)
+	return key
+}
+
+// addBit adds 1 at a bit, counted from the most significant one. It reports false on overflow.
+func addBit(number []byte, bit int) bool {
+	carry := uint(0x80) >> (bit % 8)
+	for i := bit / 8; i >= 0 && carry > 0; i-- {
+		carry += uint(number[i])
+		number[i], carry = byte(carry), carry>>8
+	}
+	return carry == 0
+}
+
+// firstOfRun returns the first key above after of the readable rows that end just below probe. It
+// reports false if there is none.
+func (d *DB) firstOfRun(after, probe []byte) (key []byte, found bool) {
+	it, err := d.p.NewIter(nil)
+	if err != nil {
+		return nil, false
+	}
+	defer it.Close() // an error ends the run
+	for ok := it.SeekLT(probe); ok && bytes.Compare(it.Key(), after) > 0; ok = it.Prev() {
+		key = append(key[:0], it.Key()...)
+	}
+	return key, key != nil
+}
