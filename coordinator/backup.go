@@ -37,10 +37,16 @@ func (c *Coordinator) Backup(ctx context.Context, w io.Writer) error {
 
 // Salvage writes what the folder of a stopped coordinator holds as a backup, with all of its log:
 // see consensus.Export.
-func Salvage(fs vfs.FS, dir string, w io.Writer) (h backup.Header, err error) {
+func Salvage(fs vfs.FS, dir string, w io.Writer) (backup.Header, error) {
+	h, _, err := SalvageDamaged(fs, dir, w)
+	return h, err
+}
+
+// SalvageDamaged is Salvage, and also returns what could not be read.
+func SalvageDamaged(fs vfs.FS, dir string, w io.Writer) (h backup.Header, loss *consensus.Loss, err error) {
 	const op = "coordinator.Salvage"
 	err = consensus.Export(fs, dir, func(at consensus.Checkpointed, written time.Time, tar io.Reader) error {
-		h = header(at, written)
+		h, loss = header(at, written), at.Loss
 		out, err := backup.NewWriter(w, h)
 		if err != nil {
 			return errs.Wrap(op, err)
@@ -50,7 +56,7 @@ func Salvage(fs vfs.FS, dir string, w io.Writer) (h backup.Header, err error) {
 		}
 		return errs.Wrap(op, out.Close())
 	})
-	return h, err
+	return h, loss, err
 }
 
 // ctxReader ends with its context.

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"go.uber.org/zap"
@@ -12,6 +13,7 @@ import (
 	"minikv/coordinator/repair"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
+	"minikv/internal/integrity"
 	"minikv/internal/vfs"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
@@ -118,6 +120,16 @@ type Config struct {
 	LevelOf func(ctx context.Context, m consensus.Member) (uint32, error)
 	// StatusOf asks another coordinator for its status; nil: a leader with a full disk stays leader.
 	StatusOf func(ctx context.Context, m consensus.Member) (*coordpb.StatusReply, error)
+
+	// ScrubRegularly has the coordinator verify and repair its files in the background.
+	ScrubRegularly bool
+	// Copies is FS, if that keeps several copies; nil: there is one.
+	Copies Copies
+	// ScrubFiles verifies the node's files beside Dir; nil: it has none.
+	ScrubFiles func(repair bool) []integrity.Finding
+	// BackupOfLeader has the leader write a backup, from which a damaged database is rebuilt; nil:
+	// there are no other coordinators.
+	BackupOfLeader func(ctx context.Context, w io.Writer) error
 
 	// BallastBytes are preallocated in Dir and released when space is short. 0: 256 MiB, negative:
 	// none.

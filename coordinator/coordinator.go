@@ -39,6 +39,7 @@ type Coordinator struct {
 
 	metering chan struct{} // 1: full while a metered command is proposed on a full disk
 	handover handover
+	scrubber scrubber
 
 	held     heldCache
 	ages     ages
@@ -73,6 +74,7 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 		return nil, errs.Wrap(op, err)
 	}
 	c := &Coordinator{cfg: cfg, raising: make(chan struct{}, 1), metering: make(chan struct{}, 1), checking: make(chan struct{}, 1)}
+	c.scrubber.turn = make(chan struct{}, 1)
 	c.space = newSpace(&c.cfg)
 	c.ages.delay = cfg.QueueDelay
 	c.collectAt = cfg.Clock.Elapsed() + collectPause(cfg.QueueDelay, upkeep.Collected{}, false)
@@ -99,6 +101,9 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	c.wg.Go(func() { c.watchTrustedTime(c.ctx) })
 	c.wg.Go(func() { c.watchAges(c.ctx) })
 	c.wg.Go(func() { c.reclaim(c.ctx) })
+	if cfg.ScrubRegularly {
+		c.wg.Go(func() { c.scrubRegularly(c.ctx) })
+	}
 	return c, nil
 }
 

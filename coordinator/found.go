@@ -69,6 +69,7 @@ func (c *Coordinator) foundIfEmpty(ctx context.Context) error {
 	if r.Failed && errs.Kind(r.Kind) != errs.Conflict {
 		return errs.E(op, errs.Kind(r.Kind), "%s", r.Message)
 	}
+	c.node.FlushSoon() // without this entry, nothing of a damaged log could be recovered
 	c.founded.Store(true)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"minikv/coordinator/consensus"
 	"minikv/internal/disks"
 	"minikv/internal/vfs"
 )
@@ -18,13 +19,13 @@ var mirrorPaths = []string{"/d0", "/d1", "/d2", "/d3"}
 
 func openMirror(fs vfs.FS) (*disks.Set, *disks.Mirror, error) {
 	set, err := disks.Open(mirrorPaths, disks.Options{
-		FS: fs, Timeout: time.Hour, Shared: true, Logf: func(string, ...any) {}, Fatal: func(error) {},
+		FS: fs, Timeout: time.Hour, Shared: true, Inspect: consensus.Inspect, Logf: func(string, ...any) {}, Fatal: func(error) {},
 		ReadMarker: func(vfs.FS, string) (int, error) { return 0, nil }, WriteMarker: func(vfs.FS, string) error { return nil },
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	m, err := set.Mirror(3, false)
+	m, err := set.Mirror(3)
 	if err != nil {
 		return nil, nil, errors.Join(err, set.Close())
 	}

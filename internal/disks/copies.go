@@ -2,14 +2,15 @@ package disks
 
 import (
 	"cmp"
-	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"minikv/internal/errs"
+	"minikv/internal/integrity"
 	"minikv/internal/vfs"
 )
 
@@ -32,26 +33,18 @@ const (
 	Avoided // it is full or being drained
 )
 
-// startCopies is what a start did to the copies, until the coordinator has accepted them.
-type startCopies struct {
-	source *Disk
-	others []*Disk // that were current before
-}
-
-// Mirror returns the file system of the coordinator, with up to the given number of copies. After a
-// crash, it first makes the copies equal. If no copy is left, it fails, or with mayBeEmpty returns
-// an empty directory. The caller then opens the coordinator, and calls Watch or Reject.
-func (s *Set) Mirror(copies int, mayBeEmpty bool) (*Mirror, error) {
-	s.mu.Lock()
-	s.wanted = copies
-	s.mu.Unlock()
-	current, err := s.intactCopies(mayBeEmpty)
-	if err == nil {
-		current, err = s.equalize(byAgreement(current))
-	}
+// Mirror returns the file system of the coordinator, with at least the given number of copies if
+// there are enough disks. It chooses the best copy by its content, and makes the others equal to
+// it. If none is usable, it fails with nothing lost; if none is left and Options.MetadataOptional
+// allows it, it returns an empty directory. The caller then opens the coordinator, and calls Watch.
+func (s *Set) Mirror(copies int) (*Mirror, error) {
+	current, err := s.startCopies()
 	if err != nil {
 		return nil, err
 	}
+	s.mu.Lock()
+	s.wanted = max(copies, len(current)) // until SetCopiesWanted
+	s.mu.Unlock()
 	m := &Mirror{lag: min(s.opt.Timeout/3, lagMax), logf: s.opt.Logf, files: map[*mirrorFile]struct{}{}, record: s.recordCopies}
 	var replicas []*replica
 	for _, d := range current {
@@ -60,9 +53,9 @@ func (s *Set) Mirror(copies int, mayBeEmpty bool) (*Mirror, error) {
 	if err := m.setCopies(replicas); err != nil {
 		return nil, err
 	}
-	s.start = &startCopies{source: current[0], others: current[1:]}
+	s.starting = true
 	s.mirror.Store(m)
-	for s.improveCopies() {
+	for !s.Record().Metadata && s.improveCopies() { // while there is nothing to copy
 	}
 	return m, m.err()
 }
@@ -97,94 +90,158 @@ func (s *Set) Copies() (current []*Disk) {
 	return current
 }
 
-// intactCopies returns at least one disk with a directory to start the coordinator from.
-func (s *Set) intactCopies(mayBeEmpty bool) ([]*Disk, error) {
-	if current := s.Copies(); len(current) > 0 {
-		return current, nil
+// startCopies returns at least one disk with a directory to start the coordinator from. All are
+// equal.
+func (s *Set) startCopies() ([]*Disk, error) {
+	current := s.Copies()
+	if len(current) == 0 {
+		return s.emptyCopy()
 	}
-	r := s.Record()
-	var had, absent []string
-	for _, st := range s.Status() {
-		if st.Current {
-			if had = append(had, s.opt.FS.PathJoin(st.Path, MetadataDir)); !st.InUse {
-				absent = append(absent, st.ID)
+	all, err := s.choose(current)
+	if err == nil {
+		err = s.begin()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.equalize(all)
+}
+
+// emptyCopy starts a coordinator that has no metadata.
+func (s *Set) emptyCopy() ([]*Disk, error) {
+	r, disks := s.Record(), s.InUse()
+	absent := slices.ContainsFunc(s.Status(), func(st Status) bool { return st.Current && !st.InUse })
+	switch {
+	case r.Metadata && !s.opt.MetadataOptional, len(disks) == 0:
+		return nil, s.errNoCurrentCopy(s.opt.Lost)
+	case r.Metadata && absent:
+		var ids []string
+		for _, st := range s.Status() {
+			if st.Current && !st.InUse {
+				ids = append(ids, st.ID)
 			}
 		}
-	}
-	switch disks := s.InUse(); {
-	case r.Metadata && len(absent) > 0:
 		return nil, errs.E("", errs.Unavailable, "the current metadata is only on disks that are missing: %s. Mount one of them and start again. "+
-			"If they are permanently lost, add --disks.lost %s", s.absentText(absent), strings.Join(absent, ","))
-	case r.Metadata && !mayBeEmpty, len(disks) == 0:
-		return nil, errs.E("", errs.Conflict, "no disk has the store's current metadata (it was in: %s): put it back or restore a backup (minikv restore)",
-			cmp.Or(strings.Join(had, ", "), "lost disks"))
-	default:
-		d := disks[0]
-		err := s.commit(func(r *Record) { r.Metadata = false })
-		return disks[:1], cmp.Or(err, d.FS.RemoveAll(d.name(MetadataDir)), vfs.MkdirAll(d.FS, d.name(MetadataDir), 0o700))
+			"If they are permanently lost, add --disks.lost %s", s.absentText(ids), strings.Join(ids, ","))
 	}
-}
-
-// byAgreement puts the copy first that most others resemble, and among those the largest. A copy
-// that has lost files, or was put back from a backup, may open without an error, and must not
-// replace the others.
-func byAgreement(current []*Disk) []*Disk {
-	alike, size := map[*Disk]int{}, map[*Disk]int64{}
-	for i, d := range current {
-		size[d] = d.tree(MetadataDir).size()
-		for _, o := range current[:i] {
-			if sameShape(d.tree(MetadataDir), o.tree(MetadataDir)) {
-				alike[d]++
-				alike[o]++
-			}
+	err := s.begin()
+	for _, d := range disks {
+		if err == nil && r.Metadata {
+			err = s.keepCopy(d, "this node's coordinator starts anew")
 		}
 	}
-	slices.SortStableFunc(current, func(a, b *Disk) int { return cmp.Or(cmp.Compare(alike[b], alike[a]), cmp.Compare(size[b], size[a])) })
-	return current
+	if err == nil {
+		err = s.commit(func(r *Record) { r.Metadata = false })
+	}
+	if err != nil {
+		return nil, err
+	}
+	d := disks[0]
+	return disks[:1], cmp.Or(d.FS.RemoveAll(d.name(MetadataDir)), vfs.MkdirAll(d.FS, d.name(MetadataDir), 0o700))
 }
 
-// equalize replaces the other copies by the first one that can be read, and returns those that are
-// then equal.
-func (s *Set) equalize(current []*Disk) ([]*Disk, error) {
-	source := current[0]
-	failures := make([]error, len(current))
+// GiveUpCopies makes no copy current, so that the next Mirror moves them aside and starts empty.
+// The caller has made sure that other coordinators have the metadata.
+func (s *Set) GiveUpCopies() error {
+	if m := s.mirror.Swap(nil); m != nil {
+		m.close()
+	}
+	return s.recordCopies(nil)
+}
+
+// equalize replaces the other copies by the first one, and returns those that are then equal. A
+// damaged source is not copied: the others get new copies once the coordinator has repaired it.
+func (s *Set) equalize(all []inspected) ([]*Disk, error) {
+	source := all[0]
+	if source.Damaged() {
+		return []*Disk{source.disk}, nil
+	}
+	failures := make([]error, len(all))
 	var wg sync.WaitGroup
-	for i, d := range current {
-		if i > 0 && !(s.Record().Clean && sameShape(source.tree(MetadataDir), d.tree(MetadataDir))) {
-			wg.Go(func() { failures[i] = d.replaceCopy(s.ctx, source) })
+	for i, c := range all {
+		if i == 0 || s.Record().Clean && len(c.Damage) == 0 && sameFiles(source.disk.tree(MetadataDir), c.disk.tree(MetadataDir)) {
+			continue
 		}
+		switch {
+		case c.Position.Compare(source.Position) < 0:
+			s.opt.Logf("the copy of the metadata on %s is behind that on %s (entry %d of term %d, against entry %d of term %d), and is replaced",
+				c.disk.Path, source.disk.Path, c.LogIndex, c.Term, source.LogIndex, source.Term)
+		case len(c.Damage) > 0 || s.Record().Clean:
+			s.opt.Logf("the copy of the metadata on %s differs from that on %s, and is replaced", c.disk.Path, source.disk.Path)
+		}
+		wg.Go(func() { failures[i] = s.replaceCopy(c, source) })
 	}
 	wg.Wait()
 	var equal []*Disk
 	for i, err := range failures {
 		switch {
 		case errors.As(err, new(sourceError)):
-			s.opt.Logf("the copy of the metadata on %s is not used: %v", source.Path, err)
-			return s.equalize(current[1:])
+			return nil, errs.E("", errs.Unavailable, "cannot read the metadata on %s, which was intact a moment ago: %v. Start again", source.disk.Path, err)
 		case err != nil:
-			s.opt.Logf("the copy of the metadata on %s is not used: %v", current[i].Path, err)
+			s.opt.Logf("the copy of the metadata on %s is not used: %v", all[i].disk.Path, err)
 		default:
-			equal = append(equal, current[i])
+			equal = append(equal, all[i].disk)
 		}
 	}
 	return equal, nil
 }
 
-// replaceCopy replaces a current copy by that of another disk, and keeps it as previousDir.
-func (d *Disk) replaceCopy(ctx context.Context, source *Disk) error {
-	if err := d.finishReplacement(); err != nil {
-		return err
+// replaceCopy replaces a current copy by that of another disk. The disk keeps those of its tables
+// that are not known to be damaged.
+func (s *Set) replaceCopy(old, source inspected) error {
+	d := old.disk
+	c := newCopier(source.disk.tree(MetadataDir), d.tree(nextDir))
+	if c.former = d.tree(MetadataDir); old.Damaged() {
+		c.reusable = old.Intact
 	}
-	c := newCopier(source.tree(MetadataDir), d.tree(nextDir))
-	c.former = d.tree(MetadataDir)
-	if err := c.pass(ctx, nil); err != nil {
+	if old.ID != source.ID {
+		c.former = tree{}
+	}
+	if err := c.pass(s.ctx, nil); err != nil {
 		_ = d.FS.RemoveAll(d.name(nextDir)) // or the next start does
 		return err
 	}
 	if err := d.move(MetadataDir, previousDir); err != nil {
 		return err
 	}
-	return d.move(nextDir, MetadataDir)
+	if err := d.move(nextDir, MetadataDir); err != nil {
+		return err
+	}
+	if old.mayHaveMore(source) {
+		return s.moveAside(d, previousDir, "it may have writes that the copy on "+source.disk.Path+" lacks")
+	}
+	return d.finishReplacement()
+}
+
+// keepCopy moves the copy on a disk aside, if there is one.
+func (s *Set) keepCopy(d *Disk, why string) error {
+	if err := d.finishReplacement(); err != nil {
+		return err
+	}
+	if names, err := d.FS.List(d.name(MetadataDir)); vfs.IsNotExist(err) || err == nil && len(names) == 0 {
+		return nil
+	}
+	return s.moveAside(d, MetadataDir, why)
+}
+
+func (s *Set) moveAside(d *Disk, dir, why string) error {
+	aside := d.asideName()
+	if err := d.move(dir, aside); err != nil {
+		return err
+	}
+	_ = d.FS.Remove(d.tree(aside).path(ballastName)) // it only takes space
+	s.opt.Logf("the copy of the metadata on %s was moved to %s, because %s. Remove it once you are sure that the store lacks nothing", d.Path, d.name(aside), why)
+	return nil
+}
+
+// asideName returns a free name for a copy that is kept.
+func (d *Disk) asideName() string {
+	for i := 1; ; i++ {
+		name := fmt.Sprintf("%s.old-%d", MetadataDir, i)
+		if there, _ := d.has(name); !there { // using it reports the error
+			return name
+		}
+	}
 }
 
 func (d *Disk) move(from, to string) error {
@@ -223,43 +280,6 @@ func (d *Disk) finishReplacement() error {
 	return d.FS.RemoveAll(d.name(nextDir))
 }
 
-// undoReplacement brings back the copy that replaceCopy has kept, if any.
-func (d *Disk) undoReplacement() error {
-	if previous, err := d.has(previousDir); err != nil || !previous {
-		return err
-	}
-	if err := d.move(MetadataDir, nextDir); err != nil {
-		return err
-	}
-	return d.finishReplacement()
-}
-
-// Reject drops the copy that the coordinator has failed to open. It reports whether another one is
-// left, with which the caller can begin again at Mirror.
-func (s *Set) Reject(cause error) bool {
-	var left []*replica
-	for _, d := range s.start.others {
-		if s.Record().entry(d.ID).Current && d.undoReplacement() == nil {
-			left = append(left, &replica{disk: d})
-		}
-	}
-	if len(left) == 0 {
-		return false
-	}
-	s.mirror.Swap(nil).close()
-	s.opt.Logf("the copy of the metadata on %s is damaged and is not used: %v", s.start.source.Path, cause)
-	s.postpone(s.start.source) // its directory stays until another copy has been opened
-	return s.recordCopies(left) == nil
-}
-
-// Distrust drops the copy that is being read, unless it is the last. The coordinator has found
-// damage in it, and the next start should use another one.
-func (s *Set) Distrust(cause error) {
-	if m := s.mirror.Load(); m != nil {
-		_ = m.drop(m.current()[0], cause)
-	}
-}
-
 // UseOnly makes the coordinator directory of one disk the only current copy, for a restore.
 func (s *Set) UseOnly(d *Disk) error {
 	return s.commitTo(true, func(r *Record) {
@@ -285,6 +305,28 @@ func (s *Set) CopiesWanted() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return min(s.wanted, len(s.Record().Disks))
+}
+
+// SetCopiesWanted changes that number.
+func (s *Set) SetCopiesWanted(copies int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.wanted != copies {
+		s.wanted = copies
+		s.wakeUp()
+	}
+}
+
+// allowCopies lets each disk get a new copy at once, except those that are being removed.
+func (s *Set) allowCopies() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, st := range s.states {
+		if time.Until(st.renewAt) <= s.opt.Timeout {
+			st.renewAt = time.Time{}
+		}
+	}
+	s.wakeUp()
 }
 
 func (s *Set) wakeUp() {
@@ -344,7 +386,8 @@ func (s *Set) improveCopies() bool {
 	s.mu.Unlock()
 	switch {
 	case surplus:
-		if m.drop(worst, errors.New("other disks are better suited")) != nil {
+		if _, err := s.verifiedSource(); err != nil || len(m.current()) < len(current) ||
+			m.drop(worst, errors.New("other disks are better suited")) != nil {
 			return false
 		}
 		_ = worst.disk.FS.RemoveAll(worst.disk.name(MetadataDir)) // it only takes space
@@ -355,6 +398,17 @@ func (s *Set) improveCopies() bool {
 			int64(u.AvailBytes)+d.tree(MetadataDir).size() < current[0].disk.tree(MetadataDir).size() {
 			break // an attempt would take the space that its volume needs for deletes
 		}
+		if err := s.makeWay(d); err != nil {
+			if s.ctx.Err() == nil {
+				s.opt.Logf("cannot copy the metadata to %s: %v", d.Path, err)
+			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			for _, other := range spare {
+				s.stateOf(other.ID).renewAt = time.Now().Add(s.opt.Timeout)
+			}
+			return false
+		}
 		if err := m.renew(s.ctx, d); err == nil && s.Record().Metadata {
 			s.opt.Logf("%s has a new copy of the metadata", d.Path)
 		} else if err != nil && s.ctx.Err() == nil && m.err() == nil {
@@ -364,4 +418,51 @@ func (s *Set) improveCopies() bool {
 		}
 	}
 	return surplus || add
+}
+
+// verifiedSource verifies and repairs the current copies, before one of them is copied or another
+// one is removed (K7). It returns one of them, or an error if damage is left.
+func (s *Set) verifiedSource() (inspected, error) {
+	all, found, err := s.scrubCopies(s.ctx, integrity.Reading{}, true)
+	if err != nil || len(all) == 0 {
+		return inspected{}, cmp.Or(err, errNoCopy)
+	}
+	for _, f := range found {
+		if f.Repaired {
+			s.opt.Logf("repaired the metadata: %s", f)
+		}
+	}
+	if found = slices.DeleteFunc(found, func(f integrity.Finding) bool { return f.Repaired }); len(found) > 0 {
+		select {
+		case s.suspect <- struct{}{}:
+		default:
+		}
+		return inspected{}, errs.E("", errs.Corrupt, "the current copy must be repaired first: %s", integrity.Describe(found))
+	}
+	return all[0], nil
+}
+
+// makeWay returns nil if a new copy may overwrite what a disk has. It moves aside a copy that may
+// have writes that the current ones lack.
+func (s *Set) makeWay(d *Disk) error {
+	if !s.Record().Metadata {
+		return nil
+	}
+	source, err := s.verifiedSource()
+	if err != nil {
+		return err
+	}
+	if there, _ := d.has(MetadataDir); !there {
+		return nil // or the copy fails
+	}
+	switch old, err := s.opt.Inspect(d.FS, d.name(MetadataDir), integrity.Start); {
+	case d.FS.Err() != nil:
+	case err != nil:
+		return s.keepCopy(d, "it cannot be read ("+errs.Plain(err)+")")
+	case inspected{d, old}.mayHaveMore(source):
+		return s.keepCopy(d, "it may have writes that the store lacks")
+	default:
+		s.opt.Logf("the copy of the metadata on %s is not current (entry %d, against entry %d), and is replaced", d.Path, old.LogIndex, source.LogIndex)
+	}
+	return nil
 }

@@ -71,13 +71,45 @@ func (t tree) size() (total int64) {
 	return total
 }
 
-// sameShape reports whether two trees have the same names and file sizes.
-func sameShape(a, b tree) bool {
+// sameFiles reports whether two trees have the same names, sizes and content. Tables and the
+// ballast are compared by their sizes only.
+func sameFiles(a, b tree) bool {
 	x, errA := a.list()
 	y, errB := b.list()
-	return errA == nil && errB == nil && maps.EqualFunc(x, y, func(p, q vfs.FileInfo) bool {
-		return p.IsDir() == q.IsDir() && (p.IsDir() || p.Size() == q.Size())
-	})
+	if errA != nil || errB != nil || len(x) != len(y) {
+		return false
+	}
+	for name, p := range x {
+		q := y[name]
+		if q == nil || p.IsDir() != q.IsDir() {
+			return false
+		}
+		if !p.IsDir() && (p.Size() != q.Size() || !isTable(name) && name != ballastName && !sameBytes(a, b, name)) {
+			return false
+		}
+	}
+	return true
+}
+
+func sameBytes(a, b tree, name string) bool {
+	f, err := a.fs.Open(a.path(name))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	g, err := b.fs.Open(b.path(name))
+	if err != nil {
+		return false
+	}
+	defer g.Close()
+	p, q := make([]byte, readSmall), make([]byte, readSmall)
+	for off := int64(0); ; off += readSmall {
+		n, errA := f.ReadAt(p, off)
+		m, errB := g.ReadAt(q, off)
+		if equal := errA == errB && bytes.Equal(p[:n], q[:m]); !equal || errA != nil {
+			return equal && errA == io.EOF
+		}
+	}
 }
 
 // sync makes all of the tree durable.
@@ -117,9 +149,11 @@ type copier struct {
 	// former is an earlier current copy on the target's disk, whose tables are linked. Its fs is nil
 	// if there is none.
 	former tree
-	copied map[string]bool
-	inodes map[inode]string
-	buf    []byte
+	// reusable, if not nil, names the only tables of former that may be linked.
+	reusable map[string]bool
+	copied   map[string]bool
+	inodes   map[inode]string
+	buf      []byte
 }
 
 func newCopier(from, to tree) *copier {
@@ -219,10 +253,10 @@ func (c *copier) existing(name string, info vfs.FileInfo, id inode) string {
 	if other, ok := c.inodes[id]; ok {
 		return c.to.path(other)
 	}
-	if c.former.fs != nil && (isTable(name) || name == ballastName) {
+	if c.former.fs != nil && (isTable(name) && (c.reusable == nil || c.reusable[name]) || name == ballastName) {
 		if old, err := c.former.fs.Stat(c.former.path(name)); err == nil && old.Size() == info.Size() {
-			a, errA := c.from.tail(name, info.Size())
-			b, errB := c.former.tail(name, info.Size())
+			a, errA := c.from.bytesBefore(name, info.Size(), 4096)
+			b, errB := c.former.bytesBefore(name, info.Size(), 4096)
 			if errA == nil && errB == nil && bytes.Equal(a, b) {
 				return c.former.path(name)
 			}
@@ -231,15 +265,15 @@ func (c *copier) existing(name string, info vfs.FileInfo, id inode) string {
 	return ""
 }
 
-// tail returns the end of a file, where a table has its index and checksums.
-func (t tree) tail(name string, size int64) ([]byte, error) {
+// bytesBefore returns up to limit bytes of a file that end at an offset.
+func (t tree) bytesBefore(name string, end, limit int64) ([]byte, error) {
 	f, err := t.fs.Open(t.path(name))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	b := make([]byte, min(size, 4096))
-	if n, err := f.ReadAt(b, size-int64(len(b))); n < len(b) {
+	b := make([]byte, min(end, limit))
+	if n, err := f.ReadAt(b, end-int64(len(b))); n < len(b) {
 		return nil, err
 	}
 	return b, nil

@@ -200,5 +200,5 @@ func sameContent(a, b tree) bool {
 			}
 		}
 	}
-	return err == nil && sameShape(a, b)
+	return err == nil && sameFiles(a, b)
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"minikv/internal/errs"
+	"minikv/internal/integrity"
 	"minikv/internal/vfs"
 )
 
@@ -34,6 +35,10 @@ type Disk struct {
 	other   []string // its entries, apart from those that formatting creates
 	lock    io.Closer
 
+	place       place
+	hasMetadata bool     // it had MetadataDir when it was inspected
+	ballast     []string // see Options.Ballast
+
 	mirrorCalls atomic.Int64               // of the Mirror that have not returned
 	synced      atomic.Pointer[Generation] // of the last record that was written
 
@@ -53,8 +58,9 @@ func newID(bytes int) string {
 
 // inspect reads a directory, and changes nothing in it.
 func (o *Options) inspect(path string) *Disk {
-	d := &Disk{Path: path, FS: newGuard(o.FS, path, o.Timeout), writing: make(chan struct{}, 1)}
+	d := &Disk{Path: path, FS: newGuard(o.FS, path, o.Timeout), writing: make(chan struct{}, 1), ballast: o.Ballast}
 	d.problem = d.read(o)
+	d.place, _ = guarded(d.FS, func() (place, error) { return o.mounts().placeOf(path), nil }) // of a failed disk, it is unknown
 	return d
 }
 
@@ -64,6 +70,7 @@ func (d *Disk) read(o *Options) error {
 		return err
 	}
 	slices.Sort(names)
+	d.hasMetadata = slices.Contains(names, MetadataDir)
 	own := []string{"lost+found", vfs.LockName, vfs.LockName + ".held", RecordName, o.MarkerName}
 	for _, name := range names {
 		if id, ok := strings.CutPrefix(name, idPrefix); ok && d.ID == "" {
@@ -88,10 +95,20 @@ func (d *Disk) readLabel() error {
 	if err == nil {
 		d.label, err = decodeLabel(b)
 	}
-	if vfs.IsNotExist(err) || errs.Is(err, errs.Corrupt) || errs.Is(err, errs.LimitExceeded) {
+	if integrity.IsDamage(err) && d.FS.Err() == nil {
 		return nil
 	}
 	return err
+}
+
+// locate records where the disk is.
+func (d *Disk) locate(e *Entry) { e.Path, e.Mount = d.Path, depth(d.place.mount.point) }
+
+// newEntry returns the entry of a directory that becomes a disk.
+func (d *Disk) newEntry() Entry {
+	e := Entry{ID: newID(4)}
+	d.locate(&e)
+	return e
 }
 
 // blank reports whether formatting the directory would destroy nothing.
@@ -197,13 +214,15 @@ func (d *Disk) write(r *Record, reserve uint64) error {
 	if r == nil {
 		next.Record = d.label.Record
 	}
-	var err error
-	if d.label.Record == nil {
-		file := make([]byte, 2*slotBytes)
-		copy(file[next.offset():], next.encode())
-		err = vfs.AtomicWriteFile(d.FS, d.name(RecordName), file, 0o600)
-	} else {
-		err = d.overwrite(RecordName, next.encode(), next.offset())
+	store := func() error {
+		if d.label.Record == nil {
+			return d.createLabel(next)
+		}
+		return d.overwrite(RecordName, next.encode(), next.offset())
+	}
+	err := store()
+	if vfs.IsNoSpace(err) && d.releaseBallast() { // on btrfs and ZFS, overwriting needs space too
+		err = store()
 	}
 	if err != nil {
 		return err
@@ -212,6 +231,23 @@ func (d *Disk) write(r *Record, reserve uint64) error {
 		d.synced.Store(&r.Generation)
 	}
 	return nil
+}
+
+// createLabel replaces the file DISKS by one with a single label.
+func (d *Disk) createLabel(l label) error {
+	file := make([]byte, 2*slotBytes)
+	copy(file[l.offset():], l.encode())
+	return vfs.AtomicWriteFile(d.FS, d.name(RecordName), file, 0o600)
+}
+
+// releaseBallast reports whether it has freed space.
+func (d *Disk) releaseBallast() (freed bool) {
+	for _, name := range d.ballast {
+		if d.FS.Remove(d.name(name)) == nil {
+			freed = vfs.SyncDir(d.FS, d.FS.PathDir(d.name(name))) == nil || freed
+		}
+	}
+	return freed
 }
 
 func (d *Disk) overwrite(name string, b []byte, off int64) error {

@@ -15,6 +15,11 @@
 //	K4 Only the first start and Set.Add write to a directory that is not a disk of the store.
 //	K5 No call waits for a disk longer than the timeout. An abandoned read has its own buffer, and
 //	   a disk is not opened again until all abandoned calls have returned.
+//	K6 A start chooses among the current copies by their verified content. It never goes on with
+//	   one that ends before an entry that any of them has synced.
+//	K7 Damage is never copied, and a copy is overwritten only by a verified one that has all its
+//	   writes. Any other is moved aside.
+//	K8 Disks are recorded as lost only when the start has found metadata to go on with.
 //
 // docs/model/disks.pml checks K1 to K3.
 package disks

@@ -30,6 +30,9 @@ func (s *Set) ReadFile(name string) ([]byte, error) {
 // WriteFile creates one of Options.Files on every disk in use. A disk that is absent gets it when
 // it comes back.
 func (s *Set) WriteFile(name string, content []byte) error {
+	if err := s.begin(); err != nil {
+		return err
+	}
 	s.joining.Lock()
 	defer s.joining.Unlock()
 	return s.spread(name, content)

@@ -55,6 +55,11 @@ func (f *guardFile) ReadCached(p []byte, off int64) int {
 	return vfs.ReadCached(f.raw, p, off)
 }
 
+// DropCache implements the optional interface of vfs.DropCache.
+func (f *guardFile) DropCache() {
+	_ = f.change(func() error { vfs.DropCache(f.raw); return nil }) // the next read reports a failed disk
+}
+
 func (f *guardFile) ReadAt(p []byte, off int64) (int, error) {
 	cached := f.ReadCached(p, off)
 	if cached == len(p) {

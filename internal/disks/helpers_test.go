@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/internal/integrity"
 	"minikv/internal/vfs"
 )
 
@@ -21,7 +23,7 @@ const keyName = "ring.key"
 // testOptions have a timeout that no test reaches, so disks fail only when the test says so.
 func testOptions(fs vfs.FS) Options {
 	return Options{
-		FS: fs, Timeout: time.Hour, Shared: true, MarkerName: "marker",
+		FS: fs, Timeout: time.Hour, Shared: true, MarkerName: "marker", Inspect: inspectJournal,
 		ReadMarker: func(fs vfs.FS, dir string) (int, error) {
 			b, err := vfs.ReadFile(fs, dir+"/marker", 10)
 			if vfs.IsNotExist(err) {
@@ -86,7 +88,7 @@ func start(paths []string, opt Options) (*Set, *Mirror, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	m, err := s.Mirror(3, false)
+	m, err := s.Mirror(3)
 	if err == nil {
 		err = vfs.AtomicWriteFile(m, MetadataDir+"/NODE", []byte("node"), 0o600)
 	}
@@ -174,7 +176,11 @@ func (j *journal) append(t *testing.T, entries int) {
 
 // checkJournal returns an error if an acknowledged entry is missing in a directory.
 func checkJournal(fs vfs.FS, root string, acked int64) error {
-	log, err := vfs.ReadFile(fs, fs.PathJoin(root, MetadataDir, "log"), 1<<30)
+	return checkJournalIn(fs, fs.PathJoin(root, MetadataDir), acked)
+}
+
+func checkJournalIn(fs vfs.FS, root string, acked int64) error {
+	log, err := vfs.ReadFile(fs, fs.PathJoin(root, "log"), 1<<30)
 	for i := range acked {
 		if err != nil {
 			return err
@@ -183,10 +189,42 @@ func checkJournal(fs vfs.FS, root string, acked int64) error {
 			return fmt.Errorf("entry %d of %d is lost in %q", i, acked, root)
 		}
 		if i%tableEvery == 0 {
-			if b, err := vfs.ReadFile(fs, fs.PathJoin(root, tableName(i)), entryBytes); err != nil || string(b) != string(entry(i)) {
+			if b, err := vfs.ReadFile(fs, fs.PathJoin(root, strings.TrimPrefix(tableName(i), MetadataDir)), entryBytes); err != nil || string(b) != string(entry(i)) {
 				return fmt.Errorf("table %d is lost in %q: %v", i, root, err)
 			}
 		}
 	}
 	return nil
+}
+
+// inspectJournal is the Inspector of a journal. An entry that does not fit is damage if a later one
+// does, and a table must hold its entry.
+func inspectJournal(fs vfs.FS, dir string, _ integrity.Mode) (*integrity.Report, error) {
+	r := &integrity.Report{ID: "node", Intact: map[string]bool{}}
+	note := func(name string, intact bool) {
+		if r.Intact[name] = intact; !intact {
+			delete(r.Intact, name)
+			r.Damage = append(r.Damage, integrity.Damage{File: name, Cause: errors.New("wrong bytes")})
+		}
+	}
+	log, err := vfs.ReadFile(fs, dir+"/log", 1<<30)
+	if err != nil && !vfs.IsNotExist(err) {
+		return nil, err
+	}
+	whole := uint64(0)
+	for i := int64(0); (i+1)*entryBytes <= int64(len(log)); i++ {
+		if string(log[i*entryBytes:][:entryBytes]) != string(entry(i)) {
+			continue
+		}
+		if r.LogIndex, r.Synced = uint64(i+1), uint64(i); whole == uint64(i) {
+			whole++
+		}
+		if name := strings.TrimPrefix(tableName(i), MetadataDir+"/"); i%tableEvery == 0 {
+			b, err := vfs.ReadFile(fs, dir+"/"+name, entryBytes)
+			note(name, err == nil && string(b) == string(entry(i)))
+		}
+	}
+	note("log", whole == r.LogIndex)
+	r.Usable = len(r.Damage) == 0
+	return r, nil
 }

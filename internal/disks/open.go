@@ -36,13 +36,14 @@ func Open(paths []string, opt Options) (*Set, error) {
 	if err == nil {
 		err = s.distributeFiles()
 	}
-	if err == nil {
+	if err == nil && s.postponed == nil {
 		err = s.settleSound()
 	}
 	if err != nil {
 		_ = s.Close() // without a mirror it writes nothing
 		return nil, err
 	}
+	s.logWarnings(s.InUse()...)
 	return s, nil
 }
 
@@ -157,7 +158,7 @@ func (s *Set) checkSeparate(d *Disk, others []*Disk) error {
 		if inside := strings.HasPrefix(d.Path, o.Path+"/") || strings.HasPrefix(o.Path, d.Path+"/"); inside {
 			return errs.E("", errs.Invalid, "one of %s and %s is inside the other; allowed: separate directories", o.Path, d.Path)
 		}
-		if other, ok := o.device(); known && ok && dev == other && !s.opt.Shared {
+		if other, ok := o.device(); (known && ok && dev == other || d.place.sharesDevice(o.place)) && !s.opt.Shared {
 			return errs.E("", errs.Invalid, "%s and %s are on the same file system, so they would fail together. Check that the disks are mounted; "+
 				"for a test, start the server with --disks.shared", o.Path, d.Path)
 		}
@@ -186,7 +187,12 @@ func (s *Set) form(found []*Disk) error {
 			return errs.E("", errs.Invalid, "%s: %v. No directory has a usable %s file, and a new store needs an existing, empty directory on each disk",
 				d.Path, d.describe(""), RecordName)
 		}
-		if err := errors.Join(checkPath(d.Path), s.checkSeparate(d, found[:i])); err != nil {
+		if err := cmp.Or(checkMounted(d.Path, d.place, nil), checkPath(d.Path), s.checkSeparate(d, found[:i])); err != nil {
+			return err
+		}
+	}
+	for _, d := range found {
+		if err := CheckNewStore(d.Path, s.opt); err != nil {
 			return err
 		}
 	}
@@ -200,7 +206,9 @@ func (s *Set) form(found []*Disk) error {
 		if err := d.takeLock(); err != nil {
 			return err
 		}
-		r.Disks = append(r.Disks, Entry{ID: newID(4), Path: d.Path, Sound: true})
+		e := d.newEntry()
+		e.Sound = true
+		r.Disks = append(r.Disks, e)
 	}
 	for i, d := range found {
 		if err := d.initialize(&s.opt, r.Disks[i].ID, r); err != nil {
@@ -253,7 +261,7 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 				return errs.E("", errs.Conflict, "%s and %s were each started without the other (disks.lost), so their metadata differs: "+
 					"unmount the one that you want to give up", best.Path, d.Path)
 			}
-			s.reject(d, errDeclaredLost)
+			s.reject(d, d.errDeclaredLost())
 			continue
 		case own == nil || own.Generation.compare(e.Synced) < 0:
 			s.opt.Logf("%s on %s is damaged or was put back from an older copy: the metadata on this disk is not used", RecordName, d.Path)
@@ -261,10 +269,12 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 		case e.Sound:
 			counted = append(counted, d)
 		}
-		e.Path, s.open[d.ID] = d.Path, d
+		d.locate(e)
+		s.open[d.ID] = d
 		epoch = max(epoch, d.label.Reserved)
 	}
-	if s.declareLost(next) {
+	declared, forced := s.declareLost(next)
+	if forced {
 		epoch += lostEpochs
 	}
 	voters := next.sound()
@@ -273,34 +283,59 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 		return s.tooFew(len(counted), voters)
 	}
 	next.Generation = Generation{Epoch: epoch + 1}
-	if !writeAll(counted, voters, need, true, func(d *Disk) error { return d.write(nil, epoch+1) }) ||
-		!writeAll(s.InUse(), voters, need, true, func(d *Disk) error { return errors.Join(d.write(next, epoch+1), d.mark(&s.opt)) }) {
-		return s.tooFew(len(s.InUse()), voters)
+	write := func() error {
+		for _, e := range declared {
+			s.opt.Logf("continuing without disk %s at %s (disks.lost); writes that only the lost disks had are gone", e.ID, e.Path)
+			if d := s.open[e.ID]; d != nil {
+				if err := s.keepCopy(d, "the store was started without it"); err != nil {
+					d.FS.Fail(err)
+				}
+			}
+		}
+		if !writeAll(counted, voters, need, true, func(d *Disk) error { return d.write(nil, epoch+1) }) ||
+			!writeAll(s.InUse(), voters, need, true, func(d *Disk) error { return errors.Join(d.write(next, epoch+1), d.mark(&s.opt)) }) {
+			return s.tooFew(len(s.InUse()), voters)
+		}
+		return nil
+	}
+	if len(declared) > 0 {
+		s.postponed = write
+	} else if err := write(); err != nil {
+		return err
 	}
 	s.record.Store(next)
 	return nil
 }
 
-var errDeclaredLost = errors.New("it was declared lost (disks.lost)")
+// ErrDeclaredLost is the cause of a disk that is there, but that a start has declared lost.
+var ErrDeclaredLost = errors.New("it was declared lost (disks.lost)")
 
-// declareLost marks the absent disks that the operator has named, and reports whether any of them
-// was sound.
-func (s *Set) declareLost(r *Record) (forced bool) {
+func (d *Disk) errDeclaredLost() error {
+	if d.hasMetadata {
+		return fmt.Errorf("%w, and its metadata may be newer than the store's", ErrDeclaredLost)
+	}
+	return ErrDeclaredLost
+}
+
+// declareLost marks the absent disks that the operator has named, and returns them. forced says
+// that one of them was sound.
+func (s *Set) declareLost(r *Record) (declared []Entry, forced bool) {
 	for _, name := range s.opt.Lost {
 		used := false
 		for i := range r.Disks {
 			e := &r.Disks[i]
 			if d := s.open[e.ID]; (name == e.ID || name == e.Path) && !e.Lost && (d == nil || d.label.Record == nil) {
 				forced, used = forced || e.Sound, true
+				s.wasCurrent[e.ID] = e.Current
 				e.Lost, e.Sound, e.Current = d == nil, false, false
-				s.opt.Logf("continuing without disk %s at %s (disks.lost); writes that only the lost disks had are gone", e.ID, e.Path)
+				declared = append(declared, *e)
 			}
 		}
 		if !used {
 			s.opt.Logf("disks.lost: %q is not a missing disk of this store and is ignored; remove the setting", name)
 		}
 	}
-	return forced
+	return declared, forced
 }
 
 func (s *Set) tooFew(have int, voters []string) error {
@@ -311,7 +346,13 @@ func (s *Set) tooFew(have int, voters []string) error {
 			texts = append(texts, fmt.Sprintf("disk %s at %s (%v)", st.ID, st.Path, cmp.Or(st.Cause, errors.New(RecordName+" is damaged"))))
 		}
 	}
-	if len(absent) == 0 {
+	usable := func(st Status) bool { return st.Current && st.InUse && s.open[st.ID].label.Record != nil }
+	switch {
+	case len(absent) == 0 && have >= len(voters)/2+1:
+		return errs.E("", errs.StorageFull, "more than half of the disks have no space left for the file %s", RecordName)
+	case len(absent) > 0 && s.Record().Metadata && !s.opt.MetadataOptional && !slices.ContainsFunc(s.Status(), usable):
+		return s.errNoCurrentCopy(absent) // disks.lost would not help
+	case len(absent) == 0:
 		return errs.E("", errs.Corrupt, "only %d of %d disks are up to date; the others were put back from older copies. Unmount those and start again",
 			have, len(voters))
 	}
@@ -343,9 +384,9 @@ func (s *Set) settleSound() error {
 func Adopt(path, volume string, metadata bool, opt Options) (*Set, error) {
 	s := newSet([]string{path}, opt)
 	d := s.inspectAll(s.listed)[0]
-	r := &Record{Store: newID(16), Generation: Generation{Epoch: 1}, Metadata: metadata, Disks: []Entry{
-		{ID: newID(4), Path: path, Volume: volume, Sound: true, Current: metadata},
-	}}
+	e := d.newEntry()
+	e.Volume, e.Sound, e.Current = volume, true, metadata
+	r := &Record{Store: newID(16), Generation: Generation{Epoch: 1}, Metadata: metadata, Disks: []Entry{e}}
 	s.record.Store(r)
 	s.open[r.Disks[0].ID], s.adopting = d, true
 	if err := errors.Join(d.problem, checkPath(path)); err != nil {

@@ -58,6 +58,7 @@ type Entry struct {
 	Sound   bool       `json:"sound,omitempty"`   // it counts in the quorums
 	Current bool       `json:"current,omitempty"` // its copy of the metadata is current
 	Lost    bool       `json:"lost,omitempty"`    // an operator has started the store without it
+	Mount   int        `json:"mount,omitempty"`   // how many names the mount point of that path had; 0: the root, or unknown
 	Synced  Generation `json:"synced"`            // it has had this record or a later one
 
 	// Added is set until the store has taken in a disk that an operator added. Replaces is then the

@@ -13,15 +13,25 @@ import (
 	"time"
 
 	"minikv/internal/errs"
+	"minikv/internal/integrity"
 	"minikv/internal/vfs"
 )
 
-// Options of a Set. All but Shared, Lost, Files and CheckNew are required.
+// Options of a Set. FS, Timeout, the marker, Inspect, Logf and Fatal are required.
 type Options struct {
 	FS      vfs.FS
 	Timeout time.Duration // of an operation on a disk; other periods are fractions of it
 	Shared  bool          // disks may be on the same file system
 	Lost    []string      // ids or paths of disks that the start does not wait for
+	// MetadataOptional says that the process can start without the metadata, because other
+	// coordinators or a backup have it.
+	MetadataOptional bool
+	// Inspect verifies a copy of the metadata.
+	Inspect integrity.Inspector
+	// Mounts, if not nil, reads the mounts of the process.
+	Mounts func() *Mounts
+	// Ballast are files, relative to a disk, that only hold space and may be removed when it is full.
+	Ballast []string
 
 	// The marker is the file that tells the format of a data directory. ReadMarker returns 0 if there
 	// is none, and WriteMarker writes Format.
@@ -45,14 +55,22 @@ type Set struct {
 	opt    Options
 	listed []string // the paths that the settings name
 
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	wake   chan struct{} // 1: the copies should be looked at
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+	wake    chan struct{} // 1: the copies should be looked at
+	suspect chan struct{} // 1: see Suspect
 
 	record atomic.Pointer[Record] // the newest that counts; never modified
 	mirror atomic.Pointer[Mirror] // nil: the process has no coordinator, or not yet
-	start  *startCopies           // between Mirror and Watch
+
+	// Only the goroutine that starts the process uses these.
+	starting   bool            // between Mirror and Watch
+	wasCurrent map[string]bool // the disks that this start has declared lost had a current copy
+
+	// postponed writes the record of a start that declares disks lost; nil: it is written. It is
+	// guarded by committing.
+	postponed func() error
 
 	joining    sync.Mutex // held while a disk joins or leaves, or a file is put on all disks
 	adopting   bool       // the first disk has no record yet; guarded by joining
@@ -81,7 +99,8 @@ type state struct {
 
 func newSet(paths []string, opt Options) *Set {
 	s := &Set{
-		opt: opt, listed: paths, wake: make(chan struct{}, 1), open: map[string]*Disk{}, states: map[string]*state{},
+		opt: opt, listed: paths, wake: make(chan struct{}, 1), suspect: make(chan struct{}, 1), wasCurrent: map[string]bool{},
+		open: map[string]*Disk{}, states: map[string]*state{},
 		visited: map[string]*Disk{}, unused: map[string]error{}, files: map[string][]byte{},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -118,7 +137,7 @@ func writeAll(disks []*Disk, voters []string, need int, all bool, write func(*Di
 	for _, d := range disks {
 		go func() {
 			err := write(d)
-			if err != nil {
+			if err != nil && !exhausted(err) {
 				d.FS.Fail(err)
 			}
 			votes <- err == nil && slices.Contains(voters, d.ID)
@@ -140,6 +159,9 @@ func writeAll(disks []*Disk, voters []string, need int, all bool, write func(*Di
 func (s *Set) commit(change func(*Record)) error { return s.commitTo(false, change) }
 
 func (s *Set) commitTo(all bool, change func(*Record)) error {
+	if err := s.begin(); err != nil {
+		return err
+	}
 	s.committing.Lock()
 	defer s.committing.Unlock()
 	if s.broken != nil {
@@ -156,7 +178,8 @@ func (s *Set) commitTo(all bool, change func(*Record)) error {
 	change(next)
 	voters := last.sound()
 	if !writeAll(disks, voters, (len(voters)+1)/2, all, func(d *Disk) error { return d.write(next, 0) }) {
-		s.broken = errs.E("", errs.Unavailable, "more than half of the %d disks in use have failed at once: %s", len(voters), s.absentText(voters))
+		s.broken = errs.E("", errs.Unavailable, "more than half of the %d disks in use have failed at once: %s", len(voters),
+			cmp.Or(s.absentText(voters), "they have no space left for the file "+RecordName))
 		if s.ctx.Err() == nil {
 			s.opt.Fatal(s.broken)
 		}
@@ -164,6 +187,22 @@ func (s *Set) commitTo(all bool, change func(*Record)) error {
 	}
 	s.record.Store(next)
 	return nil
+}
+
+// begin writes the record that Open has postponed, if any. A start that is refused before this
+// leaves the disks that it was to declare lost as they were (K8).
+func (s *Set) begin() error {
+	s.committing.Lock()
+	write := s.postponed
+	if s.postponed = nil; write != nil {
+		s.broken = write()
+	}
+	err := s.broken
+	s.committing.Unlock()
+	if write == nil || err != nil {
+		return err
+	}
+	return s.settleSound()
 }
 
 // update changes the entry of a disk, unless the disk was removed or nothing would change.
@@ -209,22 +248,25 @@ type Status struct {
 	Cause    error // why it is not in use
 	Listed   bool  // the settings name its path
 	Failures uint64
+	Warning  string // about a disk in use
 }
 
 // Status returns all disks, followed by the directories in the settings that are none.
 func (s *Set) Status() (all []Status) {
+	inUse := s.InUse()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.Record().Disks {
 		st := Status{Entry: e, Listed: slices.Contains(s.listed, e.Path), Failures: s.stateOf(e.ID).failures, Cause: s.stateOf(e.ID).cause}
 		if d := s.open[e.ID]; d != nil {
-			st.InUse, st.Cause = true, nil
+			st.InUse, st.Cause, st.Warning = true, nil, s.warning(d, inUse)
 			if failed, ok := errors.AsType[*FailedError](d.FS.Err()); ok {
 				st.InUse, st.Cause = false, failed.Cause
 			}
 		}
 		if !st.InUse && (st.Cause == nil || st.Cause == errUnmounted) {
-			st.Missing = true
+			last := s.visited[e.Path]
+			st.Missing = s.unused[e.Path] == nil || last == nil || last.ID != e.ID // or it is there, and cannot be used
 			st.Cause = cmp.Or(s.unused[e.Path], st.Cause, errors.New("another disk is at its path"))
 		}
 		all = append(all, st)
@@ -266,7 +308,7 @@ func (s *Set) Close() error {
 	defer s.joining.Unlock()
 	var err error
 	if m := s.mirror.Load(); m != nil {
-		clean := m.close() && s.start == nil
+		clean := m.close() && !s.starting
 		err = s.commitTo(true, func(r *Record) { r.Clean = clean })
 	}
 	s.mu.Lock()

@@ -76,7 +76,7 @@ func TestOldMetadataIsNeverUsedUnasked(t *testing.T) {
 	mount1()
 	mount0 := unmount(t, fs, "/d0")
 	_, err := Open(paths, testOptions(fs))
-	require.ErrorContains(t, err, "--disks.lost "+s.Record().Disks[0].ID)
+	require.ErrorContains(t, err, "start once with --disks.lost "+s.Record().Disks[0].ID)
 
 	mount0()
 	for range 3 { // its epochs run ahead
@@ -95,6 +95,7 @@ func TestOldMetadataIsNeverUsedUnasked(t *testing.T) {
 	require.Equal(t, []string{"/d1"}, copyPaths(s), "a lost disk that comes back has no say")
 	_, err = s.Add("/d0", 0)
 	require.NoError(t, err)
+	require.NoError(t, checkJournalIn(fs, "/d0/"+MetadataDir+".old-1", old+3+3*5), "its newer writes are kept")
 	eventually(t, "it gets a copy", func() bool { return len(copyPaths(s)) == 2 })
 	require.NoError(t, s.Close())
 	require.True(t, sameContent(tree{fs, "/d0/" + MetadataDir}, tree{fs, "/d1/" + MetadataDir}))
@@ -129,22 +130,6 @@ func TestUnusableCopiesAreReplacedAtTheStart(t *testing.T) {
 			require.NoError(t, checkJournal(fs, "/d0", acked.Load()))
 		})
 	}
-}
-
-func TestARejectedCopyDoesNotSpread(t *testing.T) {
-	fs, paths, acked := stopped(t, 4)
-	require.NoError(t, vfs.AtomicWriteFile(fs, "/d0/coordinator/log", make([]byte, acked.Load()*entryBytes), 0o600))
-	s, err := Open(paths, testOptions(fs))
-	require.NoError(t, err)
-	defer s.Close()
-	require.NoError(t, s.commit(func(r *Record) { r.Clean = false })) // as after a crash
-	m, err := s.Mirror(3, false)
-	require.NoError(t, err)
-	require.Error(t, checkJournal(m, "", acked.Load()))
-	require.True(t, s.Reject(errors.New("damaged")))
-	m, err = s.Mirror(3, false)
-	require.NoError(t, err)
-	require.NoError(t, checkJournal(m, "", acked.Load()))
 }
 
 func TestNoStartWithoutMetadata(t *testing.T) {
@@ -286,7 +271,7 @@ func TestFormatVersion1(t *testing.T) {
 
 	e := l.Record.Disks[0]
 	e.ID, e.Volume, e.Path = newID(4), newID(16), string(bytes.Repeat([]byte("x"), pathLenMax-2))
-	e.Synced, e.Replaces = Generation{1 << 40, 1 << 40}, 1<<31
+	e.Synced, e.Replaces, e.Mount = Generation{1 << 40, 1 << 40}, 1<<31, 100
 	l.Record.Disks = slices.Repeat([]Entry{e}, DisksMax)
 	require.Less(t, len(l.encode()), slotBytes)
 }

@@ -16,7 +16,10 @@ const retryMax = 6 * time.Hour
 // Watch probes the disks, opens those that come back and replaces dropped copies, until Close. If
 // Mirror was called, the coordinator must have opened it.
 func (s *Set) Watch() error {
-	if s.start != nil {
+	if err := s.begin(); err != nil {
+		return err
+	}
+	if s.starting {
 		if !s.Record().Metadata {
 			if err := s.commit(func(r *Record) { r.Metadata = true }); err != nil {
 				return err
@@ -27,12 +30,8 @@ func (s *Set) Watch() error {
 				d.FS.Fail(err)
 			}
 		}
-		s.start = nil
-		s.mu.Lock()
-		for _, st := range s.states {
-			st.renewAt = time.Time{}
-		}
-		s.mu.Unlock()
+		s.starting = false
+		s.allowCopies()
 		for s.improveCopies() { // before the first write is acknowledged
 		}
 		s.wg.Go(s.keepCopies)
@@ -164,12 +163,17 @@ func (s *Set) rejoin(d *Disk, asked bool) error {
 	case busy:
 		return errors.New("the same disk is in use at another path")
 	case e.Lost && !asked:
-		return errDeclaredLost
+		return d.errDeclaredLost()
 	case early && !asked:
 		return errors.New("it has failed recently")
 	}
 	if err := d.takeLock(); err != nil {
 		return err
+	}
+	if e.Lost {
+		if err := s.keepCopy(d, "the store was started without this disk, which may have newer writes"); err != nil {
+			return err
+		}
 	}
 	if err := errors.Join(d.probe(), d.write(r, 0), d.mark(&s.opt)); err != nil {
 		return err
@@ -200,7 +204,8 @@ func (s *Set) use(d *Disk) error {
 	// Without Watch, the disk is for the next start, which makes it sound.
 	err := s.commitTo(!watching, func(r *Record) {
 		e := r.entry(d.ID)
-		e.Path, e.Lost, e.Sound = d.Path, false, watching
+		d.locate(e)
+		e.Lost, e.Sound = false, watching
 	})
 	if watching {
 		go func() {
@@ -208,6 +213,7 @@ func (s *Set) use(d *Disk) error {
 			s.watchDisk(d)
 		}()
 	}
+	s.logWarnings(d)
 	s.wakeUp()
 	return err
 }
@@ -252,6 +258,9 @@ func (s *Set) format(d *Disk, replaces uint32) error {
 	if own := d.label.Record; !d.blank() || d.single() || own != nil && own.Store != r.Store {
 		return errs.E("", errs.Invalid, "%s cannot be added, and was not changed: %v. Mount an empty disk there", d.Path, d.describe(r.Store))
 	}
+	if err := checkMounted(d.Path, d.place, r); err != nil {
+		return err
+	}
 	if i := slices.IndexFunc(r.Disks, func(e Entry) bool { return e.Path == d.Path }); i >= 0 && replaces == 0 {
 		return errs.E("", errs.Conflict, "%s is empty, but disk %s belongs there: mount that disk again. If this is its replacement, "+
 			"add --replace with the old disk's number from minikv disk list, or run minikv disk remove %[2]s first", d.Path, r.Disks[i].ID)
@@ -277,7 +286,8 @@ func (s *Set) format(d *Disk, replaces uint32) error {
 	if err := s.distributeFiles(); err != nil {
 		return err
 	}
-	e := Entry{ID: newID(4), Path: d.Path, Added: true, Replaces: replaces}
+	e := d.newEntry()
+	e.Added, e.Replaces = true, replaces
 	if err := d.initialize(&s.opt, e.ID, r); err != nil {
 		return err
 	}

@@ -130,3 +130,16 @@ func IsDamage(err error) bool {
 	return errs.Is(err, errs.Corrupt) || errs.Is(err, errs.LimitExceeded) || errors.Is(err, os.ErrNotExist) ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
+
+// Update merges the findings after an attempt to repair into the earlier ones. Those that do not
+// come up again are repaired.
+func Update(earlier, now []Finding) []Finding {
+	var all []Finding
+	for _, f := range earlier {
+		if !slices.ContainsFunc(now, func(g Finding) bool { return g.Path == f.Path }) {
+			f.Repaired = true
+			all = append(all, f)
+		}
+	}
+	return append(all, now...)
+}

@@ -59,6 +59,10 @@ var (
 		"The coordinators have lost acknowledged writes.", "See [Acknowledged writes that were lost](../guides/backup.md#acknowledged-writes-that-were-lost).")
 	ProblemMetadataDiffers = newProblem("metadata-differs", Degraded,
 		"The metadata of a coordinator differs from that of the others.", "Follow the steps in the message.")
+	ProblemMetadataDamaged = newProblem("metadata-damaged", Degraded,
+		"A file of a coordinator is damaged.", "The remedy is `minikv verify --deep --repair`.")
+	ProblemMetadataUnrepairable = newProblem("metadata-unrepairable", Degraded,
+		"A file of a coordinator is damaged, and its repair has failed.", "See [Damaged metadata](../guides/backup.md#damaged-metadata).")
 	ProblemMetadataCopiesMissing = newProblem("metadata-copies-missing", Degraded,
 		"A node has its metadata on fewer disks than it should.", "Free space on a disk, or add one.")
 

@@ -56,6 +56,16 @@ type VerifyAnswer struct {
 	Dying           int64           `json:"dying"`              // deleted blobs that wait for garbage collection
 	Reported        int64           `json:"reported"`           // replicas newly queued for repair
 	Contents        *ContentsAnswer `json:"contents,omitempty"` // the result of verify/contents, which only the command line adds
+
+	Metadata *VerifyMetadata `json:"metadata,omitempty"` // the files of the coordinators; absent unless the check is deep
+}
+
+// VerifyMetadata is what a deep verification found in all copies of the metadata.
+type VerifyMetadata struct {
+	Coordinators int `json:"coordinators"` // coordinators whose copies were checked
+	Unchecked    int `json:"unchecked"`    // coordinators that are unreachable or run an older version
+	Damaged      int `json:"damaged"`      // files that are damaged
+	Repaired     int `json:"repaired"`     // files that were damaged, and have been repaired
 }
 
 // ContentsRequest says what is read.

@@ -159,6 +159,8 @@ type StatusCoordinator struct {
 	Cause         string `json:"cause,omitempty"`          // why it is unreachable
 	KeptFrom      uint64 `json:"kept_from,omitempty"`      // log index from which it has acknowledged writes that the leader lacks
 	LostEntries   uint64 `json:"lost_entries,omitempty"`   // log entries with acknowledged writes that the leader was found to have lost
+	Damage        string `json:"damage,omitempty"`         // the files of its metadata that the last scrub has left damaged
+	RepairFailed  bool   `json:"repair_failed,omitempty"`  // whether it has tried to repair them
 }
 
 // StatusVolume is a volume.

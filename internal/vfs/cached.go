@@ -13,3 +13,11 @@ func ReadCached(f File, p []byte, off int64) int {
 	}
 	return 0
 }
+
+// DropCache asks the system to forget the file's clean pages, so that the next read goes to the
+// disk. It does nothing where the system cannot.
+func DropCache(f File) {
+	if c, ok := f.(interface{ DropCache() }); ok {
+		c.DropCache()
+	}
+}

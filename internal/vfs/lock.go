@@ -40,7 +40,7 @@ func LockDir(fs FS, dir string) (io.Closer, error) {
 	}
 	host, _ := os.Hostname()
 	text := fmt.Sprintf("process %d on %s since %s\n", os.Getpid(), host, time.Now().UTC().Format(time.RFC3339))
-	if err := rewrite(f, text); err != nil {
+	if err := rewrite(f, text); err != nil && !IsNoSpace(err) { // the text is only for messages
 		held.Close()
 		return nil, errs.WrapKind(op, errs.Unavailable, err)
 	}

@@ -116,3 +116,10 @@ func (f linuxFile) ReadCached(p []byte, off int64) (n int) {
 	}
 	return max(n, 0)
 }
+
+// DropCache is posix_fadvise(2) with POSIX_FADV_DONTNEED.
+func (f linuxFile) DropCache() {
+	if c, err := f.SyscallConn(); err == nil {
+		_ = c.Control(func(fd uintptr) { _ = unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED) })
+	}
+}

@@ -497,15 +497,17 @@ type StatusReply struct {
 	ProposalsQueued   uint64       `protobuf:"varint,30,opt,name=proposals_queued,json=proposalsQueued,proto3" json:"proposals_queued,omitempty"`
 	ProposalsInFlight uint64       `protobuf:"varint,31,opt,name=proposals_in_flight,json=proposalsInFlight,proto3" json:"proposals_in_flight,omitempty"`
 	ProposalsUnknown  uint64       `protobuf:"varint,32,opt,name=proposals_unknown,json=proposalsUnknown,proto3" json:"proposals_unknown,omitempty"`
-	Waiting           string       `protobuf:"bytes,33,opt,name=waiting,proto3" json:"waiting,omitempty"`                                // why there is no cluster yet, for people; empty: there is one, or this coordinator does not lead
-	KeptFrom          uint64       `protobuf:"varint,35,opt,name=kept_from,json=keptFrom,proto3" json:"kept_from,omitempty"`             // from this entry on it has committed ones that the leader lacks; 0: none
-	LostEntries       uint64       `protobuf:"varint,36,opt,name=lost_entries,json=lostEntries,proto3" json:"lost_entries,omitempty"`    // of the leader: so many decided ones, of which a node had heard, were gone; 0: none that it knows
-	Digests           []*Digest    `protobuf:"bytes,34,rep,name=digests,proto3" json:"digests,omitempty"`                                // of its metadata, the newest first; none: it was not compared since its start, or is of an older version
-	SpaceLacking      uint64       `protobuf:"varint,60,opt,name=space_lacking,json=spaceLacking,proto3" json:"space_lacking,omitempty"` // bytes that must become free on its disk before it takes writes; 0: it does
-	Held              *Held        `protobuf:"bytes,61,opt,name=held,proto3" json:"held,omitempty"`                                      // of the leader
-	ClockWarning      string       `protobuf:"bytes,80,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`  // of the leader: why it does not go by its wall clock, for people; empty: it does
-	Relays            bool         `protobuf:"varint,100,opt,name=relays,proto3" json:"relays,omitempty"`                                // it serves Node.Poll
-	Relayed           []*KnownNode `protobuf:"bytes,101,rep,name=relayed,proto3" json:"relayed,omitempty"`                               // the gateways that have polled recently: name and silent_ms
+	Waiting           string       `protobuf:"bytes,33,opt,name=waiting,proto3" json:"waiting,omitempty"`                                 // why there is no cluster yet, for people; empty: there is one, or this coordinator does not lead
+	KeptFrom          uint64       `protobuf:"varint,35,opt,name=kept_from,json=keptFrom,proto3" json:"kept_from,omitempty"`              // from this entry on it has committed ones that the leader lacks; 0: none
+	LostEntries       uint64       `protobuf:"varint,36,opt,name=lost_entries,json=lostEntries,proto3" json:"lost_entries,omitempty"`     // of the leader: so many decided ones, of which a node had heard, were gone; 0: none that it knows
+	Digests           []*Digest    `protobuf:"bytes,34,rep,name=digests,proto3" json:"digests,omitempty"`                                 // of its metadata, the newest first; none: it was not compared since its start, or is of an older version
+	SpaceLacking      uint64       `protobuf:"varint,60,opt,name=space_lacking,json=spaceLacking,proto3" json:"space_lacking,omitempty"`  // bytes that must become free on its disk before it takes writes; 0: it does
+	Held              *Held        `protobuf:"bytes,61,opt,name=held,proto3" json:"held,omitempty"`                                       // of the leader
+	ClockWarning      string       `protobuf:"bytes,80,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`   // of the leader: why it does not go by its wall clock, for people; empty: it does
+	Relays            bool         `protobuf:"varint,100,opt,name=relays,proto3" json:"relays,omitempty"`                                 // it serves Node.Poll
+	Relayed           []*KnownNode `protobuf:"bytes,101,rep,name=relayed,proto3" json:"relayed,omitempty"`                                // the gateways that have polled recently: name and silent_ms
+	Damage            string       `protobuf:"bytes,120,opt,name=damage,proto3" json:"damage,omitempty"`                                  // the files of its metadata that the last scrub has left damaged, for people
+	RepairFailed      bool         `protobuf:"varint,121,opt,name=repair_failed,json=repairFailed,proto3" json:"repair_failed,omitempty"` // it has tried to repair them
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -748,6 +750,20 @@ func (x *StatusReply) GetRelayed() []*KnownNode {
 		return x.Relayed
 	}
 	return nil
+}
+
+func (x *StatusReply) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
+}
+
+func (x *StatusReply) GetRepairFailed() bool {
+	if x != nil {
+		return x.RepairFailed
+	}
+	return false
 }
 
 // Digest stands for a coordinator's metadata as they were after an entry.
@@ -1498,12 +1514,15 @@ type NodeDisk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // empty: the node has one disk, or the directory is not a disk of the node
 	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Volume        []byte                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`      // incarnation of its volume; empty: it has none
-	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`        // see ops.Disk
-	Cause         string                 `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`        // why it is not in use
-	Metadata      bool                   `protobuf:"varint,6,opt,name=metadata,proto3" json:"metadata,omitempty"` // it has a current copy of the coordinator's directory
-	Replaces      uint32                 `protobuf:"varint,7,opt,name=replaces,proto3" json:"replaces,omitempty"` // number of a volume that is removed once its data is rebuilt
-	Unlisted      bool                   `protobuf:"varint,8,opt,name=unlisted,proto3" json:"unlisted,omitempty"` // the settings do not name its path
+	Volume        []byte                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`                                   // incarnation of its volume; empty: it has none
+	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`                                     // see ops.Disk
+	Cause         string                 `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`                                     // why it is not in use
+	Metadata      bool                   `protobuf:"varint,6,opt,name=metadata,proto3" json:"metadata,omitempty"`                              // it has a current copy of the coordinator's directory
+	Replaces      uint32                 `protobuf:"varint,7,opt,name=replaces,proto3" json:"replaces,omitempty"`                              // number of a volume that is removed once its data is rebuilt
+	Unlisted      bool                   `protobuf:"varint,8,opt,name=unlisted,proto3" json:"unlisted,omitempty"`                              // the settings do not name its path
+	DeclaredLost  bool                   `protobuf:"varint,20,opt,name=declared_lost,json=declaredLost,proto3" json:"declared_lost,omitempty"` // it is there, but a start has declared it lost
+	ReadOnly      bool                   `protobuf:"varint,21,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`             // it has failed because its file system is read-only
+	Warning       string                 `protobuf:"bytes,22,opt,name=warning,proto3" json:"warning,omitempty"`                                // of a disk in use: why it may not be a disk of its own
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1592,6 +1611,27 @@ func (x *NodeDisk) GetUnlisted() bool {
 		return x.Unlisted
 	}
 	return false
+}
+
+func (x *NodeDisk) GetDeclaredLost() bool {
+	if x != nil {
+		return x.DeclaredLost
+	}
+	return false
+}
+
+func (x *NodeDisk) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
+func (x *NodeDisk) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 // Certificate is a file of a node whose certificate ends one day.
@@ -2791,7 +2831,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06traces\x18n \x01(\fR\x06traces\"A\n" +
 	"\rReadSomeReply\x120\n" +
 	"\aanswers\x18\x01 \x03(\v2\x16.minikv.meta.v1.AnswerR\aanswers\"\x0f\n" +
-	"\rStatusRequest\"\x9b\b\n" +
+	"\rStatusRequest\"\xd8\b\n" +
 	"\vStatusReply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x14\n" +
@@ -2824,7 +2864,9 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x04held\x18= \x01(\v2\x1b.minikv.coordinator.v1.HeldR\x04held\x12#\n" +
 	"\rclock_warning\x18P \x01(\tR\fclockWarning\x12\x16\n" +
 	"\x06relays\x18d \x01(\bR\x06relays\x12:\n" +
-	"\arelayed\x18e \x03(\v2 .minikv.coordinator.v1.KnownNodeR\arelayed\"2\n" +
+	"\arelayed\x18e \x03(\v2 .minikv.coordinator.v1.KnownNodeR\arelayed\x12\x16\n" +
+	"\x06damage\x18x \x01(\tR\x06damage\x12#\n" +
+	"\rrepair_failed\x18y \x01(\bR\frepairFailed\"2\n" +
 	"\x06Digest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xb2\x01\n" +
@@ -2898,7 +2940,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"decided_in\x18I \x01(\tR\tdecidedIn\x12\x12\n" +
 	"\x04ring\x18J \x01(\tR\x04ring\x126\n" +
 	"\x05disks\x18\x8e\x02 \x03(\v2\x1f.minikv.coordinator.v1.NodeDiskR\x05disks\x125\n" +
-	"\x16metadata_copies_wanted\x18\x8f\x02 \x01(\rR\x14metadataCopiesWanted\"\xc6\x01\n" +
+	"\x16metadata_copies_wanted\x18\x8f\x02 \x01(\rR\x14metadataCopiesWanted\"\xa2\x02\n" +
 	"\bNodeDisk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -2907,7 +2949,10 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x1a\n" +
 	"\bmetadata\x18\x06 \x01(\bR\bmetadata\x12\x1a\n" +
 	"\breplaces\x18\a \x01(\rR\breplaces\x12\x1a\n" +
-	"\bunlisted\x18\b \x01(\bR\bunlisted\"R\n" +
+	"\bunlisted\x18\b \x01(\bR\bunlisted\x12#\n" +
+	"\rdeclared_lost\x18\x14 \x01(\bR\fdeclaredLost\x12\x1b\n" +
+	"\tread_only\x18\x15 \x01(\bR\breadOnly\x12\x18\n" +
+	"\awarning\x18\x16 \x01(\tR\awarning\"R\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1b\n" +
 	"\tnot_after\x18\x02 \x01(\x03R\bnotAfter\x12\x12\n" +

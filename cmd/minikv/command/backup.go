@@ -149,7 +149,8 @@ func newRestore(e *env) *cobra.Command {
 			"If a majority of the coordinators is permanently lost and there is no recent backup, use " +
 			"--from-coordinator to rebuild the store from a surviving coordinator. Give it that node's " +
 			"data directory, which may be the same as --data, or its coordinator directory. The command " +
-			"reports what it found and what may be lost, and changes nothing without --yes.\n\n" +
+			"reports what it found and what may be lost, and changes nothing without --yes. It also " +
+			"recovers what can be read of damaged metadata, from which the server refuses to start.\n\n" +
 			"Shards that have most of their replicas on permanently lost volumes are read-only. Use " +
 			"--lost-volumes to continue with the remaining replicas, from which new ones are created.",
 	}
@@ -254,7 +255,7 @@ type restoreTarget struct {
 }
 
 func (t restoreTarget) options() disks.Options {
-	return disks.Options{FS: vfs.OS(), Lost: t.lostDisks, Logf: func(format string, args ...any) {
+	return disks.Options{FS: vfs.OS(), Lost: t.lostDisks, MetadataOptional: true, Mounts: disks.ReadMounts, Logf: func(format string, args ...any) {
 		fmt.Fprintln(t.warn, "minikv:", fmt.Sprintf(format, args...))
 	}}
 }

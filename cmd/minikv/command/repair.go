@@ -61,17 +61,18 @@ func newVerify(e *env) *cobra.Command {
 		Long: "Check that the data of every object exists and that every volume holds the blobs that it " +
 			"should, and count unreferenced blobs. Nothing is changed unless --repair is given, and " +
 			"Ctrl-C stops the check. Requires root credentials.\n\n" +
-			"With --deep, each volume also reads and verifies every replica. Then the gateway at " +
+			"With --deep, each volume also reads and verifies every replica, and each coordinator " +
+			"every copy of its metadata. Then the gateway at " +
 			"--endpoint reads every object as a GET does, and compares the data with the ETag and " +
 			"checksums, including those of parts.\n\n" +
 			"Each problem is printed on one line (one object with --json), followed by a summary. Exits " +
-			"with 0 if there are no problems, with 8 if replicas are missing, damaged or could not be " +
+			"with 0 if there are no problems, with 8 if replicas or files of the metadata were missing, damaged or could not be " +
 			"checked, and with 5 if object data is lost or wrong.",
 		Args: noArgs,
 	}
 	conn.add(c, e)
 	c.Flags().BoolVar(&q.Deep, "deep", false, "also read and verify every replica and every object")
-	c.Flags().BoolVar(&q.Repair, "repair", false, "repair the missing and damaged replicas that are found")
+	c.Flags().BoolVar(&q.Repair, "repair", false, "repair the missing and damaged replicas and files that are found")
 	c.Flags().StringVar(&limit, "limit", "0", "read rate limit for --deep in bytes per second; 0 means no limit")
 	typeFlags(c, "size", "limit")
 	c.Flags().StringVar(&bucket, "bucket", "", "with --deep, read only the objects of this bucket, so that several gateways can share the work")
@@ -159,8 +160,17 @@ func (j *job) verified(a *ops.VerifyAnswer, read *contentsRead) error {
 		verdict, err = "object data is lost or corrupt", healthError{ops.Unavailable}
 	case a.Bad > 0:
 		verdict, err = "replicas are missing or damaged", healthError{ops.Degraded}
+	case a.Metadata != nil && a.Metadata.Damaged > 0:
+		verdict, err = "a copy of the metadata is damaged", healthError{ops.Degraded}
+	case a.Metadata != nil && a.Metadata.Unchecked > 0:
+		verdict, err = "the metadata of some coordinators could not be checked", healthError{ops.Degraded}
+	case a.Metadata != nil && a.Metadata.Repaired > 0:
+		verdict, err = "a copy of the metadata was damaged, and has been repaired", healthError{ops.Degraded}
 	case !a.Sound:
 		verdict, err = "some replicas or objects could not be checked", healthError{ops.Degraded}
+	}
+	if m := a.Metadata; m != nil {
+		verdict += fmt.Sprintf("\nmetadata    %d coordinators, %d not checked; %d files damaged, %d repaired", m.Coordinators, m.Unchecked, m.Damaged, m.Repaired)
 	}
 	if perr := j.print(a, "verdict     %s\n"+
 		"references  %d objects, %d parts; %d dangling\n"+

@@ -11,6 +11,7 @@ import (
 	"minikv/cmd/minikv/datadir"
 	"minikv/cmd/minikv/progress"
 	"minikv/coordinator"
+	"minikv/coordinator/consensus"
 	"minikv/internal/vfs"
 )
 
@@ -44,9 +45,8 @@ func openSurvivor(path string, to restoreTarget) (s survivor, err error) {
 				paths = append(paths, abs)
 			}
 		}
-		if s.dir, err = datadir.OpenDisks(paths, to.options()); err == nil && s.dir.Disks != nil {
-			s.dir.UseCurrentCopy()
-			s.folder = s.dir.Coordinator()
+		if s.dir, err = datadir.OpenDisks(paths, to.options()); err == nil && root == path {
+			s.folder = s.dir.BestCoordinator(root)
 		}
 	}
 	return s, err
@@ -74,7 +74,7 @@ func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget,
 	}
 	defer giveToOwner(e, s.folder) // reading it can create files in it
 	defer func() { err = errors.Join(err, s.close()) }()
-	h, err := coordinator.Salvage(vfs.OS(), s.folder, io.Discard)
+	h, loss, err := coordinator.SalvageDamaged(vfs.OS(), s.folder, io.Discard)
 	if err != nil {
 		return err
 	}
@@ -86,6 +86,7 @@ func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget,
 Lost is what other coordinators decided after that entry: writes that were acknowledged, and deletes, which come back. If another coordinator
 is left too, look at it in the same way, and take the one of the highest term, and among those of the highest entry.
 `, s.folder, h.Objects, h.Buckets, h.Index, h.Term, written)
+	printLoss(e.err, loss)
 	for _, v := range h.Volumes {
 		fmt.Fprintf(e.err, "volume %d is on node %s\n", v.Number, orDash(v.Node))
 	}
@@ -135,6 +136,29 @@ is left too, look at it in the same way, and take the one of the highest term, a
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(e.err, "The old coordinator is in %s; remove it once the store is healthy.\n", old)
+	if old != "" {
+		fmt.Fprintf(e.err, "The old coordinator is in %s; remove it once the store is healthy.\n", old)
+	}
 	return printRestored(e, restored, data, keys.lacks)
+}
+
+// printLoss says what the damage in a coordinator's directory costs.
+func printLoss(w io.Writer, loss *consensus.Loss) {
+	for _, f := range loss.Damage {
+		fmt.Fprintf(w, "damaged: %s\n", f)
+	}
+	if loss.Entries > 0 {
+		since := ""
+		if !loss.After.IsZero() {
+			since = ", the first of them written at or after " + loss.After.UTC().Format("2006-01-02 15:04:05 MST")
+		}
+		fmt.Fprintf(w, "%d entries of the Raft log cannot be read%s. Their writes are lost, and their deletes are undone.\n", loss.Entries, since)
+	}
+	if loss.RowRanges > 0 {
+		fmt.Fprintf(w, "%d ranges of the database cannot be read. Their objects and other records are lost, and the rest may be inconsistent: "+
+			"export the restored store to a new one, or restore a backup instead.\n", loss.RowRanges)
+	}
+	if len(loss.Damage) > 0 && loss.Entries == 0 && loss.RowRanges == 0 {
+		fmt.Fprintln(w, "The damage costs nothing: other files have the same content.")
+	}
 }

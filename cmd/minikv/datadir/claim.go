@@ -1,14 +1,22 @@
 package datadir
 
 import (
+	"path/filepath"
 	"strings"
 
+	"minikv/internal/disks"
 	"minikv/internal/vfs"
 )
 
 // Claim makes a data directory of a folder that holds nothing but these names, which stay.
 func Claim(fs vfs.FS, path string, beside []string) error {
-	d, err := openDir(fs, path, false, beside)
+	opt := withLayout(disks.Options{FS: fs, Mounts: disks.ReadMounts})
+	if _, err := fs.Stat(filepath.Join(path, markerName)); vfs.IsNotExist(err) {
+		if err := checkNew(path, opt); err != nil {
+			return err
+		}
+	}
+	d, err := openDir(opt, path, false, beside)
 	if err != nil {
 		return err
 	}

@@ -31,11 +31,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"minikv/internal/buildinfo"
 	"minikv/internal/disks"
 	"minikv/internal/errs"
+	"minikv/internal/integrity"
 	"minikv/internal/vfs"
 )
 
@@ -43,11 +45,12 @@ import (
 const Format = 1
 
 const (
-	markerName      = "minikv.json"
-	restoringName   = "RESTORING"
-	foundedName     = "FOUNDED"
-	credentialsName = "credentials.json"
-	smallFileMax    = 64 << 10
+	markerName         = "minikv.json"
+	restoringName      = "RESTORING"
+	foundedName        = "FOUNDED"
+	credentialsName    = "credentials.json"
+	coordinatorBallast = "BALLAST"
+	smallFileMax       = 64 << 10
 )
 
 // Marker is the content of minikv.json.
@@ -71,6 +74,7 @@ type Dir struct {
 
 	disk        *disks.Disk // at Path
 	diskOptions disks.Options
+	contents    sync.Map // of the small files of a store with one disk, as first read or last written
 }
 
 // Open makes the directory if need be, takes its lock and checks its format. A second process is
@@ -85,8 +89,9 @@ func OpenToRestore(fs vfs.FS, path string) (*Dir, error) {
 	return OpenDisksToRestore([]string{path}, disks.Options{FS: fs})
 }
 
-func openDir(fs vfs.FS, path string, restore bool, beside []string) (*Dir, error) {
+func openDir(opt disks.Options, path string, restore bool, beside []string) (*Dir, error) {
 	const op = "datadir.Open"
+	fs := opt.FS
 	abs, err := filepath.Abs(path)
 	if err != nil {
 		return nil, errs.WrapKind(op, errs.Invalid, err)
@@ -94,7 +99,7 @@ func openDir(fs vfs.FS, path string, restore bool, beside []string) (*Dir, error
 	if err := vfs.MkdirAll(fs, abs, 0o700); err != nil {
 		return nil, errs.WrapKind(op, errs.Unavailable, err)
 	}
-	d := &Dir{Path: abs, fs: fs, beside: beside}
+	d := &Dir{Path: abs, fs: fs, beside: beside, diskOptions: opt}
 	if err := d.foreign(restore); err != nil { // and gets no LOCK
 		return nil, errs.Wrap(op, err)
 	}
@@ -183,17 +188,12 @@ func (d *Dir) Restored(failed error) error {
 }
 
 // ReplaceCoordinator puts a restored folder, which lies in the directory, in the place of the
-// coordinator's. That one stays under the name that it gives. A crash in between leaves a directory
+// coordinator's. That one, if any, stays under the name that it gives. A crash in between leaves a directory
 // that is refused until a restore succeeds.
 func (d *Dir) ReplaceCoordinator(restored string) (old string, err error) {
 	const op = "datadir.ReplaceCoordinator"
-	for i := 1; ; i++ {
-		old = fmt.Sprintf("%s.old-%d", d.Coordinator(), i)
-		if _, err := d.fs.Stat(old); vfs.IsNotExist(err) {
-			break
-		} else if err != nil {
-			return "", errs.Wrap(op, err)
-		}
+	if old, err = d.oldCoordinator(); err != nil {
+		return "", errs.Wrap(op, err)
 	}
 	name := filepath.Join(d.Path, restoringName)
 	if err := vfs.AtomicWriteFile(d.fs, name, []byte("the old coordinator is in "+old+"\n"), 0o600); err != nil {
@@ -202,7 +202,9 @@ func (d *Dir) ReplaceCoordinator(restored string) (old string, err error) {
 	if err := d.useRestored(); err != nil {
 		return "", errs.Wrap(op, err)
 	}
-	if err := d.fs.Rename(d.Coordinator(), old); err != nil {
+	if err := d.fs.Rename(d.Coordinator(), old); vfs.IsNotExist(err) { // the source is on another disk
+		old = ""
+	} else if err != nil {
 		return "", errs.Wrap(op, err)
 	}
 	if err := d.fs.Rename(restored, d.Coordinator()); err != nil {
@@ -248,6 +250,10 @@ func (d *Dir) checkRestore(begin bool) error {
 
 func (d *Dir) checkFormat(restore bool) error {
 	switch format, err := readMarker(d.fs, d.Path); {
+	case integrity.IsDamage(err):
+		if err := d.repairMarker(err); err != nil {
+			return err
+		}
 	case err != nil:
 		return err
 	case format == 0:

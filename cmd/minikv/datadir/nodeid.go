@@ -2,8 +2,10 @@ package datadir
 
 import (
 	"crypto/rand"
+	"path/filepath"
 
 	"minikv/internal/errs"
+	"minikv/internal/integrity"
 )
 
 const (
@@ -17,8 +19,11 @@ const (
 func (d *Dir) NodeID() ([]byte, error) {
 	const op = "datadir.NodeID"
 	id, err := d.storedNodeID()
-	if id != nil || err != nil {
+	if id != nil || err != nil && !integrity.IsDamage(err) {
 		return id, err
+	}
+	if err != nil { // the id only tells this directory from others
+		d.diskOptions.Logf("%s is damaged: this node gets a new id", filepath.Join(d.Path, nodeIDName))
 	}
 	id = make([]byte, nodeIDBytes)
 	rand.Read(id) // never fails

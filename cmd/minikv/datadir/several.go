@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"minikv/coordinator/consensus"
 	"minikv/internal/disks"
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
@@ -24,7 +25,8 @@ func OpenDisksToRestore(paths []string, opt disks.Options) (*Dir, error) {
 }
 
 func withLayout(opt disks.Options) disks.Options {
-	opt.MarkerName, opt.ReadMarker = markerName, readMarker
+	opt.MarkerName, opt.ReadMarker, opt.Inspect = markerName, readMarker, consensus.Inspect
+	opt.Ballast = []string{filepath.Join(disks.MetadataDir, coordinatorBallast), filepath.Join((&Dir{}).Volume(1), "ballast")}
 	opt.WriteMarker = func(fs vfs.FS, dir string) error { return writeMarker(fs, dir, disks.Format) }
 	opt.Files = map[string]func(vfs.FS, string) error{
 		credentialsName: func(fs vfs.FS, dir string) error {
@@ -89,7 +91,7 @@ func openDisks(paths []string, opt disks.Options, restore bool) (*Dir, error) {
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	d := &Dir{Disks: set, lock: set, Fresh: set.Record().Generation.Epoch == 1}
+	d := &Dir{Disks: set, lock: set, Fresh: set.Record().Generation.Epoch == 1, diskOptions: opt}
 	d.prefer(set.InUse(), abs[0])
 	if err := d.checkRestores(restore); err != nil {
 		return nil, errs.Wrap(op, errors.Join(err, set.Close()))
@@ -98,16 +100,28 @@ func openDisks(paths []string, opt disks.Options, restore bool) (*Dir, error) {
 }
 
 func openSingle(path string, opt disks.Options, restore bool, unused []disks.Status) (*Dir, error) {
-	if _, err := opt.FS.Stat(filepath.Join(path, markerName)); vfs.IsNotExist(err) && opt.CheckNew != nil {
-		if err := opt.CheckNew(1); err != nil {
+	if _, err := opt.FS.Stat(filepath.Join(path, markerName)); vfs.IsNotExist(err) {
+		if err := checkNew(path, opt); err != nil {
 			return nil, err
 		}
 	}
-	d, err := openDir(opt.FS, path, restore, nil)
+	d, err := openDir(opt, path, restore, nil)
 	if err == nil {
-		d.Unused, d.diskOptions = unused, opt
+		d.Unused = unused
 	}
 	return d, err
+}
+
+// checkNew may refuse a new store with one disk.
+func checkNew(path string, opt disks.Options) error {
+	abs, err := filepath.Abs(path)
+	if err == nil {
+		err = disks.CheckNewStore(abs, opt)
+	}
+	if err == nil && opt.CheckNew != nil {
+		err = opt.CheckNew(1)
+	}
+	return err
 }
 
 // prefer makes Path that of one of the disks: the given one, or else the first.
@@ -116,19 +130,32 @@ func (d *Dir) prefer(among []*disks.Disk, path string) {
 	d.Path, d.fs = d.disk.Path, d.disk.FS
 }
 
-// UseCurrentCopy makes Coordinator a current copy of the metadata, if the disks have one.
-func (d *Dir) UseCurrentCopy() {
+// UseCurrentCopy makes Coordinator the best current copy of the metadata, if the disks have one.
+func (d *Dir) UseCurrentCopy() { d.BestCoordinator(d.Path) }
+
+// BestCoordinator returns the coordinator's directory to recover from, if an operator has named the
+// data directory at path. With several disks, that is the best current copy, and Path becomes its
+// disk. It is the named one if no current copy is left, or if its disk was declared lost.
+func (d *Dir) BestCoordinator(path string) string {
+	named := (&Dir{Path: path}).Coordinator()
 	if d.Disks == nil {
-		return
+		return named
 	}
-	if current := d.Disks.Copies(); len(current) > 0 {
-		d.prefer(current, d.Path)
+	lost := slices.ContainsFunc(d.Disks.Status(), func(st disks.Status) bool { return st.Path == path && st.Lost })
+	if _, err := d.diskOptions.FS.Stat(named); err == nil && lost {
+		return named
 	}
+	best := d.Disks.BestCopy()
+	if best == nil {
+		return named
+	}
+	d.prefer([]*disks.Disk{best}, "")
+	return d.Coordinator()
 }
 
 // Includes reports whether an absolute path is the directory, or one of its disks.
 func (d *Dir) Includes(path string) bool {
-	return path == d.Path || d.Disks != nil && slices.ContainsFunc(d.Disks.InUse(), func(x *disks.Disk) bool { return x.Path == path })
+	return path == d.Path || d.Disks != nil && slices.ContainsFunc(d.Disks.Status(), func(st disks.Status) bool { return st.ID != "" && st.Path == path })
 }
 
 // checkRestores is checkRestore for all disks.
@@ -186,7 +213,11 @@ func (d *Dir) Records() (fs vfs.FS, history, jobs string) {
 // read reads a file that every disk has.
 func (d *Dir) read(name string) ([]byte, error) {
 	if d.Disks == nil {
-		return vfs.ReadFile(d.fs, filepath.Join(d.Path, name), smallFileMax)
+		b, err := vfs.ReadFile(d.fs, filepath.Join(d.Path, name), smallFileMax)
+		if err == nil {
+			d.contents.LoadOrStore(name, b) // a start that cannot parse it fails
+		}
+		return b, err
 	}
 	b, err := d.Disks.ReadFile(name)
 	if b != nil {
@@ -198,6 +229,7 @@ func (d *Dir) read(name string) ([]byte, error) {
 // write writes a secret file to every disk.
 func (d *Dir) write(name string, content []byte) error {
 	if d.Disks == nil {
+		d.contents.Store(name, content)
 		return vfs.AtomicWriteFile(d.fs, filepath.Join(d.Path, name), content, 0o600)
 	}
 	return d.Disks.WriteFile(name, content)

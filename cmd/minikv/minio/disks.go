@@ -10,6 +10,7 @@ import (
 
 	"minikv/cmd/minikv/datadir"
 	"minikv/internal/config"
+	"minikv/internal/disks"
 	"minikv/internal/vfs"
 )
 
@@ -20,36 +21,27 @@ const parityVariable = "MINIO_STORAGE_CLASS_STANDARD"
 // one because nothing is mounted, the server gets them all, and refuses to start.
 func (p *plan) severalDisks(paths []string) bool {
 	shared := p.vars.On("MINIKV_DISKS_SHARED") || strings.EqualFold(p.file["MINIKV_DISKS_SHARED"], "true")
-	fstab, _ := os.ReadFile("/etc/fstab") // a container may have none
-	if !exists(filepath.Join(paths[0], "minikv.json")) && separateMounts(string(fstab), paths) {
+	if !exists(filepath.Join(paths[0], "minikv.json")) && anyUnmounted(paths) {
 		return true
 	}
 	return shared || !sameDisk(paths) || slices.ContainsFunc(paths, func(path string) bool { return datadir.OneOfSeveral(vfs.OS(), path) })
 }
 
-// separateMounts reports whether an fstab puts the folders on more than one file system.
-func separateMounts(fstab string, paths []string) bool {
-	used := map[string]bool{}
-	for _, path := range paths {
-		path, _ = filepath.Abs(path) // "" is on the root file system
-		deepest := ""
-		for line := range strings.Lines(fstab) {
-			if fields := strings.Fields(line); len(fields) > 1 && !strings.HasPrefix(fields[0], "#") {
-				point := strings.TrimRight(strings.ReplaceAll(fields[1], `\040`, " "), "/")
-				if len(point) > len(deepest) && strings.HasPrefix(path+"/", point+"/") {
-					deepest = point
-				}
-			}
-		}
-		used[deepest] = true
-	}
-	return len(used) > 1
+// anyUnmounted reports whether /etc/fstab lists a disk for one of the folders that is not mounted.
+func anyUnmounted(paths []string) bool {
+	mounts := disks.ReadMounts()
+	return slices.ContainsFunc(paths, func(path string) bool { return mounts.Unmounted(absolute(path)) != "" })
+}
+
+func absolute(path string) string {
+	abs, _ := filepath.Abs(path) // "" is on the root file system
+	return abs
 }
 
 // claimDisks refuses MinIO's own data. Before the first start, it creates folders such as
 // /mnt/disk1/minio, if each will be on its own file system.
 func (p *plan) claimDisks() error {
-	create := true
+	create := !anyUnmounted(p.disks)
 	for i, path := range p.disks {
 		if exists(filepath.Join(path, systemFolder)) {
 			return errMinIOData(path)

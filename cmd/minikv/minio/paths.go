@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"minikv/internal/disks"
 )
 
 // folder finds the first data folder, and any further disks, among what MinIO's server was given:
@@ -87,6 +89,7 @@ func expand(s string) []string {
 // sameDisk says whether folders, or what is there of the paths to them, lie on one file system.
 func sameDisk(paths []string) bool {
 	var first uint64
+	mounts := disks.ReadMounts()
 	for i, path := range paths {
 		for !exists(path) && filepath.Dir(path) != path {
 			path = filepath.Dir(path)
@@ -101,7 +104,7 @@ func sameDisk(paths []string) bool {
 		}
 		if dev := uint64(sys.Dev); i == 0 { //nolint:unconvert // its type depends on the system
 			first = dev
-		} else if dev != first {
+		} else if dev != first && !mounts.SameDevice(absolute(paths[0]), absolute(path)) {
 			return false
 		}
 	}

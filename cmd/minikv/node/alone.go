@@ -47,7 +47,7 @@ func openAlone(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log *z
 	if err = c.foundWithOwnVolumes(&cc); err != nil {
 		return c, err
 	}
-	if err = c.openMirrored(ctx, cc); err != nil {
+	if err = c.openOwnCoordinator(ctx, cc); err != nil {
 		return c, err
 	}
 	sole.Coordinator = c.coord

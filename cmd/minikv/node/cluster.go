@@ -238,11 +238,8 @@ func (c *cluster) openCoordinator(ctx context.Context, dir *datadir.Dir, log *za
 		Security: c.security, Advertise: raftnet.JoinAddresses(c.ports.RPCAddress, c.ports.RaftAddress), Log: log.Named("raft"),
 	})
 	cc.Raft.Confirmer = raftnet.Confirmer{Client: c.remote, Address: raftnet.RPCAddress}
-	if c.set != nil {
-		return c.openMirrored(ctx, cc)
-	}
-	c.coord, err = coordinator.Open(ctx, cc)
-	return err
+	cc.BackupOfLeader = c.backupOfLeader
+	return c.openOrReplaceCoordinator(ctx, cc, dir)
 }
 
 func (c *cluster) operatorParts() operate.Parts {
@@ -252,7 +249,7 @@ func (c *cluster) operatorParts() operate.Parts {
 		Disks: allDisks{own: c.about.disks, name: name, others: c.peers},
 	}
 	if !c.alone() {
-		p.Remote = c.remote
+		p.Remote, p.ScrubAt = c.remote, c.scrubAt
 	}
 	return p
 }
@@ -273,7 +270,7 @@ func (c *cluster) serve(fatal func(error)) (err error) {
 		return err
 	}
 	c.operator = operate.New(c.operatorParts())
-	self := rpc.LocalNode{Name: c.cfg.Node, Handler: c.about.disks.answering(c.about.monitor.Answer)}
+	self := rpc.LocalNode{Name: c.cfg.Node, Handler: c.answeringScrub(c.about.disks.answering(c.about.monitor.Answer))}
 	if c.coord != nil {
 		self.Relay = c.relay
 		rpc.RegisterCoordinator(c.server, rpc.LocalCoordinator{

@@ -26,6 +26,7 @@ func (c *cluster) coordinatorReply() *coordpb.StatusReply {
 		Level: meta.Level, Digests: digestsReply(st.Digests), SpaceLacking: st.Lacking, Held: c.coord.Held(), KeptFrom: st.KeptFrom,
 		LostEntries: st.LostEntries, ClockWarning: st.ClockWarning,
 	}
+	withDamage(r, c.coord)
 	if c.alone() {
 		r.Servers = []*coordpb.Server{{Incarnation: st.ID, Voter: true}}
 		return r

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,7 +18,6 @@ import (
 	"minikv/internal/disks"
 	"minikv/internal/errs"
 	"minikv/internal/pace"
-	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
 
@@ -134,6 +132,9 @@ func (c *cluster) dropFailedVolumes() {
 func (c *cluster) settleDisks() {
 	for pace.Sleep(c.ctx, disksEvery) == nil {
 		l := c.Known()
+		if c.coord != nil && l != nil {
+			c.set.SetCopiesWanted(c.copiesWanted(l))
+		}
 		for _, v := range c.own() {
 			if row := volumeRow(l, v.number.Load()); row != nil {
 				c.set.SetRank(v.disk.ID, rankOf(row, v))
@@ -207,40 +208,4 @@ func (c *cluster) addReplica(l *metapb.Layout) error {
 		return err
 	}
 	return c.Refresh(c.ctx)
-}
-
-// Copies of the metadata. A node of a cluster needs fewer, because other nodes have it too.
-const (
-	copiesAlone   = 3
-	copiesCluster = 2
-)
-
-// openMirrored opens the coordinator on the copies of its directory. If the copy that it reads is
-// damaged, it goes on to the next one.
-func (c *cluster) openMirrored(ctx context.Context, cc coordinator.Config) (err error) {
-	copies, fatal := copiesAlone, cc.Fatal
-	if !c.alone() {
-		copies, cc.Raft.AppendHangMax = copiesCluster, 15*time.Second // a copy that hangs is dropped before that
-	}
-	cc.Dir, cc.Fatal = disks.MetadataDir, func(err error) {
-		if damaged(err) {
-			c.set.Distrust(err)
-		}
-		fatal(err)
-	}
-	for {
-		if cc.FS, err = c.set.Mirror(copies, !c.alone()); err != nil {
-			return err
-		}
-		if c.coord, err = coordinator.Open(ctx, cc); err == nil || !damaged(err) || !c.set.Reject(err) {
-			return err
-		}
-	}
-}
-
-// damaged reports whether the coordinator has found its files damaged or incomplete. Pebble's
-// reports arrive as text.
-func damaged(err error) bool {
-	text := strings.ToLower(err.Error())
-	return errs.Is(err, errs.Corrupt) || vfs.IsNotExist(err) || strings.Contains(text, "corrupt") || strings.Contains(text, "checksum")
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"minikv/cmd/minikv/datadir"
 	"minikv/coordinator"
@@ -24,7 +26,7 @@ import (
 func (n *Node) openDataDirectories() (err error) {
 	set := n.cfg.Disks
 	n.dir, err = datadir.OpenDisks(n.cfg.DataPaths(), disks.Options{
-		FS: vfs.OS(), Timeout: set.Timeout, Shared: set.Shared, Lost: set.Lost,
+		FS: vfs.OS(), Mounts: disks.ReadMounts, Timeout: set.Timeout, Shared: set.Shared, Lost: set.Lost, MetadataOptional: n.cfg.Clustered(),
 		Logf: n.log.Named("disks").Sugar().Warnf, Fatal: n.opt.Exit, CheckNew: n.checkCode,
 	})
 	if err != nil {
@@ -124,6 +126,7 @@ func (o *ownDisks) describe(info *coordpb.NodeInfo) {
 func nodeDisk(st disks.Status) *coordpb.NodeDisk {
 	d := &coordpb.NodeDisk{Id: st.ID, Path: st.Path, State: ops.DiskUp, Metadata: st.Current && st.InUse, Replaces: st.Replaces, Unlisted: !st.Listed}
 	d.Volume, _ = hex.DecodeString(st.Volume) // SetVolume got it from an encoder
+	d.Warning = strings.ToValidUTF8(st.Warning, "?")
 	switch {
 	case st.InUse:
 		return d
@@ -134,6 +137,7 @@ func nodeDisk(st disks.Status) *coordpb.NodeDisk {
 	default:
 		d.State = ops.DiskFailed
 	}
+	d.DeclaredLost, d.ReadOnly = errors.Is(st.Cause, disks.ErrDeclaredLost), strings.Contains(st.Cause.Error(), syscall.EROFS.Error())
 	d.Path, d.Cause = strings.ToValidUTF8(d.Path, "?"), strings.ToValidUTF8(fmt.Sprintf("%.500s", errs.Plain(st.Cause)), "?")
 	return d
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"minikv/internal/errs"
+	"minikv/internal/integrity"
 	"minikv/internal/vfs"
 )
 
@@ -17,6 +18,10 @@ func (n *Node) explained(err error) error {
 	path := n.cfg.Data
 	if abs, absErr := filepath.Abs(path); absErr == nil {
 		path = abs
+	}
+	if unusable, ok := errors.AsType[*integrity.UnusableError](err); ok {
+		return fmt.Errorf("%w. Nothing was changed. To see what is lost, run %s; add --yes to accept the loss. "+
+			"See \"Damaged metadata\" in docs/guides/backup.md", unusable, salvageCommand(unusable, n.dir))
 	}
 	switch denied := (*fs.PathError)(nil); {
 	case err == nil:

@@ -160,6 +160,7 @@ func baseCoordinatorConfig(cfg *config.Config, dir *datadir.Dir, log *zap.Logger
 		EpochInterval: cfg.EpochInterval, Day: cfg.LifecycleDay, HorizonLag: uint64(cfg.HorizonLag), QueueDelay: orNone(cfg.QueueDelay),
 		BallastBytes: orNone(cfg.Ballast), SoftDelete: cfg.SoftDelete, SoftDeleteLimit: uint64(cfg.SoftDeleteLimit),
 		ChangesKeep: cfg.ChangesKeep, ChangesUnsent: cfg.ChangesUnsent, ChangesLimit: uint64(cfg.ChangesLimit),
+		ScrubRegularly: true, ScrubFiles: dir.ScrubFiles,
 	}
 	caches := process.CachesForLimit()
 	c.KV.MemTableBytes, c.KV.CacheBytes, c.Raft.LogCacheBytes = uint64(caches.MemTable), caches.Blocks, int(caches.Log)

@@ -52,6 +52,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	}
 	judgeCoordinators(a, r)
 	judgeReplicas(a, r)
+	judgeMetadata(a, r)
 	judgeNodes(a, r)
 	judgeCopies(a, r)
 	judgeClocks(a, r)

@@ -21,14 +21,15 @@ type Volumes interface {
 }
 
 // repairOps are verify, repair and compact; coord leads while they run.
-func repairOps(coord *coordinator.Coordinator, v Volumes) []ops.Handler {
-	r := repairer{coord, v}
+func repairOps(coord *coordinator.Coordinator, v Volumes, metadata metadataCheck) []ops.Handler {
+	r := repairer{coord, v, metadata}
 	return []ops.Handler{ops.Verify.Handle(r.verify), ops.Repair.Handle(r.repair), ops.Compact.Handle(r.compact)}
 }
 
 type repairer struct {
-	coord   *coordinator.Coordinator
-	volumes Volumes
+	coord    *coordinator.Coordinator
+	volumes  Volumes
+	metadata metadataCheck
 }
 
 // tellEvery is how often jobs tell of their progress.
@@ -53,6 +54,9 @@ func (r repairer) verify(ctx context.Context, q *ops.VerifyRequest, tell ops.Pro
 	a := verified(&did)
 	missing, err := r.missing(ctx)
 	a.UnderReplicated = int64(missing)
+	if err == nil && q.Deep {
+		err = r.metadata.run(ctx, q, a, tell)
+	}
 	return a, err
 }
 

@@ -157,7 +157,7 @@ func statusCoordinators(replies []*coordpb.StatusReply, cfg *config.Config) []op
 		all = append(all, ops.StatusCoordinator{
 			Node: r.Node, Incarnation: r.Incarnation, State: strings.ToLower(r.State), Up: true, Term: r.Term, CommitIndex: r.CommitIndex,
 			AppliedIndex: r.AppliedIndex, LastIndex: r.LastIndex, SnapshotIndex: r.SnapshotIndex, StorageFull: r.StorageFull, SpaceLacking: r.SpaceLacking, Version: r.Version,
-			KeptFrom: r.KeptFrom, LostEntries: r.LostEntries,
+			KeptFrom: r.KeptFrom, LostEntries: r.LostEntries, Damage: r.Damage, RepairFailed: r.RepairFailed,
 		})
 		if c := &all[len(all)-1]; c.State == "leader" && !r.Ready {
 			c.State = "candidate" // it was elected and has not applied what came before

@@ -1,0 +1,120 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"minikv/internal/disks"
+	"minikv/internal/errs"
+	"minikv/internal/integrity"
+	"minikv/internal/vfs"
+)
+
+// damagedSuffix is added to the name of a small file that was replaced.
+const damagedSuffix = ".damaged"
+
+// replaceDamaged keeps a small file under another name, and has write make a new one.
+func (d *Dir) replaceDamaged(name string, write func() error) error {
+	path := filepath.Join(d.Path, name)
+	err := d.fs.RemoveAll(path + damagedSuffix)
+	if err == nil {
+		_ = d.fs.Link(path, path+damagedSuffix) // it may be missing, and some file systems have no links
+		err = write()
+	}
+	return err
+}
+
+// repairMarker replaces a damaged marker of a store with one disk. The files of the coordinator and
+// of the volume have versions of their own, so none of a newer format is changed by mistake.
+func (d *Dir) repairMarker(cause error) error {
+	names, err := d.fs.List(d.Path)
+	if err != nil || !slices.Contains(names, disks.MetadataDir) && !slices.ContainsFunc(names, isVolume) {
+		return cause
+	}
+	if err := d.replaceDamaged(markerName, func() error { return writeMarker(d.fs, d.Path, Format) }); err != nil {
+		return errors.Join(cause, err)
+	}
+	d.diskOptions.Logf("%s was damaged, and has been written again", filepath.Join(d.Path, markerName))
+	return nil
+}
+
+// ScrubFiles verifies the small files beside the coordinator's directory, on every disk. With
+// repair, it writes damaged ones again from what this process has read.
+func (d *Dir) ScrubFiles(repair bool) (found []integrity.Finding) {
+	if d.Disks != nil {
+		return d.Disks.ScrubFiles(repair)
+	}
+	fs := integrity.Reading{FromDisk: true}.FS(context.Background(), d.fs)
+	check := func(name string, cause error, write func() error) {
+		if integrity.IsDamage(cause) {
+			found = append(found, integrity.Finding{
+				Path: filepath.Join(d.Path, name), Cause: errors.New("it cannot be read or parsed"), Repaired: repair && d.replaceDamaged(name, write) == nil,
+			})
+		}
+	}
+	if !OneOfSeveral(fs, d.Path) { // minikv disk add may have made it one
+		format, err := readMarker(fs, d.Path)
+		if err == nil && format == 0 {
+			err = os.ErrNotExist
+		}
+		check(markerName, err, func() error { return writeMarker(d.fs, d.Path, Format) })
+	}
+	for name, parse := range d.diskOptions.Files {
+		if content, ok := d.contents.Load(name); ok {
+			if err := parse(fs, d.Path); !vfs.IsNotExist(err) { // an operator may remove or replace it
+				check(name, err, func() error { return d.write(name, content.([]byte)) })
+			}
+		}
+	}
+	return found
+}
+
+// GiveUpCoordinator moves the coordinator's directory aside, so that a new one takes its place. It
+// returns where the old one is kept.
+func (d *Dir) GiveUpCoordinator() (kept string, err error) {
+	if d.Disks != nil {
+		return disks.MetadataDir + ".old-N on its disks", d.Disks.GiveUpCopies()
+	}
+	if kept, err = d.oldCoordinator(); err == nil {
+		err = d.fs.Rename(d.Coordinator(), kept)
+	}
+	if err != nil {
+		return "", err
+	}
+	_ = d.fs.Remove(filepath.Join(kept, coordinatorBallast)) // it only takes space
+	return kept, vfs.SyncDir(d.fs, d.Path)
+}
+
+// oldCoordinator returns a free name for a coordinator's directory that is kept.
+func (d *Dir) oldCoordinator() (string, error) {
+	for i := 1; ; i++ {
+		old := fmt.Sprintf("%s.old-%d", d.Coordinator(), i)
+		if _, err := d.fs.Stat(old); vfs.IsNotExist(err) {
+			return old, nil
+		} else if err != nil {
+			return "", err
+		}
+	}
+}
+
+// RestoreFlags returns the flags with which minikv restore opens the same disks, with first as its
+// target.
+func (d *Dir) RestoreFlags(first string) []string {
+	flags := []string{"--data", errs.ShellWord(first)}
+	if d.Disks == nil {
+		return flags
+	}
+	for _, st := range d.Disks.Status() {
+		switch {
+		case st.InUse && st.Path != first:
+			flags = append(flags, "--data", errs.ShellWord(st.Path))
+		case st.Lost && (slices.Contains(d.diskOptions.Lost, st.ID) || slices.Contains(d.diskOptions.Lost, st.Path)):
+			flags = append(flags, "--disks.lost", st.ID)
+		}
+	}
+	return flags
+}

@@ -1,0 +1,112 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+
+	"minikv/coordinator"
+	"minikv/internal/config"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+)
+
+// DamagedFile is a file that a scrub of the metadata has found. It travels between nodes of
+// different versions, so it may only grow.
+type DamagedFile struct {
+	Text     string `json:"text"`
+	Repaired bool   `json:"repaired"`
+}
+
+// ScrubAt has the coordinator at an RPC address call ScrubMetadata.
+type ScrubAt func(ctx context.Context, address string, q *ops.VerifyRequest) ([]DamagedFile, error)
+
+// ScrubMetadata verifies the copies of the metadata on this node.
+func ScrubMetadata(ctx context.Context, c *coordinator.Coordinator, q *ops.VerifyRequest) (all []DamagedFile, err error) {
+	found, err := c.Scrub(ctx, q.BytesPerSecond, q.Repair)
+	for _, f := range found {
+		all = append(all, DamagedFile{strings.ToValidUTF8(f.String(), "?"), f.Repaired})
+	}
+	return all, err
+}
+
+// metadataCheck is the part of a deep verification that covers all coordinators.
+type metadataCheck struct {
+	coord   *coordinator.Coordinator
+	cfg     *config.Config
+	scrubAt ScrubAt // nil: this process is alone
+}
+
+// run adds what the coordinators find to a. This one comes last, because a repair may take its
+// leadership, and with it ctx.
+func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, a *ops.VerifyAnswer, tell ops.Progress) error {
+	members, err := m.coord.Members()
+	if err != nil {
+		return err
+	}
+	type result struct {
+		node  string
+		found []DamagedFile
+		err   error
+	}
+	results := make([]result, len(members))
+	own := &result{}
+	var wg sync.WaitGroup
+	for i, member := range members {
+		r := &results[i]
+		if r.node = nodeAt(m.cfg, member.At()); member.ID == m.coord.ID() || m.scrubAt == nil {
+			own = r
+			continue
+		}
+		wg.Go(func() { r.found, r.err = m.scrubAt(ctx, member.At(), q) })
+	}
+	wg.Wait()
+	if own.found, err = ScrubMetadata(ctx, m.coord, q); err != nil {
+		return err
+	}
+	a.Metadata = &ops.VerifyMetadata{}
+	for _, r := range results {
+		var problems []ops.VerifyProblem
+		where := " on " + r.node
+		if m.scrubAt == nil {
+			where = ""
+		}
+		if r.err != nil {
+			a.Metadata.Unchecked++
+			problems = append(problems, ops.VerifyProblem{Kind: "metadata not checked", Text: fmt.Sprintf("coordinator %s: %s", r.node, errs.Plain(r.err))})
+		} else {
+			a.Metadata.Coordinators++
+		}
+		for _, f := range r.found {
+			kind, count := "metadata damaged", &a.Metadata.Damaged
+			if f.Repaired {
+				kind, count = "metadata repaired", &a.Metadata.Repaired
+			}
+			*count++
+			problems = append(problems, ops.VerifyProblem{Kind: kind, Text: strings.Replace(f.Text, ": ", where+": ", 1)})
+		}
+		for _, p := range problems {
+			if err := tell(ops.VerifyEvent{Problem: &p}); err != nil {
+				return err
+			}
+		}
+	}
+	a.Sound = a.Sound && a.Metadata.Unchecked+a.Metadata.Damaged+a.Metadata.Repaired == 0
+	return nil
+}
+
+// judgeMetadata reports the damage that a scrub has found and not repaired.
+func judgeMetadata(a *ops.StatusAnswer, r *report) {
+	for _, c := range a.Coordinators {
+		switch {
+		case c.Damage == "":
+		case !c.RepairFailed:
+			r.addWithRemedy(ops.ProblemMetadataDamaged, "minikv verify --deep --repair",
+				"the metadata of %s is damaged (%s): repair it with minikv verify --deep --repair", c.Node, c.Damage)
+		default:
+			r.add(ops.ProblemMetadataUnrepairable, "the metadata of %s is damaged, and could not be repaired (%s): "+
+				"see \"Damaged metadata\" in docs/guides/backup.md before you stop the server", c.Node, c.Damage)
+		}
+	}
+}

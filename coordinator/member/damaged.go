@@ -1,0 +1,60 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/internal/config"
+	"minikv/internal/pace"
+)
+
+// others are the coordinators that the settings name, without this node.
+func (n *Node) others() (all []config.Peer) {
+	for _, p := range n.cfg.Cluster {
+		if p.Name != n.cfg.Node {
+			all = append(all, p)
+		}
+	}
+	for _, address := range n.cfg.Join {
+		if address != n.at.RPCAddress {
+			all = append(all, config.Peer{Address: address})
+		}
+	}
+	return all
+}
+
+// KnowsOthers reports whether the settings name another coordinator.
+func (n *Node) KnowsOthers() bool { return len(n.others()) > 0 }
+
+// AwaitLeaderAmongOthers returns once the other coordinators have a leader, which then has every
+// acknowledged write. Until then, why is logged and reported as what the node waits for.
+func (n *Node) AwaitLeaderAmongOthers(ctx context.Context, why string) error {
+	n.waiting.set([]string{why})
+	defer n.waiting.set(nil)
+	var logged time.Time
+	for !n.othersHaveLeader() {
+		if time.Since(logged) > time.Minute {
+			logged = time.Now()
+			n.log.Error("waiting for the cluster", zap.String("because", why))
+		}
+		if err := pace.Sleep(ctx, formEvery); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *Node) othersHaveLeader() bool {
+	for _, p := range n.others() {
+		s, err := n.askPeer(p.Address, p.Name)
+		if err == nil && !s.Ready && s.LeaderAddress != "" && s.LeaderAddress != n.at.RPCAddress {
+			s, err = n.askPeer(s.LeaderAddress, "") // it may not be in the settings
+		}
+		if err == nil && s.Ready {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,158 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/coordinator/backup"
+	"minikv/coordinator/consensus"
+	"minikv/internal/errs"
+	"minikv/internal/integrity"
+)
+
+const (
+	// scrubFirst is the time from a start to the first scrub, and the shortest one between two
+	// attempts to repair the same damage.
+	scrubFirst = time.Minute
+	scrubEvery = 24 * time.Hour
+	scrubRate  = 32 << 20 // bytes per second and copy
+	// repairRounds bounds the attempts of one scrub. New entries can keep a damaged segment in use.
+	repairRounds = 3
+)
+
+// Copies is a file system that keeps the coordinator's directory on several disks.
+type Copies interface {
+	// Scrub verifies every copy. With repair, it takes damaged files from other copies.
+	Scrub(ctx context.Context, reading integrity.Reading, repair bool) ([]integrity.Finding, error)
+	// Suspect receives when damage was found that no copy can repair.
+	Suspect() <-chan struct{}
+}
+
+// Damage is what the last scrub has found and not repaired.
+type Damage struct {
+	Findings     []integrity.Finding
+	RepairFailed bool
+}
+
+type scrubber struct {
+	turn chan struct{} // 1: full during a scrub
+	last atomic.Pointer[Damage]
+}
+
+// Scrub verifies every copy of the metadata on this node, and returns the damaged files. rate
+// limits the reads, in bytes per second; 0 means no limit. With repair, it replaces them from other
+// disks, from intact files or from the leader. A leader may have to step down for that, so a repair
+// goes on when ctx ends.
+func (c *Coordinator) Scrub(ctx context.Context, rate int64, repair bool) ([]integrity.Finding, error) {
+	const op = "coordinator.Scrub"
+	select {
+	case c.scrubber.turn <- struct{}{}:
+		defer func() { <-c.scrubber.turn }()
+	case <-ctx.Done():
+		return nil, errs.Wrap(op, ctx.Err())
+	}
+	found, err := c.scrubCopies(ctx, integrity.Reading{Rate: rate, FromDisk: true}, repair)
+	var failure error
+	for round := 0; err == nil && repair && failure == nil && round < repairRounds && len(unrepaired(found)) > 0; round++ {
+		failure = c.node.Repair(c.ctx, c.fetchState())
+		var again []integrity.Finding
+		again, err = c.scrubCopies(c.ctx, integrity.Reading{}, true)
+		found = integrity.Update(found, again)
+	}
+	if err != nil {
+		return nil, errs.Wrap(op, err)
+	}
+	if c.cfg.ScrubFiles != nil {
+		found = append(found, c.cfg.ScrubFiles(repair)...)
+	}
+	for _, f := range found {
+		if f.Repaired {
+			c.cfg.Log.Warn("a file of the metadata was damaged, and has been repaired", zap.Stringer("damage", f))
+		} else {
+			c.cfg.Log.Error("a file of the metadata is damaged", zap.Stringer("damage", f), zap.NamedError("repair", failure))
+		}
+	}
+	before := c.Damage()
+	c.scrubber.last.Store(&Damage{Findings: unrepaired(found), RepairFailed: repair || before.RepairFailed && len(before.Findings) > 0})
+	return found, nil
+}
+
+func unrepaired(found []integrity.Finding) []integrity.Finding {
+	return slices.DeleteFunc(slices.Clone(found), func(f integrity.Finding) bool { return f.Repaired })
+}
+
+// Damage returns what the last scrub has left.
+func (c *Coordinator) Damage() Damage { return *cmp.Or(c.scrubber.last.Load(), &Damage{}) }
+
+func (c *Coordinator) scrubCopies(ctx context.Context, reading integrity.Reading, repair bool) ([]integrity.Finding, error) {
+	if c.cfg.Copies != nil {
+		return c.cfg.Copies.Scrub(ctx, reading, repair)
+	}
+	r, err := consensus.Inspect(reading.FS(ctx, c.cfg.FS), c.cfg.Dir, integrity.Running)
+	if err != nil {
+		return nil, err
+	}
+	return r.Findings(c.cfg.FS, c.cfg.Dir), nil
+}
+
+// fetchState gets the leader's database by way of a backup.
+func (c *Coordinator) fetchState() consensus.Fetch {
+	if c.cfg.BackupOfLeader == nil {
+		return nil
+	}
+	return func(ctx context.Context, read func(tar io.Reader) error) error {
+		r, w := io.Pipe()
+		sent := make(chan struct{})
+		go func() {
+			defer close(sent)
+			w.CloseWithError(c.cfg.BackupOfLeader(ctx, w))
+		}()
+		in, err := backup.NewReader(r)
+		if err == nil {
+			err = read(in)
+		}
+		err = errors.Join(err, r.Close())
+		<-sent
+		return err
+	}
+}
+
+// scrubRegularly scrubs soon after the start, once a day, and when damage is suspected. It repeats
+// a repair that has failed at growing intervals.
+func (c *Coordinator) scrubRegularly(ctx context.Context) {
+	var ofCopies <-chan struct{}
+	if c.cfg.Copies != nil {
+		ofCopies = c.cfg.Copies.Suspect()
+	}
+	retry := scrubFirst
+	for wait := scrubFirst; ; {
+		select {
+		case <-c.cfg.Clock.After(wait):
+		case <-c.node.Suspect():
+		case <-ofCopies:
+		case <-ctx.Done():
+			return
+		}
+		found, err := c.Scrub(ctx, scrubRate, true)
+		if err == nil && len(unrepaired(found)) == 0 {
+			wait, retry = scrubEvery, scrubFirst
+			continue
+		}
+		if err != nil && ctx.Err() == nil {
+			c.cfg.Log.Warn("cannot scrub the metadata", zap.Error(err))
+		}
+		select { // the same damage is suspected again and again
+		case <-c.cfg.Clock.After(retry):
+		case <-ctx.Done():
+			return
+		}
+		wait, retry = 0, min(2*retry, time.Hour)
+	}
+}

@@ -1,0 +1,237 @@
+package disks
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"minikv/internal/errs"
+	"minikv/internal/integrity"
+	"minikv/internal/vfs"
+)
+
+// inspected is the copy of the metadata on a disk, and what it holds.
+type inspected struct {
+	disk *Disk
+	*integrity.Report
+}
+
+func (c inspected) dir() string { return c.disk.name(MetadataDir) }
+
+func (c inspected) findings() []integrity.Finding { return c.Findings(c.disk.FS, c.dir()) }
+
+// inspectCopies reads copies at once, and returns them with the newest first. It leaves out those
+// on disks that fail meanwhile.
+func (s *Set) inspectCopies(disks []*Disk, mode integrity.Mode, through func(vfs.FS) vfs.FS) (all []inspected, err error) {
+	all, failures := make([]inspected, len(disks)), make([]error, len(disks))
+	var wg sync.WaitGroup
+	for i, d := range disks {
+		wg.Go(func() {
+			all[i].disk = d
+			if all[i].Report, failures[i] = s.opt.Inspect(through(d.FS), d.name(MetadataDir), mode); d.FS.Err() != nil {
+				all[i].Report, failures[i] = nil, nil
+			}
+		})
+	}
+	wg.Wait()
+	all = slices.DeleteFunc(all, func(c inspected) bool { return c.Report == nil })
+	slices.SortStableFunc(all, func(a, b inspected) int {
+		return cmp.Or(b.Position.Compare(a.Position), cmp.Compare(len(a.Damage), len(b.Damage)))
+	})
+	return all, errors.Join(failures...)
+}
+
+func directly(fs vfs.FS) vfs.FS { return fs }
+
+// choose returns the current copies, and first the one that a start goes on with (K6). The error
+// is an *integrity.UnusableError if each of them may lack an acknowledged write.
+func (s *Set) choose(current []*Disk) ([]inspected, error) {
+	all, err := s.inspectCopies(current, integrity.Start, directly)
+	if err == nil && len(all) > 0 && slices.ContainsFunc(all, func(c inspected) bool { return c.Damaged() || c.lacksTablesOf(all) }) {
+		all, err = s.inspectCopies(current, integrity.Deep, directly) // tables are about to be copied
+	}
+	if err != nil || len(all) == 0 {
+		return nil, cmp.Or(err, current[0].FS.Err())
+	}
+	for _, c := range all {
+		if len(c.Damage) > 0 {
+			s.opt.Logf("the copy of the metadata on %s is damaged: %s", c.disk.Path, integrity.Describe(c.findings()))
+		}
+	}
+	id := commonID(all)
+	ours := func(c inspected) bool { return c.ID == id || c.ID == "" }
+	synced := uint64(0)
+	for _, c := range all {
+		if ours(c) {
+			synced = max(synced, c.Synced)
+		}
+	}
+	complete := func(c inspected) bool { return c.ID == id && c.Usable && c.LogIndex >= synced }
+	intact := func(c inspected) bool { return complete(c) && !c.Damaged() }
+	// A repaired file can reveal damage in those that it names.
+	for round := 0; round < 3 && !slices.ContainsFunc(all, intact) && s.repairAtStart(all, ours, synced); round++ {
+		if all, err = s.inspectCopies(current, integrity.Deep, directly); err != nil {
+			return nil, err
+		}
+	}
+	best := slices.IndexFunc(all, intact)
+	if best < 0 {
+		best = slices.IndexFunc(all, complete) // the coordinator rebuilds what is damaged
+	}
+	if best < 0 {
+		return nil, refusal(all, synced)
+	}
+	return slices.Concat(all[best:best+1], all[:best], all[best+1:]), nil
+}
+
+// lacksTablesOf reports whether another copy has a table under a name that this one lacks.
+func (c inspected) lacksTablesOf(all []inspected) bool {
+	own, _ := c.disk.tree(MetadataDir).list() // without it, all are lacking
+	for _, other := range all {
+		names, _ := other.disk.tree(MetadataDir).list()
+		for name := range names {
+			if isTable(name) && own[name] == nil {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// commonID returns the coordinator that most copies belong to, or else that of the newest. They
+// differ only if an operator has put back a directory from before a restore.
+func commonID(all []inspected) (id string) {
+	count := map[string]int{}
+	for _, c := range all {
+		if c.ID != "" {
+			count[c.ID]++
+		}
+	}
+	for _, c := range all {
+		if count[c.ID] > count[id] {
+			id = c.ID
+		}
+	}
+	return id
+}
+
+func refusal(all []inspected, synced uint64) error {
+	var findings []integrity.Finding
+	for _, c := range all {
+		if findings = append(findings, c.findings()...); !c.Damaged() {
+			cause := fmt.Errorf("it ends at entry %d of the Raft log, but entries up to %d were synced", c.LogIndex, synced)
+			findings = append(findings, integrity.Finding{Path: c.dir(), Cause: cause})
+		}
+	}
+	if len(all) == 0 {
+		return errs.E("", errs.Unavailable, "all disks with the metadata have failed")
+	}
+	return integrity.Refuse(all[0].dir(), findings)
+}
+
+// repairAtStart gives damaged copies intact files of the others, and reports whether it gave any.
+// A file that can change comes only from a copy that has all synced entries, and the damaged one is
+// kept.
+func (s *Set) repairAtStart(all []inspected, ours func(inspected) bool, synced uint64) (repaired bool) {
+	all = slices.DeleteFunc(slices.Clone(all), func(c inspected) bool { return !ours(c) })
+	stale := s.staleCopies(all, directly)
+	for _, c := range all {
+		aside := ""
+		for _, d := range c.Damage {
+			var err error
+			i := slices.IndexFunc(all, func(o inspected) bool { return o.Intact[d.File] && o.LogIndex >= synced })
+			switch {
+			case isTable(d.File):
+				err = c.repairTable(d.File, slices.Concat(all, stale))
+			case i < 0 || d.MaybeTorn:
+				continue
+			default:
+				aside = cmp.Or(aside, c.disk.asideName())
+				err = c.disk.replaceFile(d.File, all[i].disk, aside)
+			}
+			if err == nil {
+				repaired = true
+				s.opt.Logf("%s was repaired from another disk", c.disk.tree(MetadataDir).path(d.File))
+			}
+		}
+	}
+	return repaired
+}
+
+// replaceFile replaces a file of the copy by that of another disk, and keeps it below aside.
+func (d *Disk) replaceFile(name string, from *Disk, aside string) error {
+	const fileBytesMax = 128 << 20 // a segment of the Raft log with the largest batch
+	content, err := vfs.ReadFile(from.FS, from.tree(MetadataDir).path(name), fileBytesMax)
+	if err != nil {
+		return err
+	}
+	file, kept := d.tree(MetadataDir).path(name), d.tree(aside).path(name)
+	if err := vfs.MkdirAll(d.FS, path.Dir(kept), 0o700); err != nil {
+		return err
+	}
+	if err := d.FS.Link(file, kept); err != nil && !vfs.IsNotExist(err) {
+		return err
+	}
+	if err := errors.Join(vfs.SyncDir(d.FS, path.Dir(kept)), vfs.MkdirAll(d.FS, path.Dir(file), 0o700)); err != nil {
+		return err
+	}
+	return vfs.AtomicWriteFile(d.FS, file, content, 0o600)
+}
+
+// mayHaveMore reports whether a copy may hold writes that source lacks.
+func (c inspected) mayHaveMore(source inspected) bool {
+	return c.LogIndex > 0 && c.ID != source.ID && c.ID != "" || c.LogIndex > source.LogIndex || c.LogTerm > source.LogTerm
+}
+
+// BestCopy returns the disk whose current copy has the most, or nil if no disk in use has one.
+func (s *Set) BestCopy() *Disk {
+	all, _ := s.inspectCopies(s.Copies(), integrity.Deep, directly) // whoever reads the copy reports it
+	id := commonID(all)
+	all = slices.DeleteFunc(all, func(c inspected) bool { return c.ID != id && c.ID != "" })
+	if len(all) == 0 {
+		return nil
+	}
+	synced := slices.MaxFunc(all, func(a, b inspected) int { return cmp.Compare(a.Synced, b.Synced) }).Synced
+	return all[max(0, slices.IndexFunc(all, func(c inspected) bool { return c.Usable && c.LogIndex >= synced }))].disk
+}
+
+// errNoCurrentCopy refuses a start of a store that has no other coordinator, and says what can
+// help. absent are the ids of the disks that a restore must do without.
+func (s *Set) errNoCurrentCopy(absent []string) error {
+	var data, had, missing, other []string
+	for _, st := range s.Status() {
+		dir := s.opt.FS.PathJoin(st.Path, MetadataDir)
+		if st.InUse {
+			data = append(data, "--data "+errs.ShellWord(st.Path))
+		}
+		s.mu.Lock()
+		d := s.visited[st.Path]
+		s.mu.Unlock()
+		switch {
+		case d != nil && d.ID == st.ID && d.hasMetadata:
+			other = append(other, dir)
+		case (st.Current || s.wasCurrent[st.ID]) && !st.InUse:
+			missing = append(missing, st.ID)
+		case st.Current:
+			had = append(had, dir)
+		}
+	}
+	if len(absent) > 0 {
+		data = append(data, "--disks.lost "+strings.Join(absent, ","))
+	}
+	remedy := "restore a backup: minikv restore FILE " + strings.Join(data, " ")
+	if len(other) > 0 {
+		remedy = fmt.Sprintf("go on with the copy in %s, which may lack recent writes: minikv restore --from-coordinator %s %s",
+			other[0], errs.ShellWord(other[0]), strings.Join(data, " "))
+	}
+	if len(missing) > 0 {
+		return errs.E("", errs.Unavailable, "the current metadata is only on disks that are missing: %s. Mount one of them and start again. "+
+			"If they are permanently lost, %s", s.absentText(missing), remedy)
+	}
+	return errs.E("", errs.Conflict, "no disk has the store's current metadata (it was in: %s). Put it back, or %s",
+		cmp.Or(strings.Join(had, ", "), "disks that were declared lost"), remedy)
+}

@@ -1,0 +1,197 @@
+package disks
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/integrity"
+	"minikv/internal/vfs"
+)
+
+// rot overwrites some bytes of a file of a disk's copy.
+func rot(t *testing.T, fs vfs.FS, disk, name string, off int64) {
+	t.Helper()
+	f, err := vfs.OpenFile(fs, disk+"/"+MetadataDir+"/"+strings.TrimPrefix(name, MetadataDir+"/"), os.O_RDWR, 0)
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte("rot"), off)
+	require.NoError(t, errors.Join(err, f.Sync(), f.Close()))
+}
+
+// logged makes opt collect its log.
+func logged(opt *Options) (text func() string) {
+	var mu sync.Mutex
+	var all strings.Builder
+	opt.Logf = func(format string, args ...any) {
+		mu.Lock()
+		defer mu.Unlock()
+		fmt.Fprintf(&all, format+"\n", args...)
+	}
+	return func() string {
+		mu.Lock()
+		defer mu.Unlock()
+		return all.String()
+	}
+}
+
+// killed returns disks after kill -9, and a clone from earlier in the same run.
+func killed(t *testing.T, disks int) (fs, earlier *vfs.Mem, paths []string, acked *atomic.Int64) {
+	fs, paths, acked = vfs.NewMem(), diskPaths(disks), new(atomic.Int64)
+	_, m := mustStart(t, paths, testOptions(fs))
+	j := openJournal(t, m, acked)
+	j.append(t, 3)
+	earlier = fs.CrashClone(vfs.Survival{Percent: 100})
+	j.append(t, 7)
+	return fs.CrashClone(vfs.Survival{Percent: 100}), earlier, paths, acked
+}
+
+func putBack(t *testing.T, fs, earlier vfs.FS, path string) {
+	require.NoError(t, fs.RemoveAll(path))
+	require.NoError(t, newCopier(tree{earlier, path}, tree{fs, path}).pass(t.Context(), nil))
+}
+
+func requireAllIntact(t *testing.T, fs vfs.FS, paths []string, acked *atomic.Int64) {
+	t.Helper()
+	for _, path := range paths {
+		require.NoError(t, checkJournal(fs, path, acked.Load()))
+	}
+}
+
+// TestCopiesAreChosenByContent (I26, I30): the best copy wins, even against all others, and each
+// other one is logged.
+func TestCopiesAreChosenByContent(t *testing.T) {
+	for _, good := range diskPaths(3) {
+		for _, harm := range []string{"is damaged", "is behind"} {
+			fs, earlier, paths, acked := killed(t, 3)
+			opt := testOptions(fs)
+			log := logged(&opt)
+			for _, path := range paths {
+				if path != good && harm == "is damaged" {
+					rot(t, fs, path, "log", 2*entryBytes)
+				} else if path != good {
+					putBack(t, fs, earlier, path)
+				}
+			}
+			write(t, paths, opt, acked)
+			requireAllIntact(t, fs, paths, acked)
+			for _, path := range paths {
+				require.Equal(t, path != good, strings.Contains(log(), "on "+path+" "+harm), log())
+			}
+		}
+	}
+}
+
+func TestAStartCombinesTheIntactFilesOfAllCopies(t *testing.T) {
+	fs, _, paths, acked := killed(t, 3)
+	rot(t, fs, "/d0", "log", 0)
+	rot(t, fs, "/d1", tableName(0), 9)
+	rot(t, fs, "/d2", tableName(4), 9)
+	write(t, paths, testOptions(fs), acked)
+	requireAllIntact(t, fs, paths, acked)
+}
+
+// TestAnOldCopyDoesNotReplaceADamagedOne (I29, I32): the start is refused, and changes no copy.
+func TestAnOldCopyDoesNotReplaceADamagedOne(t *testing.T) {
+	fs, earlier, paths, _ := killed(t, 2)
+	rot(t, fs, "/d0", "log", 5*entryBytes)
+	putBack(t, fs, earlier, "/d1")
+	before := fs.CrashClone(vfs.Survival{Percent: 100})
+	_, _, err := start(paths, testOptions(fs))
+	require.ErrorAs(t, err, new(*integrity.UnusableError))
+	require.ErrorContains(t, err, "/d0/coordinator/log")
+	require.ErrorContains(t, err, "/d1/coordinator: it ends at entry 3")
+	for _, path := range paths {
+		require.True(t, sameContent(tree{fs, path + "/" + MetadataDir}, tree{before, path + "/" + MetadataDir}))
+	}
+}
+
+// TestScrubRepairsEveryCopy (I31), although none of them is intact.
+func TestScrubRepairsEveryCopy(t *testing.T) {
+	fs, paths, acked := stopped(t, 3)
+	s, m := mustStart(t, paths, testOptions(fs))
+	require.NoError(t, s.WriteFile(keyName, []byte("key")))
+	j := openJournal(t, m, acked)
+	rot(t, fs, "/d0", tableName(0), 9)
+	rot(t, fs, "/d1", "log", 0)
+	rot(t, fs, "/d2", tableName(4), 9)
+	require.NoError(t, vfs.AtomicWriteFile(fs, "/d1/"+keyName, []byte("rot"), 0o600))
+	require.NoError(t, vfs.AtomicWriteFile(fs, "/d2/"+RecordName, []byte("rot"), 0o600))
+	for _, want := range []struct {
+		repair       bool
+		files, small int
+	}{{false, 3, 2}, {true, 3, 2}, {true, 0, 0}} {
+		found, err := s.Scrub(t.Context(), integrity.Reading{}, want.repair)
+		require.NoError(t, err)
+		require.Len(t, found, want.files)
+		small := s.ScrubFiles(want.repair)
+		require.Len(t, small, want.small)
+		for _, f := range append(found, small...) {
+			require.Equal(t, want.repair, f.Repaired, f)
+		}
+	}
+	j.append(t, 2)
+	require.Equal(t, paths, copyPaths(s))
+	requireAllIntact(t, fs, paths, acked)
+}
+
+// TestDamageIsNotCopied (I31): no spare disk gets a damaged copy, and a disk that returns with the
+// last intact table repairs it.
+func TestDamageIsNotCopied(t *testing.T) {
+	fs, paths, acked := stopped(t, 4)
+	opt := testOptions(fs)
+	log := logged(&opt)
+	s, m := mustStart(t, paths, opt)
+	for _, path := range paths[1:3] {
+		rot(t, fs, path, tableName(0), 9)
+	}
+	mount := unmount(t, fs, "/d0")
+	require.NoError(t, vfs.SyncDir(m, MetadataDir))
+	<-s.Suspect()
+	eventually(t, "the refusal is logged", func() bool { return strings.Contains(log(), "must be repaired first") })
+	_, err := fs.Stat("/d3/" + MetadataDir)
+	require.True(t, vfs.IsNotExist(err), "%v", err)
+
+	awaitRetired(t, s, "/d0")
+	mount()
+	_, err = s.Add("/d0", 0)
+	require.NoError(t, err)
+	eventually(t, "there are three copies", func() bool { return len(copyPaths(s)) == 3 })
+	requireAllIntact(t, fs, copyPaths(s), acked)
+}
+
+// TestARefusedStartDeclaresNoDiskLost (I32), and does not advise what cannot work.
+func TestARefusedStartDeclaresNoDiskLost(t *testing.T) {
+	for _, disks := range []int{5, 7} {
+		fs, paths, acked := stopped(t, disks)
+		var mounts []func()
+		for _, path := range paths[:3] {
+			mounts = append(mounts, unmount(t, fs, path))
+		}
+		opt := testOptions(fs)
+		for _, opt.Lost = range [][]string{nil, paths[:3]} {
+			_, _, err := start(paths, opt)
+			require.ErrorContains(t, err, "Mount one of them and start again. If they are permanently lost, restore a backup: minikv restore FILE --data /d3")
+		}
+		for _, mount := range mounts {
+			mount()
+		}
+		s, m := mustStart(t, paths, testOptions(fs))
+		require.Len(t, s.InUse(), disks)
+		require.NoError(t, checkJournal(m, "", acked.Load()))
+	}
+}
+
+func TestTheNumberOfCopiesChanges(t *testing.T) {
+	fs, paths, acked := stopped(t, 6)
+	s, _ := mustStart(t, paths, testOptions(fs))
+	s.SetCopiesWanted(5)
+	eventually(t, "there are five copies", func() bool { return len(copyPaths(s)) == 5 })
+	require.NoError(t, s.Close())
+	require.Len(t, copyPaths(write(t, paths, testOptions(fs), acked)), 5, "a start drops none")
+}

@@ -1,0 +1,124 @@
+package disks
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/internal/errs"
+	"minikv/internal/vfs"
+)
+
+func (o *Options) mounts() *Mounts {
+	if o.Mounts == nil {
+		return nil
+	}
+	return o.Mounts()
+}
+
+// checkMounted refuses to format a directory that is known to be the mount point of a disk that is
+// not mounted. r may be nil.
+func checkMounted(path string, p place, r *Record) error {
+	const harm = "Nothing was written: the data would go to another disk, and mounting would hide it"
+	if p.listed != "" {
+		return errs.E("", errs.Invalid, "%s is not mounted, although /etc/fstab lists it. %s. Mount it, or remove it from /etc/fstab", p.listed, harm)
+	}
+	if r == nil {
+		return nil
+	}
+	for _, e := range r.Disks {
+		if point := p.formerMount(e); point != "" && e.Path == path {
+			return errs.E("", errs.Invalid, "%s is not mounted, although disk %s was mounted there. %s. Mount a disk there, or use another path", point, e.ID, harm)
+		}
+	}
+	return nil
+}
+
+// searchMax bounds the search for the other disks of a store, and searchedMax its directories.
+const (
+	searchMax   = 2 * time.Second
+	searchedMax = 1000
+)
+
+// CheckNewStore refuses to create a store in a directory that stands for a missing disk: one that
+// /etc/fstab lists, or one of a store whose other disks are mounted nearby.
+func CheckNewStore(path string, opt Options) error {
+	m := opt.mounts()
+	p := m.placeOf(path)
+	if err := checkMounted(path, p, nil); err != nil || m == nil {
+		return err
+	}
+	found := make(chan error, 1)
+	go func() { found <- searchOwner(opt.FS, path, m) }() // a directory may hang
+	select {
+	case err := <-found:
+		if err != nil {
+			return err
+		}
+	case <-time.After(searchMax):
+	}
+	if p.onRoot() && (within(p.path, "/mnt") || within(p.path, "/media")) {
+		opt.Logf("creating a new store in %s, which is on the root file system. If a disk belongs there, stop the server and mount it", path)
+	}
+	return nil
+}
+
+// searchOwner looks for a disk whose record names path: beside it, beside its parent, and at the
+// other mount points.
+func searchOwner(fs vfs.FS, path string, m *Mounts) error {
+	var candidates []string
+	parent, name := filepath.Dir(path), filepath.Base(path)
+	for _, level := range [][2]string{{parent, ""}, {filepath.Dir(parent), name}} {
+		names, _ := fs.List(level[0]) // what cannot be read is no evidence
+		for _, other := range names[:min(len(names), searchedMax)] {
+			candidates = append(candidates, filepath.Join(level[0], other, level[1]))
+		}
+	}
+	for _, point := range m.points() {
+		candidates = append(candidates, point, filepath.Join(point, name))
+	}
+	for _, dir := range candidates {
+		b, err := vfs.ReadFile(fs, filepath.Join(dir, RecordName), 2*slotBytes)
+		if err != nil {
+			continue
+		}
+		l, err := decodeLabel(b)
+		if err != nil || l.Record.Forming {
+			continue
+		}
+		at := func(path string) bool {
+			return slices.ContainsFunc(l.Record.Disks, func(e Entry) bool { return e.Path == path })
+		}
+		if at(path) && at(dir) && dir != path { // a copy elsewhere says nothing of this path
+			return errs.E("", errs.Invalid, "%s is empty, but %s is a disk of a store that had another disk there. Mount that disk again, or add --data %s "+
+				"to start without it. For a new store, move the other disks away, or choose another directory", path, dir, errs.ShellWord(dir))
+		}
+	}
+	return nil
+}
+
+// warning says why a disk in use may fail together with another one, or is not what was meant.
+func (s *Set) warning(d *Disk, all []*Disk) string {
+	i := slices.IndexFunc(all, func(o *Disk) bool { return o != d && o.place.sharesDevice(d.place) })
+	switch {
+	case d.place.listed != "":
+		return fmt.Sprintf("it is not on %s, which /etc/fstab lists and is not mounted", d.place.listed)
+	case i >= 0 && !s.opt.Shared:
+		device := strings.Replace(d.place.mount.device(), " ", " storage ", 1)
+		return fmt.Sprintf("it shares the %s with %s, so both would fail together", device, all[i].Path)
+	case d.place.onRoot() && slices.ContainsFunc(all, func(o *Disk) bool { return !o.place.onRoot() }):
+		return "it is on the root file system; if a disk belongs there, that disk is not mounted"
+	}
+	return ""
+}
+
+// logWarnings logs the warnings of some disks in use.
+func (s *Set) logWarnings(disks ...*Disk) {
+	for _, d := range disks {
+		if w := s.warning(d, s.InUse()); w != "" {
+			s.opt.Logf("disk %s at %s: %s", d.ID, d.Path, w)
+		}
+	}
+}

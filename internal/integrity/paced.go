@@ -1,0 +1,49 @@
+package integrity
+
+import (
+	"context"
+
+	"minikv/internal/pace"
+	"minikv/internal/vfs"
+)
+
+// Reading says how an inspection beside a running coordinator reads.
+type Reading struct {
+	Rate     int64 // bytes per second; 0: no limit
+	FromDisk bool  // the page cache may hold a good copy of a bad sector, so files are dropped from it
+}
+
+// FS returns a file system whose reads follow r, and fail once ctx has ended.
+func (r Reading) FS(ctx context.Context, fs vfs.FS) vfs.FS {
+	return pacedFS{fs, ctx, pace.New(nil, r.Rate), r.FromDisk}
+}
+
+type pacedFS struct {
+	vfs.FS
+	ctx      context.Context
+	pace     *pace.Pace
+	fromDisk bool
+}
+
+func (p pacedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := p.FS.Open(name, opts...)
+	if err != nil {
+		return nil, err
+	}
+	if p.fromDisk {
+		vfs.DropCache(f)
+	}
+	return pacedFile{f, p}, nil
+}
+
+type pacedFile struct {
+	vfs.File
+	fs pacedFS
+}
+
+func (f pacedFile) ReadAt(b []byte, off int64) (int, error) {
+	if err := f.fs.pace.Did(f.fs.ctx, int64(len(b))); err != nil {
+		return 0, err
+	}
+	return f.File.ReadAt(b, off)
+}
