@@ -146,10 +146,9 @@ func TestADamagedCopyOfTheMetadata(t *testing.T) {
 	name := filepath.Join(n.Data, "coordinator", "log", "META")
 	info, err := os.Stat(name)
 	require.NoError(t, err)
-	// The size stays, since a copy of another size would be outvoted without being opened.
 	require.NoError(t, os.WriteFile(name, make([]byte, info.Size()), 0o600))
 	n.Run()
-	require.Contains(t, n.Log(), "is damaged and is not used")
+	require.Contains(t, n.Log(), "the copy of the metadata on "+n.Data+" is damaged")
 	load.checkAll()
 	awaitHealthy(t, n)
 }

@@ -62,10 +62,11 @@ type VerifyAnswer struct {
 
 // VerifyMetadata is what a deep verification found in all copies of the metadata.
 type VerifyMetadata struct {
-	Coordinators int `json:"coordinators"` // coordinators whose copies were checked
-	Unchecked    int `json:"unchecked"`    // coordinators that are unreachable or run an older version
-	Damaged      int `json:"damaged"`      // files that are damaged
-	Repaired     int `json:"repaired"`     // files that were damaged, and have been repaired
+	Coordinators int  `json:"coordinators"` // coordinators whose copies were checked
+	Unchecked    int  `json:"unchecked"`    // coordinators that are unreachable or run an older version
+	Damaged      int  `json:"damaged"`      // files that are damaged
+	Repaired     int  `json:"repaired"`     // files that were damaged, and have been repaired
+	Stopped      bool `json:"stopped"`      // whether objects were not checked, because the leader's database is damaged
 }
 
 // ContentsRequest says what is read.

@@ -107,7 +107,7 @@ func newVerify(e *env) *cobra.Command {
 			return err
 		}
 		var read *contentsRead
-		if q.Deep {
+		if q.Deep && (a.Metadata == nil || !a.Metadata.Stopped) {
 			if read, err = j.readContents(cmd.Context(), cl, contents); err != nil {
 				return err
 			}
@@ -160,6 +160,8 @@ func (j *job) verified(a *ops.VerifyAnswer, read *contentsRead) error {
 		verdict, err = "object data is lost or corrupt", healthError{ops.Unavailable}
 	case a.Bad > 0:
 		verdict, err = "replicas are missing or damaged", healthError{ops.Degraded}
+	case a.Metadata != nil && a.Metadata.Stopped:
+		verdict, err = "the database of the metadata is damaged, so no object was checked", healthError{ops.Degraded}
 	case a.Metadata != nil && a.Metadata.Damaged > 0:
 		verdict, err = "a copy of the metadata is damaged", healthError{ops.Degraded}
 	case a.Metadata != nil && a.Metadata.Unchecked > 0:

@@ -8,6 +8,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -80,9 +81,9 @@ func (o *Operator) Operate(ctx context.Context, op ops.Spec, request []byte, sin
 	if op.Place == ops.Here {
 		return o.table.Run(ctx, op.Name, request, sink)
 	}
-	for began := time.Now(); ; {
+	for began := (time.Time{}); ; {
 		answer, err := o.once(ctx, op, request, sink)
-		if !errs.Is(err, errs.NotProposed) || time.Since(began) > operateFind {
+		if began = cmp.Or(began, time.Now()); !errs.Is(err, errs.NotProposed) || time.Since(began) > operateFind {
 			return answer, err
 		}
 		if pace.Sleep(ctx, operateEvery) != nil {

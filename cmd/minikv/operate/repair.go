@@ -36,6 +36,13 @@ type repairer struct {
 const tellEvery = time.Second
 
 func (r repairer) verify(ctx context.Context, q *ops.VerifyRequest, tell ops.Progress) (*ops.VerifyAnswer, error) {
+	var metadata *ops.VerifyMetadata
+	if q.Deep { // first, because reading a damaged table ends the process
+		var err error
+		if metadata, err = r.metadata.run(ctx, q, tell); err != nil || metadata.Stopped {
+			return &ops.VerifyAnswer{Metadata: metadata}, err
+		}
+	}
 	var told time.Time
 	did, err := r.coord.Verify(ctx, repair.VerifyOptions{Deep: q.Deep, Rate: q.BytesPerSecond, Repair: q.Repair},
 		func(p repair.Problem) error {
@@ -54,9 +61,7 @@ func (r repairer) verify(ctx context.Context, q *ops.VerifyRequest, tell ops.Pro
 	a := verified(&did)
 	missing, err := r.missing(ctx)
 	a.UnderReplicated = int64(missing)
-	if err == nil && q.Deep {
-		err = r.metadata.run(ctx, q, a, tell)
-	}
+	a.Metadata, a.Sound = metadata, a.Sound && (metadata == nil || metadata.Unchecked+metadata.Damaged+metadata.Repaired == 0)
 	return a, err
 }
 

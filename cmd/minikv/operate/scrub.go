@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -17,6 +18,7 @@ import (
 type DamagedFile struct {
 	Text     string `json:"text"`
 	Repaired bool   `json:"repaired"`
+	Table    bool   `json:"table"` // it holds rows of the database
 }
 
 // ScrubAt has the coordinator at an RPC address call ScrubMetadata.
@@ -26,7 +28,7 @@ type ScrubAt func(ctx context.Context, address string, q *ops.VerifyRequest) ([]
 func ScrubMetadata(ctx context.Context, c *coordinator.Coordinator, q *ops.VerifyRequest) (all []DamagedFile, err error) {
 	found, err := c.Scrub(ctx, q.BytesPerSecond, q.Repair)
 	for _, f := range found {
-		all = append(all, DamagedFile{strings.ToValidUTF8(f.String(), "?"), f.Repaired})
+		all = append(all, DamagedFile{strings.ToValidUTF8(f.String(), "?"), f.Repaired, strings.HasSuffix(f.Path, ".sst")})
 	}
 	return all, err
 }
@@ -38,12 +40,12 @@ type metadataCheck struct {
 	scrubAt ScrubAt // nil: this process is alone
 }
 
-// run adds what the coordinators find to a. This one comes last, because a repair may take its
-// leadership, and with it ctx.
-func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, a *ops.VerifyAnswer, tell ops.Progress) error {
+// run has all coordinators scrub. This one comes last, because a repair may take its leadership. The
+// error is then errs.NotProposed, so that the new leader repeats the verification.
+func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, tell ops.Progress) (*ops.VerifyMetadata, error) {
 	members, err := m.coord.Members()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	type result struct {
 		node  string
@@ -63,9 +65,9 @@ func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, a *ops.Ver
 	}
 	wg.Wait()
 	if own.found, err = ScrubMetadata(ctx, m.coord, q); err != nil {
-		return err
+		return nil, err
 	}
-	a.Metadata = &ops.VerifyMetadata{}
+	a := &ops.VerifyMetadata{Stopped: slices.ContainsFunc(own.found, func(f DamagedFile) bool { return !f.Repaired && f.Table })}
 	for _, r := range results {
 		var problems []ops.VerifyProblem
 		where := " on " + r.node
@@ -73,27 +75,29 @@ func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, a *ops.Ver
 			where = ""
 		}
 		if r.err != nil {
-			a.Metadata.Unchecked++
+			a.Unchecked++
 			problems = append(problems, ops.VerifyProblem{Kind: "metadata not checked", Text: fmt.Sprintf("coordinator %s: %s", r.node, errs.Plain(r.err))})
 		} else {
-			a.Metadata.Coordinators++
+			a.Coordinators++
 		}
 		for _, f := range r.found {
-			kind, count := "metadata damaged", &a.Metadata.Damaged
+			kind, count := "metadata damaged", &a.Damaged
 			if f.Repaired {
-				kind, count = "metadata repaired", &a.Metadata.Repaired
+				kind, count = "metadata repaired", &a.Repaired
 			}
 			*count++
 			problems = append(problems, ops.VerifyProblem{Kind: kind, Text: strings.Replace(f.Text, ": ", where+": ", 1)})
 		}
 		for _, p := range problems {
 			if err := tell(ops.VerifyEvent{Problem: &p}); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	a.Sound = a.Sound && a.Metadata.Unchecked+a.Metadata.Damaged+a.Metadata.Repaired == 0
-	return nil
+	if err := m.coord.Leads(); err != nil {
+		return nil, errs.WrapKind(ops.Verify.Name, errs.NotProposed, err)
+	}
+	return a, nil
 }
 
 // judgeMetadata reports the damage that a scrub has found and not repaired.

@@ -1,0 +1,151 @@
+package damage
+
+import (
+	"bytes"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const sector = 512
+
+// image is the content of a directory.
+type image struct {
+	root  string
+	files []file // parents first
+}
+
+type file struct {
+	name    string // relative
+	mode    fs.FileMode
+	size    int64
+	written []byte // without the zeros at its end
+	link    string // an earlier name of the same file
+}
+
+func readImage(t *testing.T, root string) *image {
+	t.Helper()
+	im, inodes := &image{root: root}, map[uint64]string{}
+	require.NoError(t, filepath.Walk(root, func(path string, info fs.FileInfo, err error) error {
+		if err != nil {
+			return err
+		}
+		f := file{name: strings.TrimPrefix(path[len(root):], "/"), mode: info.Mode(), size: info.Size()}
+		if inode := info.Sys().(*syscall.Stat_t).Ino; !info.IsDir() {
+			f.link, inodes[inode] = inodes[inode], f.name
+			b, err := os.ReadFile(path)
+			if err != nil {
+				return err
+			}
+			f.written = bytes.Clone(bytes.TrimRight(b, "\x00"))
+		}
+		im.files = append(im.files, f)
+		return nil
+	}))
+	return im
+}
+
+// restore replaces the directory by the image.
+func (im *image) restore(t *testing.T) {
+	t.Helper()
+	require.NoError(t, os.RemoveAll(im.root))
+	for _, f := range im.files {
+		switch path := filepath.Join(im.root, f.name); {
+		case f.mode.IsDir():
+			require.NoError(t, os.Mkdir(path, f.mode.Perm()))
+		case f.link != "":
+			require.NoError(t, os.Link(filepath.Join(im.root, f.link), path))
+		default:
+			require.NoError(t, os.WriteFile(path, f.written, f.mode.Perm()))
+			require.NoError(t, os.Truncate(path, f.size))
+		}
+	}
+}
+
+var numbers = regexp.MustCompile(`DISK-\w+|[0-9][0-9a-f-]*`)
+
+// kindOf is the name of a file without its numbers.
+func kindOf(name string) string { return numbers.ReplaceAllString(name, "N") }
+
+// harm is one bad sector.
+type harm struct {
+	kind, place string
+	zeros       bool // else random bytes
+	seed        uint64
+}
+
+func (h harm) String() string { return strings.ReplaceAll(h.kind, "/", ",") + "@" + h.place }
+
+// harms returns a bad sector at the start, in the middle and at the end of each kind of file. A
+// file of one sector has only a start, and an empty one has none.
+func (im *image) harms(rng *rand.Rand) (all []harm) {
+	var kinds []string
+	for _, f := range im.files {
+		if kind := kindOf(f.name); !f.mode.IsDir() && f.size > 0 && !slices.Contains(kinds, kind) {
+			kinds = append(kinds, kind)
+		}
+	}
+	for _, kind := range kinds {
+		places := []string{"start", "middle", "end"}
+		if len(im.largest(kind).written) <= sector {
+			places = places[:1]
+		}
+		for _, place := range places {
+			all = append(all, harm{kind, place, rng.IntN(2) == 0, rng.Uint64()})
+		}
+	}
+	return all
+}
+
+// largest returns the file of a kind that has the most written bytes. Its name is "" if there is
+// none.
+func (im *image) largest(kind string) (best file) {
+	for _, f := range im.files {
+		if kindOf(f.name) == kind && !f.mode.IsDir() && (best.name == "" || len(f.written) > len(best.written)) {
+			best = f
+		}
+	}
+	return best
+}
+
+// apply damages the directory, which has the files of the image, and returns the path of the file.
+func (h harm) apply(t *testing.T, im *image) string {
+	t.Helper()
+	f := im.largest(h.kind)
+	if f.name == "" {
+		t.Skipf("the store has no such file at present")
+	}
+	offset := map[string]int{"middle": len(f.written) / 2, "end": max(0, len(f.written)-1)}[h.place] / sector * sector
+	bad := make([]byte, min(sector, int(f.size)-offset))
+	if rng := rand.New(rand.NewPCG(h.seed, 0)); !h.zeros || len(f.written) == 0 {
+		for i := range bad {
+			bad[i] = byte(rng.Uint32())
+		}
+	}
+	path := filepath.Join(im.root, f.name)
+	overwrite(t, path, int64(offset), bad)
+	t.Logf("damaged %s at byte %d (zeros: %v)", path, offset, h.zeros)
+	return path
+}
+
+func overwrite(t *testing.T, path string, offset int64, b []byte) {
+	t.Helper()
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	require.NoError(t, err)
+	_, err = f.WriteAt(b, offset)
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+}
+
+// logSector is a bad sector in the Raft log.
+func logSector(place string) harm {
+	return harm{kind: "coordinator/log/N.wal", place: place, zeros: true}
+}

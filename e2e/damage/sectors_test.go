@@ -1,0 +1,174 @@
+package damage
+
+import (
+	"flag"
+	"math/rand/v2"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+var (
+	seedFlag = flag.Uint64("damage.seed", 0, "seed of the bad sectors; 0: a random one")
+	sample   = flag.Int("damage.sample", 0, "try only so many bad sectors of each store and stop; 0: all")
+)
+
+// TestOneBadSector (I9, I10, I26, I29 to I32) damages a sector of each kind of file that a node
+// writes: at the start, in the middle and at the end of its written bytes; after a clean stop, after
+// kill -9, and while the node runs. With redundancy nothing is lost, and the copy is repaired.
+// Without it, the result is the right bytes or an error that names the file.
+func TestOneBadSector(t *testing.T) {
+	testenv.Part(t, "damage")
+	seed := *seedFlag
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("-damage.seed %d", seed)
+	stream := uint64(0)
+	for _, layout := range []struct {
+		name  string
+		start func(*testing.T) *store
+	}{
+		{"one disk", func(t *testing.T) *store { return startServer(t, 1) }},
+		{"three disks", func(t *testing.T) *store { return startServer(t, 3) }},
+		{"three nodes", func(t *testing.T) *store { return startCluster(t, 1) }},
+	} {
+		for _, stop := range []string{"stopped", "killed", "running"} {
+			stream++
+			rng := rand.New(rand.NewPCG(seed, stream))
+			t.Run(layout.name+" "+stop, func(t *testing.T) {
+				t.Parallel()
+				tryBadSectors(t, layout.start(t), stop, rng)
+			})
+		}
+	}
+}
+
+func tryBadSectors(t *testing.T, s *store, stop string, rng *rand.Rand) {
+	s.write(t, s.nodes[0], 150)
+	s.takeSnapshots(t)
+	s.stop(t) // which writes the volume's index and the node's records
+	s.run(t)
+	s.write(t, s.nodes[0], 30)
+	if stop == "killed" {
+		s.kill()
+	} else {
+		s.stop(t)
+	}
+	var images []*image
+	for _, dir := range s.dirs() {
+		images = append(images, readImage(t, dir))
+	}
+	harms := images[0].harms(rng)
+	rng.Shuffle(len(harms), func(i, j int) { harms[i], harms[j] = harms[j], harms[i] })
+	if *sample > 0 {
+		harms = harms[:*sample]
+	}
+	for _, h := range harms {
+		victim := images[rng.IntN(len(images))]
+		t.Run(h.String(), func(t *testing.T) {
+			logged := make([]int, len(s.nodes))
+			for i, n := range s.nodes {
+				logged[i] = len(n.Log())
+			}
+			defer func() {
+				s.kill()
+				for i, n := range s.nodes {
+					if log := n.Log()[logged[i]:]; t.Failed() {
+						t.Logf("log of node %d:\n%s", i+1, log[max(0, len(log)-5000):])
+					}
+				}
+			}()
+			for _, im := range images {
+				im.restore(t)
+			}
+			switch {
+			case stop == "running":
+				s.run(t)
+				s.awaitRepaired(t)
+				s.checkRunning(t, h.apply(t, readImage(t, victim.root)), len(images) > 1)
+			case len(images) > 1:
+				h.apply(t, victim)
+				s.run(t)
+				s.requireNothingLost(t)
+			default:
+				s.checkOnlyCopy(t, h.apply(t, victim))
+			}
+		})
+	}
+}
+
+func (s *store) requireNothingLost(t *testing.T) {
+	t.Helper()
+	s.awaitRepaired(t)
+	require.Empty(t, s.read(t, s.nodes[0]))
+	s.stop(t)
+	s.requireIntactCopies(t)
+}
+
+// checkRunning has a running store repair a file. Only a table and a segment of the only disk have
+// no other source.
+func (s *store) checkRunning(t *testing.T, path string, redundant bool) {
+	n := s.nodes[0]
+	switch ext := filepath.Ext(path); {
+	case !redundant && ext == ".seg":
+		s.requireNamedErrors(t, path)
+	case !redundant && ext == ".sst" && !strings.Contains(n.CLI(t, "verify", "--deep", "--repair").Out, "0 files damaged"):
+		status, _ := harness.StatusOf(t, n)
+		require.Equal(t, ops.ProblemMetadataUnrepairable.Code, status.Problems[0].Code)
+		require.Contains(t, status.Problems[0].Message, filepath.Base(path))
+	default:
+		s.requireNothingLost(t)
+	}
+}
+
+// requireNamedErrors accepts objects that cannot be read only if a segment of the volume is damaged
+// and the verification says so.
+func (s *store) requireNamedErrors(t *testing.T, path string) {
+	t.Helper()
+	failed := s.read(t, s.nodes[0])
+	for key, status := range failed {
+		require.Equal(t, ".seg", filepath.Ext(path), "%s gets %d", key, status)
+		require.GreaterOrEqual(t, status, http.StatusInternalServerError, key)
+	}
+	if len(failed) > 0 {
+		require.NotZero(t, s.nodes[0].CLI(t, "verify", "--deep").Code)
+	}
+}
+
+// checkOnlyCopy starts a server without redundancy, and follows its refusal if there is one.
+func (s *store) checkOnlyCopy(t *testing.T, path string) {
+	n := s.nodes[0]
+	from := len(n.Log())
+	s.launch(t)
+	refusal := refusalOf(t, n, from)
+	if filepath.Base(path) == "ring.key" {
+		require.Contains(t, n.Log()[from:], path+" is damaged")
+		return
+	}
+	if refusal == "" {
+		s.requireNamedErrors(t, path)
+		return
+	}
+	require.Contains(t, refusal, filepath.Base(path))
+	report, accepted := acceptLoss(t, refusal)
+	if t.Log(report); !accepted {
+		require.Regexp(t, `\.sst$|MANIFEST`, path)
+		return
+	}
+	s.run(t)
+	failed := s.read(t, n)
+	t.Logf("%d of %d objects are lost", len(failed), len(s.objects))
+	if strings.Contains(report, "The damage costs nothing") {
+		require.Empty(t, failed)
+	} else {
+		require.Regexp(t, `\d+ (entries of the Raft log|ranges of the database) cannot be read`, report)
+	}
+}
