@@ -197,7 +197,7 @@ func (n *Node) rebuildState(ctx context.Context, fill func(dir string) error) (e
 			return errs.E("", errs.Timeout, "this coordinator has not caught up with the leader")
 		}
 	}
-	catchUp := func() error { return errors.Join(next.replay(n.Applied(), n.log.readEntry), next.db.Flush()) }
+	catchUp := func() error { return errors.Join(next.replay(n.Applied(), n.log.readEntry, nil), next.db.Flush()) }
 	if err = errors.Join(err, catchUp()); err != nil {
 		return err
 	}

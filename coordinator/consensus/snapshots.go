@@ -173,7 +173,8 @@ func (s *snapshotStore) setMembers(id string, servers ...raft.Server) error {
 	return writeSealed(s.fs, s.fs.PathJoin(s.dir, id, snapshotMeta), snapshotMagic, b)
 }
 
-// Open verifies a snapshot, so that damage does not spread, and streams it as tar. It stays until the reader is closed.
+// Open verifies a snapshot, so that damage does not spread, and streams it as tar. It stays until
+// the reader is closed.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	const op = "consensus.snapshotStore.Open"
 	s.mu.Lock()

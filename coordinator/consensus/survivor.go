@@ -14,9 +14,11 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 
 	"minikv/coordinator/kv"
+	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
 	"minikv/internal/vfs"
+	"minikv/proto/metapb"
 )
 
 // Export gives f what the folder of a stopped coordinator holds, as Backup does: its state, and
@@ -72,6 +74,7 @@ type Loss struct {
 	Damage    []integrity.Finding
 	Entries   uint64    // of the log, each with one or more writes
 	After     time.Time // when the last entry before the first lost one was appended; zero: unknown
+	Refused   uint64    // later commands that fail, because they depend on a lost one or have failed before
 	RowRanges int       // ranges of keys that are missing from the database
 }
 
@@ -106,13 +109,50 @@ func (in *inspection) salvageInto(s *state, loss *Loss) (written time.Time, err 
 			written, term = l.AppendedAt, l.Term
 			return nil
 		}
-		if loss.Entries++; loss.Entries == 1 {
-			loss.After = written
-		}
 		*l = raft.Log{Index: index, Term: term, Type: raft.LogNoop}
-		return nil
+		if loss.Entries++; loss.Entries > 1 {
+			return nil
+		}
+		loss.After = written
+		return log.reopenSessions(l, last)
+	}, func(results []*metapb.Result) {
+		for _, r := range results {
+			if r.Failed && loss.Entries > 0 {
+				loss.Refused++
+			}
+		}
 	})
 	return written, err
+}
+
+// reopenSessions makes lost, which stands in for an unreadable entry, open the sessions that the
+// entries up to last use. Otherwise, a lost entry that opened one would take all its writes along.
+func (s *salvagedLog) reopenSessions(lost *raft.Log, last uint64) (err error) {
+	opens, seen := &metapb.Entry{Level: 1}, map[string]bool{"": true}
+	var l raft.Log
+	for index := lost.Index + 1; index <= last; index++ {
+		if s.read(index, &l) != nil || l.Type != raft.LogCommand {
+			continue
+		}
+		e, err := meta.DecodeEntry(l.Data)
+		if err != nil {
+			return err
+		}
+		for _, c := range e.Commands {
+			if !seen[string(c.Session)] && len(opens.Commands) < meta.CommandsMax {
+				seen[string(c.Session)] = true
+				opens.Commands = append(opens.Commands, &metapb.Command{
+					Level: 1, TimeMs: c.TimeMs, Op: &metapb.Command_OpenSession{OpenSession: &metapb.OpenSession{Id: c.Session}},
+				})
+			}
+		}
+	}
+	for _, c := range opens.Commands {
+		c.TimeMs = opens.Commands[0].TimeMs
+	}
+	lost.Type = raft.LogCommand
+	lost.Data, err = meta.EncodeEntry(nil, opens)
+	return err
 }
 
 // bestStore returns the database to start from: the newest intact one that the log continues, ""

@@ -22,13 +22,13 @@ import (
 //  4. A batch that a killed process had not synced passes for durable.
 //
 // repairTail runs before raft-wal opens the log. It zeroes what is behind the last whole batch
-// (1, 2), completes the rotation (3) and syncs (4). It first makes sure that it zeroes no entry that
-// was synced: see checkSegment.
+// (1, 2), completes the rotation (3) and syncs (4). It first makes sure that it zeroes no entry
+// that was synced: see checkSegment.
 
 // checkSegment reads a segment, and returns errs.Corrupt if it lacks an entry that was synced. A
 // sealed segment must reach its last entry. For the tail, there are three witnesses: a later batch,
-// the file SYNCED, and the index that META records at a clean stop. synced is the highest entry that
-// they name.
+// the file SYNCED, and the index that META records at a clean stop. synced is the highest entry
+// that they name.
 func checkSegment(fs vfs.FS, dir string, info types.SegmentInfo, certified uint64, mark syncedMark) (s *segmentScan, synced uint64, err error) {
 	name := fs.PathJoin(dir, segment.FileName(info))
 	s, err = readSegment(fs, name, info.BaseIndex)

@@ -21,9 +21,9 @@ var (
 )
 
 // TestOneBadSector (I9, I10, I26, I29 to I32) damages a sector of each kind of file that a node
-// writes: at the start, in the middle and at the end of its written bytes; after a clean stop, after
-// kill -9, and while the node runs. With redundancy nothing is lost, and the copy is repaired.
-// Without it, the result is the right bytes or an error that names the file.
+// writes: at the start, in the middle and at the end of its written bytes; after a clean stop,
+// after kill -9, and while the node runs. With redundancy nothing is lost, and the copy is
+// repaired. Without it, the result is the right bytes or an error that names the file.
 func TestOneBadSector(t *testing.T) {
 	testenv.Part(t, "damage")
 	seed := *seedFlag
@@ -166,9 +166,13 @@ func (s *store) checkOnlyCopy(t *testing.T, path string) {
 	s.run(t)
 	failed := s.read(t, n)
 	t.Logf("%d of %d objects are lost", len(failed), len(s.objects))
-	if strings.Contains(report, "The damage costs nothing") {
+	switch {
+	case strings.Contains(report, "The damage costs nothing"):
 		require.Empty(t, failed)
-	} else {
-		require.Regexp(t, `\d+ (entries of the Raft log|ranges of the database) cannot be read`, report)
+	case filepath.Ext(path) == ".wal":
+		require.Contains(t, report, "entries of the Raft log cannot be read")
+		require.LessOrEqual(t, len(failed), 4, "only the writes in that sector are lost")
+	default:
+		require.Contains(t, report, "ranges of the database cannot be read")
 	}
 }

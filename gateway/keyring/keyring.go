@@ -240,6 +240,13 @@ func (r *Ring) lockedErr(key cipher.AEAD, row *metapb.RingRow) error {
 	if len(r.slots) == 0 { // as in a cluster that grew from one process, with a short secret
 		remedy = noSlot
 	}
+	for _, s := range r.slots {
+		if f, ok := s.(File); ok {
+			if _, err := f.Read(); err != nil {
+				return errs.E("", errs.Locked, "this gateway cannot unlock the key ring: %s", errs.Plain(err))
+			}
+		}
+	}
 	return errs.E("", errs.Locked, "this gateway cannot unlock the key ring: it was locked with %s; %s", told(row.Slots), remedy)
 }
 

@@ -21,7 +21,8 @@ import (
 //	slots: 32 B each (Entry.AppendTo), zero when empty, up to a multiple of a page
 //	sums:  u32 for each page of slots: CRC32C XOR PageMask(seed, page)
 //
-// A page is verified when it is first touched. Lookups take no lock and touch no memory of the
+// A page is verified when it is first touched, by every scan, and whenever a lookup does not find
+// an entry where the tags in memory say it is. Lookups take no lock and touch no memory of the
 // garbage collector's. A nil Base is empty.
 //
 // Invariant: entries are in strictly ascending order of (hash, id); none is before its home, the
@@ -290,14 +291,15 @@ func (t *Base) Touched() (n int) {
 	return n - 1 // without the one behind the last
 }
 
-// check verifies a page at its first use, and makes its tags.
+// check verifies a page, and makes its tags at its first use. An earlier check does not count,
+// because the system may since have dropped the page and read it again from a bad sector.
 func (t *Base) check(page uint64) error {
-	if t.verified(page) {
-		return nil
-	}
 	slots := t.slots[page*PageLen : (page+1)*PageLen]
 	if crc32c.Checksum(slots)^pageMask(t.seed, page) != binary.LittleEndian.Uint32(t.sums[4*page:]) {
 		return &damagedBase{errs.E("index.Get", errs.Corrupt, "page %d of the index fails its checksum", page), t}
+	}
+	if t.verified(page) {
+		return nil
 	}
 	t.making.Lock()
 	defer t.making.Unlock()

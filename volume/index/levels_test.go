@@ -283,6 +283,34 @@ func TestBaseDamage(t *testing.T) {
 	}
 }
 
+// TestDamageAfterTheFirstUse: a page that was verified is read again from a bad sector. Its blobs
+// must not pass for absent, and no scan may carry the damage into the next index.
+func TestDamageAfterTheFirstUse(t *testing.T) {
+	x := New(nil)
+	for n := range uint64(300) {
+		x.Put(MakeEntry(testID(n), 1, 8*int64(n), 5, Prepared, 1))
+	}
+	m := x.Freeze()
+	good := written(t, vfs.NewMem(), "/base", m.Entries(), m.Visit)
+	image := append(append([]byte{}, good.slots...), good.sums...)
+	b, err := OpenBase(image, int64(len(good.slots)/EntryLen), good.homes, good.entries, 99, nil)
+	if err == nil {
+		err = b.Scan(object.BlobID{}, func(*Entry) bool { return true })
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	clear(image[512:1024])
+	for n := range uint64(300) {
+		if _, ok, err := b.Get(testID(n)); !ok && !errs.Is(err, errs.Corrupt) {
+			t.Fatalf("blob %d passes for absent: %v", n, err)
+		}
+	}
+	if err := b.Scan(object.BlobID{}, func(*Entry) bool { return true }); !errs.Is(err, errs.Corrupt) {
+		t.Fatalf("scan: %v", err)
+	}
+}
+
 // TestBaseFault: a base whose file is cut short gives errors, not crashes.
 func TestBaseFault(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "base")

@@ -154,6 +154,9 @@ func printLoss(w io.Writer, loss *consensus.Loss) {
 		}
 		fmt.Fprintf(w, "%d entries of the Raft log cannot be read%s. Their writes are lost, and their deletes are undone.\n", loss.Entries, since)
 	}
+	if loss.Refused > 0 {
+		fmt.Fprintf(w, "%d later changes are refused, and may be lost too: they can depend on a lost one, such as the creation of a bucket.\n", loss.Refused)
+	}
 	if loss.RowRanges > 0 {
 		fmt.Fprintf(w, "%d ranges of the database cannot be read. Their objects and other records are lost, and the rest may be inconsistent: "+
 			"export the restored store to a new one, or restore a backup instead.\n", loss.RowRanges)

@@ -188,8 +188,8 @@ func (d *Dir) Restored(failed error) error {
 }
 
 // ReplaceCoordinator puts a restored folder, which lies in the directory, in the place of the
-// coordinator's. That one, if any, stays under the name that it gives. A crash in between leaves a directory
-// that is refused until a restore succeeds.
+// coordinator's. That one, if any, stays under the name that it gives. A crash in between leaves a
+// directory that is refused until a restore succeeds.
 func (d *Dir) ReplaceCoordinator(restored string) (old string, err error) {
 	const op = "datadir.ReplaceCoordinator"
 	if old, err = d.oldCoordinator(); err != nil {

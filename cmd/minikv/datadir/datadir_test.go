@@ -114,8 +114,10 @@ func TestTheNodesID(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEqual(t, id, other)
 	require.NoError(t, os.WriteFile(filepath.Join(path, "node-id"), []byte("short\n"), 0o600))
-	_, err = d.NodeID()
-	require.True(t, errs.Is(err, errs.Corrupt), "%v", err)
+	renewed, err := d.NodeID()
+	require.NoError(t, err, "a damaged id is replaced")
+	require.Len(t, renewed, 16)
+	require.NotEqual(t, id, renewed)
 }
 
 // TestClaim: a folder that holds only what its caller knows becomes a data directory;

@@ -56,8 +56,9 @@ func (c *cluster) openOwnCoordinator(ctx context.Context, cc coordinator.Config)
 }
 
 // openOrReplaceCoordinator is openOwnCoordinator for a node of a cluster. A coordinator whose
-// metadata is unusable may have lost entries that it has acknowledged, so it must not vote. It waits
-// until the others have a leader without it, moves its directory aside, and joins as a new member.
+// metadata is unusable may have lost entries that it has acknowledged, so it must not vote. It
+// waits until the others have a leader without it, moves its directory aside, and joins as a new
+// member.
 func (c *cluster) openOrReplaceCoordinator(ctx context.Context, cc coordinator.Config, dir *datadir.Dir) error {
 	err := c.openOwnCoordinator(ctx, cc)
 	unusable, ok := errors.AsType[*integrity.UnusableError](err)

@@ -40,8 +40,8 @@ type metadataCheck struct {
 	scrubAt ScrubAt // nil: this process is alone
 }
 
-// run has all coordinators scrub. This one comes last, because a repair may take its leadership. The
-// error is then errs.NotProposed, so that the new leader repeats the verification.
+// run has all coordinators scrub. This one comes last, because a repair may take its leadership.
+// The error is then errs.NotProposed, so that the new leader repeats the verification.
 func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, tell ops.Progress) (*ops.VerifyMetadata, error) {
 	members, err := m.coord.Members()
 	if err != nil {

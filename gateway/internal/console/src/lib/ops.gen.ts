@@ -1189,6 +1189,8 @@ export type StatusCoordinator = {
   cause?: string;
   kept_from?: number;
   lost_entries?: number;
+  damage?: string;
+  repair_failed?: boolean;
 };
 
 export type StatusCopies = {
@@ -1524,11 +1526,20 @@ export type VerifyAnswer = {
   dying: number;
   reported: number;
   contents?: ContentsAnswer;
+  metadata?: VerifyMetadata;
 };
 
 export type VerifyEvent = {
   problem?: VerifyProblem;
   progress?: VerifyAnswer;
+};
+
+export type VerifyMetadata = {
+  coordinators: number;
+  unchecked: number;
+  damaged: number;
+  repaired: number;
+  stopped: boolean;
 };
 
 export type VerifyProblem = {

@@ -1,0 +1,286 @@
+package consensus
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"path"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/integrity"
+	"minikv/internal/vfs"
+)
+
+// agedOptions make small segments, and keep few entries behind a snapshot.
+func agedOptions(t testing.TB, fs vfs.FS) Options {
+	o := testOptions(t, fs, testDir)
+	o.SegmentBytes, o.TrailingEntries = 4<<10, 80
+	return o
+}
+
+// agedNode runs a node that has two snapshots, and sealed segments before and behind the newer.
+func agedNode(t *testing.T, fs vfs.FS) *Node {
+	n := openNode(t, agedOptions(t, fs))
+	awaitReady(t, n)
+	foundCluster(t, n)
+	for i := range 450 {
+		if createBucket(t, n, fmt.Sprintf("bucket-%03d", i)); i == 150 || i == 300 {
+			must(t, n.Snapshot(t.Context()))
+		}
+	}
+	return n
+}
+
+// filesBelow returns the content of all files by their paths.
+func filesBelow(t *testing.T, fs vfs.FS, dir string) map[string][]byte {
+	all := map[string][]byte{}
+	for _, name := range below(fs, dir) {
+		if info, err := fs.Stat(name); err == nil && info.IsDir() {
+			for name, b := range filesBelow(t, fs, name) {
+				all[name] = b
+			}
+		} else if b, err := vfs.ReadFile(fs, name, 1<<30); err == nil {
+			all[name] = b
+		}
+	}
+	return all
+}
+
+// eachBadSector calls f for a sector at the start, in the middle and at the end of each file, and
+// for one that cannot be read.
+func eachBadSector(t *testing.T, base *vfs.Mem, f func(t *testing.T, fs vfs.FS, name string)) {
+	for name, content := range filesBelow(t, base, testDir) {
+		written := len(bytes.TrimRight(content, "\x00"))
+		if written == 0 {
+			continue
+		}
+		for _, at := range []int{0, written / 2, written - 1} {
+			t.Run(fmt.Sprint(name, "@", at), func(t *testing.T) {
+				fs := base.CrashClone(vfs.Survival{Percent: 100})
+				change(t, fs, name, func(b []byte) { clear(b[at/512*512 : min(len(b), at/512*512+512)]) })
+				f(t, fs, name)
+			})
+		}
+		t.Run(name+"@EIO", func(t *testing.T) {
+			var gone atomic.Bool // with the file, the bad sector goes
+			f(t, vfs.NewInject(base.CrashClone(vfs.Survival{Percent: 100}), vfs.Hooks{Before: func(op vfs.Op) (fault vfs.Fault) {
+				switch {
+				case op.Kind.Changes() && strings.HasPrefix(name, strings.TrimSuffix(op.Path, tmpSuffix)) && op.Kind != vfs.OpSync && op.Kind != vfs.OpMkdir:
+					gone.Store(true)
+				case op.Path == name && op.Kind == vfs.OpRead && !gone.Load():
+					fault.Err = syscall.EIO
+				}
+				return fault
+			}}), name)
+		})
+	}
+}
+
+// TestABadSectorLosesNothingUnnoticed (C8, I29, I32): a start has every write, or is refused, names
+// the file and changes nothing. Export then recovers all that it does not report as lost.
+func TestABadSectorLosesNothingUnnoticed(t *testing.T) {
+	live := vfs.NewMem()
+	n := agedNode(t, live)
+	want, killed := hash(t, n), live.CrashClone(vfs.Survival{Percent: 100})
+	must(t, n.Close())
+	started, refused := 0, 0
+	for _, base := range []*vfs.Mem{killed, live} {
+		eachBadSector(t, base, func(t *testing.T, fs vfs.FS, name string) {
+			before := filesBelow(t, fs, testDir)
+			n, err := Open(agedOptions(t, fs))
+			if err == nil {
+				defer n.Close()
+				awaitReady(t, n)
+				require.Equal(t, want, hash(t, n))
+				started++
+				return
+			}
+			refused++
+			require.ErrorAs(t, err, new(*integrity.UnusableError))
+			require.ErrorContains(t, err, path.Base(name))
+			require.Equal(t, before, filesBelow(t, fs, testDir))
+			err = Export(fs, testDir, func(at Checkpointed, _ time.Time, _ io.Reader) error {
+				if at.Loss.RowRanges == 0 {
+					require.EqualValues(t, 450, min(450, at.Stats.Buckets+at.Loss.Entries), "%+v", at.Loss)
+				}
+				return nil
+			})
+			if err != nil {
+				require.True(t, isTable(name), "%v", err)
+				require.ErrorContains(t, err, "restore a backup")
+			}
+		})
+	}
+	require.Greater(t, min(started, refused), 20)
+}
+
+// TestARunningNodeRepairsItsFiles (I31), except a table that all its databases share.
+func TestARunningNodeRepairsItsFiles(t *testing.T) {
+	base := vfs.NewMem()
+	must(t, agedNode(t, base).Close())
+	for name, content := range filesBelow(t, base, testDir) {
+		if len(bytes.TrimRight(content, "\x00")) == 0 || isTable(name) || path.Base(name) == syncedName || path.Ext(name) == ".log" {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			fs := base.CrashClone(vfs.Survival{Percent: 100})
+			n := openNode(t, agedOptions(t, fs))
+			awaitReady(t, n)
+			if kind, _, numbered := strings.Cut(name, "-0"); numbered && strings.Contains(name, stateDir) { // a start renames them
+				name = ""
+				for other := range filesBelow(t, fs, testDir) {
+					if strings.HasPrefix(other, kind) {
+						name = max(name, other)
+					}
+				}
+			}
+			change(t, fs, name, func(b []byte) { clear(b[:min(len(b), 512)]) })
+			requireRepaired(t, n, nil)
+			createBucket(t, n, "afterwards")
+			want := hash(t, n)
+			again := openNode(t, agedOptions(t, fs.CrashClone(vfs.Survival{})))
+			awaitReady(t, again)
+			require.Equal(t, want, hash(t, again))
+		})
+	}
+}
+
+func requireRepaired(t *testing.T, n *Node, fetch Fetch) {
+	t.Helper()
+	r, err := Inspect(n.opts.FS, testDir, integrity.Running)
+	require.NoError(t, err)
+	require.NotEmpty(t, r.Damage)
+	require.NoError(t, n.Repair(t.Context(), fetch))
+	r, err = Inspect(n.opts.FS, testDir, integrity.Running)
+	require.NoError(t, err)
+	require.Empty(t, r.Damage)
+}
+
+// TestDamageDoesNotLeaveANode (I31), neither in a snapshot nor in a backup.
+func TestDamageDoesNotLeaveANode(t *testing.T) {
+	fs := vfs.NewMem()
+	n := agedNode(t, fs)
+	must(t, n.Snapshot(t.Context()))
+	hash(t, n) // the node has all blocks in its cache
+	ids, err := n.snaps.ids()
+	must(t, err)
+	for name := range filesBelow(t, fs, path.Join(testDir, snapshotDir, ids[0])) {
+		if isTable(name) {
+			change(t, fs, name, func(b []byte) { b[10] ^= 1 })
+		}
+	}
+	_, _, err = n.snaps.Open(ids[0])
+	require.ErrorContains(t, err, "does not match its checksum")
+	<-n.Suspect()
+	require.ErrorContains(t, n.Backup(t.Context(), func(Checkpointed, io.Reader) error { return errors.New("it was sent") }), "does not match its checksum")
+}
+
+// TestInspectionsBesideWritesFindNothing: appends, rotations, flushes and snapshots are no damage.
+func TestInspectionsBesideWritesFindNothing(t *testing.T) {
+	fs := vfs.NewMem()
+	n := agedNode(t, fs)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for i := range 3000 {
+			if createBucket(t, n, fmt.Sprintf("more-%04d", i)); i%100 == 0 {
+				must(t, n.Snapshot(t.Context()))
+			}
+		}
+	}()
+	for running := true; running; {
+		select {
+		case <-done:
+			running = false
+		default:
+		}
+		r, err := Inspect(fs, testDir, integrity.Running)
+		require.NoError(t, err)
+		require.Empty(t, r.Damage)
+	}
+}
+
+// TestSyncedNamesTheLastBatch (I29): after kill -9, damage in it is no torn write.
+func TestSyncedNamesTheLastBatch(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openTestLog(t, fs)
+	appendEntries(t, s, 1, 20)
+	fs = fs.CrashClone(vfs.Survival{Percent: 100})
+	change(t, fs, tailFile(t, fs), func(b []byte) { clear(b[usedEnd(b)-200:]) })
+	_, err := openLog(logOpts(fs, func(error) {}))
+	require.ErrorContains(t, err, "entries up to 20 were synced")
+}
+
+// TestABatchThatAKillLeftIsSyncedAtTheStart: else a power failure could tear it behind a later one.
+func TestABatchThatAKillLeftIsSyncedAtTheStart(t *testing.T) {
+	mem := vfs.NewMem()
+	fs := vfs.NewInject(mem, vfs.Hooks{})
+	s := openTestLog(t, fs)
+	appendEntries(t, s, 1, 5)
+	must(t, s.Close())
+	s, err := openLog(logOpts(fs, func(error) {}))
+	must(t, err)
+	fs.SetHooks(vfs.Hooks{Before: vfs.FailFrom(1, vfs.OnPath("*.wal", vfs.Kinds(vfs.OpSync)), io.ErrClosedPipe)})
+	require.Error(t, s.StoreLog(entry(6)))
+	s.filer.close()
+	must(t, s.wal.Close())
+	checkEntries(t, openTestLog(t, mem), 1, 6)
+	checkEntries(t, openTestLog(t, mem.CrashClone(vfs.Survival{})), 1, 6)
+}
+
+// TestTornBatchesAreNeverDamage (I29): any subset of the sectors of the last batch may be missing,
+// also if its entries hold pieces of the log itself.
+func TestTornBatchesAreNeverDamage(t *testing.T) {
+	fs := vfs.NewMem()
+	o := logOpts(fs, func(error) {})
+	o.segmentBytes = 1 << 20
+	s, err := openLog(o)
+	must(t, err)
+	defer s.Close()
+	appendEntries(t, s, 1, 20)
+	before, err := vfs.ReadFile(fs, tailFile(t, fs), 1<<30)
+	must(t, err)
+	end := usedEnd(before)
+	var batch []*raft.Log
+	for i := range uint64(8) { // at every alignment
+		batch = append(batch, &raft.Log{Index: 21 + i, Term: 1, Data: append(make([]byte, i), before[:end]...)})
+	}
+	must(t, s.StoreLogs(batch))
+	after, err := vfs.ReadFile(fs, tailFile(t, fs), 1<<30)
+	must(t, err)
+	after = after[:usedEnd(after)+512]
+	for seed := range uint64(300) {
+		torn, rng := bytes.Clone(after), rand.New(rand.NewPCG(seed, 0))
+		for at := end / 512 * 512; at+512 <= len(torn); at += 512 {
+			if rng.Uint64N(1+seed%8) == 0 {
+				copy(torn[at:at+512], before[at:])
+			}
+		}
+		scan := scanSegment(torn, 1)
+		require.LessOrEqual(t, scan.synced, scan.last(), "seed %d", seed)
+	}
+}
+
+func FuzzScanSegment(f *testing.F) {
+	fs := vfs.NewMem()
+	appendEntries(f, openTestLog(f, fs), 1, 5)
+	b, err := vfs.ReadFile(fs, tailFile(f, fs), 1<<30)
+	must(f, err)
+	f.Add(b[:usedEnd(b)])
+	f.Fuzz(func(t *testing.T, b []byte) {
+		s := scanSegment(b, 1)
+		require.LessOrEqual(t, s.end, len(b))
+		for _, e := range s.entries[s.whole:] {
+			require.True(t, e.index > s.last() && checksumMatches(s.encoded(e)))
+		}
+	})
+}
