@@ -69,7 +69,7 @@ func newFaultRun(t *testing.T, p harness.Plan) *faultRun {
 	}
 	r.stalls = harness.WatchStalls(t)
 	p.Args = slices.Concat(faultArgs, p.Args)
-	if !p.Release {
+	if p.ReleaseCommit == "" { // the earlier releases have no soft delete
 		p.Args = slices.Concat(softDeleteArgs, p.Args)
 	}
 	r.f = harness.StartFleet(t, p)

@@ -61,7 +61,7 @@ var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not o
 //	serves NODE                   another bucket is made, written and read at that gateway
 //
 // After the word release in the first step all nodes begin with the last release; after
-// first-release, "the last release" is the first one.
+// first-release or second-release, "the last release" is that one.
 //
 // After the word faults in the first step nodes run the binary of the fault suite (see
 // harness.FaultBinary), and there are also
@@ -156,6 +156,9 @@ func planOf(t *testing.T, words []string) (p harness.Plan) {
 			continue
 		case "first-release":
 			p.Release, p.ReleaseCommit = true, harness.FirstRelease
+			continue
+		case "second-release":
+			p.Release, p.ReleaseCommit = true, harness.SecondRelease
 			continue
 		case "release":
 			p.Release = true

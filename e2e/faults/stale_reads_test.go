@@ -29,13 +29,13 @@ func TestAThawedLeaderServesNothingOld(t *testing.T) {
 }
 
 // TestAThawedLeaderInAMixedCluster does the same during a rolling upgrade. The first leader runs
-// the last release. The last one runs this program, and has a follower that does not.
+// release 2790657. The last one runs this program, and has a follower that does not.
 func TestAThawedLeaderInAMixedCluster(t *testing.T) {
 	if !*faultAll {
 		t.Skip("slow: run .ci/run full faults")
 	}
 	t.Parallel()
-	r := newFaultRun(t, harness.Plan{Nodes: 3, Release: true})
+	r := newFaultRun(t, harness.Plan{Nodes: 3, Release: true, ReleaseCommit: harness.SecondRelease})
 	old := r.f.Leader()
 	require.NoError(t, r.switchTo([]string{"followers"}, false))
 	thawLeaders(t, r)

@@ -71,7 +71,8 @@ func (c *Cluster) Join(name, roles string, args ...string) (n *Node, rpc string)
 		join = append(join, n.flag("--rpc"))
 	}
 	return newNode(c.t, Options{
-		Env: map[string]string{"MINIKV_CLUSTER_SECRET": ClusterSecret},
+		ReleaseCommit: c.commit,
+		Env:           map[string]string{"MINIKV_CLUSTER_SECRET": ClusterSecret},
 		Args: append([]string{
 			"--node", name, "--join", strings.Join(join, ","), "--roles", roles, "--rpc", rpc, "--raft", freePort(c.t),
 			"--ballast.size", "1MiB", "--shutdown-timeout", "30s",

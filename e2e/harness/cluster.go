@@ -19,7 +19,8 @@ const ClusterSecret = "cluster-secret-0123456789-0123456789"
 
 // Cluster is nodes n1, n2, ... with all roles, each a process.
 type Cluster struct {
-	release bool // new nodes run the last release
+	release bool   // new nodes run a release
+	commit  string // of that release; "": the last
 	Nodes   []*Node
 	t       testing.TB
 	peers   string // as each node has it in cluster
@@ -56,10 +57,11 @@ func GrowCluster(t testing.TB, alone *Node, size int, args ...string) *Cluster {
 	return startCluster(&Cluster{t: t, args: args}, alone.Data, size, nil)
 }
 
-// StartReleaseCluster is StartCluster with nodes that run the last release: see SetRelease.
-func StartReleaseCluster(t testing.TB, size int, args ...string) *Cluster {
+// StartReleaseCluster is StartCluster with nodes that run the release of a commit, or the last one
+// if commit is empty. See SetRelease.
+func StartReleaseCluster(t testing.TB, commit string, size int, args ...string) *Cluster {
 	t.Helper()
-	return startCluster(&Cluster{t: t, args: args, release: true}, "", size, nil)
+	return startCluster(&Cluster{t: t, args: args, release: true, commit: commit}, "", size, nil)
 }
 
 func startCluster(c *Cluster, first string, size int, order []int) *Cluster {
@@ -97,7 +99,7 @@ func startCluster(c *Cluster, first string, size int, order []int) *Cluster {
 
 func (c *Cluster) add(data string, more ...string) *Node {
 	n := newNode(c.t, Options{
-		Data: data, Release: c.release, Disks: c.disks,
+		Data: data, Release: c.release, ReleaseCommit: c.commit, Disks: c.disks,
 		Env: map[string]string{"MINIKV_CLUSTER_SECRET": ClusterSecret},
 		Args: slices.Concat([]string{
 			"--node", fmt.Sprintf("n%d", len(c.Nodes)+1), "--cluster", c.peers, "--ballast.size", "1MiB", "--shutdown-timeout", "30s",

@@ -12,8 +12,12 @@ import (
 	"testing"
 )
 
-// FirstRelease is the commit of the first release; e2e/release/COMMIT names the last.
-const FirstRelease = "1df4e69"
+// The commits of earlier releases, for tests that need a node without a later feature.
+// e2e/release/COMMIT names the last release.
+const (
+	FirstRelease  = "1df4e69" // format level 3
+	SecondRelease = "2790657" // format level 9
+)
 
 // releases are the binaries that were built, by commit.
 var releases = struct {

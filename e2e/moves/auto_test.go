@@ -154,12 +154,13 @@ func slowVolume(t *testing.T, faults bool, slowDown func(*harness.Fleet)) {
 	x.verify(g1)
 }
 
-// TestRebalancesBesideTheLastRelease: it waits for the coordinators, not for volumes and gateways,
+// TestRebalancesBesideAnOlderRelease: it waits for the coordinators, not for volumes and gateways,
 // and it leaves the format level alone.
-func TestRebalancesBesideTheLastRelease(t *testing.T) {
+func TestRebalancesBesideAnOlderRelease(t *testing.T) {
 	testenv.Part(t, "disks")
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1, Release: true, Args: []string{"--shards", "24"}})
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1, Release: true, ReleaseCommit: harness.SecondRelease,
+		Args: []string{"--shards", "24"}})
 	g1 := f.Nodes["g1"]
 	x := startTraffic(t, g1.Bucket(t), true, g1)
 	awaitWrites(t, x, 50)

@@ -281,10 +281,12 @@ func TestLostSegmentsOfPieces(t *testing.T) {
 	require.EqualValues(t, 5, harness.VolumesByNode(t, s.gateway)["v4"].Blobs)
 }
 
-// TestLastReleaseBesideAPool: its volume gets no slots, its gateway gives no wrong byte, its
+// TestOlderReleaseBesideAPool: its volume gets no slots, its gateway gives no wrong byte, its
 // coordinator is refused, and it does not open a volume with pieces.
-func TestLastReleaseBesideAPool(t *testing.T) {
-	f, s := codedFleet(t, 5, func(name string, o *harness.Options) { o.Release = name == "v5" || name[0] == 'o' })
+func TestOlderReleaseBesideAPool(t *testing.T) {
+	f, s := codedFleet(t, 5, func(name string, o *harness.Options) {
+		o.Release, o.ReleaseCommit = name == "v5" || name[0] == 'o', harness.SecondRelease
+	})
 	require.Contains(t, s.run(0, "pool", "add", "2+2", "--default"), "on v5 runs an older version")
 	s.gateway.Restart()
 	s.put(10)

@@ -154,11 +154,11 @@ func TestUndoListsPastManyNewKeys(t *testing.T) {
 	require.Equal(t, 11_000, strings.Count(undoCLI(t, n, 0, "diff", "mass", "few"), "added\t"))
 }
 
-// An upgraded store keeps nothing, and the last release opens it, until root turns soft delete on.
+// An upgraded store keeps nothing, and release 2790657 opens it, until root turns soft delete on.
 func TestUndoInAnUpgradedStore(t *testing.T) {
 	testenv.Part(t, "undo")
 	t.Parallel()
-	n := harness.Start(t, harness.Options{Release: true})
+	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.SecondRelease})
 	restart := func(release bool, flags ...string) {
 		require.NoError(t, n.Stop())
 		n.SetRelease(release)

@@ -153,11 +153,12 @@ func TestStagingWithoutVolumes(t *testing.T) {
 }
 
 // An upgraded store stages objects only after its operator has both raised the level and asked for
-// it. A gateway of the last release reads staged and moved objects.
+// it. A gateway of release 2790657 reads staged and moved objects.
 func TestStagingInAnUpgradedStore(t *testing.T) {
 	testenv.Part(t, "staging")
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 3, Gateways: 2, Release: true, Args: []string{"--shards", "24"}})
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 3, Gateways: 2, Release: true, ReleaseCommit: harness.SecondRelease,
+		Args: []string{"--shards", "24"}})
 	g, old := f.Gateways()[0], f.Gateways()[1]
 	s := newSmallObjects(t, g)
 	restart := func(n *harness.Node, release bool, flags ...string) {

@@ -341,11 +341,11 @@ func TestCodedAndCompressedObjectsAreImportedAndRestored(t *testing.T) {
 	require.Zero(t, code, problems)
 }
 
-// A gateway of the last release fails closed, and the setting alone raises no format level.
+// A gateway of release 2790657 fails closed, and the setting alone raises no format level.
 func TestAnOlderGatewayServesNoCodedOrCompressedBytes(t *testing.T) {
 	testenv.Part(t, "stripes")
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 4, Gateways: 2, Release: true})
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 4, Gateways: 2, Release: true, ReleaseCommit: harness.SecondRelease})
 	g, old := f.Gateways()[0], f.Gateways()[1]
 	g.Set("--compression", "on")
 	for _, n := range append(f.Volumes(), f.Coordinators()[0], g) {

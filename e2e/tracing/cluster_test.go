@@ -54,7 +54,7 @@ func startFleet(t *testing.T, b backend, release ...string) *harness.Fleet {
 		if name == "n2" || name == "n3" {
 			o.Env["OTEL_EXPORTER_OTLP_COMPRESSION"] = "gzip"
 		}
-		o.Release = slices.Contains(release, name)
+		o.Release, o.ReleaseCommit = slices.Contains(release, name), harness.SecondRelease
 	}})
 }
 
@@ -154,8 +154,8 @@ func checkSharedWork(t *testing.T, b backend, c *s3.Client, bucket string) {
 	})
 }
 
-// TestNodesOfTheLastRelease serve traced requests, whatever their role, and have no spans.
-func TestNodesOfTheLastRelease(t *testing.T) {
+// TestNodesOfAnOlderRelease serve traced requests, whatever their role, and have no spans.
+func TestNodesOfAnOlderRelease(t *testing.T) {
 	testenv.Part(t, "tracing")
 	r := startReceiver(t)
 	f := startFleet(t, r, "n1", "n2", "n3")

@@ -1,0 +1,166 @@
+package moves
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// releaseLevel is the highest format level of the last release.
+const releaseLevel = 14
+
+// switchNodes stops the nodes, and starts the last release or this program on their data.
+func switchNodes(t *testing.T, release bool, nodes ...*harness.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		require.NoError(t, n.Stop())
+		n.SetRelease(release)
+	}
+	runAll(t, nodes...)
+}
+
+func runAll(t *testing.T, nodes ...*harness.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		require.NoError(t, n.Launch())
+	}
+	for _, n := range nodes {
+		n.WaitReady()
+	}
+}
+
+// operate uses the features of the last release that change the metadata.
+func operate(t *testing.T, n *harness.Node, load *diskLoad) {
+	t.Helper()
+	load.write(10)
+	mustRun(t, n, "snapshot", "add", load.bucket, "before")
+	_, err := load.client.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: &load.bucket, Key: new("copy"), CopySource: new(load.bucket + "/2")})
+	require.NoError(t, err)
+	for _, key := range []string{"2", "3"} {
+		_, err = load.client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &load.bucket, Key: &key})
+		require.NoError(t, err)
+	}
+	for _, args := range [][]string{
+		{"undo", "restore", load.bucket, "--to", "before", "--yes"},
+		{"snapshot", "rm", load.bucket, "before"},
+		{"undo", "set", load.bucket, "7d"},
+		{"undo", "purge", load.bucket, "--yes"},
+		{"storage", "set", load.bucket, "--compress", "on"},
+		{"quota", "set", load.bucket, "1GiB"},
+		{"user", "add", "ann", "--policy", "readonly"},
+		{"keyring", "rotate"},
+		{"rebalance", "start"},
+		{"clock", "accept", "--yes"},
+		{"compact"},
+	} {
+		mustRun(t, n, args...)
+	}
+	load.write(5)
+	awaitSound(t, n, "--deep", "--repair")
+	mustRun(t, n, "repair")
+}
+
+func awaitSound(t *testing.T, n *harness.Node, flags ...string) {
+	t.Helper()
+	harness.Eventually(t, 3*time.Minute, "a sound store", func() error {
+		if a, problems, _ := harness.Verify(t, n, flags...); !a.Sound {
+			harness.Pause(t.Context(), 500*time.Millisecond)
+			return fmt.Errorf("%v %+v", problems, a)
+		}
+		return nil
+	})
+}
+
+// requireDowngrade checks that the format level has not risen, and that the last release serves all
+// objects and takes new ones.
+func requireDowngrade(t *testing.T, load *diskLoad, nodes ...*harness.Node) {
+	t.Helper()
+	st, _ := harness.StatusOf(t, nodes[0])
+	require.EqualValues(t, releaseLevel, st.Level)
+	switchNodes(t, true, nodes...)
+	load.checkAll()
+	load.write(5)
+	awaitHealthy(t, nodes[0])
+	awaitSound(t, nodes[0], "--deep")
+}
+
+// replaceDisk replaces a disk of a node with an empty directory, and waits until its data has left.
+func replaceDisk(t *testing.T, n *harness.Node, old string) (path string) {
+	t.Helper()
+	isOld := func(d ops.Disk) bool { return d.Path == old && d.Number != 0 }
+	all := awaitDisks(t, n, "the disk "+old, func(all []ops.Disk) bool { return slices.ContainsFunc(all, isOld) })
+	path = emptyDir(t, old, filepath.Base(old)+"-new")
+	mustRun(t, n, "disk", "add", path, "--replace", fmt.Sprint(all[slices.IndexFunc(all, isOld)].Number))
+	awaitDisks(t, n, "the old disk is gone", func(all []ops.Disk) bool { return !slices.ContainsFunc(all, isOld) })
+	return path
+}
+
+// TestTheLastReleaseOpensAnOperatedStore: no start, election or operation that the last release
+// accepts raises the format level, or writes a file that the last release cannot open.
+func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
+	testenv.Part(t, "promise")
+	t.Run("one disk", func(t *testing.T) {
+		t.Parallel()
+		n := harness.Start(t, harness.Options{Release: true})
+		load := newDiskLoad(t, n)
+		load.write(10)
+		switchNodes(t, false, n)
+		operate(t, n, load)
+		n.Kill()
+		n.Run()
+		requireDowngrade(t, load, n)
+	})
+	t.Run("four disks", func(t *testing.T) {
+		t.Parallel()
+		n := harness.Start(t, harness.Options{Release: true, Disks: 4, Args: []string{"--shards", "16"}})
+		load := newDiskLoad(t, n)
+		load.write(10)
+		switchNodes(t, false, n)
+		operate(t, n, load)
+		backup := filepath.Join(t.TempDir(), "backup")
+		mustRun(t, n, "backup", backup)
+
+		n.Kill()
+		unplug(t, n.Disks[1])
+		n.Run()
+		awaitAdvice(t, n, "--replace 2")
+		mustRun(t, n, "disk", "add", n.Disks[1], "--replace", "2")
+		awaitDisks(t, n, "the old disk is gone", func(all []ops.Disk) bool { return len(all) == 4 })
+		awaitHealthy(t, n)
+
+		require.NoError(t, n.Stop())
+		for _, path := range n.Disks {
+			require.NoError(t, os.RemoveAll(filepath.Join(path, "coordinator")))
+		}
+		mustRun(t, n, "restore", backup, "--data", n.Data)
+		n.Run()
+		awaitHealthy(t, n)
+		mustRun(t, n, "resume")
+		requireDowngrade(t, load, n)
+	})
+	t.Run("cluster", func(t *testing.T) {
+		t.Parallel()
+		c := harness.StartReleaseCluster(t, "", 3, "--shards", "16", "--code", "2+1")
+		n := c.Nodes[0]
+		load := newDiskLoad(t, n)
+		load.write(10)
+		switchNodes(t, false, c.Nodes...)
+		leader, _ := c.Roles()
+		leader.Kill()
+		leader.Run()
+		awaitHealthy(t, n)
+		mustRun(t, n, "raft", "transfer")
+		operate(t, n, load)
+		requireDowngrade(t, load, c.Nodes...)
+	})
+}
