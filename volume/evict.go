@@ -2,7 +2,6 @@ package volume
 
 import (
 	"context"
-	"maps"
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -24,6 +23,11 @@ type Placement struct {
 	Slots map[uint32]object.SlotPlace
 	// Check asks another volume what it has. Without it, all pieces stay.
 	Check func(ctx context.Context, volume uint32, c object.Check) (object.Checked, error)
+	// Members, if set, are the members of each shard. A replica then stays until Check shows that a
+	// majority of them has the blob.
+	Members [][]uint32
+	// RunStates, if set, is that of Runs. Blobs that are not alive then go without Check.
+	RunStates func(ctx context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error)
 }
 
 // Evict forgets the blobs of below the horizon of shards that are not this volume's (invariant 4)
@@ -31,14 +35,14 @@ type Placement struct {
 // heard later epochs of, or that are being written to, are left for another time.
 func (s *Server) Evict(ctx context.Context, p Placement) (int, error) {
 	const op = "volume.Evict"
-	if len(p.Epochs) != len(p.Mine) {
+	if len(p.Epochs) != len(p.Mine) || p.Members != nil && len(p.Members) != len(p.Mine) {
 		return 0, errs.E(op, errs.Invalid, "%d epochs of %d shards", len(p.Epochs), len(p.Mine))
 	}
 	fences, err := s.fences.size(uint32(len(p.Mine)))
 	if err != nil {
 		return 0, errs.Wrap(op, err)
 	}
-	p.Slots = maps.Clone(p.Slots)
+	silent := map[uint32]bool{}
 	evicted := 0
 	var after object.BlobID
 	for {
@@ -46,23 +50,29 @@ func (s *Server) Evict(ctx context.Context, p Placement) (int, error) {
 		if err != nil {
 			return evicted, errs.Wrap(op, err)
 		}
-		strays, pieces := map[uint32][]object.BlobID{}, map[uint32][]object.BlobInfo{}
+		strays := map[uint32][]object.BlobID{}
+		var unproven []stray
 		for _, b := range page {
 			decided := b.Epochs.Cluster < p.Horizon || p.Short && b.State == object.BlobCommitted
 			shard := b.ID.Shard(uint32(len(p.Mine)))
 			switch place, elsewhere := p.Slots[shard]; {
 			case !decided:
-			case !b.ID.Coded() && !p.Mine[shard]:
+			case elsewhere:
+				unproven = append(unproven, stray{b, []uint32{place.Member}})
+			case b.ID.Coded() || p.Mine[shard]:
+			case p.Members != nil:
+				unproven = append(unproven, stray{b, p.Members[shard]})
+			default:
 				strays[shard] = append(strays[shard], b.ID)
-			case elsewhere && p.Check != nil:
-				pieces[place.Member] = append(pieces[place.Member], b)
 			}
 		}
-		for member, some := range pieces {
-			for _, b := range heldElsewhere(ctx, &p, member, some) {
-				shard := b.ID.Shard(uint32(len(p.Mine)))
-				strays[shard] = append(strays[shard], b.ID)
-			}
+		dead, living, err := splitDead(ctx, &p, unproven)
+		if err != nil {
+			return evicted, errs.Wrap(op, err)
+		}
+		for _, id := range append(dead, heldElsewhere(ctx, &p, living, silent)...) {
+			shard := id.Shard(uint32(len(p.Mine)))
+			strays[shard] = append(strays[shard], id)
 		}
 		for shard, ids := range strays {
 			epoch := p.Slots[shard].Epoch
@@ -83,4 +93,79 @@ func (s *Server) Evict(ctx context.Context, p Placement) (int, error) {
 		}
 		after = page[len(page)-1].ID
 	}
+}
+
+// stray is a blob of a shard that has other members.
+type stray struct {
+	object.BlobInfo
+	members []uint32
+}
+
+// splitDead separates the strays that no object needs, and that the members therefore lack.
+func splitDead(ctx context.Context, p *Placement, strays []stray) (dead []object.BlobID, living []stray, err error) {
+	if p.RunStates == nil || len(strays) == 0 {
+		return nil, strays, nil
+	}
+	bases := make([]object.RunBase, len(strays))
+	for i, s := range strays {
+		bases[i] = s.ID.Run()
+	}
+	states, horizon, err := p.RunStates(ctx, bases)
+	if err != nil || len(states) != len(bases) || horizon < p.Horizon { // a restore resets the horizon
+		return nil, nil, err
+	}
+	for i, s := range strays {
+		if states[i].Of(s.ID) == object.RunAlive {
+			living = append(living, s)
+		} else {
+			dead = append(dead, s.ID)
+		}
+	}
+	return dead, living, nil
+}
+
+// proofBytes bounds what a member reads for one question, so that it answers within siblingTimeout.
+const proofBytes = 16 << 20
+
+// heldElsewhere returns the strays that a majority of their members has good. Any other may be the
+// only copy, for example after the restore of an older layout. A sole member must read and verify
+// its bytes. Members that do not answer are added to silent, and are not asked again.
+func heldElsewhere(ctx context.Context, p *Placement, strays []stray, silent map[uint32]bool) (held []object.BlobID) {
+	type question struct {
+		member uint32
+		deep   bool
+	}
+	questions := map[question][]object.BlobInfo{}
+	for _, s := range strays {
+		for _, member := range s.members {
+			q := question{member, len(s.members) == 1}
+			questions[q] = append(questions[q], s.BlobInfo)
+		}
+	}
+	good := map[object.BlobID]int{}
+	for q, blobs := range questions {
+		for len(blobs) > 0 && p.Check != nil && !silent[q.member] {
+			c := object.Check{Deep: q.deep}
+			for size := int64(0); len(blobs) > 0 && (!q.deep || size < proofBytes); blobs = blobs[1:] {
+				c.IDs, c.Lengths, size = append(c.IDs, blobs[0].ID), append(c.Lengths, uint32(blobs[0].Length)), size+blobs[0].Length
+			}
+			call, cancel := context.WithTimeout(ctx, siblingTimeout)
+			got, err := p.Check(call, q.member, c)
+			cancel()
+			if silent[q.member] = err != nil || len(got.Verdicts) != len(c.IDs); silent[q.member] {
+				break
+			}
+			for i, verdict := range got.Verdicts {
+				if verdict == object.Good {
+					good[c.IDs[i]]++
+				}
+			}
+		}
+	}
+	for _, s := range strays {
+		if good[s.ID] > len(s.members)/2 {
+			held = append(held, s.ID)
+		}
+	}
+	return held
 }

@@ -1,10 +1,12 @@
 package volume
 
 import (
+	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/vfs"
 	"minikv/volume/store"
@@ -69,4 +71,49 @@ func TestShortDiskEvictsCommittedBlobs(t *testing.T) {
 	}
 	_, err = s.Stat(undecided)
 	require.NoError(t, err)
+}
+
+// TestEvictionNeedsAnotherCopy: after a restore, a volume outside a shard may have its only replica.
+func TestEvictionNeedsAnotherCopy(t *testing.T) {
+	const good, lacking, rotten, silent = 1, 2, 3, 4 // the members, and good+10 is another good one
+	check := func(_ context.Context, member uint32, c object.Check) (object.Checked, error) {
+		switch {
+		case member == silent:
+			return object.Checked{}, errs.E("", errs.Unavailable, "down")
+		case member == lacking:
+			return object.Checked{Verdicts: []object.Verdict{object.Missing}}, nil
+		case member == rotten && c.Deep:
+			return object.Checked{Verdicts: []object.Verdict{object.Damaged}}, nil
+		}
+		return object.Checked{Verdicts: []object.Verdict{object.Good}}, nil
+	}
+	for name, c := range map[string]struct {
+		members []uint32
+		life    object.RunLife
+		evicted int
+	}{
+		"a majority has it":              {[]uint32{silent, good, good + 10}, object.RunAlive, 1},
+		"a minority has it":              {[]uint32{silent, lacking, good}, object.RunAlive, 0},
+		"the sole member has it":         {[]uint32{good}, object.RunAlive, 1},
+		"the sole member has it damaged": {[]uint32{rotten}, object.RunAlive, 0},
+		"the sole member is down":        {[]uint32{silent}, object.RunAlive, 0},
+		"it was deleted":                 {[]uint32{lacking}, object.RunDying, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, err := Open("/v", Config{Store: store.Options{FS: vfs.NewMem(), Tidy: -1, Ballast: -1}})
+			require.NoError(t, err)
+			t.Cleanup(func() { require.NoError(t, s.Close()) })
+			id := object.NewRunBase(0, [12]byte{1}).Blob(0)
+			_, err = s.Prepare(t.Context(), id, object.Epochs{Cluster: 1, Shard: 1}, [][]byte{id[:]})
+			require.NoError(t, err)
+			n, err := s.Evict(t.Context(), Placement{
+				Epochs: []uint64{1}, Mine: []bool{false}, Horizon: 2, Members: [][]uint32{c.members}, Check: check,
+				RunStates: func(context.Context, []object.RunBase) ([]object.RunState, uint64, error) {
+					return []object.RunState{{Life: c.life, Ranges: []object.CounterRange{{Count: 1}}}}, 2, nil
+				},
+			})
+			require.NoError(t, err)
+			require.Equal(t, c.evicted, n)
+		})
+	}
 }

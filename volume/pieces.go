@@ -85,30 +85,3 @@ func (s *Server) rebuild(ctx context.Context, w *object.Want, source func(uint32
 
 // lacks reports whether a source has answered that it has no good copy.
 func lacks(err error) bool { return errs.Is(err, errs.BlobMissing) || errs.Is(err, errs.Corrupt) }
-
-// heldElsewhere returns those of a slot's pieces that its member has good. Any other may be the
-// only copy, for example after the restore of an older layout.
-func heldElsewhere(ctx context.Context, p *Placement, member uint32, pieces []object.BlobInfo) []object.BlobInfo {
-	var q object.Check
-	for _, b := range pieces {
-		q.IDs, q.Lengths = append(q.IDs, b.ID), append(q.Lengths, uint32(b.Length))
-	}
-	call, cancel := context.WithTimeout(ctx, siblingTimeout)
-	defer cancel()
-	got, err := p.Check(call, member, q)
-	if err != nil || len(got.Verdicts) != len(pieces) {
-		for shard, place := range p.Slots { // not asked again in this round
-			if place.Member == member {
-				delete(p.Slots, shard)
-			}
-		}
-		return nil
-	}
-	var held []object.BlobInfo
-	for i, b := range pieces {
-		if got.Verdicts[i] == object.Good {
-			held = append(held, b)
-		}
-	}
-	return held
-}

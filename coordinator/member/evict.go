@@ -16,12 +16,14 @@ import (
 
 // Placement is what a volume has of the layout; volume.Placement tells of its fields.
 type Placement struct {
-	Epochs  []uint64
-	Mine    []bool
-	Horizon uint64
-	Short   bool
-	Slots   map[uint32]object.SlotPlace
-	Check   func(ctx context.Context, volume uint32, c object.Check) (object.Checked, error) // set by Volume.Evict
+	Epochs    []uint64
+	Mine      []bool
+	Horizon   uint64
+	Short     bool
+	Slots     map[uint32]object.SlotPlace
+	Check     func(ctx context.Context, volume uint32, c object.Check) (object.Checked, error) // set by Volume.Evict
+	Members   [][]uint32
+	RunStates func(ctx context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error) // as Check
 }
 
 // evictEvery is how often a volume looks for what moves have left behind although the layout did
@@ -114,7 +116,7 @@ func placementOf(l *metapb.Layout, lacks []*metapb.MissingCount, number uint32) 
 		away[v.Number] = v.State >= meta.VolumeOut
 	}
 	for i, row := range l.GetShards() {
-		p.Epochs[i] = row.Epoch
+		p.Epochs[i], p.Members = row.Epoch, append(p.Members, row.Members)
 		p.Mine[i] = slices.Contains(row.Members, number) || slices.Contains(row.Joining, number) || slices.Contains(row.Leaving, number)
 		if !p.Mine[i] && slices.ContainsFunc(row.Members, func(v uint32) bool { return away[v] }) {
 			p.Mine[i], kept = true, true

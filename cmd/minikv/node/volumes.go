@@ -326,5 +326,6 @@ func (v ownVolume) Evict(ctx context.Context, p member.Placement) (int, error) {
 		}
 		return v.care().Check(ctx, row, c)
 	}
+	p.RunStates = runs{v.leader}.RunStates
 	return v.part.Evict(ctx, volume.Placement(p))
 }
