@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
 	"minikv/internal/object"
@@ -31,7 +32,13 @@ type Collected struct {
 // Place is where in the deletion queue a step ended at its bound; the zero value is the head. If
 // each step began at the head, runs that wait there for a volume that is away could keep all others
 // from their turn.
-type Place struct{ after []byte }
+type Place struct {
+	// Full says that a disk is full. Otherwise, a store that is paused after a restore keeps the
+	// runs that were already queued in its backup, because an older backup may need them.
+	Full bool
+
+	after []byte
+}
 
 // Midway says that the last step ended at its bound: there may be more that is due.
 func (p *Place) Midway() bool { return p.after != nil }
@@ -46,6 +53,9 @@ func Collect(ctx context.Context, m Metadata, v Volumes, upTo uint64, from *Plac
 	var err error
 	if c.layout, err = readLayout(ctx, m); err != nil {
 		return c.did, errs.Wrap(op, err)
+	}
+	if cluster := c.layout.Cluster; cluster.Keep && !from.Full && (from.after == nil || meta.FromBackup(cluster, from.after)) {
+		from.after = binary.BigEndian.AppendUint64(nil, meta.RestoredAt(cluster))
 	}
 	for range stepEntriesMax {
 		page, err := c.page(ctx, from.after)

@@ -20,4 +20,7 @@
 // and the leader frees what is older than the lowest answer. A silent gateway counts for 10
 // minutes, also for the next leader. Only space depends on the delay: a reader whose blob is gone
 // reads the row again and starts over, or breaks the connection in the middle of the body.
+//
+// While a restored store is paused, the rows that were queued before its backup stay, except on a
+// full disk: the restore of an older backup would make their runs alive again.
 package upkeep

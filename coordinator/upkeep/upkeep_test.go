@@ -23,12 +23,13 @@ type queue struct {
 	parts    map[string]uint32 // left of a body, by queue key
 	largest  int               // rows asked for, parts released by one entry
 	released int
+	restored uint64 // index of the restore after which the store is paused; 0: none
 }
 
 func (q *queue) Read(_ context.Context, query *metapb.Query) (*metapb.Answer, error) {
 	if query.GetLayout() != nil {
 		return &metapb.Answer{A: &metapb.Answer_Layout{Layout: &metapb.Layout{
-			Cluster: &metapb.ClusterRow{Id: []byte{1}, Epoch: 7},
+			Cluster: &metapb.ClusterRow{Id: []byte{1}, Epoch: 7, Keep: q.restored > 0, IdentityFloor: q.restored},
 			Shards:  []*metapb.ShardRow{{Members: []uint32{1}}, {Shard: 1, Members: []uint32{2}, Leaving: []uint32{3}}},
 		}}}, nil
 	}
@@ -139,6 +140,19 @@ func TestCollectGoesThroughTheQueue(t *testing.T) {
 	did, err = Collect(t.Context(), q, v, 50, &at)
 	if err != nil || did.Runs != 200 || len(q.rows) != 2 || v.deleted[3] != 200 {
 		t.Fatalf("%+v, %v, %d rows, %v", did, err, len(q.rows), v.deleted)
+	}
+}
+
+// TestAPausedStoreKeepsTheQueueOfItsBackup, unless a disk is full.
+func TestAPausedStoreKeepsTheQueueOfItsBackup(t *testing.T) {
+	q, v := &queue{restored: 10}, &volumes{deleted: map[uint32]int{}}
+	q.add(9, &metapb.QueueRow{Run: run(0, 1)})
+	q.add(11, &metapb.QueueRow{Run: run(0, 2)})
+	if _, err := Collect(t.Context(), q, v, 50, &Place{}); err != nil || len(q.rows) != 1 || queuedBy(q.rows[0].Key) != 9 {
+		t.Fatalf("%v, rows %v", err, q.rows)
+	}
+	if _, err := Collect(t.Context(), q, v, 50, &Place{Full: true}); err != nil || len(q.rows) != 0 {
+		t.Fatalf("%v, rows %v", err, q.rows)
 	}
 }
 

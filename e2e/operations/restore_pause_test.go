@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -16,6 +18,7 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
+	"minikv/internal/testenv"
 )
 
 // TestRestorePausesDeletion: after a restore, rules and the collector delete nothing until
@@ -71,6 +74,90 @@ func TestRestorePausesDeletion(t *testing.T) {
 	run("resume")
 	st = harness.StatusShows(t, n, "the blob is collected", func(st ops.StatusAnswer) bool { return st.Volumes[0].Blobs == 0 })
 	require.NotContains(t, strings.Join(st.Notes, "\n"), "restored")
+}
+
+// TestRestoreKeepsWhatTheBackupHadQueued: the paused store frees only what its own clients delete,
+// so an older backup can still be restored.
+func TestRestoreKeepsWhatTheBackupHadQueued(t *testing.T) {
+	t.Parallel()
+	if harness.Tiers() {
+		t.Skip("looks into the data directory of a single process")
+	}
+	n := harness.Start(t, harness.Options{Args: []string{"--soft-delete.period", "off"}})
+	c, bucket, body := n.AWS(harness.Retries), n.Bucket(t), harness.Noise(1, 100<<10)
+	put := func(key string) { require.NoError(t, harness.PutKey(t.Context(), c, bucket, key, body)) }
+	remove := func(key string) {
+		_, err := c.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
+		require.NoError(t, err)
+	}
+	backup := func() string {
+		file := filepath.Join(t.TempDir(), "backup")
+		require.Zero(t, n.CLI(t, "backup", file).Code)
+		return file
+	}
+	restore := func(file string) {
+		require.NoError(t, n.Stop())
+		require.NoError(t, os.RemoveAll(filepath.Join(n.Data, "coordinator")))
+		require.Zero(t, harness.Command(t, nil, "restore", file, "--data", n.Data).Code)
+		n.Run()
+	}
+	put("plain")
+	parts := harness.NewUpload(t, c, &bucket, "parts")
+	parts.Must(1, body)
+	_, err := parts.Complete()
+	require.NoError(t, err)
+	right := backup()
+	remove("plain")
+	remove("parts")
+	wrong := backup()
+
+	n.Set("--queue.delay", "0s")
+	restore(wrong)
+	put("new")
+	remove("new")
+	st := harness.StatusShows(t, n, "the client's delete frees its blob", func(st ops.StatusAnswer) bool {
+		return st.Counts != nil && st.Counts.Queued <= 2 && st.Volumes[0].Blobs <= 2
+	})
+	require.EqualValues(t, 2, st.Counts.Queued)
+	restore(right)
+	require.Equal(t, body, harness.Get(t, c, bucket, "plain"))
+	require.Equal(t, body, harness.Get(t, c, bucket, "parts"))
+
+	restore(wrong)
+	require.Zero(t, n.CLI(t, "resume").Code)
+	harness.StatusShows(t, n, "the queue is collected", func(st ops.StatusAnswer) bool { return st.Volumes[0].Blobs == 0 })
+}
+
+// TestUndoJobOfABackupWaitsForResume: the job would replace objects of the paused store.
+func TestUndoJobOfABackupWaitsForResume(t *testing.T) {
+	testenv.Part(t, "undo")
+	t.Parallel()
+	n := harness.Start(t, harness.Options{})
+	c, bucket, file := n.AWS(harness.Retries), n.Bucket(t), filepath.Join(t.TempDir(), "backup")
+	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "k", harness.Noise(1, 5000)))
+	undoCLI(t, n, 0, "snapshot", "add", bucket, "large")
+	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "k", []byte("small")))
+	undoCLI(t, n, 0, "quota", "set", bucket, "1KiB") // holds the job up
+	undoCLI(t, n, 0, "undo", "restore", bucket, "--to", "large", "--yes", "--detach")
+	undoCLI(t, n, 0, "backup", file)
+	require.NoError(t, n.Stop())
+	require.NoError(t, os.RemoveAll(filepath.Join(n.Data, "coordinator")))
+	undoCLI(t, n, 0, "restore", file, "--data", n.Data)
+	n.Run()
+	undoCLI(t, n, 0, "quota", "set", bucket, "1GiB")
+	jobsSay := func(text string) {
+		harness.Eventually(t, time.Minute, text, func() error {
+			if out := n.Ask(t, "undo", "jobs").Out; !strings.Contains(out, text) {
+				return errors.New(out)
+			}
+			return nil
+		})
+	}
+	jobsSay("minikv resume")
+	require.Equal(t, "small", string(harness.Get(t, c, bucket, "k")))
+	undoCLI(t, n, 0, "resume")
+	jobsSay("done")
+	require.Len(t, harness.Get(t, c, bucket, "k"), 5000)
 }
 
 // TestRestoreAsRootKeepsTheOwner of the data directory, so that the service can start.
