@@ -142,6 +142,9 @@ func (c *Coordinator) ResumeExpiry(ctx context.Context) error {
 // ResumeCollection lets volumes delete unreferenced blobs again after a restore.
 func (c *Coordinator) ResumeCollection(ctx context.Context) error {
 	const op = "coordinator.ResumeCollection"
+	if err := c.awaitSearch(ctx); err != nil { // the next leader searches only while the store is paused
+		return errs.Wrap(op, err)
+	}
 	l, err := c.layout(ctx)
 	if err == nil && l.GetCluster().GetKeep() {
 		_, err = upkeep.Propose(ctx, c, op, &metapb.Command{Op: &metapb.Command_DropUnnamed{DropUnnamed: &metapb.DropUnnamed{}}})

@@ -36,6 +36,7 @@ type Coordinator struct {
 	raising   chan struct{}    // 1: full while a higher level is asked about and proposed, and while an older coordinator becomes a member
 	repair    *repair.Queue    // nil: nothing is repaired
 	compare   *repair.Comparer // as repair
+	locator   *repair.Locator  // as repair
 
 	metering chan struct{} // 1: full while a metered command is proposed on a full disk
 	handover handover
@@ -80,6 +81,7 @@ func Open(ctx context.Context, cfg Config) (*Coordinator, error) {
 	c.collectAt = cfg.Clock.Elapsed() + collectPause(cfg.QueueDelay, upkeep.Collected{}, false)
 	c.epochAge.fs, c.epochAge.name = cfg.FS, cfg.FS.PathJoin(cfg.Dir, tickName)
 	c.clock.started, c.clock.startedAt = cfg.Clock.Now().Round(0), cfg.Clock.Elapsed()
+	c.locator = c.newLocator()
 	c.repair, c.compare = c.newRepair(), c.newCompare()
 	c.Topology = &Topology{cfg: &c.cfg, meta: c, heard: &c.heard.Volumes, replaced: c.replacedVolumes}
 	if cfg.LevelOf != nil {
@@ -202,6 +204,7 @@ type Status struct {
 	StorageFull  bool
 	Lacking      uint64 // bytes that must become free before writes are taken again
 	LostEntries  uint64 // decided ones of which a node had heard and that this leader never had; 0: it knows of none
+	Searching    bool   // the leader does not know yet whether the shard table says where the data is
 	ClockWarning string // why the leader does not go by its wall clock; empty: it does
 	Waiting      string // why there is no cluster yet, on the leader; empty: nothing is known to be wrong
 }
@@ -212,6 +215,7 @@ func (c *Coordinator) Status() Status {
 	st := Status{Status: c.node.Status(), Ready: c.Ready() == nil, StorageFull: short, Lacking: lacking}
 	if st.Ready {
 		st.ClockWarning = c.readClock().warning()
+		st.Searching = c.locator != nil && !c.locator.Searched()
 	}
 	if why := c.lacking.Load(); why != nil {
 		st.Waiting = *why

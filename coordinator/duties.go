@@ -14,6 +14,9 @@ import (
 // runDuties runs the leader's loops until ctx ends, and waits for them.
 func (c *Coordinator) runDuties(ctx context.Context) {
 	var wg sync.WaitGroup
+	if c.locator != nil { // first, because other duties wait for it
+		c.locator.Start(ctx, &wg)
+	}
 	for _, d := range c.duties() {
 		wg.Go(func() { d.Run(ctx, c.cfg.Clock, c.cfg.Log) })
 	}
@@ -101,6 +104,7 @@ func (c *Coordinator) CollectOnce(ctx context.Context) (upkeep.Collected, error)
 	}
 	c.collecting.Lock()
 	defer c.collecting.Unlock()
+	c.collected.Full = c.short()
 	did, err := upkeep.Collect(ctx, c, v, upTo, &c.collected)
 	c.backlog.Store(c.collected.Midway() && did.Runs+did.Parts > did.Waited)
 	c.collectAt = c.cfg.Clock.Elapsed() + collectPause(c.cfg.QueueDelay, did, c.collected.Midway())

@@ -104,6 +104,9 @@ func (c *Coordinator) register(ctx context.Context, l *metapb.Layout, r *coordpb
 	if err != nil {
 		return 0, err
 	}
+	if row == nil && v.Blobs > 0 && c.locator != nil { // it joined the store after the backup
+		c.locator.Request()
+	}
 	c.cfg.Log.Info("volume registered", zap.Uint32("volume", res.GetVolume().GetNumber()), zap.String("node", r.Node), zap.String("address", v.Address))
 	return res.GetVolume().GetNumber(), nil
 }

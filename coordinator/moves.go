@@ -26,7 +26,7 @@ func (t *Topology) move(ctx context.Context) {
 	if t.cfg.Care != nil {
 		cfg.Digests = t.cfg.Care.Digests
 	}
-	m := rebalance.New(t.meta, t.cfg.Moves, cfg)
+	m := rebalance.New(t.meta.located(), t.cfg.Moves, cfg)
 	t.mover.Store(m)
 	defer t.mover.Store(nil)
 	m.Run(ctx)

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -9,6 +10,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/repair"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
 )
@@ -19,7 +21,7 @@ func (c *Coordinator) newRepair() *repair.Queue {
 		return nil
 	}
 	return repair.NewQueue(repair.Config{
-		Metadata: c, Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Rate: c.cfg.RepairRate,
+		Metadata: c.located(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("repair"), Rate: c.cfg.RepairRate,
 	})
 }
 
@@ -30,7 +32,7 @@ func (c *Coordinator) newCompare() *repair.Comparer {
 		return nil
 	}
 	return &repair.Comparer{
-		Metadata: c, Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("compare"), Every: c.cfg.CompareEvery,
+		Metadata: c.located(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Log: c.cfg.Log.Named("compare"), Every: c.cfg.CompareEvery,
 		Found: func() { c.repair.Nudge(false) },
 	}
 }
@@ -98,7 +100,7 @@ func (c *Coordinator) Verify(ctx context.Context, o repair.VerifyOptions, proble
 	if c.cfg.Care == nil {
 		return repair.Verified{}, errs.E("coordinator.Verify", errs.Unsupported, "there are no volumes to query")
 	}
-	v := &repair.Verifier{Metadata: c, Volumes: c.cfg.Care, Clock: c.cfg.Clock}
+	v := &repair.Verifier{Metadata: c.located(), Volumes: c.cfg.Care, Clock: c.cfg.Clock}
 	did, err := v.Verify(ctx, o, problem, progress)
 	if did.Reported > 0 {
 		c.repair.Nudge(false)
@@ -108,3 +110,26 @@ func (c *Coordinator) Verify(ctx context.Context, o repair.VerifyOptions, proble
 
 // Layout reads the cluster's layout. errs.NotLeader, errs.Unavailable.
 func (c *Coordinator) Layout(ctx context.Context) (*metapb.Layout, error) { return c.layout(ctx) }
+
+// Unreachable returns the volumes that have shards and do not answer now.
+func (c *Coordinator) Unreachable(ctx context.Context, l *metapb.Layout) map[uint32]bool {
+	if c.cfg.Care == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, suspectAfter)
+	defer cancel()
+	away := map[uint32]bool{}
+	var wg sync.WaitGroup
+	var mu sync.Mutex // guards away
+	for _, v := range c.volumeStatuses(l, nil) {
+		wg.Go(func() {
+			if _, err := c.cfg.Care.Check(ctx, v.Row, object.Check{}); err != nil && v.Shards > 0 {
+				mu.Lock()
+				defer mu.Unlock()
+				away[v.Row.Number] = true
+			}
+		})
+	}
+	wg.Wait()
+	return away
+}

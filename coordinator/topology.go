@@ -26,6 +26,7 @@ type Topology struct {
 // topologyMeta is the coordinator, as far as it is needed.
 type topologyMeta interface {
 	rebalance.Metadata
+	located() rebalance.Metadata
 	layout(ctx context.Context) (*metapb.Layout, error)
 	propose(ctx context.Context, op string, cmd *metapb.Command) (*metapb.Result, error)
 }

@@ -73,7 +73,7 @@ func TestShortDiskEvictsCommittedBlobs(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestEvictionNeedsAnotherCopy: after a restore, a volume outside a shard may have its only replica.
+// TestEvictionNeedsAnotherCopy: a volume outside a shard may have its only replica.
 func TestEvictionNeedsAnotherCopy(t *testing.T) {
 	const good, lacking, rotten, silent = 1, 2, 3, 4 // the members, and good+10 is another good one
 	check := func(_ context.Context, member uint32, c object.Check) (object.Checked, error) {

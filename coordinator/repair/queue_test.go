@@ -172,11 +172,11 @@ func TestQueueOfWaitingRows(t *testing.T) {
 	})
 }
 
-// TestQueueAsksStrangers: what no replica has is looked for on all other volumes, some at a time:
-// one may have it of an earlier move.
+// TestQueueAsksStrangers: what no replica has is looked for on all other volumes: one may have
+// it of an earlier move.
 func TestQueueAsksStrangers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(5+2*strangersMax, 2)
+		c := newCluster(37, 2)
 		id := c.put(1, 9).Blob(2)
 		m := c.members(id)
 		for _, v := range m {

@@ -50,7 +50,7 @@ type Walked struct {
 	Bytes       int64 // of replicas that were read
 	Unchecked   int64 // replicas on volumes that did not answer
 	Bad         int64 // findings
-	Lost        int64 // blobs without a good replica, or with too few good pieces; unchecked ones count as good
+	Lost        int64 // blobs of which no volume has a good replica or enough good pieces
 }
 
 // Walker compares the runs that are alive with what their volumes have, page by page.
@@ -62,6 +62,10 @@ type Walker struct {
 
 	// stripe, if set, is called with the first piece of each stripe.
 	stripe func(ctx context.Context, t *topology, id object.BlobID, length uint32) error
+	// asked, if set, returns the volumes that are asked for a blob of a shard, instead of its members.
+	asked func(*metapb.ShardRow) []uint32
+	// tally, if set, gets the answers for each page, which then yields no findings.
+	tally func(map[uint32]*expected)
 
 	lostRuns [][]byte // bases of runs with a lost stripe, at most lostRunsMax
 	scope    Scope
@@ -133,7 +137,11 @@ func (w *Walker) page(ctx context.Context, runs []*metapb.Run) error {
 					return err
 				}
 			}
-			for _, v := range t.shard(id).Members {
+			asked := t.shard(id).Members
+			if w.asked != nil {
+				asked = w.asked(t.shard(id))
+			}
+			for _, v := range asked {
 				if t.volumes[v] == nil || (w.scope.Volume != 0 && v != w.scope.Volume) {
 					continue
 				}
@@ -147,7 +155,11 @@ func (w *Walker) page(ctx context.Context, runs []*metapb.Run) error {
 	if err := w.ask(ctx, t, by); err != nil {
 		return err
 	}
-	return w.judge(ctx, by)
+	if w.tally != nil {
+		w.tally(by)
+		return nil
+	}
+	return w.judge(ctx, t, by)
 }
 
 // ask has each volume check its part.
@@ -185,23 +197,26 @@ func (w *Walker) ask(ctx context.Context, t *topology, by map[uint32]*expected) 
 const silentMax = 3
 
 func (w *Walker) askOne(ctx context.Context, at *metapb.VolumeRow, e *expected) bool {
-	if w.silent[at.Number] >= silentMax {
-		return false
-	}
+	return w.silent[at.Number] < silentMax && e.check(ctx, w.Volumes, at, w.scope.Deep, w.pace)
+}
+
+// check collects a volume's verdicts, and reports whether it gave all. limit, which may be nil,
+// paces deep checks.
+func (e *expected) check(ctx context.Context, volumes Volumes, at *metapb.VolumeRow, deep bool, limit *pace.Pace) bool {
 	for len(e.verdicts) < len(e.ids) {
 		from, to, bytes := len(e.verdicts), len(e.verdicts), int64(0)
 		for to < len(e.ids) && to-from < object.CheckBlobsMax {
-			if w.scope.Deep && to > from && (to-from == deepBlobs || bytes+int64(e.lengths[to]) > deepBytes) {
+			if deep && to > from && (to-from == deepBlobs || bytes+int64(e.lengths[to]) > deepBytes) {
 				break
 			}
 			bytes += int64(e.lengths[to])
 			to++
 		}
-		if w.scope.Deep && w.pace.Wait(ctx, bytes, nil) != nil {
+		if deep && limit != nil && limit.Wait(ctx, bytes, nil) != nil {
 			return false
 		}
 		call, cancel := context.WithTimeout(ctx, checkMax)
-		got, err := w.Volumes.Check(call, at, object.Check{IDs: e.ids[from:to], Lengths: e.lengths[from:to], Deep: w.scope.Deep})
+		got, err := volumes.Check(call, at, object.Check{IDs: e.ids[from:to], Lengths: e.lengths[from:to], Deep: deep})
 		cancel()
 		if err != nil || len(got.Verdicts) != to-from {
 			return false
@@ -212,7 +227,7 @@ func (w *Walker) askOne(ctx context.Context, at *metapb.VolumeRow, e *expected) 
 }
 
 // judge tells of what is not good, unless it was deleted or moved meanwhile.
-func (w *Walker) judge(ctx context.Context, by map[uint32]*expected) error {
+func (w *Walker) judge(ctx context.Context, t *topology, by map[uint32]*expected) error {
 	var suspects []Finding
 	for v, e := range by {
 		for i, verdict := range e.verdicts {
@@ -235,7 +250,7 @@ func (w *Walker) judge(ctx context.Context, by map[uint32]*expected) error {
 		}
 	}
 	w.did.Bad += int64(len(suspects))
-	for _, id := range lostOf(slices.Concat(suspects, gone), by) {
+	for _, id := range w.nowhere(ctx, t, lostOf(slices.Concat(suspects, gone), by), by) {
 		w.did.Lost++
 		base := id.Run()
 		if id.Coded() && len(w.lostRuns) < lostRunsMax && !slices.ContainsFunc(w.lostRuns, func(b []byte) bool { return bytes.Equal(b, base[:]) }) {
@@ -246,6 +261,39 @@ func (w *Walker) judge(ctx context.Context, by map[uint32]*expected) error {
 		return nil
 	}
 	return w.found(suspects)
+}
+
+// nowhere returns those of the blobs and stripes that the members lack for which no other volume
+// makes up. It returns none unless every volume that was not removed has answered.
+func (w *Walker) nowhere(ctx context.Context, t *topology, lacking []object.BlobID, by map[uint32]*expected) []object.BlobID {
+	if w.scope.Volume != 0 || w.asked != nil || len(lacking) == 0 {
+		return nil
+	}
+	at := slices.DeleteFunc(slices.Clone(t.Volumes), func(v *metapb.VolumeRow) bool { return v.State == meta.VolumeRemoved })
+	if slices.ContainsFunc(at, func(v *metapb.VolumeRow) bool { return w.silent[v.Number] >= silentMax }) {
+		return nil
+	}
+	lengths := map[object.BlobID]uint32{}
+	for _, e := range by {
+		for i, id := range e.ids {
+			lengths[id.Sibling(0)] = e.lengths[i]
+		}
+	}
+	q := object.Check{Deep: w.scope.Deep}
+	for _, id := range lacking {
+		for slot := range max(1, id.Code().Pieces()) {
+			q.IDs, q.Lengths = append(q.IDs, id.Sibling(slot)), append(q.Lengths, lengths[id])
+		}
+	}
+	holders, silent := findCopies(ctx, w.Volumes, at, q)
+	for _, v := range silent {
+		w.silent[v]++
+	}
+	found := map[object.BlobID]int{}
+	for id := range holders {
+		found[id.Sibling(0)]++
+	}
+	return slices.DeleteFunc(lacking, func(id object.BlobID) bool { return len(silent) > 0 || found[id] >= max(1, id.Code().Data()) })
 }
 
 // onRemoved returns the pieces whose slots are still on removed volumes that did not answer. A slot

@@ -127,3 +127,24 @@ func TestAVerificationThatIsEndedReportsNothingMore(t *testing.T) {
 	require.Zero(t, did.Reported)
 	require.Empty(t, c.missing)
 }
+
+// TestLostOnlyAfterEveryVolumeHasAnswered (R7).
+func TestLostOnlyAfterEveryVolumeHasAnswered(t *testing.T) {
+	c := newCluster(5, 2)
+	id := c.put(1, 9).Blob(2)
+	for _, v := range c.members(id) {
+		c.lose(id, v, object.Missing, false)
+	}
+	stranger := without([]uint32{1, 2, 3, 4, 5}, c.members(id))[0]
+	lost := func() int64 {
+		w := &Walker{Metadata: c, Volumes: c, Clock: realClock{}}
+		did, err := w.Walk(t.Context(), Scope{}, func([]Finding) error { return nil }, func(Walked) error { return nil })
+		require.NoError(t, err)
+		return did.Lost
+	}
+	require.EqualValues(t, 1, lost())
+	c.down[stranger] = true
+	require.Zero(t, lost(), "a volume was not asked")
+	c.down[stranger], c.held[replica{id, stranger}] = false, object.Good
+	require.Zero(t, lost(), "a volume outside the shard has it")
+}

@@ -39,6 +39,7 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 	}
 	jobs := map[uint32][]job{}
 	var dead []*metapb.MissingRow
+	strangers := q.strangers(ctx, t, rows, known)
 	for i, r := range rows {
 		shard := t.shard(ids[i])
 		belongs := slices.Contains(shard.Members, r.Volume) || slices.Contains(shard.Joining, r.Volume)
@@ -46,19 +47,51 @@ func (q *Queue) jobs(ctx context.Context, rows []*metapb.MissingRow) (*topology,
 			dead = append(dead, r)
 			continue
 		}
-		from := t.sources(ids[i], r.Volume, q.usable)
+		from := slices.Concat(without(strangers[ids[i]], []uint32{r.Volume}), t.sources(ids[i], r.Volume, q.usable))
 		siblings, enough, waiting := t.siblings(ids[i], q.usable)
 		if !q.ready(r) || len(from) == 0 && !enough && (waiting || len(t.sources(ids[i], r.Volume, anyVolume)) > 0) {
 			continue
-		}
-		if q.tried(r) {
-			from = append(from, t.strangers(ids[i], r.Volume, q.usable, int(q.cfg.Clock.Now().Unix()/int64(stuckWait/time.Second)))...)
 		}
 		jobs[r.Volume] = append(jobs[r.Volume], job{r, object.Want{
 			ID: ids[i], Length: known[i].length, From: from, Siblings: siblings, Epochs: object.Epochs{Cluster: t.Cluster.Epoch, Shard: shard.Epoch},
 		}})
 	}
 	return t, jobs, dead, nil
+}
+
+// strangersWait bounds the time for which a volume that hangs holds up the queue.
+const strangersWait = 5 * time.Second
+
+// strangers returns the volumes outside their shards that have the blobs of the rows. A move, or
+// the layout of a backup, may have left the last good copy with one of them. It asks only for blobs
+// that the shard is unlikely to supply.
+func (q *Queue) strangers(ctx context.Context, t *topology, rows []*metapb.MissingRow, known []life) map[object.BlobID][]uint32 {
+	var check object.Check
+	asked := map[object.BlobID]bool{}
+	for i, r := range rows {
+		id := replicaOf(r).blob
+		if !known[i].alive || asked[id] || !q.ready(r) {
+			continue
+		}
+		_, enough, _ := t.siblings(id, q.usable)
+		sourceless := !enough && len(t.sources(id, r.Volume, q.usable)) == 0
+		if sourceless || q.tried(r) || r.Reason == meta.MissingLost && meta.RestoredAt(t.Cluster) > 0 {
+			asked[id] = true
+			check.IDs, check.Lengths = append(check.IDs, id), append(check.Lengths, uint32(known[i].length))
+		}
+	}
+	if len(asked) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, strangersWait)
+	defer cancel()
+	holders, _ := findCopies(ctx, q.cfg.Volumes, slices.DeleteFunc(slices.Clone(t.Volumes), func(v *metapb.VolumeRow) bool {
+		return v.State == meta.VolumeRemoved || !q.usable(v.Number)
+	}), check)
+	for id, all := range holders {
+		holders[id] = without(all, t.sources(id, 0, anyVolume))
+	}
+	return holders
 }
 
 func anyVolume(uint32) bool { return true }

@@ -2,9 +2,6 @@ package moves
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -59,7 +56,6 @@ func operate(t *testing.T, n *harness.Node, load *diskLoad) {
 		{"quota", "set", load.bucket, "1GiB"},
 		{"user", "add", "ann", "--policy", "readonly"},
 		{"keyring", "rotate"},
-		{"rebalance", "start"},
 		{"clock", "accept", "--yes"},
 		{"compact"},
 	} {
@@ -94,17 +90,6 @@ func requireDowngrade(t *testing.T, load *diskLoad, nodes ...*harness.Node) {
 	awaitSound(t, nodes[0], "--deep")
 }
 
-// replaceDisk replaces a disk of a node with an empty directory, and waits until its data has left.
-func replaceDisk(t *testing.T, n *harness.Node, old string) (path string) {
-	t.Helper()
-	isOld := func(d ops.Disk) bool { return d.Path == old && d.Number != 0 }
-	all := awaitDisks(t, n, "the disk "+old, func(all []ops.Disk) bool { return slices.ContainsFunc(all, isOld) })
-	path = emptyDir(t, old, filepath.Base(old)+"-new")
-	mustRun(t, n, "disk", "add", path, "--replace", fmt.Sprint(all[slices.IndexFunc(all, isOld)].Number))
-	awaitDisks(t, n, "the old disk is gone", func(all []ops.Disk) bool { return !slices.ContainsFunc(all, isOld) })
-	return path
-}
-
 // TestTheLastReleaseOpensAnOperatedStore: no start, election or operation that the last release
 // accepts raises the format level, or writes a file that the last release cannot open.
 func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
@@ -127,8 +112,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		load.write(10)
 		switchNodes(t, false, n)
 		operate(t, n, load)
-		backup := filepath.Join(t.TempDir(), "backup")
-		mustRun(t, n, "backup", backup)
+		backup := takeBackup(t, n)
 
 		n.Kill()
 		unplug(t, n.Disks[1])
@@ -138,12 +122,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		awaitDisks(t, n, "the old disk is gone", func(all []ops.Disk) bool { return len(all) == 4 })
 		awaitHealthy(t, n)
 
-		require.NoError(t, n.Stop())
-		for _, path := range n.Disks {
-			require.NoError(t, os.RemoveAll(filepath.Join(path, "coordinator")))
-		}
-		mustRun(t, n, "restore", backup, "--data", n.Data)
-		n.Run()
+		restoreDisks(t, n, backup, n.Disks)
 		awaitHealthy(t, n)
 		mustRun(t, n, "resume")
 		requireDowngrade(t, load, n)
@@ -160,6 +139,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		leader.Run()
 		awaitHealthy(t, n)
 		mustRun(t, n, "raft", "transfer")
+		mustRun(t, n, "rebalance", "start")
 		operate(t, n, load)
 		requireDowngrade(t, load, c.Nodes...)
 	})

@@ -138,7 +138,7 @@ func TestUndoJobOfABackupWaitsForResume(t *testing.T) {
 	undoCLI(t, n, 0, "snapshot", "add", bucket, "large")
 	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "k", []byte("small")))
 	undoCLI(t, n, 0, "quota", "set", bucket, "1KiB") // holds the job up
-	undoCLI(t, n, 0, "undo", "restore", bucket, "--to", "large", "--yes", "--detach")
+	undoCLI(t, n, 0, "undo", "restore", bucket, "--to", "large", "--yes", "--no-wait")
 	undoCLI(t, n, 0, "backup", file)
 	require.NoError(t, n.Stop())
 	require.NoError(t, os.RemoveAll(filepath.Join(n.Data, "coordinator")))

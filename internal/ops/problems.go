@@ -112,6 +112,8 @@ var (
 		"Some groups of an erasure-coded pool have too few reachable volumes to be read.", "Start the volumes that are down.")
 	ProblemPoolDegraded = newProblem("pool-degraded", Degraded,
 		"Some groups of an erasure-coded pool lack a volume.", "Bring the volume back, or replace its disk.")
+	ProblemRestoreSearching = newProblem("restore-searching", Degraded,
+		"After a restore, the leader is finding out which volumes hold the data.", "Wait. The search reads no object data.")
 	ProblemReplicasMissing = newProblem("replicas-missing", Degraded,
 		"Replicas or pieces are missing or damaged, and can be repaired.", "Repair runs in the background. The remedy, `minikv repair`, runs it at once.")
 

@@ -127,6 +127,7 @@ type RepairAnswer struct {
 	CopiedBytes  int64  `json:"copied_bytes"` // bytes copied since the operation started
 	Unrepairable int    `json:"unrepairable"` // replicas that have no intact source, or that their volume rejects
 	VolumesAway  int    `json:"volumes_away"` // unreachable volumes
+	Unreadable   int    `json:"unreadable"`   // shards and erasure-coded groups with too few reachable volumes to be read or repaired
 }
 
 // CompactRequest says what is rewritten.

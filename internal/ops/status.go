@@ -41,6 +41,7 @@ type StatusAnswer struct {
 
 	ExpiryPaused     bool `json:"expiry_paused,omitempty"`     // whether expiration is paused after a restore
 	CollectionPaused bool `json:"collection_paused,omitempty"` // whether unreferenced blobs are kept after a restore
+	Searching        bool `json:"searching,omitempty"`         // whether the volumes are being searched for the data after a restore
 
 	Waiting     []string           `json:"waiting,omitempty"`     // what this node is waiting for to join a cluster
 	Differences []StatusDifference `json:"differences,omitempty"` // settings that should be equal on several nodes but differ

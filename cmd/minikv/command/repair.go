@@ -197,8 +197,10 @@ func newRepair(e *env) *cobra.Command {
 			"failed recently. The command waits until none is left or there has been no progress for 20 " +
 			"seconds. Requires root credentials.\n\n" +
 			"Repair also runs automatically in the background. To find damage that is not known yet, " +
-			"run minikv verify --repair.\n\n" +
-			"Exits with 0 if no replica is left to repair, and with 8 otherwise.",
+			"run minikv verify --repair. After a restore, the command first searches all volumes for " +
+			"the data.\n\n" +
+			"Exits with 8 if replicas are left to repair, or if shards have too few reachable volumes " +
+			"to be read, and with 0 otherwise.",
 		Args: noArgs,
 	}
 	conn.add(c, e)
@@ -217,7 +219,10 @@ func newRepair(e *env) *cobra.Command {
 		}
 		err = j.print(a, "%d replicas to repair, %d of them without a source; %d copied (%s); %d volumes are down",
 			a.Missing, a.Unrepairable, a.Copied, bytesText(uint64(a.CopiedBytes)), a.VolumesAway)
-		if err == nil && a.Missing > 0 {
+		if err == nil && a.Unreadable > 0 && !e.json {
+			err = j.print(a, "%d shards have too few reachable volumes to be checked or repaired: see minikv status", a.Unreadable)
+		}
+		if err == nil && (a.Missing > 0 || a.Unreadable > 0) {
 			err = healthError{ops.Degraded}
 		}
 		return err

@@ -24,7 +24,7 @@ func (c *cluster) coordinatorReply() *coordpb.StatusReply {
 		Cluster: hex.EncodeToString(c.coord.ClusterID()), RaftAddress: c.ports.RaftAddress, Waiting: st.Waiting,
 		ProposalsQueued: st.Queued, ProposalsInFlight: st.InFlight, ProposalsUnknown: st.Unknown,
 		Level: meta.Level, Digests: digestsReply(st.Digests), SpaceLacking: st.Lacking, Held: c.coord.Held(), KeptFrom: st.KeptFrom,
-		LostEntries: st.LostEntries, ClockWarning: st.ClockWarning,
+		LostEntries: st.LostEntries, ClockWarning: st.ClockWarning, Searching: st.Searching,
 	}
 	withDamage(r, c.coord)
 	if c.alone() {

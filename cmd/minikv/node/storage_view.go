@@ -35,7 +35,7 @@ func (s *storage) Coordinators(context.Context) []*coordpb.StatusReply {
 	return []*coordpb.StatusReply{withDamage(&coordpb.StatusReply{
 		Node: operate.Alone, Incarnation: st.ID, State: st.State, Ready: st.Ready, Formed: true, Term: st.Term, Leader: st.Leader,
 		CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, LastIndex: st.LastIndex, SnapshotIndex: st.SnapshotIndex,
-		ProposalsQueued: st.Queued, ProposalsInFlight: st.InFlight, ProposalsUnknown: st.Unknown, ClockWarning: st.ClockWarning,
+		ProposalsQueued: st.Queued, ProposalsInFlight: st.InFlight, ProposalsUnknown: st.Unknown, ClockWarning: st.ClockWarning, Searching: st.Searching,
 		StorageFull: st.StorageFull, SpaceLacking: st.Lacking, Held: s.coord.Held(), Version: version, Servers: []*coordpb.Server{{Incarnation: st.ID, Voter: true}},
 	}, s.coord)}
 }

@@ -50,6 +50,9 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	if a.Leader != "" && a.Cluster == "" && len(a.Waiting) == 0 { // what it waits for is looked up only now and then
 		r.add(ops.ProblemClusterUninitialized, "the cluster is not initialized yet: nothing can be read or written")
 	}
+	if a.Searching {
+		r.add(ops.ProblemRestoreSearching, "the store was restored, and is searching its volumes for the data: some objects may be unreadable until it is done")
+	}
 	judgeCoordinators(a, r)
 	judgeReplicas(a, r)
 	judgeMetadata(a, r)

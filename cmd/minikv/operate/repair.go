@@ -10,6 +10,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/repair"
 	"minikv/internal/errs"
+	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -89,6 +90,9 @@ func (r repairer) repair(ctx context.Context, q *ops.RepairRequest, tell ops.Pro
 		return r.list(ctx, tell)
 	}
 	began := r.coord.RepairStats()
+	if err := r.coord.Search(ctx); err != nil {
+		return nil, err
+	}
 	r.coord.RepairNow()
 	t := time.NewTicker(tellEvery)
 	defer t.Stop()
@@ -106,7 +110,7 @@ func (r repairer) repair(ctx context.Context, q *ops.RepairRequest, tell ops.Pro
 			last, moved = now, time.Now()
 		}
 		if n == 0 || time.Since(moved) > idleMax {
-			return a, nil
+			return a, r.countUnreachable(ctx, a)
 		}
 		if err := tell(ops.RepairEvent{Progress: a}); err != nil {
 			return nil, err
@@ -117,6 +121,21 @@ func (r repairer) repair(ctx context.Context, q *ops.RepairRequest, tell ops.Pro
 			return nil, errs.Wrap("repair", ctx.Err())
 		}
 	}
+}
+
+// countUnreachable adds what the missing rows cannot show: the volumes with shards that do not
+// answer, and the shards that cannot be read without them.
+func (r repairer) countUnreachable(ctx context.Context, a *ops.RepairAnswer) error {
+	l, err := r.coord.Layout(ctx)
+	if err != nil {
+		return err
+	}
+	away := r.coord.Unreachable(ctx, l)
+	a.VolumesAway = max(a.VolumesAway, len(away))
+	for _, p := range l.GetPools() {
+		a.Unreadable += layout.HealthOf(l, p.Pool, func(v uint32) bool { return !away[v] }, nil).Unreadable
+	}
+	return nil
 }
 
 var missingReasons = map[uint32]string{meta.MissingUnconfirmed: "unconfirmed", meta.MissingDamaged: "damaged", meta.MissingLost: "lost"}
@@ -142,7 +161,7 @@ func (r repairer) list(ctx context.Context, tell ops.Progress) (*ops.RepairAnswe
 		if q.After = page.GetMissing().GetNext(); q.After == nil {
 			st := r.coord.RepairStats()
 			a.Unrepairable, a.VolumesAway = st.Lost, st.Away
-			return a, nil
+			return a, r.countUnreachable(ctx, a)
 		}
 	}
 }

@@ -95,6 +95,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 	a.CollectionPaused = layout.GetCluster().GetKeep()
 	a.Notes = append(a.Notes, expiryNotes(a, time.Now())...)
 	for _, r := range replies {
+		a.Searching = a.Searching || r.Searching && a.CollectionPaused
 		if r.ClockWarning != "" {
 			a.Notes = append(a.Notes, r.ClockWarning)
 		}

@@ -855,6 +855,7 @@ export type RepairAnswer = {
   copied_bytes: number;
   unrepairable: number;
   volumes_away: number;
+  unreadable: number;
 };
 
 export type RepairEvent = {
@@ -1145,6 +1146,7 @@ export type StatusAnswer = {
   pools?: Array<StatusPool>;
   expiry_paused?: boolean;
   collection_paused?: boolean;
+  searching?: boolean;
   waiting?: Array<string>;
   differences?: Array<StatusDifference>;
   copies?: Array<StatusCopies>;

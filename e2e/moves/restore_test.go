@@ -1,0 +1,250 @@
+package moves
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// forgetful are the settings with which volumes delete within seconds what has moved away or was
+// deleted. down-after is short, but no volume is ever out.
+var forgetful = []string{
+	"--shards", "16", "--epoch.interval", "1s", "--epoch.lag", "10", "--collect.interval", "1s", "--queue.delay", "1s",
+	"--soft-delete.period", "off", "--down-after", "10s", "--rebalance.auto=false", "--staging.mode", "off",
+}
+
+func takeBackup(t *testing.T, n *harness.Node) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "backup")
+	mustRun(t, n, "backup", file)
+	return file
+}
+
+// restoreDisks stops a single process, restores a backup onto its disks, and starts it.
+func restoreDisks(t *testing.T, n *harness.Node, backup string, disks []string) {
+	t.Helper()
+	require.NoError(t, n.Stop())
+	args := []string{"restore", backup}
+	for _, path := range disks {
+		require.NoError(t, os.RemoveAll(filepath.Join(path, "coordinator")))
+		args = append(args, "--data", path)
+	}
+	mustRun(t, n, args...)
+	n.Run()
+}
+
+// replaceDisk replaces a working disk by an empty one, and then erases it.
+func replaceDisk(t *testing.T, n *harness.Node, old string) (path string) {
+	t.Helper()
+	isOld := func(d ops.Disk) bool { return d.Path == old && d.Number != 0 }
+	all := awaitDisks(t, n, "the disk "+old, func(all []ops.Disk) bool { return slices.ContainsFunc(all, isOld) })
+	path = emptyDir(t, old, filepath.Base(old)+"-new")
+	mustRun(t, n, "disk", "add", path, "--replace", fmt.Sprint(all[slices.IndexFunc(all, isOld)].Number))
+	awaitDisks(t, n, "the old disk is gone", func(all []ops.Disk) bool { return !slices.ContainsFunc(all, isOld) })
+	require.NoError(t, os.RemoveAll(old))
+	n.Set("--data", path)
+	return path
+}
+
+// awaitEvicted waits until nothing moves, and the volumes hold only what belongs on them.
+func awaitEvicted(t *testing.T, n *harness.Node) {
+	t.Helper()
+	harness.Eventually(t, movesMax, "the end of all moves", func() error {
+		r := harness.Rebalance(t, n, "rebalance/status", ops.None{})
+		if a, _, _ := harness.Verify(t, n); r.State != "idle" || !a.Sound || a.Held != a.Replicas {
+			harness.Pause(t.Context(), time.Second)
+			return fmt.Errorf("%+v %+v", r, a)
+		}
+		return nil
+	})
+}
+
+// requireFound checks that the restored store becomes healthy by itself, that all objects can be
+// read from then on, and that it takes writes and keeps everything once it is resumed.
+func requireFound(t *testing.T, n *harness.Node, load *diskLoad) {
+	t.Helper()
+	awaitHealthy(t, n)
+	patient := load.client
+	load.client = n.AWS(once)
+	load.checkAll()
+	load.client = patient
+	load.write(10)
+	mustRun(t, n, "repair")
+	mustRun(t, n, "resume")
+	awaitEvicted(t, n)
+	load.checkAll()
+	awaitSound(t, n, "--deep")
+}
+
+// requireLost checks how many blobs the first verification after a restore reports as lost.
+func requireLost(t *testing.T, n *harness.Node, blobs int64) (a ops.VerifyAnswer) {
+	t.Helper()
+	r := n.CLI(t, "verify", "--json")
+	lines := strings.Split(strings.TrimSpace(r.Out), "\n")
+	require.NoError(t, json.Unmarshal([]byte(lines[len(lines)-1]), &a), "%+v", r)
+	require.Equal(t, blobs, a.Lost, "%+v", r)
+	return a
+}
+
+func startForgetful(t *testing.T, disks int, args ...string) (*harness.Node, *diskLoad, string) {
+	testenv.Part(t, "restores")
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Disks: disks, Args: slices.Concat(forgetful, []string{"--disks.shared", "--ballast.size", "1MiB"}, args)})
+	load := newDiskLoad(t, n)
+	load.write(40)
+	return n, load, takeBackup(t, n)
+}
+
+// TestRestoreFindsReplacedDisks: the backup knows only one of the four disks. No blob is copied,
+// and the only object that is reported is the one that was deleted after the backup.
+func TestRestoreFindsReplacedDisks(t *testing.T) {
+	n, load, older := startForgetful(t, 4)
+	require.NoError(t, harness.PutKey(t.Context(), load.client, load.bucket, "deleted", diskBody(3)))
+	newer := takeBackup(t, n)
+	_, err := load.client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &load.bucket, Key: new("deleted")})
+	require.NoError(t, err)
+	disks := slices.Clone(n.Disks)
+	for i := range 3 {
+		disks[i] = replaceDisk(t, n, disks[i])
+	}
+	awaitEvicted(t, n)
+
+	restoreDisks(t, n, newer, disks)
+	st, _ := harness.StatusOf(t, n)
+	require.NotEqual(t, ops.Healthy, st.Health)
+	requireLost(t, n, 1)
+	load.checkAll()
+
+	restoreDisks(t, n, older, disks)
+	a := requireLost(t, n, 0)
+	require.True(t, a.Sound, "%+v", a)
+	require.Equal(t, a.Replicas, a.Held)
+	require.Zero(t, harness.Metric(t, n, "minikv_repair_copied_total"))
+	awaitDisks(t, n, "the new disks only", func(all []ops.Disk) bool {
+		return len(slices.DeleteFunc(all, func(d ops.Disk) bool { return d.Number == 0 })) == 4
+	})
+	requireFound(t, n, load)
+}
+
+// TestRestoreFindsRebalancedData: disks were added, one was drained, and the store has a new pool
+// and fewer replicas.
+func TestRestoreFindsRebalancedData(t *testing.T) {
+	n, load, backup := startForgetful(t, 4)
+	disks := slices.Clone(n.Disks)
+	for i := range 3 {
+		disks = append(disks, emptyDir(t, n.Data, fmt.Sprint("added-", i)))
+		mustRun(t, n, "disk", "add", disks[4+i])
+	}
+	mustRun(t, n, "rebalance", "start")
+	mustRun(t, n, "disk", "drain", "2", "--wait")
+	mustRun(t, n, "pool", "set-replication", "2", "--yes", "--force")
+	mustRun(t, n, "pool", "add", "3+2", "--default")
+	require.NoError(t, harness.PutKey(t.Context(), load.client, load.bucket, "later", diskBody(3)))
+	awaitEvicted(t, n)
+	restoreDisks(t, n, backup, disks)
+	requireLost(t, n, 0)
+	load.checkAll()
+	requireFound(t, n, load)
+}
+
+// TestRestoreFindsTheDataOfAGrownStore: the only disk of the backup is gone.
+func TestRestoreFindsTheDataOfAGrownStore(t *testing.T) {
+	n, load, backup := startForgetful(t, 1)
+	second := emptyDir(t, n.Data, "second")
+	mustRun(t, n, "disk", "add", second)
+	n.Set("--data", second)
+	n.Restart()
+	harness.AwaitPool(t, n, "two replicas", harness.SteadyAt(2))
+	restoreDisks(t, n, backup, []string{second, replaceDisk(t, n, n.Data)})
+	requireLost(t, n, 0)
+	requireFound(t, n, load)
+}
+
+// TestRestoreFindsReplacedNodes: all volumes of the backup were drained and removed. The new ones
+// start only after the restored cluster has been resumed, and nothing counts as lost meanwhile.
+func TestRestoreFindsReplacedNodes(t *testing.T) {
+	testenv.Part(t, "restores")
+	t.Parallel()
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 4, Gateways: 1, Args: append([]string{"--code", "2+2"}, forgetful...)})
+	g, c := f.Nodes["g1"], f.Nodes["c1"]
+	load := newDiskLoad(t, g)
+	load.write(40)
+	backup := takeBackup(t, g)
+	old := f.Volumes()
+	var added []*harness.Node
+	for i := range old {
+		added = append(added, f.Join(fmt.Sprint("w", i+1), "volume"))
+	}
+	awaitDisks(t, g, "eight volumes", func(all []ops.Disk) bool { return len(all) == 8 })
+	for _, n := range old {
+		mustRun(t, g, "node", "drain", n.Name)
+	}
+	awaitEvicted(t, g)
+	for _, n := range old {
+		mustRun(t, g, "node", "remove", n.Name)
+	}
+	restore := func() {
+		for _, n := range slices.Concat(old, added) {
+			n.Kill()
+		}
+		c.Kill()
+		require.NoError(t, os.RemoveAll(filepath.Join(c.Data, "coordinator")))
+		mustRun(t, g, "restore", backup, "--data", c.Data)
+		c.Run()
+		harness.StatusShows(t, g, "the restored store", func(st ops.StatusAnswer) bool { return st.CollectionPaused && st.Counts != nil })
+	}
+
+	restore()
+	require.Equal(t, 8, g.Ask(t, "repair").Code, "no volume answers")
+	requireLost(t, g, 0)
+	mustRun(t, g, "resume")
+	runAll(t, added...)
+	for _, n := range old {
+		awaitAdvice(t, g, "remove it with minikv node remove "+n.Name)
+		mustRun(t, g, "node", "remove", n.Name)
+	}
+	requireFound(t, g, load)
+}
+
+// TestRestoreFindsDisksOfACluster: the store is recovered from a coordinator's directory that is
+// older than the replacement of a disk on each node.
+func TestRestoreFindsDisksOfACluster(t *testing.T) {
+	testenv.Part(t, "restores")
+	t.Parallel()
+	c := harness.StartClusterWithDisks(t, 3, 2, append([]string{"--code", "3+2"}, forgetful...)...)
+	n := c.Nodes[0]
+	load := newDiskLoad(t, n)
+	load.write(40)
+	outdated := filepath.Join(t.TempDir(), "coordinator")
+	require.NoError(t, c.Nodes[2].Stop())
+	require.NoError(t, os.CopyFS(outdated, os.DirFS(filepath.Join(c.Nodes[2].Data, "coordinator"))))
+	c.Nodes[2].Run()
+	awaitHealthy(t, n)
+	var disks []string
+	for _, node := range c.Nodes {
+		disks = append(disks, node.Data, replaceDisk(t, node, node.Disks[1]))
+	}
+	awaitEvicted(t, n)
+	for _, node := range c.Nodes {
+		require.NoError(t, node.Stop())
+	}
+	for _, path := range disks {
+		require.NoError(t, os.RemoveAll(filepath.Join(path, "coordinator")))
+	}
+	mustRun(t, n, "restore", "--from-coordinator", outdated, "--data", n.Data, "--yes")
+	runAll(t, c.Nodes...)
+	requireLost(t, n, 0)
+	requireFound(t, n, load)
+}
