@@ -192,8 +192,7 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 }
 
 // TestRestoreAfterEverySlotHasMoved: the restored layout names only volumes that have forgotten
-// their pieces. The volumes that have them keep them, beyond the horizon, until repair has brought
-// them back.
+// their pieces. The slots go to the volumes that have them, although the store is resumed at once.
 func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	f, s := codedFleet(t, 4, nil, "--rebalance.auto=false")
 	g, c := s.gateway, f.Nodes["c1"]
@@ -234,12 +233,10 @@ func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	c.Run()
 	harness.StatusShows(t, g, "the restored store", func(st ops.StatusAnswer) bool { return st.CollectionPaused })
 	s.run(0, "resume")
-	s.awaitVolumes("the pieces are back", func(all map[string]ops.NodeVolume) bool { return blobsOn(all, "v1", "v2", "v3", "v4") == 80 })
-	s.run(0, "rebalance", "pause") // a change of the layout, after which volumes look for strays at once
-	s.awaitVolumes("the other copies are forgotten", func(all map[string]ops.NodeVolume) bool {
-		return len(all) == 8 && blobsOn(all, "v5", "v6", "v7", "v8") == 0
-	})
 	s.readable("reads after the restore")
+	s.awaitVolumes("the pieces stay where they are", func(all map[string]ops.NodeVolume) bool {
+		return blobsOn(all, "v1", "v2", "v3", "v4") == 0 && blobsOn(all, "v5", "v6", "v7", "v8") == 80
+	})
 	s.sound()
 }
 

@@ -147,7 +147,7 @@ func TestUndoJobOfABackupWaitsForResume(t *testing.T) {
 	undoCLI(t, n, 0, "quota", "set", bucket, "1GiB")
 	jobsSay := func(text string) {
 		harness.Eventually(t, time.Minute, text, func() error {
-			if out := n.Ask(t, "undo", "jobs").Out; !strings.Contains(out, text) {
+			if out := n.Ask(t, "undo", "jobs", "--json").Out; !strings.Contains(out, text) {
 				return errors.New(out)
 			}
 			return nil
@@ -156,7 +156,7 @@ func TestUndoJobOfABackupWaitsForResume(t *testing.T) {
 	jobsSay("minikv resume")
 	require.Equal(t, "small", string(harness.Get(t, c, bucket, "k")))
 	undoCLI(t, n, 0, "resume")
-	jobsSay("done")
+	jobsSay(`"done"`)
 	require.Len(t, harness.Get(t, c, bucket, "k"), 5000)
 }
 
