@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
@@ -62,9 +61,6 @@ func (c *Coordinator) restoreStep(ctx context.Context, job *metapb.RestoreRow) (
 			InterruptRestore: &metapb.InterruptRestore{Job: job.Id, Error: why, End: end},
 		}})
 		return err
-	}
-	if meta.FromBackup(c.LastLayout().GetCluster(), job.Id) { // it would replace objects that no client has written
-		return false, interrupt("the store was restored from a backup: the job continues after minikv resume", false)
 	}
 	a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_RestorePlan{RestorePlan: &metapb.RestorePlanQuery{Job: job.Id}}})
 	plan := a.GetRestorePlan()

@@ -1,8 +1,6 @@
 package meta
 
 import (
-	"encoding/binary"
-
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -17,12 +15,6 @@ import (
 // RestoredAt returns the index at which the log of a restored store begins, or 0 if the store was
 // never restored. Rows that name a lower index come from the backup.
 func RestoredAt(c *metapb.ClusterRow) uint64 { return c.GetIdentityFloor() }
-
-// FromBackup reports whether the store is paused and a position in the log, such as the key of a
-// queue row or the id of a job, is older than the restore.
-func FromBackup(c *metapb.ClusterRow, position []byte) bool {
-	return c.GetKeep() && len(position) >= 8 && binary.BigEndian.Uint64(position) < RestoredAt(c)
-}
 
 // pausedDay is Walk.Day while expiry is paused. The mark is kept in the walk because an Expire
 // command can clear it there at every format level that has expiry.

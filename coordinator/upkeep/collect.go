@@ -54,7 +54,7 @@ func Collect(ctx context.Context, m Metadata, v Volumes, upTo uint64, from *Plac
 	if c.layout, err = readLayout(ctx, m); err != nil {
 		return c.did, errs.Wrap(op, err)
 	}
-	if cluster := c.layout.Cluster; cluster.Keep && !from.Full && (from.after == nil || meta.FromBackup(cluster, from.after)) {
+	if cluster := c.layout.Cluster; cluster.Keep && !from.Full && (from.after == nil || queuedBy(from.after) < meta.RestoredAt(cluster)) {
 		from.after = binary.BigEndian.AppendUint64(nil, meta.RestoredAt(cluster))
 	}
 	for range stepEntriesMax {
