@@ -2,10 +2,12 @@ package operate
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 
 	"minikv/coordinator"
 	"minikv/coordinator/meta"
+	"minikv/internal/errs"
 	"minikv/internal/ops"
 )
 
@@ -17,6 +19,17 @@ func formatOps(coord *coordinator.Coordinator) []ops.Handler {
 			return &ops.FormatAnswer{From: from, Level: meta.Level}, err
 		}),
 	}
+}
+
+// checkRaised refuses the answer of a leader that does not know this program's format level: it
+// reports success at its own.
+func checkRaised(answer []byte) error {
+	var a ops.FormatAnswer
+	if err := json.Unmarshal(answer, &a); err != nil || a.Level >= meta.Level {
+		return err
+	}
+	return errs.E(ops.FormatRaise.Name, errs.Conflict, "the format level is %d, not %d, because the leader runs an older version of minikv: "+
+		"upgrade all nodes first; minikv status shows their versions", a.Level, meta.Level)
 }
 
 // formatNotes reports a store that is below the newest format level. Level 0 means that the node

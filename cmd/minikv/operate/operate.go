@@ -96,7 +96,11 @@ func (o *Operator) once(ctx context.Context, op ops.Spec, request []byte, sink o
 	if o.coord != nil && (o.coord.Leads() == nil || o.remote == nil) {
 		return leadingHere{o}.Operate(ctx, op, request, sink)
 	}
-	return o.remote.Operate(ctx, op, request, sink)
+	answer, err := o.remote.Operate(ctx, op, request, sink)
+	if err == nil && op.Name == ops.FormatRaise.Name {
+		err = checkRaised(answer)
+	}
+	return answer, err
 }
 
 // leadingHere does operations of the leader in this process, or none.
