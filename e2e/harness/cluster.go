@@ -57,9 +57,14 @@ func GrowCluster(t testing.TB, alone *Node, size int, args ...string) *Cluster {
 	return startCluster(&Cluster{t: t, args: args}, alone.Data, size, nil)
 }
 
-// StartReleaseCluster is StartCluster with nodes that run the release of a commit, or the last one
-// if commit is empty. See SetRelease.
-func StartReleaseCluster(t testing.TB, commit string, size int, args ...string) *Cluster {
+// StartReleaseCluster is StartCluster with nodes that run the last release: see SetRelease.
+func StartReleaseCluster(t testing.TB, size int, args ...string) *Cluster {
+	t.Helper()
+	return StartClusterOfRelease(t, "", size, args...)
+}
+
+// StartClusterOfRelease is StartReleaseCluster with the release of a commit.
+func StartClusterOfRelease(t testing.TB, commit string, size int, args ...string) *Cluster {
 	t.Helper()
 	return startCluster(&Cluster{t: t, args: args, release: true, commit: commit}, "", size, nil)
 }

@@ -104,7 +104,7 @@ func TestClusterWithGatewayOnlyNode(t *testing.T) {
 // Release 2790657 has no live views. Its nodes are named as missing.
 func TestNodesOfAnOlderRelease(t *testing.T) {
 	testenv.Part(t, "live")
-	c := harness.StartReleaseCluster(t, harness.SecondRelease, 3)
+	c := harness.StartClusterOfRelease(t, harness.SecondRelease, 3)
 	upgraded := c.Nodes[0]
 	require.NoError(t, upgraded.Stop())
 	upgraded.SetRelease(false)

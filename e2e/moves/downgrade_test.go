@@ -129,7 +129,7 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()
-		c := harness.StartReleaseCluster(t, "", 3, "--shards", "16", "--code", "2+1")
+		c := harness.StartReleaseCluster(t, 3, "--shards", "16", "--code", "2+1")
 		n := c.Nodes[0]
 		load := newDiskLoad(t, n)
 		load.write(10)

@@ -77,7 +77,7 @@ func (l *load) restart(at int, change func(n *harness.Node)) {
 func TestClusterSecretChanges(t *testing.T) {
 	testenv.Part(t, "moves")
 	t.Parallel()
-	c := harness.StartReleaseCluster(t, "", 3)
+	c := harness.StartReleaseCluster(t, 3)
 	l := &load{t: t, nodes: c.Nodes, serving: make([]sync.RWMutex, 3)}
 	for i, n := range c.Nodes {
 		n.Name = fmt.Sprint("n", i+1)
