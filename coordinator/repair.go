@@ -102,8 +102,8 @@ func (c *Coordinator) Verify(ctx context.Context, o repair.VerifyOptions, proble
 	}
 	v := &repair.Verifier{Metadata: c.located(), Volumes: c.cfg.Care, Clock: c.cfg.Clock}
 	did, err := v.Verify(ctx, o, problem, progress)
-	if did.Reported > 0 {
-		c.repair.Nudge(false)
+	if did.Reported > 0 || o.Repair && did.Bad > 0 {
+		c.repair.Nudge(o.Repair)
 	}
 	return did, err
 }

@@ -173,6 +173,11 @@ func (s *Server) Check(ctx context.Context, c object.Check) (object.Checked, err
 	if len(c.Lengths) != len(c.IDs) {
 		return out, errs.E(op, errs.Invalid, "%d lengths of %d blobs", len(c.Lengths), len(c.IDs))
 	}
+	if c.Acknowledge {
+		if err := s.AcknowledgeDamage(); err != nil {
+			return out, errs.Wrap(op, err)
+		}
+	}
 	algorithm := digest.Algorithm(c.Algorithm)
 	if c.Deep && algorithm.Valid() {
 		out.Sums = make([][]byte, len(c.IDs))

@@ -144,6 +144,9 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 		if err == nil {
 			err = v.describeWorkers(r)
 		}
+		if err == nil && q.Stats.GetDamage() {
+			r.Damage, err = v.damage(q.Stats.Away)
+		}
 		a.A = &metapb.Answer_Stats{Stats: r}
 		return a, err
 	case *metapb.Query_Missing:

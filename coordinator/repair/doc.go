@@ -9,7 +9,7 @@
 //	leader                   what a volume lacks that has started: at its first report
 //	leader                   shards whose digests differ: every compare.interval
 //	leader                   what the members lack in a restored store: at the end of each search
-//	minikv verify --repair   everything: when asked
+//	minikv verify            everything: when asked
 //
 // A report may be late or wrong. Its entry writes a row only if the run is alive, the blob belongs
 // to it, and the volume is a replica at that moment.

@@ -25,7 +25,7 @@ const (
 type VerifyOptions struct {
 	Deep   bool
 	Rate   int64 // bytes per second read by a deep one; 0 or less: no limit
-	Repair bool  // make missing rows of what is found, so that it is repaired
+	Repair bool  // acknowledge the damage of volumes if nothing is lost
 }
 
 // Problem is one thing that a verification found.
@@ -85,7 +85,27 @@ func (v *Verifier) Verify(ctx context.Context, o VerifyOptions, problem func(Pro
 		}
 	}
 	v.did.Phase = ""
+	if o.Repair && v.did.Lost+v.did.Unchecked == 0 {
+		return v.did, errs.Wrap(op, v.acknowledge(ctx))
+	}
 	return v.did, nil
+}
+
+// acknowledge tells the volumes that whatever their damaged segments held has a missing row by now,
+// and a source for its repair. A volume that does not answer goes on reporting its damage.
+func (v *Verifier) acknowledge(ctx context.Context) error {
+	t, err := readTopology(ctx, v.Metadata)
+	if err != nil {
+		return err
+	}
+	for _, row := range t.Volumes {
+		if row.State != meta.VolumeRemoved {
+			call, cancel := context.WithTimeout(ctx, checkMax)
+			_, _ = v.Volumes.Check(call, row, object.Check{Acknowledge: true})
+			cancel()
+		}
+	}
+	return ctx.Err()
 }
 
 // references looks whether all that objects point to is alive, and deep whether whole objects have
@@ -199,14 +219,13 @@ func (v *Verifier) replicas(ctx context.Context) error {
 	return v.nameLost(ctx, w.lostRuns)
 }
 
+// found reports bad replicas, and gives them missing rows: a status shows them until they are
+// repaired.
 func (v *Verifier) found(ctx context.Context, bad []Finding) error {
 	for _, f := range bad {
 		if err := v.problem(Problem{Kind: f.Verdict.String(), Blob: f.Blob.String(), Volume: f.Volume}); err != nil {
 			return err
 		}
-	}
-	if !v.o.Repair {
-		return nil
 	}
 	n, err := ReportFindings(ctx, v.Metadata, bad)
 	v.did.Reported += int64(n)

@@ -148,3 +148,15 @@ func TestLostOnlyAfterEveryVolumeHasAnswered(t *testing.T) {
 	c.down[stranger], c.held[replica{id, stranger}] = false, object.Good
 	require.Zero(t, lost(), "a volume outside the shard has it")
 }
+
+// What a verification finds gets a missing row, so that a status shows it.
+func TestEveryVerificationRecordsItsFindings(t *testing.T) {
+	c := newCluster(4, 3)
+	id := c.put(1, 9).Blob(2)
+	c.lose(id, c.members(id)[0], object.Missing, false)
+	v := &Verifier{Metadata: c, Volumes: c, Clock: realClock{}}
+	did, err := v.Verify(t.Context(), VerifyOptions{}, func(Problem) error { return nil }, func(Verified) error { return nil })
+	must(t, err)
+	require.EqualValues(t, 1, did.Reported)
+	require.Len(t, c.missing, 1)
+}

@@ -276,6 +276,9 @@ func TestLostSegmentsOfPieces(t *testing.T) {
 		return nil
 	})
 	require.EqualValues(t, 5, harness.VolumesByNode(t, s.gateway)["v4"].Blobs)
+	harness.StatusShows(t, s.gateway, "lost data, and nothing to repair", func(st ops.StatusAnswer) bool {
+		return len(st.Problems) == 1 && st.Problems[0].Code == ops.ProblemDataLost.Code
+	})
 }
 
 // TestOlderReleaseBesideAPool: its volume gets no slots, its gateway gives no wrong byte, its

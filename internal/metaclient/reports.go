@@ -2,6 +2,7 @@ package metaclient
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -114,6 +115,16 @@ func (r *Reports) run(ctx context.Context) {
 		if len(some) > 0 {
 			r.send(ctx, some)
 		}
+	}
+}
+
+// Flush sends what waits at once, so that a status shows what the last read has found.
+func (r *Reports) Flush(ctx context.Context) {
+	r.mu.Lock()
+	some := slices.Clone(r.waiting) // they stay: a report may fail, and may be repeated
+	r.mu.Unlock()
+	if len(some) > 0 {
+		_, _ = r.to.Report(ctx, &coordpb.ReportRequest{Suspects: some})
 	}
 }
 

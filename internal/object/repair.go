@@ -74,6 +74,9 @@ type Check struct {
 	Deep    bool     // read and verify all bytes, not only look them up
 	// Algorithm of internal/digest whose sums a deep check gives for each good blob; 0: none.
 	Algorithm uint8
+	// Acknowledge says that the metadata has all that the volume lacks, and that none of it is lost.
+	// The volume then stops reporting the damage of segments that it no longer uses.
+	Acknowledge bool
 }
 
 // Checked is the answer to a Check, in its order.

@@ -60,7 +60,8 @@ var (
 	ProblemMetadataDiffers = newProblem("metadata-differs", Degraded,
 		"The metadata of a coordinator differs from that of the others.", "Follow the steps in the message.")
 	ProblemMetadataDamaged = newProblem("metadata-damaged", Degraded,
-		"A file of a coordinator is damaged.", "The remedy is `minikv verify --deep --repair`.")
+		"A file of a coordinator is damaged.",
+		"The remedy, `minikv verify --deep --repair`, finds out what they held. Repeat it when that is repaired, to [end the report](../guides/backup.md#repair-corrupted-data).")
 	ProblemMetadataUnrepairable = newProblem("metadata-unrepairable", Degraded,
 		"A file of a coordinator is damaged, and its repair has failed.", "See [Damaged metadata](../guides/backup.md#damaged-metadata).")
 	ProblemMetadataCopiesMissing = newProblem("metadata-copies-missing", Degraded,
@@ -116,6 +117,15 @@ var (
 		"After a restore, the leader is finding out which volumes hold the data.", "Wait. The search reads no object data.")
 	ProblemReplicasMissing = newProblem("replicas-missing", Degraded,
 		"Replicas or pieces are missing or damaged, and can be repaired.", "Repair runs in the background. The remedy, `minikv repair`, runs it at once.")
+	ProblemDataUnreadable = newProblem("data-unreadable", Unavailable,
+		"Some blobs have too few intact replicas or pieces on their reachable volumes, but other volumes may have them.",
+		"Start the volumes that are down. If none is, the remedy is `minikv repair`.")
+	ProblemDataLost = newProblem("data-lost", Unavailable,
+		"Some blobs have too few intact replicas or pieces, and repair has found no others.",
+		"`minikv verify --deep` names the objects. Upload them again or delete them, with their versions and snapshots.")
+	ProblemObjectsWrong = newProblem("objects-wrong", Unavailable,
+		"`minikv verify` has found objects that do not match their checksums, or that refer to no data.",
+		"Upload them again or delete them. Then the remedy repeats the check.")
 
 	ProblemStagingStalled = newProblem("staging-stalled", Degraded,
 		"Staged objects cannot be moved from the metadata to volumes.", "Resolve the cause in the message.")

@@ -15,7 +15,7 @@ var (
 // VerifyRequest says how far a verification goes.
 type VerifyRequest struct {
 	Deep           bool  `json:"deep"`             // also read and verify every replica
-	Repair         bool  `json:"repair"`           // repair the replicas that are found missing or damaged
+	Repair         bool  `json:"repair"`           // also repair the metadata, retry failed repairs, and end the reports of damaged segments
 	BytesPerSecond int64 `json:"bytes_per_second"` // read rate limit of a deep check; 0 means no limit
 }
 

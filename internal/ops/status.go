@@ -60,10 +60,30 @@ type StatusAnswer struct {
 
 	SoftDelete *StatusSoftDelete `json:"soft_delete,omitempty"` // what soft delete keeps; absent if there is no leader
 
+	Damage *StatusDamage `json:"damage,omitempty"` // what the missing replicas mean; absent if there are none
+
 	Staging        bool           `json:"staging"`                   // whether the answering node's settings stage small objects in this store
 	FailingWorkers []StatusWorker `json:"failing_workers,omitempty"` // background workers whose last attempt failed
 
 	BucketWorkers []BucketWorker `json:"bucket_workers,omitempty"` // the 500 notification and replication workers that most need attention
+}
+
+// StatusDamage is what the missing and damaged replicas mean for their blobs. The pieces of an
+// erasure-coded blob count as its replicas.
+type StatusDamage struct {
+	Repairable     uint64             `json:"repairable"`        // replicas of blobs that can still be read
+	Volumes        []uint32           `json:"volumes,omitempty"` // numbers of the volumes that lack them
+	Pools          []StatusPoolDamage `json:"pools,omitempty"`   // the pools of those blobs
+	Unreadable     uint64             `json:"unreadable"`        // blobs with too few intact replicas on reachable volumes
+	UnreadableKept uint64             `json:"unreadable_kept"`   // further such blobs, which only soft delete keeps
+	RepairFailed   bool               `json:"repair_failed"`     // whether repair has looked for a source in vain
+	Partial        bool               `json:"partial,omitempty"` // whether there were too many replicas to look at all
+}
+
+// StatusPoolDamage is the worst repairable damage in a pool.
+type StatusPoolDamage struct {
+	Pool     uint32 `json:"pool"`     // 0 for replicas, or 16 times K plus M
+	Survives int    `json:"survives"` // how many more disks its most damaged blob can lose
 }
 
 // StatusWorker is a background worker that makes no progress.

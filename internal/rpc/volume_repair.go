@@ -146,7 +146,7 @@ func (s *volumeServer) check(ctx context.Context, m *volumepb.CheckRequest) (*vo
 	if len(m.Lengths) != len(ids) || (m.Deep && total > object.CareBytesMax) {
 		return nil, errs.E(op, errs.Invalid, "%d blobs with %d lengths, %d bytes", len(ids), len(m.Lengths), total)
 	}
-	got, err := care.Check(ctx, object.Check{IDs: ids, Lengths: m.Lengths, Deep: m.Deep, Algorithm: uint8(min(m.Algorithm, 255))})
+	got, err := care.Check(ctx, object.Check{IDs: ids, Lengths: m.Lengths, Deep: m.Deep, Algorithm: uint8(min(m.Algorithm, 255)), Acknowledge: m.Acknowledge})
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +161,7 @@ func (s *volumeServer) check(ctx context.Context, m *volumepb.CheckRequest) (*vo
 // object.CareBytesMax.
 func (c *VolumeClient) Check(ctx context.Context, q object.Check) (object.Checked, error) {
 	var reply volumepb.CheckReply
-	req := &volumepb.CheckRequest{Packed: packIDs(q.IDs), Lengths: q.Lengths, Deep: q.Deep, Algorithm: uint32(q.Algorithm)}
+	req := &volumepb.CheckRequest{Packed: packIDs(q.IDs), Lengths: q.Lengths, Deep: q.Deep, Algorithm: uint32(q.Algorithm), Acknowledge: q.Acknowledge}
 	if _, err := c.peer.unary(c.ref.outgoing(ctx), methodCheck, req, &reply); err != nil {
 		return object.Checked{}, err
 	}

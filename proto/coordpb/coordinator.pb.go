@@ -505,6 +505,7 @@ type StatusReply struct {
 	Held              *Held        `protobuf:"bytes,61,opt,name=held,proto3" json:"held,omitempty"`                                       // of the leader
 	ClockWarning      string       `protobuf:"bytes,80,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`   // of the leader: why it does not go by its wall clock, for people; empty: it does
 	Searching         bool         `protobuf:"varint,81,opt,name=searching,proto3" json:"searching,omitempty"`                            // of the leader: it has not compared the shard table with what the volumes hold yet
+	Unrepairable      uint64       `protobuf:"varint,90,opt,name=unrepairable,proto3" json:"unrepairable,omitempty"`                      // of the leader: replicas whose repair has found no intact source
 	Relays            bool         `protobuf:"varint,100,opt,name=relays,proto3" json:"relays,omitempty"`                                 // it serves Node.Poll
 	Relayed           []*KnownNode `protobuf:"bytes,101,rep,name=relayed,proto3" json:"relayed,omitempty"`                                // the gateways that have polled recently: name and silent_ms
 	Damage            string       `protobuf:"bytes,120,opt,name=damage,proto3" json:"damage,omitempty"`                                  // the files of its metadata that the last scrub has left damaged, for people
@@ -744,6 +745,13 @@ func (x *StatusReply) GetSearching() bool {
 		return x.Searching
 	}
 	return false
+}
+
+func (x *StatusReply) GetUnrepairable() uint64 {
+	if x != nil {
+		return x.Unrepairable
+	}
+	return 0
 }
 
 func (x *StatusReply) GetRelays() bool {
@@ -2839,7 +2847,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06traces\x18n \x01(\fR\x06traces\"A\n" +
 	"\rReadSomeReply\x120\n" +
 	"\aanswers\x18\x01 \x03(\v2\x16.minikv.meta.v1.AnswerR\aanswers\"\x0f\n" +
-	"\rStatusRequest\"\xf6\b\n" +
+	"\rStatusRequest\"\x9a\t\n" +
 	"\vStatusReply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x14\n" +
@@ -2871,7 +2879,8 @@ const file_coordinator_proto_rawDesc = "" +
 	"\rspace_lacking\x18< \x01(\x04R\fspaceLacking\x12/\n" +
 	"\x04held\x18= \x01(\v2\x1b.minikv.coordinator.v1.HeldR\x04held\x12#\n" +
 	"\rclock_warning\x18P \x01(\tR\fclockWarning\x12\x1c\n" +
-	"\tsearching\x18Q \x01(\bR\tsearching\x12\x16\n" +
+	"\tsearching\x18Q \x01(\bR\tsearching\x12\"\n" +
+	"\funrepairable\x18Z \x01(\x04R\funrepairable\x12\x16\n" +
 	"\x06relays\x18d \x01(\bR\x06relays\x12:\n" +
 	"\arelayed\x18e \x03(\v2 .minikv.coordinator.v1.KnownNodeR\arelayed\x12\x16\n" +
 	"\x06damage\x18x \x01(\tR\x06damage\x12#\n" +

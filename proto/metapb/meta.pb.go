@@ -16380,6 +16380,8 @@ func (x *QueueAnswer) GetEntries() []*QueueEntry {
 
 type StatsQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Damage        bool                   `protobuf:"varint,1,opt,name=damage,proto3" json:"damage,omitempty"`    // also find out what the missing rows mean
+	Away          []uint32               `protobuf:"varint,2,rep,packed,name=away,proto3" json:"away,omitempty"` // for that: the volumes that do not answer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16414,6 +16416,157 @@ func (*StatsQuery) Descriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{184}
 }
 
+func (x *StatsQuery) GetDamage() bool {
+	if x != nil {
+		return x.Damage
+	}
+	return false
+}
+
+func (x *StatsQuery) GetAway() []uint32 {
+	if x != nil {
+		return x.Away
+	}
+	return nil
+}
+
+// Damage is what the missing rows mean for their blobs. A stripe counts as one blob.
+type Damage struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Unreadable       uint64                 `protobuf:"varint,1,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                                     // blobs with too few intact replicas or pieces on volumes that answer
+	UnreadableKept   uint64                 `protobuf:"varint,2,opt,name=unreadable_kept,json=unreadableKept,proto3" json:"unreadable_kept,omitempty"`       // the same of those that only soft delete keeps; level 15
+	UnrepairableRows uint64                 `protobuf:"varint,3,opt,name=unrepairable_rows,json=unrepairableRows,proto3" json:"unrepairable_rows,omitempty"` // the missing rows of both, and of such blobs that are deleted
+	Pools            []*PoolDamage          `protobuf:"bytes,4,rep,name=pools,proto3" json:"pools,omitempty"`                                                // of the blobs that can be repaired
+	Volumes          []uint32               `protobuf:"varint,5,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`                                    // that lack those
+	More             bool                   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`                                                 // not all rows were looked at
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *Damage) Reset() {
+	*x = Damage{}
+	mi := &file_meta_proto_msgTypes[185]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Damage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Damage) ProtoMessage() {}
+
+func (x *Damage) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[185]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Damage.ProtoReflect.Descriptor instead.
+func (*Damage) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{185}
+}
+
+func (x *Damage) GetUnreadable() uint64 {
+	if x != nil {
+		return x.Unreadable
+	}
+	return 0
+}
+
+func (x *Damage) GetUnreadableKept() uint64 {
+	if x != nil {
+		return x.UnreadableKept
+	}
+	return 0
+}
+
+func (x *Damage) GetUnrepairableRows() uint64 {
+	if x != nil {
+		return x.UnrepairableRows
+	}
+	return 0
+}
+
+func (x *Damage) GetPools() []*PoolDamage {
+	if x != nil {
+		return x.Pools
+	}
+	return nil
+}
+
+func (x *Damage) GetVolumes() []uint32 {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *Damage) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+type PoolDamage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pool          uint32                 `protobuf:"varint,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	Spare         uint32                 `protobuf:"varint,2,opt,name=spare,proto3" json:"spare,omitempty"` // replicas or pieces that the most damaged blob can still lose
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolDamage) Reset() {
+	*x = PoolDamage{}
+	mi := &file_meta_proto_msgTypes[186]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolDamage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolDamage) ProtoMessage() {}
+
+func (x *PoolDamage) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[186]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolDamage.ProtoReflect.Descriptor instead.
+func (*PoolDamage) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{186}
+}
+
+func (x *PoolDamage) GetPool() uint32 {
+	if x != nil {
+		return x.Pool
+	}
+	return 0
+}
+
+func (x *PoolDamage) GetSpare() uint32 {
+	if x != nil {
+		return x.Spare
+	}
+	return 0
+}
+
 type StatsAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Buckets       uint64                 `protobuf:"varint,1,opt,name=buckets,proto3" json:"buckets,omitempty"`
@@ -16445,13 +16598,14 @@ type StatsAnswer struct {
 	Pools                []*PoolStats `protobuf:"bytes,280,rep,name=pools,proto3" json:"pools,omitempty"`                           // the erasure-coded pools that hold data, sorted by number
 	PushedOut            uint64       `protobuf:"varint,330,opt,name=pushed_out,json=pushedOut,proto3" json:"pushed_out,omitempty"` // PastRows that were trimmed for lack of space
 	Uncounted            uint64       `protobuf:"varint,331,opt,name=uncounted,proto3" json:"uncounted,omitempty"`                  // bodies and recounts that wait for a TrimHistory without a bucket; level 15
+	Damage               *Damage      `protobuf:"bytes,332,opt,name=damage,proto3" json:"damage,omitempty"`                         // only in answers, if the query asks for it
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
 
 func (x *StatsAnswer) Reset() {
 	*x = StatsAnswer{}
-	mi := &file_meta_proto_msgTypes[185]
+	mi := &file_meta_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16463,7 +16617,7 @@ func (x *StatsAnswer) String() string {
 func (*StatsAnswer) ProtoMessage() {}
 
 func (x *StatsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[185]
+	mi := &file_meta_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16476,7 +16630,7 @@ func (x *StatsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsAnswer.ProtoReflect.Descriptor instead.
 func (*StatsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{185}
+	return file_meta_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *StatsAnswer) GetBuckets() uint64 {
@@ -16668,6 +16822,13 @@ func (x *StatsAnswer) GetUncounted() uint64 {
 	return 0
 }
 
+func (x *StatsAnswer) GetDamage() *Damage {
+	if x != nil {
+		return x.Damage
+	}
+	return nil
+}
+
 // MissingQuery pages through the replicas that lack a blob, in the order of blob ids.
 type MissingQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -16680,7 +16841,7 @@ type MissingQuery struct {
 
 func (x *MissingQuery) Reset() {
 	*x = MissingQuery{}
-	mi := &file_meta_proto_msgTypes[186]
+	mi := &file_meta_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16692,7 +16853,7 @@ func (x *MissingQuery) String() string {
 func (*MissingQuery) ProtoMessage() {}
 
 func (x *MissingQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[186]
+	mi := &file_meta_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16705,7 +16866,7 @@ func (x *MissingQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingQuery.ProtoReflect.Descriptor instead.
 func (*MissingQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{186}
+	return file_meta_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *MissingQuery) GetAfter() *MissingRow {
@@ -16740,7 +16901,7 @@ type MissingAnswer struct {
 
 func (x *MissingAnswer) Reset() {
 	*x = MissingAnswer{}
-	mi := &file_meta_proto_msgTypes[187]
+	mi := &file_meta_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16752,7 +16913,7 @@ func (x *MissingAnswer) String() string {
 func (*MissingAnswer) ProtoMessage() {}
 
 func (x *MissingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[187]
+	mi := &file_meta_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16765,7 +16926,7 @@ func (x *MissingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingAnswer.ProtoReflect.Descriptor instead.
 func (*MissingAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{187}
+	return file_meta_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *MissingAnswer) GetRows() []*MissingRow {
@@ -16802,7 +16963,7 @@ type RunsQuery struct {
 
 func (x *RunsQuery) Reset() {
 	*x = RunsQuery{}
-	mi := &file_meta_proto_msgTypes[188]
+	mi := &file_meta_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16814,7 +16975,7 @@ func (x *RunsQuery) String() string {
 func (*RunsQuery) ProtoMessage() {}
 
 func (x *RunsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[188]
+	mi := &file_meta_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16827,7 +16988,7 @@ func (x *RunsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsQuery.ProtoReflect.Descriptor instead.
 func (*RunsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{188}
+	return file_meta_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *RunsQuery) GetAfter() []byte {
@@ -16868,7 +17029,7 @@ type RunsAnswer struct {
 
 func (x *RunsAnswer) Reset() {
 	*x = RunsAnswer{}
-	mi := &file_meta_proto_msgTypes[189]
+	mi := &file_meta_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16880,7 +17041,7 @@ func (x *RunsAnswer) String() string {
 func (*RunsAnswer) ProtoMessage() {}
 
 func (x *RunsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[189]
+	mi := &file_meta_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16893,7 +17054,7 @@ func (x *RunsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsAnswer.ProtoReflect.Descriptor instead.
 func (*RunsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{189}
+	return file_meta_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RunsAnswer) GetRuns() []*Run {
@@ -16919,7 +17080,7 @@ type MissingCountsQuery struct {
 
 func (x *MissingCountsQuery) Reset() {
 	*x = MissingCountsQuery{}
-	mi := &file_meta_proto_msgTypes[190]
+	mi := &file_meta_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16931,7 +17092,7 @@ func (x *MissingCountsQuery) String() string {
 func (*MissingCountsQuery) ProtoMessage() {}
 
 func (x *MissingCountsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[190]
+	mi := &file_meta_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16944,7 +17105,7 @@ func (x *MissingCountsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountsQuery.ProtoReflect.Descriptor instead.
 func (*MissingCountsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{190}
+	return file_meta_proto_rawDescGZIP(), []int{192}
 }
 
 type MissingCount struct {
@@ -16959,7 +17120,7 @@ type MissingCount struct {
 
 func (x *MissingCount) Reset() {
 	*x = MissingCount{}
-	mi := &file_meta_proto_msgTypes[191]
+	mi := &file_meta_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16971,7 +17132,7 @@ func (x *MissingCount) String() string {
 func (*MissingCount) ProtoMessage() {}
 
 func (x *MissingCount) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[191]
+	mi := &file_meta_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16984,7 +17145,7 @@ func (x *MissingCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCount.ProtoReflect.Descriptor instead.
 func (*MissingCount) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{191}
+	return file_meta_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *MissingCount) GetPool() uint32 {
@@ -17024,7 +17185,7 @@ type MissingCountsAnswer struct {
 
 func (x *MissingCountsAnswer) Reset() {
 	*x = MissingCountsAnswer{}
-	mi := &file_meta_proto_msgTypes[192]
+	mi := &file_meta_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17036,7 +17197,7 @@ func (x *MissingCountsAnswer) String() string {
 func (*MissingCountsAnswer) ProtoMessage() {}
 
 func (x *MissingCountsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[192]
+	mi := &file_meta_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17049,7 +17210,7 @@ func (x *MissingCountsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingCountsAnswer.ProtoReflect.Descriptor instead.
 func (*MissingCountsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{192}
+	return file_meta_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *MissingCountsAnswer) GetCounts() []*MissingCount {
@@ -17072,7 +17233,7 @@ type AuditQuery struct {
 
 func (x *AuditQuery) Reset() {
 	*x = AuditQuery{}
-	mi := &file_meta_proto_msgTypes[193]
+	mi := &file_meta_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17084,7 +17245,7 @@ func (x *AuditQuery) String() string {
 func (*AuditQuery) ProtoMessage() {}
 
 func (x *AuditQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[193]
+	mi := &file_meta_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17097,7 +17258,7 @@ func (x *AuditQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditQuery.ProtoReflect.Descriptor instead.
 func (*AuditQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{193}
+	return file_meta_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *AuditQuery) GetAfter() []byte {
@@ -17142,7 +17303,7 @@ type AuditAnswer struct {
 
 func (x *AuditAnswer) Reset() {
 	*x = AuditAnswer{}
-	mi := &file_meta_proto_msgTypes[194]
+	mi := &file_meta_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17154,7 +17315,7 @@ func (x *AuditAnswer) String() string {
 func (*AuditAnswer) ProtoMessage() {}
 
 func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[194]
+	mi := &file_meta_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17167,7 +17328,7 @@ func (x *AuditAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditAnswer.ProtoReflect.Descriptor instead.
 func (*AuditAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{194}
+	return file_meta_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *AuditAnswer) GetObjects() uint64 {
@@ -17223,7 +17384,7 @@ type Dangling struct {
 
 func (x *Dangling) Reset() {
 	*x = Dangling{}
-	mi := &file_meta_proto_msgTypes[195]
+	mi := &file_meta_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17235,7 +17396,7 @@ func (x *Dangling) String() string {
 func (*Dangling) ProtoMessage() {}
 
 func (x *Dangling) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[195]
+	mi := &file_meta_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17248,7 +17409,7 @@ func (x *Dangling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dangling.ProtoReflect.Descriptor instead.
 func (*Dangling) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{195}
+	return file_meta_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *Dangling) GetRow() string {
@@ -17277,7 +17438,7 @@ type WholeSum struct {
 
 func (x *WholeSum) Reset() {
 	*x = WholeSum{}
-	mi := &file_meta_proto_msgTypes[196]
+	mi := &file_meta_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17289,7 +17450,7 @@ func (x *WholeSum) String() string {
 func (*WholeSum) ProtoMessage() {}
 
 func (x *WholeSum) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[196]
+	mi := &file_meta_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17302,7 +17463,7 @@ func (x *WholeSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WholeSum.ProtoReflect.Descriptor instead.
 func (*WholeSum) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{196}
+	return file_meta_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *WholeSum) GetRow() string {
@@ -17337,7 +17498,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_meta_proto_msgTypes[197]
+	mi := &file_meta_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17349,7 +17510,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[197]
+	mi := &file_meta_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17362,7 +17523,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{197}
+	return file_meta_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *Moment) GetStamp() []byte {
@@ -17397,7 +17558,7 @@ type PastRow struct {
 
 func (x *PastRow) Reset() {
 	*x = PastRow{}
-	mi := &file_meta_proto_msgTypes[198]
+	mi := &file_meta_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17409,7 +17570,7 @@ func (x *PastRow) String() string {
 func (*PastRow) ProtoMessage() {}
 
 func (x *PastRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[198]
+	mi := &file_meta_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17422,7 +17583,7 @@ func (x *PastRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastRow.ProtoReflect.Descriptor instead.
 func (*PastRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{198}
+	return file_meta_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *PastRow) GetWas() *ObjectRow {
@@ -17478,7 +17639,7 @@ type SharedRow struct {
 
 func (x *SharedRow) Reset() {
 	*x = SharedRow{}
-	mi := &file_meta_proto_msgTypes[199]
+	mi := &file_meta_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17490,7 +17651,7 @@ func (x *SharedRow) String() string {
 func (*SharedRow) ProtoMessage() {}
 
 func (x *SharedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[199]
+	mi := &file_meta_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17503,7 +17664,7 @@ func (x *SharedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedRow.ProtoReflect.Descriptor instead.
 func (*SharedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{199}
+	return file_meta_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *SharedRow) GetReferences() uint64 {
@@ -17533,7 +17694,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_meta_proto_msgTypes[200]
+	mi := &file_meta_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17545,7 +17706,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[200]
+	mi := &file_meta_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17558,7 +17719,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{200}
+	return file_meta_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *Hold) GetKind() uint32 {
@@ -17599,7 +17760,7 @@ type HistoryRow struct {
 
 func (x *HistoryRow) Reset() {
 	*x = HistoryRow{}
-	mi := &file_meta_proto_msgTypes[201]
+	mi := &file_meta_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17611,7 +17772,7 @@ func (x *HistoryRow) String() string {
 func (*HistoryRow) ProtoMessage() {}
 
 func (x *HistoryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[201]
+	mi := &file_meta_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17624,7 +17785,7 @@ func (x *HistoryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRow.ProtoReflect.Descriptor instead.
 func (*HistoryRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{201}
+	return file_meta_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *HistoryRow) GetName() string {
@@ -17693,7 +17854,7 @@ type SnapshotRow struct {
 
 func (x *SnapshotRow) Reset() {
 	*x = SnapshotRow{}
-	mi := &file_meta_proto_msgTypes[202]
+	mi := &file_meta_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17705,7 +17866,7 @@ func (x *SnapshotRow) String() string {
 func (*SnapshotRow) ProtoMessage() {}
 
 func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[202]
+	mi := &file_meta_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17718,7 +17879,7 @@ func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRow.ProtoReflect.Descriptor instead.
 func (*SnapshotRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{202}
+	return file_meta_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *SnapshotRow) GetName() string {
@@ -17753,7 +17914,7 @@ type RestoreSpec struct {
 
 func (x *RestoreSpec) Reset() {
 	*x = RestoreSpec{}
-	mi := &file_meta_proto_msgTypes[203]
+	mi := &file_meta_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17765,7 +17926,7 @@ func (x *RestoreSpec) String() string {
 func (*RestoreSpec) ProtoMessage() {}
 
 func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[203]
+	mi := &file_meta_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17778,7 +17939,7 @@ func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSpec.ProtoReflect.Descriptor instead.
 func (*RestoreSpec) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{203}
+	return file_meta_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *RestoreSpec) GetPrefix() string {
@@ -17861,7 +18022,7 @@ type RestoreCounts struct {
 
 func (x *RestoreCounts) Reset() {
 	*x = RestoreCounts{}
-	mi := &file_meta_proto_msgTypes[204]
+	mi := &file_meta_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17873,7 +18034,7 @@ func (x *RestoreCounts) String() string {
 func (*RestoreCounts) ProtoMessage() {}
 
 func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[204]
+	mi := &file_meta_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17886,7 +18047,7 @@ func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCounts.ProtoReflect.Descriptor instead.
 func (*RestoreCounts) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{204}
+	return file_meta_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *RestoreCounts) GetExamined() uint64 {
@@ -17966,7 +18127,7 @@ type RestoreRow struct {
 
 func (x *RestoreRow) Reset() {
 	*x = RestoreRow{}
-	mi := &file_meta_proto_msgTypes[205]
+	mi := &file_meta_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17978,7 +18139,7 @@ func (x *RestoreRow) String() string {
 func (*RestoreRow) ProtoMessage() {}
 
 func (x *RestoreRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[205]
+	mi := &file_meta_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17991,7 +18152,7 @@ func (x *RestoreRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRow.ProtoReflect.Descriptor instead.
 func (*RestoreRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{205}
+	return file_meta_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *RestoreRow) GetId() []byte {
@@ -18089,7 +18250,7 @@ type SetSoftDelete struct {
 
 func (x *SetSoftDelete) Reset() {
 	*x = SetSoftDelete{}
-	mi := &file_meta_proto_msgTypes[206]
+	mi := &file_meta_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18101,7 +18262,7 @@ func (x *SetSoftDelete) String() string {
 func (*SetSoftDelete) ProtoMessage() {}
 
 func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[206]
+	mi := &file_meta_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18114,7 +18275,7 @@ func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSoftDelete.ProtoReflect.Descriptor instead.
 func (*SetSoftDelete) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{206}
+	return file_meta_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *SetSoftDelete) GetBucket() string {
@@ -18147,7 +18308,7 @@ type TrimHistory struct {
 
 func (x *TrimHistory) Reset() {
 	*x = TrimHistory{}
-	mi := &file_meta_proto_msgTypes[207]
+	mi := &file_meta_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18159,7 +18320,7 @@ func (x *TrimHistory) String() string {
 func (*TrimHistory) ProtoMessage() {}
 
 func (x *TrimHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[207]
+	mi := &file_meta_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18172,7 +18333,7 @@ func (x *TrimHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimHistory.ProtoReflect.Descriptor instead.
 func (*TrimHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{207}
+	return file_meta_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *TrimHistory) GetBucketId() []byte {
@@ -18222,7 +18383,7 @@ type TrimResult struct {
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_meta_proto_msgTypes[208]
+	mi := &file_meta_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18234,7 +18395,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[208]
+	mi := &file_meta_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18247,7 +18408,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{208}
+	return file_meta_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *TrimResult) GetRows() uint64 {
@@ -18289,7 +18450,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_meta_proto_msgTypes[209]
+	mi := &file_meta_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18301,7 +18462,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[209]
+	mi := &file_meta_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18314,7 +18475,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{209}
+	return file_meta_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *PurgeHistory) GetBucketId() []byte {
@@ -18344,7 +18505,7 @@ type SetSnapshot struct {
 
 func (x *SetSnapshot) Reset() {
 	*x = SetSnapshot{}
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18356,7 +18517,7 @@ func (x *SetSnapshot) String() string {
 func (*SetSnapshot) ProtoMessage() {}
 
 func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18369,7 +18530,7 @@ func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSnapshot.ProtoReflect.Descriptor instead.
 func (*SetSnapshot) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{210}
+	return file_meta_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *SetSnapshot) GetBucket() string {
@@ -18412,7 +18573,7 @@ type StartRestore struct {
 
 func (x *StartRestore) Reset() {
 	*x = StartRestore{}
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18424,7 +18585,7 @@ func (x *StartRestore) String() string {
 func (*StartRestore) ProtoMessage() {}
 
 func (x *StartRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18437,7 +18598,7 @@ func (x *StartRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRestore.ProtoReflect.Descriptor instead.
 func (*StartRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{211}
+	return file_meta_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *StartRestore) GetBucket() string {
@@ -18480,7 +18641,7 @@ type PutBack struct {
 
 func (x *PutBack) Reset() {
 	*x = PutBack{}
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18492,7 +18653,7 @@ func (x *PutBack) String() string {
 func (*PutBack) ProtoMessage() {}
 
 func (x *PutBack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18505,7 +18666,7 @@ func (x *PutBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBack.ProtoReflect.Descriptor instead.
 func (*PutBack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{212}
+	return file_meta_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *PutBack) GetJob() []byte {
@@ -18591,7 +18752,7 @@ type PutBackItem struct {
 
 func (x *PutBackItem) Reset() {
 	*x = PutBackItem{}
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18603,7 +18764,7 @@ func (x *PutBackItem) String() string {
 func (*PutBackItem) ProtoMessage() {}
 
 func (x *PutBackItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18616,7 +18777,7 @@ func (x *PutBackItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBackItem.ProtoReflect.Descriptor instead.
 func (*PutBackItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{213}
+	return file_meta_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *PutBackItem) GetKey() string {
@@ -18659,7 +18820,7 @@ type InterruptRestore struct {
 
 func (x *InterruptRestore) Reset() {
 	*x = InterruptRestore{}
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18671,7 +18832,7 @@ func (x *InterruptRestore) String() string {
 func (*InterruptRestore) ProtoMessage() {}
 
 func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18684,7 +18845,7 @@ func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterruptRestore.ProtoReflect.Descriptor instead.
 func (*InterruptRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{214}
+	return file_meta_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *InterruptRestore) GetJob() []byte {
@@ -18721,7 +18882,7 @@ type HistoryQuery struct {
 
 func (x *HistoryQuery) Reset() {
 	*x = HistoryQuery{}
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18733,7 +18894,7 @@ func (x *HistoryQuery) String() string {
 func (*HistoryQuery) ProtoMessage() {}
 
 func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18746,7 +18907,7 @@ func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryQuery.ProtoReflect.Descriptor instead.
 func (*HistoryQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{215}
+	return file_meta_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *HistoryQuery) GetBucket() string {
@@ -18788,7 +18949,7 @@ type HistoryAnswer struct {
 
 func (x *HistoryAnswer) Reset() {
 	*x = HistoryAnswer{}
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18800,7 +18961,7 @@ func (x *HistoryAnswer) String() string {
 func (*HistoryAnswer) ProtoMessage() {}
 
 func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18813,7 +18974,7 @@ func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryAnswer.ProtoReflect.Descriptor instead.
 func (*HistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{216}
+	return file_meta_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *HistoryAnswer) GetKeepS() uint32 {
@@ -18854,7 +19015,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18866,7 +19027,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18879,7 +19040,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{217}
+	return file_meta_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *BucketHistory) GetBucket() *BucketRow {
@@ -18956,7 +19117,7 @@ type MomentQuery struct {
 
 func (x *MomentQuery) Reset() {
 	*x = MomentQuery{}
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18968,7 +19129,7 @@ func (x *MomentQuery) String() string {
 func (*MomentQuery) ProtoMessage() {}
 
 func (x *MomentQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18981,7 +19142,7 @@ func (x *MomentQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentQuery.ProtoReflect.Descriptor instead.
 func (*MomentQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{218}
+	return file_meta_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *MomentQuery) GetBucket() string {
@@ -19014,7 +19175,7 @@ type MomentAnswer struct {
 
 func (x *MomentAnswer) Reset() {
 	*x = MomentAnswer{}
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19026,7 +19187,7 @@ func (x *MomentAnswer) String() string {
 func (*MomentAnswer) ProtoMessage() {}
 
 func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19039,7 +19200,7 @@ func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentAnswer.ProtoReflect.Descriptor instead.
 func (*MomentAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{219}
+	return file_meta_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *MomentAnswer) GetBucket() *BucketRow {
@@ -19113,7 +19274,7 @@ type RestorePlanQuery struct {
 
 func (x *RestorePlanQuery) Reset() {
 	*x = RestorePlanQuery{}
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19125,7 +19286,7 @@ func (x *RestorePlanQuery) String() string {
 func (*RestorePlanQuery) ProtoMessage() {}
 
 func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19138,7 +19299,7 @@ func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanQuery.ProtoReflect.Descriptor instead.
 func (*RestorePlanQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{220}
+	return file_meta_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *RestorePlanQuery) GetJob() []byte {
@@ -19188,7 +19349,7 @@ type RestorePlanAnswer struct {
 
 func (x *RestorePlanAnswer) Reset() {
 	*x = RestorePlanAnswer{}
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19200,7 +19361,7 @@ func (x *RestorePlanAnswer) String() string {
 func (*RestorePlanAnswer) ProtoMessage() {}
 
 func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19213,7 +19374,7 @@ func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanAnswer.ProtoReflect.Descriptor instead.
 func (*RestorePlanAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{221}
+	return file_meta_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *RestorePlanAnswer) GetStep() *PutBack {
@@ -19259,7 +19420,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19271,7 +19432,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19284,7 +19445,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{222}
+	return file_meta_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *Change) GetKey() string {
@@ -19338,7 +19499,7 @@ type RestoresQuery struct {
 
 func (x *RestoresQuery) Reset() {
 	*x = RestoresQuery{}
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19350,7 +19511,7 @@ func (x *RestoresQuery) String() string {
 func (*RestoresQuery) ProtoMessage() {}
 
 func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19363,7 +19524,7 @@ func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresQuery.ProtoReflect.Descriptor instead.
 func (*RestoresQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{223}
+	return file_meta_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *RestoresQuery) GetIds() [][]byte {
@@ -19388,7 +19549,7 @@ type DeletedQuery struct {
 
 func (x *DeletedQuery) Reset() {
 	*x = DeletedQuery{}
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19400,7 +19561,7 @@ func (x *DeletedQuery) String() string {
 func (*DeletedQuery) ProtoMessage() {}
 
 func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19413,7 +19574,7 @@ func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedQuery.ProtoReflect.Descriptor instead.
 func (*DeletedQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{224}
+	return file_meta_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *DeletedQuery) GetBucket() string {
@@ -19467,7 +19628,7 @@ type RestoresAnswer struct {
 
 func (x *RestoresAnswer) Reset() {
 	*x = RestoresAnswer{}
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19479,7 +19640,7 @@ func (x *RestoresAnswer) String() string {
 func (*RestoresAnswer) ProtoMessage() {}
 
 func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19492,7 +19653,7 @@ func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresAnswer.ProtoReflect.Descriptor instead.
 func (*RestoresAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{225}
+	return file_meta_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *RestoresAnswer) GetJobs() []*RestoreRow {
@@ -19516,7 +19677,7 @@ type DiffQuery struct {
 
 func (x *DiffQuery) Reset() {
 	*x = DiffQuery{}
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19528,7 +19689,7 @@ func (x *DiffQuery) String() string {
 func (*DiffQuery) ProtoMessage() {}
 
 func (x *DiffQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19541,7 +19702,7 @@ func (x *DiffQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffQuery.ProtoReflect.Descriptor instead.
 func (*DiffQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{226}
+	return file_meta_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *DiffQuery) GetBucket() string {
@@ -19590,7 +19751,7 @@ type DiffAnswer struct {
 
 func (x *DiffAnswer) Reset() {
 	*x = DiffAnswer{}
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19602,7 +19763,7 @@ func (x *DiffAnswer) String() string {
 func (*DiffAnswer) ProtoMessage() {}
 
 func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19615,7 +19776,7 @@ func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffAnswer.ProtoReflect.Descriptor instead.
 func (*DiffAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{227}
+	return file_meta_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *DiffAnswer) GetChanges() []*Change {
@@ -19658,7 +19819,7 @@ type FeedRow struct {
 
 func (x *FeedRow) Reset() {
 	*x = FeedRow{}
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19670,7 +19831,7 @@ func (x *FeedRow) String() string {
 func (*FeedRow) ProtoMessage() {}
 
 func (x *FeedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19683,7 +19844,7 @@ func (x *FeedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRow.ProtoReflect.Descriptor instead.
 func (*FeedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{228}
+	return file_meta_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *FeedRow) GetBucket() string {
@@ -19790,7 +19951,7 @@ type ChangeRow struct {
 
 func (x *ChangeRow) Reset() {
 	*x = ChangeRow{}
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19802,7 +19963,7 @@ func (x *ChangeRow) String() string {
 func (*ChangeRow) ProtoMessage() {}
 
 func (x *ChangeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19815,7 +19976,7 @@ func (x *ChangeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRow.ProtoReflect.Descriptor instead.
 func (*ChangeRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{229}
+	return file_meta_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *ChangeRow) GetNumber() uint64 {
@@ -19992,7 +20153,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20004,7 +20165,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20017,7 +20178,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{230}
+	return file_meta_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *Client) GetAddress() string {
@@ -20059,7 +20220,7 @@ type WorkerSet struct {
 
 func (x *WorkerSet) Reset() {
 	*x = WorkerSet{}
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20071,7 +20232,7 @@ func (x *WorkerSet) String() string {
 func (*WorkerSet) ProtoMessage() {}
 
 func (x *WorkerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20084,7 +20245,7 @@ func (x *WorkerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSet.ProtoReflect.Descriptor instead.
 func (*WorkerSet) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{231}
+	return file_meta_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *WorkerSet) GetKind() string {
@@ -20111,7 +20272,7 @@ type OpenFeed struct {
 
 func (x *OpenFeed) Reset() {
 	*x = OpenFeed{}
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20123,7 +20284,7 @@ func (x *OpenFeed) String() string {
 func (*OpenFeed) ProtoMessage() {}
 
 func (x *OpenFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20136,7 +20297,7 @@ func (x *OpenFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenFeed.ProtoReflect.Descriptor instead.
 func (*OpenFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{232}
+	return file_meta_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *OpenFeed) GetBucket() *BucketRef {
@@ -20161,7 +20322,7 @@ type TrimFeed struct {
 
 func (x *TrimFeed) Reset() {
 	*x = TrimFeed{}
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20173,7 +20334,7 @@ func (x *TrimFeed) String() string {
 func (*TrimFeed) ProtoMessage() {}
 
 func (x *TrimFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20186,7 +20347,7 @@ func (x *TrimFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimFeed.ProtoReflect.Descriptor instead.
 func (*TrimFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{233}
+	return file_meta_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *TrimFeed) GetBucketId() []byte {
@@ -20246,7 +20407,7 @@ type UpdateWorker struct {
 
 func (x *UpdateWorker) Reset() {
 	*x = UpdateWorker{}
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20258,7 +20419,7 @@ func (x *UpdateWorker) String() string {
 func (*UpdateWorker) ProtoMessage() {}
 
 func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20271,7 +20432,7 @@ func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorker.ProtoReflect.Descriptor instead.
 func (*UpdateWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{234}
+	return file_meta_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *UpdateWorker) GetBucketId() []byte {
@@ -20330,7 +20491,7 @@ type ChangesQuery struct {
 
 func (x *ChangesQuery) Reset() {
 	*x = ChangesQuery{}
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20342,7 +20503,7 @@ func (x *ChangesQuery) String() string {
 func (*ChangesQuery) ProtoMessage() {}
 
 func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20355,7 +20516,7 @@ func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesQuery.ProtoReflect.Descriptor instead.
 func (*ChangesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{235}
+	return file_meta_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ChangesQuery) GetBucketId() []byte {
@@ -20407,7 +20568,7 @@ type ChangesAnswer struct {
 
 func (x *ChangesAnswer) Reset() {
 	*x = ChangesAnswer{}
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20419,7 +20580,7 @@ func (x *ChangesAnswer) String() string {
 func (*ChangesAnswer) ProtoMessage() {}
 
 func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20432,7 +20593,7 @@ func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesAnswer.ProtoReflect.Descriptor instead.
 func (*ChangesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{236}
+	return file_meta_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ChangesAnswer) GetFeed() *FeedRow {
@@ -20488,7 +20649,7 @@ type FeedsQuery struct {
 
 func (x *FeedsQuery) Reset() {
 	*x = FeedsQuery{}
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20500,7 +20661,7 @@ func (x *FeedsQuery) String() string {
 func (*FeedsQuery) ProtoMessage() {}
 
 func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20513,7 +20674,7 @@ func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsQuery.ProtoReflect.Descriptor instead.
 func (*FeedsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{237}
+	return file_meta_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *FeedsQuery) GetChangedAfter() uint64 {
@@ -20539,7 +20700,7 @@ type FeedsAnswer struct {
 
 func (x *FeedsAnswer) Reset() {
 	*x = FeedsAnswer{}
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20551,7 +20712,7 @@ func (x *FeedsAnswer) String() string {
 func (*FeedsAnswer) ProtoMessage() {}
 
 func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20564,7 +20725,7 @@ func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsAnswer.ProtoReflect.Descriptor instead.
 func (*FeedsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{238}
+	return file_meta_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *FeedsAnswer) GetFeeds() []*FeedState {
@@ -20588,7 +20749,7 @@ type FeedState struct {
 
 func (x *FeedState) Reset() {
 	*x = FeedState{}
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20600,7 +20761,7 @@ func (x *FeedState) String() string {
 func (*FeedState) ProtoMessage() {}
 
 func (x *FeedState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20613,7 +20774,7 @@ func (x *FeedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedState.ProtoReflect.Descriptor instead.
 func (*FeedState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{239}
+	return file_meta_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *FeedState) GetBucketId() []byte {
@@ -20679,7 +20840,7 @@ type ReplicationState struct {
 
 func (x *ReplicationState) Reset() {
 	*x = ReplicationState{}
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20691,7 +20852,7 @@ func (x *ReplicationState) String() string {
 func (*ReplicationState) ProtoMessage() {}
 
 func (x *ReplicationState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20704,7 +20865,7 @@ func (x *ReplicationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationState.ProtoReflect.Descriptor instead.
 func (*ReplicationState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{240}
+	return file_meta_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *ReplicationState) GetRules() []*RuleStart {
@@ -20795,7 +20956,7 @@ type RuleStart struct {
 
 func (x *RuleStart) Reset() {
 	*x = RuleStart{}
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20807,7 +20968,7 @@ func (x *RuleStart) String() string {
 func (*RuleStart) ProtoMessage() {}
 
 func (x *RuleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20820,7 +20981,7 @@ func (x *RuleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleStart.ProtoReflect.Descriptor instead.
 func (*RuleStart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{241}
+	return file_meta_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *RuleStart) GetSelector() uint64 {
@@ -20853,7 +21014,7 @@ type ReplicationWalk struct {
 
 func (x *ReplicationWalk) Reset() {
 	*x = ReplicationWalk{}
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20865,7 +21026,7 @@ func (x *ReplicationWalk) String() string {
 func (*ReplicationWalk) ProtoMessage() {}
 
 func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20878,7 +21039,7 @@ func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationWalk.ProtoReflect.Descriptor instead.
 func (*ReplicationWalk) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{242}
+	return file_meta_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ReplicationWalk) GetId() uint64 {
@@ -20947,7 +21108,7 @@ type ParkedRow struct {
 
 func (x *ParkedRow) Reset() {
 	*x = ParkedRow{}
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20959,7 +21120,7 @@ func (x *ParkedRow) String() string {
 func (*ParkedRow) ProtoMessage() {}
 
 func (x *ParkedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20972,7 +21133,7 @@ func (x *ParkedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkedRow.ProtoReflect.Descriptor instead.
 func (*ParkedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{243}
+	return file_meta_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *ParkedRow) GetKey() string {
@@ -21041,7 +21202,7 @@ type ReplicationRules struct {
 
 func (x *ReplicationRules) Reset() {
 	*x = ReplicationRules{}
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21053,7 +21214,7 @@ func (x *ReplicationRules) String() string {
 func (*ReplicationRules) ProtoMessage() {}
 
 func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21066,7 +21227,7 @@ func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationRules.ProtoReflect.Descriptor instead.
 func (*ReplicationRules) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{244}
+	return file_meta_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ReplicationRules) GetRules() []*RuleSelector {
@@ -21087,7 +21248,7 @@ type RuleSelector struct {
 
 func (x *RuleSelector) Reset() {
 	*x = RuleSelector{}
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21099,7 +21260,7 @@ func (x *RuleSelector) String() string {
 func (*RuleSelector) ProtoMessage() {}
 
 func (x *RuleSelector) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21112,7 +21273,7 @@ func (x *RuleSelector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSelector.ProtoReflect.Descriptor instead.
 func (*RuleSelector) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{245}
+	return file_meta_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *RuleSelector) GetRemote() string {
@@ -21154,7 +21315,7 @@ type ReplicationProgress struct {
 
 func (x *ReplicationProgress) Reset() {
 	*x = ReplicationProgress{}
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21166,7 +21327,7 @@ func (x *ReplicationProgress) String() string {
 func (*ReplicationProgress) ProtoMessage() {}
 
 func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21179,7 +21340,7 @@ func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationProgress.ProtoReflect.Descriptor instead.
 func (*ReplicationProgress) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{246}
+	return file_meta_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *ReplicationProgress) GetSentObjects() uint64 {
@@ -21260,7 +21421,7 @@ type ParkChange struct {
 
 func (x *ParkChange) Reset() {
 	*x = ParkChange{}
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21272,7 +21433,7 @@ func (x *ParkChange) String() string {
 func (*ParkChange) ProtoMessage() {}
 
 func (x *ParkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21285,7 +21446,7 @@ func (x *ParkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkChange.ProtoReflect.Descriptor instead.
 func (*ParkChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{247}
+	return file_meta_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ParkChange) GetBucketId() []byte {
@@ -21346,7 +21507,7 @@ type UpdateReplication struct {
 
 func (x *UpdateReplication) Reset() {
 	*x = UpdateReplication{}
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21358,7 +21519,7 @@ func (x *UpdateReplication) String() string {
 func (*UpdateReplication) ProtoMessage() {}
 
 func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21371,7 +21532,7 @@ func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReplication.ProtoReflect.Descriptor instead.
 func (*UpdateReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{248}
+	return file_meta_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *UpdateReplication) GetBucketId() []byte {
@@ -21437,7 +21598,7 @@ type ReplicationQuery struct {
 
 func (x *ReplicationQuery) Reset() {
 	*x = ReplicationQuery{}
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21449,7 +21610,7 @@ func (x *ReplicationQuery) String() string {
 func (*ReplicationQuery) ProtoMessage() {}
 
 func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21462,7 +21623,7 @@ func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationQuery.ProtoReflect.Descriptor instead.
 func (*ReplicationQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{249}
+	return file_meta_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *ReplicationQuery) GetBucketId() []byte {
@@ -21511,7 +21672,7 @@ type ReplicationAnswer struct {
 
 func (x *ReplicationAnswer) Reset() {
 	*x = ReplicationAnswer{}
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21523,7 +21684,7 @@ func (x *ReplicationAnswer) String() string {
 func (*ReplicationAnswer) ProtoMessage() {}
 
 func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21536,7 +21697,7 @@ func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationAnswer.ProtoReflect.Descriptor instead.
 func (*ReplicationAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{250}
+	return file_meta_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *ReplicationAnswer) GetWorkers() []*WorkerRow {
@@ -21577,7 +21738,7 @@ type PairState struct {
 
 func (x *PairState) Reset() {
 	*x = PairState{}
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21589,7 +21750,7 @@ func (x *PairState) String() string {
 func (*PairState) ProtoMessage() {}
 
 func (x *PairState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21602,7 +21763,7 @@ func (x *PairState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PairState.ProtoReflect.Descriptor instead.
 func (*PairState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{251}
+	return file_meta_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *PairState) GetId() []byte {
@@ -21677,7 +21838,7 @@ type StandbyPair struct {
 
 func (x *StandbyPair) Reset() {
 	*x = StandbyPair{}
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21689,7 +21850,7 @@ func (x *StandbyPair) String() string {
 func (*StandbyPair) ProtoMessage() {}
 
 func (x *StandbyPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21702,7 +21863,7 @@ func (x *StandbyPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyPair.ProtoReflect.Descriptor instead.
 func (*StandbyPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{252}
+	return file_meta_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *StandbyPair) GetState() *PairState {
@@ -21766,7 +21927,7 @@ type LaneRow struct {
 
 func (x *LaneRow) Reset() {
 	*x = LaneRow{}
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21778,7 +21939,7 @@ func (x *LaneRow) String() string {
 func (*LaneRow) ProtoMessage() {}
 
 func (x *LaneRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21791,7 +21952,7 @@ func (x *LaneRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneRow.ProtoReflect.Descriptor instead.
 func (*LaneRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{253}
+	return file_meta_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *LaneRow) GetTerm() uint32 {
@@ -21831,7 +21992,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21843,7 +22004,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21856,7 +22017,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{254}
+	return file_meta_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *Replica) GetPair() []byte {
@@ -21930,7 +22091,7 @@ type ReplicaVersion struct {
 
 func (x *ReplicaVersion) Reset() {
 	*x = ReplicaVersion{}
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21942,7 +22103,7 @@ func (x *ReplicaVersion) String() string {
 func (*ReplicaVersion) ProtoMessage() {}
 
 func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21955,7 +22116,7 @@ func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVersion.ProtoReflect.Descriptor instead.
 func (*ReplicaVersion) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{255}
+	return file_meta_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ReplicaVersion) GetVersion() []byte {
@@ -22064,7 +22225,7 @@ type AmendReplica struct {
 
 func (x *AmendReplica) Reset() {
 	*x = AmendReplica{}
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22076,7 +22237,7 @@ func (x *AmendReplica) String() string {
 func (*AmendReplica) ProtoMessage() {}
 
 func (x *AmendReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22089,7 +22250,7 @@ func (x *AmendReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AmendReplica.ProtoReflect.Descriptor instead.
 func (*AmendReplica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{256}
+	return file_meta_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *AmendReplica) GetBucket() *BucketRef {
@@ -22142,7 +22303,7 @@ type SetPair struct {
 
 func (x *SetPair) Reset() {
 	*x = SetPair{}
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22154,7 +22315,7 @@ func (x *SetPair) String() string {
 func (*SetPair) ProtoMessage() {}
 
 func (x *SetPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22167,7 +22328,7 @@ func (x *SetPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPair.ProtoReflect.Descriptor instead.
 func (*SetPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{257}
+	return file_meta_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *SetPair) GetBucket() *BucketRef {
@@ -22225,7 +22386,7 @@ type SaveVersions struct {
 
 func (x *SaveVersions) Reset() {
 	*x = SaveVersions{}
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22237,7 +22398,7 @@ func (x *SaveVersions) String() string {
 func (*SaveVersions) ProtoMessage() {}
 
 func (x *SaveVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22250,7 +22411,7 @@ func (x *SaveVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveVersions.ProtoReflect.Descriptor instead.
 func (*SaveVersions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{258}
+	return file_meta_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *SaveVersions) GetFrom() *BucketRef {
@@ -22284,7 +22445,7 @@ type VersionRef struct {
 
 func (x *VersionRef) Reset() {
 	*x = VersionRef{}
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22296,7 +22457,7 @@ func (x *VersionRef) String() string {
 func (*VersionRef) ProtoMessage() {}
 
 func (x *VersionRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22309,7 +22470,7 @@ func (x *VersionRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRef.ProtoReflect.Descriptor instead.
 func (*VersionRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{259}
+	return file_meta_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *VersionRef) GetKey() string {
@@ -22338,7 +22499,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22350,7 +22511,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22363,7 +22524,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{260}
+	return file_meta_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -22398,7 +22559,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22410,7 +22571,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22423,7 +22584,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{261}
+	return file_meta_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -22445,7 +22606,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22457,7 +22618,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22470,7 +22631,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{262}
+	return file_meta_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -22506,7 +22667,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22518,7 +22679,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22531,7 +22692,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{263}
+	return file_meta_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -22560,7 +22721,7 @@ type StorageRule struct {
 
 func (x *StorageRule) Reset() {
 	*x = StorageRule{}
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22572,7 +22733,7 @@ func (x *StorageRule) String() string {
 func (*StorageRule) ProtoMessage() {}
 
 func (x *StorageRule) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22585,7 +22746,7 @@ func (x *StorageRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
 func (*StorageRule) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{264}
+	return file_meta_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *StorageRule) GetStorageClass() string {
@@ -22623,7 +22784,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22635,7 +22796,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22648,7 +22809,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{265}
+	return file_meta_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *SetStorage) GetBucket() string {
@@ -24087,9 +24248,24 @@ const file_meta_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12*\n" +
 	"\x03row\x18\x02 \x01(\v2\x18.minikv.meta.v1.QueueRowR\x03row\"C\n" +
 	"\vQueueAnswer\x124\n" +
-	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"\f\n" +
+	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"8\n" +
 	"\n" +
-	"StatsQuery\"\xd9\a\n" +
+	"StatsQuery\x12\x16\n" +
+	"\x06damage\x18\x01 \x01(\bR\x06damage\x12\x12\n" +
+	"\x04away\x18\x02 \x03(\rR\x04away\"\xde\x01\n" +
+	"\x06Damage\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x01 \x01(\x04R\n" +
+	"unreadable\x12'\n" +
+	"\x0funreadable_kept\x18\x02 \x01(\x04R\x0eunreadableKept\x12+\n" +
+	"\x11unrepairable_rows\x18\x03 \x01(\x04R\x10unrepairableRows\x120\n" +
+	"\x05pools\x18\x04 \x03(\v2\x1a.minikv.meta.v1.PoolDamageR\x05pools\x12\x18\n" +
+	"\avolumes\x18\x05 \x03(\rR\avolumes\x12\x12\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\"6\n" +
+	"\n" +
+	"PoolDamage\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\rR\x04pool\x12\x14\n" +
+	"\x05spare\x18\x02 \x01(\rR\x05spare\"\x8a\b\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +
@@ -24121,7 +24297,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x05pools\x18\x98\x02 \x03(\v2\x19.minikv.meta.v1.PoolStatsR\x05pools\x12\x1e\n" +
 	"\n" +
 	"pushed_out\x18\xca\x02 \x01(\x04R\tpushedOut\x12\x1d\n" +
-	"\tuncounted\x18\xcb\x02 \x01(\x04R\tuncounted\"j\n" +
+	"\tuncounted\x18\xcb\x02 \x01(\x04R\tuncounted\x12/\n" +
+	"\x06damage\x18\xcc\x02 \x01(\v2\x16.minikv.meta.v1.DamageR\x06damage\"j\n" +
 	"\fMissingQuery\x120\n" +
 	"\x05after\x18\x01 \x01(\v2\x1a.minikv.meta.v1.MissingRowR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
@@ -24701,7 +24878,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 266)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 268)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -24892,102 +25069,104 @@ var file_meta_proto_goTypes = []any{
 	(*QueueEntry)(nil),                // 186: minikv.meta.v1.QueueEntry
 	(*QueueAnswer)(nil),               // 187: minikv.meta.v1.QueueAnswer
 	(*StatsQuery)(nil),                // 188: minikv.meta.v1.StatsQuery
-	(*StatsAnswer)(nil),               // 189: minikv.meta.v1.StatsAnswer
-	(*MissingQuery)(nil),              // 190: minikv.meta.v1.MissingQuery
-	(*MissingAnswer)(nil),             // 191: minikv.meta.v1.MissingAnswer
-	(*RunsQuery)(nil),                 // 192: minikv.meta.v1.RunsQuery
-	(*RunsAnswer)(nil),                // 193: minikv.meta.v1.RunsAnswer
-	(*MissingCountsQuery)(nil),        // 194: minikv.meta.v1.MissingCountsQuery
-	(*MissingCount)(nil),              // 195: minikv.meta.v1.MissingCount
-	(*MissingCountsAnswer)(nil),       // 196: minikv.meta.v1.MissingCountsAnswer
-	(*AuditQuery)(nil),                // 197: minikv.meta.v1.AuditQuery
-	(*AuditAnswer)(nil),               // 198: minikv.meta.v1.AuditAnswer
-	(*Dangling)(nil),                  // 199: minikv.meta.v1.Dangling
-	(*WholeSum)(nil),                  // 200: minikv.meta.v1.WholeSum
-	(*Moment)(nil),                    // 201: minikv.meta.v1.Moment
-	(*PastRow)(nil),                   // 202: minikv.meta.v1.PastRow
-	(*SharedRow)(nil),                 // 203: minikv.meta.v1.SharedRow
-	(*Hold)(nil),                      // 204: minikv.meta.v1.Hold
-	(*HistoryRow)(nil),                // 205: minikv.meta.v1.HistoryRow
-	(*SnapshotRow)(nil),               // 206: minikv.meta.v1.SnapshotRow
-	(*RestoreSpec)(nil),               // 207: minikv.meta.v1.RestoreSpec
-	(*RestoreCounts)(nil),             // 208: minikv.meta.v1.RestoreCounts
-	(*RestoreRow)(nil),                // 209: minikv.meta.v1.RestoreRow
-	(*SetSoftDelete)(nil),             // 210: minikv.meta.v1.SetSoftDelete
-	(*TrimHistory)(nil),               // 211: minikv.meta.v1.TrimHistory
-	(*TrimResult)(nil),                // 212: minikv.meta.v1.TrimResult
-	(*PurgeHistory)(nil),              // 213: minikv.meta.v1.PurgeHistory
-	(*SetSnapshot)(nil),               // 214: minikv.meta.v1.SetSnapshot
-	(*StartRestore)(nil),              // 215: minikv.meta.v1.StartRestore
-	(*PutBack)(nil),                   // 216: minikv.meta.v1.PutBack
-	(*PutBackItem)(nil),               // 217: minikv.meta.v1.PutBackItem
-	(*InterruptRestore)(nil),          // 218: minikv.meta.v1.InterruptRestore
-	(*HistoryQuery)(nil),              // 219: minikv.meta.v1.HistoryQuery
-	(*HistoryAnswer)(nil),             // 220: minikv.meta.v1.HistoryAnswer
-	(*BucketHistory)(nil),             // 221: minikv.meta.v1.BucketHistory
-	(*MomentQuery)(nil),               // 222: minikv.meta.v1.MomentQuery
-	(*MomentAnswer)(nil),              // 223: minikv.meta.v1.MomentAnswer
-	(*RestorePlanQuery)(nil),          // 224: minikv.meta.v1.RestorePlanQuery
-	(*RestorePlanAnswer)(nil),         // 225: minikv.meta.v1.RestorePlanAnswer
-	(*Change)(nil),                    // 226: minikv.meta.v1.Change
-	(*RestoresQuery)(nil),             // 227: minikv.meta.v1.RestoresQuery
-	(*DeletedQuery)(nil),              // 228: minikv.meta.v1.DeletedQuery
-	(*RestoresAnswer)(nil),            // 229: minikv.meta.v1.RestoresAnswer
-	(*DiffQuery)(nil),                 // 230: minikv.meta.v1.DiffQuery
-	(*DiffAnswer)(nil),                // 231: minikv.meta.v1.DiffAnswer
-	(*FeedRow)(nil),                   // 232: minikv.meta.v1.FeedRow
-	(*ChangeRow)(nil),                 // 233: minikv.meta.v1.ChangeRow
-	(*Client)(nil),                    // 234: minikv.meta.v1.Client
-	(*WorkerSet)(nil),                 // 235: minikv.meta.v1.WorkerSet
-	(*OpenFeed)(nil),                  // 236: minikv.meta.v1.OpenFeed
-	(*TrimFeed)(nil),                  // 237: minikv.meta.v1.TrimFeed
-	(*UpdateWorker)(nil),              // 238: minikv.meta.v1.UpdateWorker
-	(*ChangesQuery)(nil),              // 239: minikv.meta.v1.ChangesQuery
-	(*ChangesAnswer)(nil),             // 240: minikv.meta.v1.ChangesAnswer
-	(*FeedsQuery)(nil),                // 241: minikv.meta.v1.FeedsQuery
-	(*FeedsAnswer)(nil),               // 242: minikv.meta.v1.FeedsAnswer
-	(*FeedState)(nil),                 // 243: minikv.meta.v1.FeedState
-	(*ReplicationState)(nil),          // 244: minikv.meta.v1.ReplicationState
-	(*RuleStart)(nil),                 // 245: minikv.meta.v1.RuleStart
-	(*ReplicationWalk)(nil),           // 246: minikv.meta.v1.ReplicationWalk
-	(*ParkedRow)(nil),                 // 247: minikv.meta.v1.ParkedRow
-	(*ReplicationRules)(nil),          // 248: minikv.meta.v1.ReplicationRules
-	(*RuleSelector)(nil),              // 249: minikv.meta.v1.RuleSelector
-	(*ReplicationProgress)(nil),       // 250: minikv.meta.v1.ReplicationProgress
-	(*ParkChange)(nil),                // 251: minikv.meta.v1.ParkChange
-	(*UpdateReplication)(nil),         // 252: minikv.meta.v1.UpdateReplication
-	(*ReplicationQuery)(nil),          // 253: minikv.meta.v1.ReplicationQuery
-	(*ReplicationAnswer)(nil),         // 254: minikv.meta.v1.ReplicationAnswer
-	(*PairState)(nil),                 // 255: minikv.meta.v1.PairState
-	(*StandbyPair)(nil),               // 256: minikv.meta.v1.StandbyPair
-	(*LaneRow)(nil),                   // 257: minikv.meta.v1.LaneRow
-	(*Replica)(nil),                   // 258: minikv.meta.v1.Replica
-	(*ReplicaVersion)(nil),            // 259: minikv.meta.v1.ReplicaVersion
-	(*AmendReplica)(nil),              // 260: minikv.meta.v1.AmendReplica
-	(*SetPair)(nil),                   // 261: minikv.meta.v1.SetPair
-	(*SaveVersions)(nil),              // 262: minikv.meta.v1.SaveVersions
-	(*VersionRef)(nil),                // 263: minikv.meta.v1.VersionRef
-	(*CreatePool)(nil),                // 264: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 265: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 266: minikv.meta.v1.PoolStats
-	(*Frames)(nil),                    // 267: minikv.meta.v1.Frames
-	(*StorageRule)(nil),               // 268: minikv.meta.v1.StorageRule
-	(*SetStorage)(nil),                // 269: minikv.meta.v1.SetStorage
-	(*descriptorpb.FieldOptions)(nil), // 270: google.protobuf.FieldOptions
+	(*Damage)(nil),                    // 189: minikv.meta.v1.Damage
+	(*PoolDamage)(nil),                // 190: minikv.meta.v1.PoolDamage
+	(*StatsAnswer)(nil),               // 191: minikv.meta.v1.StatsAnswer
+	(*MissingQuery)(nil),              // 192: minikv.meta.v1.MissingQuery
+	(*MissingAnswer)(nil),             // 193: minikv.meta.v1.MissingAnswer
+	(*RunsQuery)(nil),                 // 194: minikv.meta.v1.RunsQuery
+	(*RunsAnswer)(nil),                // 195: minikv.meta.v1.RunsAnswer
+	(*MissingCountsQuery)(nil),        // 196: minikv.meta.v1.MissingCountsQuery
+	(*MissingCount)(nil),              // 197: minikv.meta.v1.MissingCount
+	(*MissingCountsAnswer)(nil),       // 198: minikv.meta.v1.MissingCountsAnswer
+	(*AuditQuery)(nil),                // 199: minikv.meta.v1.AuditQuery
+	(*AuditAnswer)(nil),               // 200: minikv.meta.v1.AuditAnswer
+	(*Dangling)(nil),                  // 201: minikv.meta.v1.Dangling
+	(*WholeSum)(nil),                  // 202: minikv.meta.v1.WholeSum
+	(*Moment)(nil),                    // 203: minikv.meta.v1.Moment
+	(*PastRow)(nil),                   // 204: minikv.meta.v1.PastRow
+	(*SharedRow)(nil),                 // 205: minikv.meta.v1.SharedRow
+	(*Hold)(nil),                      // 206: minikv.meta.v1.Hold
+	(*HistoryRow)(nil),                // 207: minikv.meta.v1.HistoryRow
+	(*SnapshotRow)(nil),               // 208: minikv.meta.v1.SnapshotRow
+	(*RestoreSpec)(nil),               // 209: minikv.meta.v1.RestoreSpec
+	(*RestoreCounts)(nil),             // 210: minikv.meta.v1.RestoreCounts
+	(*RestoreRow)(nil),                // 211: minikv.meta.v1.RestoreRow
+	(*SetSoftDelete)(nil),             // 212: minikv.meta.v1.SetSoftDelete
+	(*TrimHistory)(nil),               // 213: minikv.meta.v1.TrimHistory
+	(*TrimResult)(nil),                // 214: minikv.meta.v1.TrimResult
+	(*PurgeHistory)(nil),              // 215: minikv.meta.v1.PurgeHistory
+	(*SetSnapshot)(nil),               // 216: minikv.meta.v1.SetSnapshot
+	(*StartRestore)(nil),              // 217: minikv.meta.v1.StartRestore
+	(*PutBack)(nil),                   // 218: minikv.meta.v1.PutBack
+	(*PutBackItem)(nil),               // 219: minikv.meta.v1.PutBackItem
+	(*InterruptRestore)(nil),          // 220: minikv.meta.v1.InterruptRestore
+	(*HistoryQuery)(nil),              // 221: minikv.meta.v1.HistoryQuery
+	(*HistoryAnswer)(nil),             // 222: minikv.meta.v1.HistoryAnswer
+	(*BucketHistory)(nil),             // 223: minikv.meta.v1.BucketHistory
+	(*MomentQuery)(nil),               // 224: minikv.meta.v1.MomentQuery
+	(*MomentAnswer)(nil),              // 225: minikv.meta.v1.MomentAnswer
+	(*RestorePlanQuery)(nil),          // 226: minikv.meta.v1.RestorePlanQuery
+	(*RestorePlanAnswer)(nil),         // 227: minikv.meta.v1.RestorePlanAnswer
+	(*Change)(nil),                    // 228: minikv.meta.v1.Change
+	(*RestoresQuery)(nil),             // 229: minikv.meta.v1.RestoresQuery
+	(*DeletedQuery)(nil),              // 230: minikv.meta.v1.DeletedQuery
+	(*RestoresAnswer)(nil),            // 231: minikv.meta.v1.RestoresAnswer
+	(*DiffQuery)(nil),                 // 232: minikv.meta.v1.DiffQuery
+	(*DiffAnswer)(nil),                // 233: minikv.meta.v1.DiffAnswer
+	(*FeedRow)(nil),                   // 234: minikv.meta.v1.FeedRow
+	(*ChangeRow)(nil),                 // 235: minikv.meta.v1.ChangeRow
+	(*Client)(nil),                    // 236: minikv.meta.v1.Client
+	(*WorkerSet)(nil),                 // 237: minikv.meta.v1.WorkerSet
+	(*OpenFeed)(nil),                  // 238: minikv.meta.v1.OpenFeed
+	(*TrimFeed)(nil),                  // 239: minikv.meta.v1.TrimFeed
+	(*UpdateWorker)(nil),              // 240: minikv.meta.v1.UpdateWorker
+	(*ChangesQuery)(nil),              // 241: minikv.meta.v1.ChangesQuery
+	(*ChangesAnswer)(nil),             // 242: minikv.meta.v1.ChangesAnswer
+	(*FeedsQuery)(nil),                // 243: minikv.meta.v1.FeedsQuery
+	(*FeedsAnswer)(nil),               // 244: minikv.meta.v1.FeedsAnswer
+	(*FeedState)(nil),                 // 245: minikv.meta.v1.FeedState
+	(*ReplicationState)(nil),          // 246: minikv.meta.v1.ReplicationState
+	(*RuleStart)(nil),                 // 247: minikv.meta.v1.RuleStart
+	(*ReplicationWalk)(nil),           // 248: minikv.meta.v1.ReplicationWalk
+	(*ParkedRow)(nil),                 // 249: minikv.meta.v1.ParkedRow
+	(*ReplicationRules)(nil),          // 250: minikv.meta.v1.ReplicationRules
+	(*RuleSelector)(nil),              // 251: minikv.meta.v1.RuleSelector
+	(*ReplicationProgress)(nil),       // 252: minikv.meta.v1.ReplicationProgress
+	(*ParkChange)(nil),                // 253: minikv.meta.v1.ParkChange
+	(*UpdateReplication)(nil),         // 254: minikv.meta.v1.UpdateReplication
+	(*ReplicationQuery)(nil),          // 255: minikv.meta.v1.ReplicationQuery
+	(*ReplicationAnswer)(nil),         // 256: minikv.meta.v1.ReplicationAnswer
+	(*PairState)(nil),                 // 257: minikv.meta.v1.PairState
+	(*StandbyPair)(nil),               // 258: minikv.meta.v1.StandbyPair
+	(*LaneRow)(nil),                   // 259: minikv.meta.v1.LaneRow
+	(*Replica)(nil),                   // 260: minikv.meta.v1.Replica
+	(*ReplicaVersion)(nil),            // 261: minikv.meta.v1.ReplicaVersion
+	(*AmendReplica)(nil),              // 262: minikv.meta.v1.AmendReplica
+	(*SetPair)(nil),                   // 263: minikv.meta.v1.SetPair
+	(*SaveVersions)(nil),              // 264: minikv.meta.v1.SaveVersions
+	(*VersionRef)(nil),                // 265: minikv.meta.v1.VersionRef
+	(*CreatePool)(nil),                // 266: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 267: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 268: minikv.meta.v1.PoolStats
+	(*Frames)(nil),                    // 269: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 270: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 271: minikv.meta.v1.SetStorage
+	(*descriptorpb.FieldOptions)(nil), // 272: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	4,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	6,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	267, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	269, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
 	5,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
 	5,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
 	9,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
 	13,  // 6: minikv.meta.v1.Acl.grants:type_name -> minikv.meta.v1.Grant
 	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
 	15,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
-	201, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	268, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
-	256, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	203, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
+	270, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	258, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
 	9,   // 12: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
 	10,  // 13: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
 	11,  // 14: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
@@ -25003,11 +25182,11 @@ var file_meta_proto_depIdxs = []int32{
 	18,  // 24: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
 	6,   // 25: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
 	5,   // 26: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	244, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
-	256, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
-	204, // 29: minikv.meta.v1.BodyRow.holds:type_name -> minikv.meta.v1.Hold
-	204, // 30: minikv.meta.v1.BodyRow.parts_hold:type_name -> minikv.meta.v1.Hold
-	204, // 31: minikv.meta.v1.BodyRow.parts_next:type_name -> minikv.meta.v1.Hold
+	246, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
+	258, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	206, // 29: minikv.meta.v1.BodyRow.holds:type_name -> minikv.meta.v1.Hold
+	206, // 30: minikv.meta.v1.BodyRow.parts_hold:type_name -> minikv.meta.v1.Hold
+	206, // 31: minikv.meta.v1.BodyRow.parts_next:type_name -> minikv.meta.v1.Hold
 	11,  // 32: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
 	9,   // 33: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
 	12,  // 34: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
@@ -25023,15 +25202,15 @@ var file_meta_proto_depIdxs = []int32{
 	9,   // 44: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
 	39,  // 45: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
 	5,   // 46: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	204, // 47: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
+	206, // 47: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
 	5,   // 48: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	268, // 49: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
-	201, // 50: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
-	201, // 51: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
+	270, // 49: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	203, // 50: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
+	203, // 51: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
 	52,  // 52: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
 	53,  // 53: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	234, // 54: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
-	258, // 55: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
+	236, // 54: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	260, // 55: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
 	74,  // 56: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
 	75,  // 57: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
 	76,  // 58: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
@@ -25077,30 +25256,30 @@ var file_meta_proto_depIdxs = []int32{
 	117, // 98: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
 	118, // 99: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
 	115, // 100: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	264, // 101: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	265, // 102: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	266, // 101: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	267, // 102: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
 	119, // 103: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
 	107, // 104: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	269, // 105: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	271, // 105: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
 	78,  // 106: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
 	120, // 107: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
 	121, // 108: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
 	122, // 109: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	236, // 110: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	237, // 111: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	238, // 112: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	210, // 113: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	211, // 114: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	213, // 115: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	214, // 116: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	215, // 117: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	216, // 118: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	218, // 119: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	251, // 120: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
-	252, // 121: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
-	261, // 122: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
-	260, // 123: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
-	262, // 124: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
+	238, // 110: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	239, // 111: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	240, // 112: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	212, // 113: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	213, // 114: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	215, // 115: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	216, // 116: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	217, // 117: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	218, // 118: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	220, // 119: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	253, // 120: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	254, // 121: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	263, // 122: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
+	262, // 123: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
+	264, // 124: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
 	33,  // 125: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
 	35,  // 126: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
 	58,  // 127: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
@@ -25123,13 +25302,13 @@ var file_meta_proto_depIdxs = []int32{
 	45,  // 144: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
 	46,  // 145: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
 	43,  // 146: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	264, // 147: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	266, // 147: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
 	80,  // 148: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
 	9,   // 149: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
 	69,  // 150: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
 	9,   // 151: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	235, // 152: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	248, // 153: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	237, // 152: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	250, // 153: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
 	69,  // 154: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
 	10,  // 155: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
 	11,  // 156: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
@@ -25197,7 +25376,7 @@ var file_meta_proto_depIdxs = []int32{
 	70,  // 218: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
 	44,  // 219: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
 	44,  // 220: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	250, // 221: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	252, // 221: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
 	121, // 222: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
 	123, // 223: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
 	70,  // 224: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
@@ -25217,9 +25396,9 @@ var file_meta_proto_depIdxs = []int32{
 	45,  // 238: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
 	27,  // 239: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
 	125, // 240: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	212, // 241: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	206, // 242: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	209, // 243: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	214, // 241: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	208, // 242: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	211, // 243: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
 	10,  // 244: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
 	0,   // 245: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
 	8,   // 246: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
@@ -25240,10 +25419,10 @@ var file_meta_proto_depIdxs = []int32{
 	183, // 261: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
 	185, // 262: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
 	188, // 263: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	190, // 264: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	194, // 265: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	192, // 266: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	197, // 267: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	192, // 264: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	196, // 265: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	194, // 266: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	199, // 267: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
 	153, // 268: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
 	136, // 269: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
 	138, // 270: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
@@ -25253,18 +25432,18 @@ var file_meta_proto_depIdxs = []int32{
 	168, // 274: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
 	147, // 275: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
 	159, // 276: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	239, // 277: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	241, // 278: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	241, // 277: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	243, // 278: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
 	161, // 279: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
 	154, // 280: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
 	101, // 281: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	219, // 282: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	222, // 283: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	224, // 284: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	227, // 285: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	230, // 286: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	253, // 287: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	228, // 288: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	221, // 282: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	224, // 283: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	226, // 284: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	229, // 285: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	232, // 286: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	255, // 287: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	230, // 288: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
 	133, // 289: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
 	53,  // 290: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
 	16,  // 291: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
@@ -25278,11 +25457,11 @@ var file_meta_proto_depIdxs = []int32{
 	182, // 299: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
 	184, // 300: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
 	187, // 301: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	189, // 302: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	191, // 303: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	196, // 304: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	193, // 305: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	198, // 306: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	191, // 302: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	193, // 303: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	198, // 304: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	195, // 305: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	200, // 306: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
 	24,  // 307: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
 	137, // 308: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
 	139, // 309: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
@@ -25292,17 +25471,17 @@ var file_meta_proto_depIdxs = []int32{
 	169, // 313: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
 	148, // 314: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
 	160, // 315: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	240, // 316: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	242, // 317: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	242, // 316: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	244, // 317: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
 	162, // 318: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
 	155, // 319: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
 	157, // 320: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	220, // 321: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	223, // 322: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	225, // 323: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	229, // 324: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	231, // 325: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	254, // 326: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	222, // 321: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	225, // 322: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	227, // 323: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	231, // 324: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	233, // 325: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	256, // 326: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
 	16,  // 327: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
 	80,  // 328: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
 	35,  // 329: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
@@ -25364,84 +25543,86 @@ var file_meta_proto_depIdxs = []int32{
 	43,  // 385: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
 	42,  // 386: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
 	186, // 387: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	20,  // 388: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	27,  // 389: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	27,  // 390: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	266, // 391: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	44,  // 392: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	44,  // 393: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	44,  // 394: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	5,   // 395: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	195, // 396: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	199, // 397: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	200, // 398: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	5,   // 399: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	10,  // 400: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	18,  // 401: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	204, // 402: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
-	201, // 403: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	16,  // 404: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	201, // 405: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	37,  // 406: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	201, // 407: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	207, // 408: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	208, // 409: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	207, // 410: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	217, // 411: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	221, // 412: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	16,  // 413: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	201, // 414: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	37,  // 415: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	206, // 416: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	16,  // 417: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	201, // 418: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	80,  // 419: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	207, // 420: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	216, // 421: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	208, // 422: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	226, // 423: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	209, // 424: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	226, // 425: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	16,  // 426: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 427: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	11,  // 428: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	234, // 429: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	69,  // 430: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	232, // 431: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	16,  // 432: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	233, // 433: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	27,  // 434: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	80,  // 435: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	243, // 436: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	232, // 437: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	245, // 438: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	246, // 439: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	249, // 440: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	247, // 441: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	247, // 442: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	27,  // 443: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	247, // 444: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	2,   // 445: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
-	255, // 446: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
-	259, // 447: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
-	10,  // 448: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 449: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
-	14,  // 450: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
-	69,  // 451: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
-	69,  // 452: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
-	3,   // 453: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
-	255, // 454: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
-	69,  // 455: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
-	69,  // 456: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
-	263, // 457: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
-	268, // 458: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	270, // 459: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	270, // 460: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	461, // [461:461] is the sub-list for method output_type
-	461, // [461:461] is the sub-list for method input_type
-	461, // [461:461] is the sub-list for extension type_name
-	459, // [459:461] is the sub-list for extension extendee
-	0,   // [0:459] is the sub-list for field type_name
+	190, // 388: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
+	20,  // 389: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	27,  // 390: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	27,  // 391: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	268, // 392: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	189, // 393: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
+	44,  // 394: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	44,  // 395: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	44,  // 396: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	5,   // 397: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	197, // 398: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	201, // 399: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	202, // 400: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	5,   // 401: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	10,  // 402: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	18,  // 403: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	206, // 404: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
+	203, // 405: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	16,  // 406: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	203, // 407: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	37,  // 408: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	203, // 409: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	209, // 410: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	210, // 411: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	209, // 412: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	219, // 413: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	223, // 414: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	16,  // 415: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	203, // 416: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	37,  // 417: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	208, // 418: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	16,  // 419: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	203, // 420: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	80,  // 421: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	209, // 422: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	218, // 423: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	210, // 424: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	228, // 425: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	211, // 426: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	228, // 427: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	16,  // 428: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 429: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	11,  // 430: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	236, // 431: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	69,  // 432: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	234, // 433: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	16,  // 434: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	235, // 435: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	27,  // 436: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	80,  // 437: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	245, // 438: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	234, // 439: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	247, // 440: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	248, // 441: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	251, // 442: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	249, // 443: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	249, // 444: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	27,  // 445: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	249, // 446: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	2,   // 447: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
+	257, // 448: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
+	261, // 449: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	10,  // 450: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 451: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	14,  // 452: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	69,  // 453: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	69,  // 454: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	3,   // 455: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	257, // 456: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	69,  // 457: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	69,  // 458: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	265, // 459: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	270, // 460: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	272, // 461: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	272, // 462: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	463, // [463:463] is the sub-list for method output_type
+	463, // [463:463] is the sub-list for method input_type
+	463, // [463:463] is the sub-list for extension type_name
+	461, // [461:463] is the sub-list for extension extendee
+	0,   // [0:461] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -25633,16 +25814,16 @@ func file_meta_proto_init() {
 		(*Answer_Replication)(nil),
 	}
 	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[206].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[235].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[264].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[208].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[237].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[266].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   266,
+			NumMessages:   268,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -1352,6 +1352,7 @@ type CheckRequest struct {
 	// With deep: a checksum of each good blob's bytes, by the algorithm of this number in
 	// internal/digest; 0: none.
 	Algorithm     uint32 `protobuf:"varint,4,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
+	Acknowledge   bool   `protobuf:"varint,5,opt,name=acknowledge,proto3" json:"acknowledge,omitempty"` // see object.Check
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1412,6 +1413,13 @@ func (x *CheckRequest) GetAlgorithm() uint32 {
 		return x.Algorithm
 	}
 	return 0
+}
+
+func (x *CheckRequest) GetAcknowledge() bool {
+	if x != nil {
+		return x.Acknowledge
+	}
+	return false
 }
 
 type CheckReply struct {
@@ -1775,12 +1783,13 @@ const file_volume_proto_rawDesc = "" +
 	"\x03own\x18\x04 \x01(\bR\x03own\x12\x18\n" +
 	"\alacking\x18\x05 \x03(\rR\alacking\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\rR\x04away\x12$\n" +
-	"\rlacking_slots\x18\x98\x02 \x03(\rR\flackingSlots\"r\n" +
+	"\rlacking_slots\x18\x98\x02 \x03(\rR\flackingSlots\"\x94\x01\n" +
 	"\fCheckRequest\x12\x16\n" +
 	"\x06packed\x18\x01 \x01(\fR\x06packed\x12\x18\n" +
 	"\alengths\x18\x02 \x03(\rR\alengths\x12\x12\n" +
 	"\x04deep\x18\x03 \x01(\bR\x04deep\x12\x1c\n" +
-	"\talgorithm\x18\x04 \x01(\rR\talgorithm\"F\n" +
+	"\talgorithm\x18\x04 \x01(\rR\talgorithm\x12 \n" +
+	"\vacknowledge\x18\x05 \x01(\bR\vacknowledge\"F\n" +
 	"\n" +
 	"CheckReply\x12\x1a\n" +
 	"\bverdicts\x18\x01 \x01(\fR\bverdicts\x12\x1c\n" +

@@ -19,7 +19,7 @@ import (
 // again or dropped. Whole records that the index lacks (the piece could be read again) are taken
 // for prepared: the collector asks the leader about them. When nothing is left, the pieces are
 // written to a file of their own and the segment goes; the damage stays reported, over restarts,
-// until an operator, satisfied that all replicas are whole, removes that file.
+// until it is acknowledged or an operator removes that file.
 
 // lostSuffix makes of a segment's name that of the file with its pieces:
 //
@@ -138,6 +138,37 @@ func (st *Store) replaceDamage(name string, gaps []segment.Gap) {
 		kept = append(kept, Damage{Segment: name, From: g.From, To: g.To, Cause: "no valid record; its bytes are kept in " + name + lostSuffix})
 	}
 	st.damage = kept
+}
+
+// checkedSuffix marks a file whose damage was acknowledged. Only its segment number is ever read.
+const checkedSuffix = ".checked"
+
+// AcknowledgeDamage ends the reports of damage in segments that are not in use: those that were set
+// aside, are missing, or cannot be opened. Call it once it is known which blobs they held. Their
+// files are renamed, not removed. A segment of another volume is left alone.
+func (st *Store) AcknowledgeDamage() error {
+	fs := st.o.FS
+	for _, d := range st.Damage() {
+		number, _, named := segment.ParseName(d.Segment)
+		if d.Cause == causeForeign || named && (*st.segments.Load())[uint32(number)] != nil {
+			continue
+		}
+		for _, name := range []string{d.Segment, d.Segment + lostSuffix} {
+			if name == d.Segment && d.To >= 0 { // compaction removes it
+				continue
+			}
+			if err := fs.Rename(fs.PathJoin(st.dir, name), fs.PathJoin(st.dir, name+checkedSuffix)); err == nil {
+				st.o.Logf("the damage of %s was acknowledged; %s%s may be deleted", d.Segment, name, checkedSuffix)
+			} else if !vfs.IsNotExist(err) {
+				return errs.WrapKind("store.AcknowledgeDamage", errs.Unavailable, err)
+			}
+		}
+		if err := vfs.SyncDir(fs, st.dir); err != nil {
+			return errs.WrapKind("store.AcknowledgeDamage", errs.Unavailable, err)
+		}
+		st.replaceDamage(d.Segment, nil)
+	}
+	return nil
 }
 
 // loadLost reports the pieces of earlier segments. One whose segment is still there was

@@ -161,13 +161,14 @@ func (st *Store) openFiles() (files []*segment.File, strays []string, err error)
 		}
 	}()
 	for _, name := range names {
-		base, lost := strings.CutSuffix(name, lostSuffix)
+		base, checked := strings.CutSuffix(name, checkedSuffix)
+		base, lost := strings.CutSuffix(base, lostSuffix)
 		number, _, ok := segment.ParseName(base)
 		if !ok {
 			continue
 		}
 		st.lastNumber.Store(max(st.lastNumber.Load(), number))
-		if lost {
+		if lost || checked {
 			continue
 		}
 		f, err := segment.Open(st.o.FS, st.dir, name)
@@ -198,12 +199,14 @@ func (st *Store) removeHalfMade(names []string) error {
 	return nil
 }
 
+const causeForeign = "it belongs to another volume"
+
 // own says whether the segment belongs to this volume; another's is left alone and reported.
 func (st *Store) own(f *segment.File) bool {
 	if f.Volume == st.id.Volume && f.Incarnation == st.id.Incarnation {
 		return true
 	}
-	st.damaged(Damage{Segment: segment.Name(f.Number, f.Kind), To: -1, Cause: "it belongs to another volume"})
+	st.damaged(Damage{Segment: segment.Name(f.Number, f.Kind), To: -1, Cause: causeForeign})
 	f.Release()
 	return false
 }

@@ -59,8 +59,8 @@ func newVerify(e *env) *cobra.Command {
 		Use: "verify", Short: "Check the integrity of stored data against the metadata",
 		Example: "  minikv verify\n  minikv verify --deep --repair --limit 100MiB",
 		Long: "Check that the data of every object exists and that every volume holds the blobs that it " +
-			"should, and count unreferenced blobs. Nothing is changed unless --repair is given, and " +
-			"Ctrl-C stops the check. Requires root credentials.\n\n" +
+			"should, and count unreferenced blobs. Missing and damaged replicas are recorded: minikv status shows " +
+			"them until they are repaired in the background. Ctrl-C stops the check. Requires root credentials.\n\n" +
 			"With --deep, each volume also reads and verifies every replica, and each coordinator " +
 			"every copy of its metadata. Then the gateway at " +
 			"--endpoint reads every object as a GET does, and compares the data with the ETag and " +
@@ -72,7 +72,7 @@ func newVerify(e *env) *cobra.Command {
 	}
 	conn.add(c, e)
 	c.Flags().BoolVar(&q.Deep, "deep", false, "also read and verify every replica and every object")
-	c.Flags().BoolVar(&q.Repair, "repair", false, "repair the missing and damaged replicas and files that are found")
+	c.Flags().BoolVar(&q.Repair, "repair", false, "also repair damaged files of the metadata, retry failed repairs, and end the reports of damaged segments")
 	c.Flags().StringVar(&limit, "limit", "0", "read rate limit for --deep in bytes per second; 0 means no limit")
 	typeFlags(c, "size", "limit")
 	c.Flags().StringVar(&bucket, "bucket", "", "with --deep, read only the objects of this bucket, so that several gateways can share the work")
@@ -87,10 +87,7 @@ func newVerify(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		e.interrupted = "nothing was changed"
-		if q.Repair {
-			e.interrupted = "the damage found so far is being repaired"
-		}
+		e.interrupted = "the damage found so far is being repaired"
 		j := newJob(e)
 		defer j.end()
 		j.count(cmd.Context(), cl)
@@ -197,7 +194,7 @@ func newRepair(e *env) *cobra.Command {
 			"failed recently. The command waits until none is left or there has been no progress for 20 " +
 			"seconds. Requires root credentials.\n\n" +
 			"Repair also runs automatically in the background. To find damage that is not known yet, " +
-			"run minikv verify --repair. After a restore, the command first searches all volumes for " +
+			"run minikv verify. After a restore, the command first searches all volumes for " +
 			"the data.\n\n" +
 			"Exits with 8 if replicas are left to repair, or if shards have too few reachable volumes " +
 			"to be read, and with 0 otherwise.",

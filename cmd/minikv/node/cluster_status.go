@@ -192,3 +192,10 @@ func (c *cluster) volumeInfo() (out []telemetry.Sample) {
 	}
 	return out
 }
+
+// QueryStats reads the counts of the metadata, after the bad replicas that reads have found here.
+func (c *cluster) QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error) {
+	c.report.Flush(ctx)
+	a, err := c.leader.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: q}})
+	return a.GetStats(), err
+}

@@ -110,6 +110,7 @@ func (c chunksTo) Chunk(b []byte) error {
 
 // withDamage adds what the last scrub has left to the status of a coordinator.
 func withDamage(r *coordpb.StatusReply, c *coordinator.Coordinator) *coordpb.StatusReply {
+	r.Unrepairable = uint64(c.RepairStats().Lost)
 	if d := c.Damage(); len(d.Findings) > 0 {
 		r.Damage, r.RepairFailed = strings.ToValidUTF8(integrity.Describe(d.Findings), "?"), d.RepairFailed
 	}

@@ -62,3 +62,10 @@ func (s *storage) WhySilent(string) error { return nil }
 
 // Certificates are those of this node.
 func (s *storage) Certificates() []*coordpb.Certificate { return s.about.certs.wire() }
+
+// QueryStats reads the counts of the metadata, after the bad replicas that reads have found here.
+func (s *storage) QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error) {
+	s.report.Flush(ctx)
+	a, err := s.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: q}})
+	return a.GetStats(), err
+}

@@ -1,7 +1,9 @@
 package operate
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -65,14 +67,20 @@ func (g *Gateway) Operate(ctx context.Context, op ops.Spec, request []byte, sink
 }
 
 func (g *Gateway) contents(ctx context.Context, q *ops.ContentsRequest, tell ops.Progress) (*ops.ContentsAnswer, error) {
-	o := g.objects.Load()
-	if o == nil {
+	o, from := g.objects.Load(), g.from.Load()
+	if o == nil || from == nil {
 		return nil, errs.E(ops.VerifyContents.Name, errs.Unsupported, "this node has no gateway, or its gateway is still starting: send the request to a node that has one")
 	}
 	p := pace.New(nil, q.BytesPerSecond)
 	var told time.Time
+	found, unread := findings{}, map[string]bool{}
 	did, err := o.VerifyContents(ctx, objects.ContentsOptions{Bucket: q.Bucket, Pace: func(ctx context.Context, n int64) error { return p.Wait(ctx, n, nil) }},
 		func(w objects.WrongContent) error {
+			if name := findingContents + w.Bucket; w.Kind == "unread" { // the read has reported the replicas
+				unread[name] = true
+			} else {
+				found.add(name, fmt.Sprintf("%s/%s: %s", w.Bucket, w.Key, w.Text))
+			}
 			return tell(ops.ContentsEvent{Wrong: &ops.WrongContent{Bucket: w.Bucket, Key: w.Key, Version: w.Version, Kind: w.Kind, Text: w.Text}})
 		},
 		func(c objects.Contents) error {
@@ -82,6 +90,11 @@ func (g *Gateway) contents(ctx context.Context, q *ops.ContentsRequest, tell ops
 			told = time.Now()
 			return tell(ops.ContentsEvent{Progress: contentsAnswer(c)})
 		})
+	complete := err == nil
+	err = cmp.Or(err, found.record(ctx, findingStore{from.Store.Read, from.Store.Do}, func(name string) bool {
+		bucket, ours := strings.CutPrefix(name, findingContents)
+		return complete && ours && !unread[name] && (q.Bucket == "" || q.Bucket == bucket)
+	}))
 	if err != nil {
 		return nil, err
 	}

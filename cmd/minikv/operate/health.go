@@ -66,9 +66,7 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgeRoom(a, r)
 	judgeWorkers(a, r)
 	judgeBucketWorkers(a, r)
-	if a.Counts != nil && a.Counts.UnderReplicated > 0 {
-		r.addWithRemedy(ops.ProblemReplicasMissing, "minikv repair", "%d replicas are missing and will be repaired", a.Counts.UnderReplicated)
-	}
+	judgeDamage(a, l, r)
 	r.conclude(a)
 }
 
@@ -212,7 +210,8 @@ func judgeVolumes(a *ops.StatusAnswer, r *report) {
 			r.add(ops.ProblemVolumeFull, "volume %d on %s is full: it accepts no new blobs%s", v.Number, v.Node, untilFree(v.SpaceLacking))
 		}
 		if v.Damaged > 0 {
-			r.addWithRemedy(ops.ProblemVolumeDamaged, "minikv verify --deep --repair", "%d damaged ranges of volume %d on %s cannot be read", v.Damaged, v.Number, v.Node)
+			r.addWithRemedy(ops.ProblemVolumeDamaged, "minikv verify --deep --repair", "%d damaged ranges of volume %d on %s cannot be read: "+
+				"run minikv verify --deep --repair to find out what they held", v.Damaged, v.Number, v.Node)
 		}
 	}
 }

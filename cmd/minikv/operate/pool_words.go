@@ -97,7 +97,7 @@ func judgePools(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 				h.Unreadable, object.Groups, code, code.Data())
 		case h.Degraded > 0:
 			r.add(ops.ProblemPoolDegraded, "%d of %d groups of the pool %v lack a volume; the pool now %s. %s", h.Degraded, object.Groups, code,
-				toleranceText(h.Volumes), rebuildAdvice(l, p.Pool, up))
+				toleranceText(survivesDamage(a, p.Pool, h.Volumes)), rebuildAdvice(l, p.Pool, up))
 		}
 	}
 }

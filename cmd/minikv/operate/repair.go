@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"minikv/coordinator"
 	"minikv/coordinator/meta"
 	"minikv/coordinator/repair"
+	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/layout"
 	"minikv/internal/object"
@@ -36,6 +38,9 @@ type repairer struct {
 // tellEvery is how often jobs tell of their progress.
 const tellEvery = time.Second
 
+// findingOfKind has the kinds of problems that get no missing row.
+var findingOfKind = map[string]string{"dangling": findingReferences, "checksum": findingChecksums}
+
 func (r repairer) verify(ctx context.Context, q *ops.VerifyRequest, tell ops.Progress) (*ops.VerifyAnswer, error) {
 	var metadata *ops.VerifyMetadata
 	if q.Deep { // first, because reading a damaged table ends the process
@@ -45,8 +50,12 @@ func (r repairer) verify(ctx context.Context, q *ops.VerifyRequest, tell ops.Pro
 		}
 	}
 	var told time.Time
+	found := findings{}
 	did, err := r.coord.Verify(ctx, repair.VerifyOptions{Deep: q.Deep, Rate: q.BytesPerSecond, Repair: q.Repair},
 		func(p repair.Problem) error {
+			if name := findingOfKind[p.Kind]; name != "" {
+				found.add(name, p.Text)
+			}
 			return tell(ops.VerifyEvent{Problem: &ops.VerifyProblem{Kind: p.Kind, Blob: p.Blob, Volume: p.Volume, Text: p.Text}})
 		},
 		func(v repair.Verified) error {
@@ -56,6 +65,13 @@ func (r repairer) verify(ctx context.Context, q *ops.VerifyRequest, tell ops.Pro
 			told = time.Now()
 			return tell(ops.VerifyEvent{Progress: verified(&v)})
 		})
+	complete := err == nil
+	store := findingStore{r.coord.Read, func(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
+		return upkeep.Propose(ctx, r.coord, ops.Verify.Name, c)
+	}}
+	err = cmp.Or(err, found.record(ctx, store, func(name string) bool {
+		return complete && (name == findingReferences || name == findingChecksums && q.Deep && did.Unchecked == 0)
+	}))
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ import (
 // View is what a status is put together from.
 type View interface {
 	Self() (node string, roles []string)
-	Stats(ctx context.Context) (*metapb.StatsAnswer, error)
+	QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error)
 	CurrentLayout(ctx context.Context) *metapb.Layout
 	Coordinators(ctx context.Context) []*coordpb.StatusReply
 	VolumeStats(ctx context.Context, number uint32) (*volumepb.StatsReply, error)
@@ -60,7 +60,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 	describeLayout(a, layout)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		if s, err := v.Stats(ctx); err == nil {
+		if s, err := v.QueryStats(ctx, &metapb.StatsQuery{}); err == nil {
 			a.Counts, a.Lifecycle, a.ExpiryPaused = statusCounts(s), statusLifecycle(s.Walk), meta.ExpiryPaused(s)
 			a.Pools = statusPools(layout, s)
 			a.FailingWorkers, a.SoftDelete = statusWorkers(s.Failing), statusSoftDelete(layout.GetCluster(), s)
@@ -113,6 +113,8 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 			a.Counts.UploadBytes, a.Counts.UploadOldestMs, a.Counts.HeldMore = h.UploadBytes, h.UploadOldestMs, h.More
 		}
 	}
+	describeDamage(ctx, a, v, replies)
+	noteWeakReplicas(a, layout)
 	judge(a, layout)
 	return a
 }

@@ -19,9 +19,11 @@ func statusWorkers(rows []*metapb.WorkerRow) (workers []ops.StatusWorker) {
 
 func judgeWorkers(a *ops.StatusAnswer, r *report) {
 	for _, w := range a.FailingWorkers {
-		if w.Name == object.Mover {
+		switch {
+		case judgeFinding(&w, r):
+		case w.Name == object.Mover:
 			r.add(ops.ProblemStagingStalled, "staged objects cannot be moved to volumes, and stay in the metadata: %s", w.Error)
-		} else {
+		default:
 			r.add(ops.ProblemWorkerFailing, "the background worker %s fails: %s", w.Name, w.Error)
 		}
 	}

@@ -1159,6 +1159,7 @@ export type StatusAnswer = {
   disks?: Array<Disk>;
   rebalance?: RebalanceAnswer;
   soft_delete?: StatusSoftDelete;
+  damage?: StatusDamage;
   staging: boolean;
   failing_workers?: Array<StatusWorker>;
   bucket_workers?: Array<BucketWorker>;
@@ -1219,6 +1220,16 @@ export type StatusCounts = {
   held_more?: boolean;
 };
 
+export type StatusDamage = {
+  repairable: number;
+  volumes?: Array<number>;
+  pools?: Array<StatusPoolDamage>;
+  unreadable: number;
+  unreadable_kept: number;
+  repair_failed: boolean;
+  partial?: boolean;
+};
+
 export type StatusDifference = {
   setting: string;
   groups: Array<Array<string>>;
@@ -1274,6 +1285,11 @@ export type StatusPool = {
   default: boolean;
   stripes: number;
   bytes: number;
+};
+
+export type StatusPoolDamage = {
+  pool: number;
+  survives: number;
 };
 
 export type StatusSoftDelete = {

@@ -1,0 +1,99 @@
+package meta
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"minikv/internal/layout"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// damageRowsMax bounds the missing rows that one query looks at: a status must answer in a second.
+const damageRowsMax = 100_000
+
+// damage finds out what the missing rows mean for their blobs, if some volumes are unreachable.
+func (v *view) damage(away []uint32) (*metapb.Damage, error) {
+	l, err := v.layout()
+	if err != nil {
+		return nil, err
+	}
+	d := damageCount{v: v, l: l, away: away, a: new(metapb.Damage), lacking: map[object.BlobID][]missingAt{}}
+	var run []byte
+	rows := 0
+	err = scanTable(v.s, []byte{tableMissing}, func(k, _ []byte) (bool, error) {
+		// The rows of a stripe are not adjacent, but those of one run in one pool are.
+		if prefix := k[1 : 1+idLen-counterLen]; !bytes.Equal(prefix, run) {
+			if err := d.endRun(); err != nil {
+				return false, err
+			}
+			if d.a.More = rows >= damageRowsMax; d.a.More {
+				return false, nil
+			}
+			run = append(run[:0], prefix...)
+		}
+		rows++
+		x := missingAt{object.BlobID(k[1 : 1+idLen]), binary.BigEndian.Uint32(k[1+idLen:])}
+		d.lacking[x.blob.Sibling(0)] = append(d.lacking[x.blob.Sibling(0)], x)
+		return true, nil
+	})
+	return d.a, cmpErr(err, d.endRun())
+}
+
+type damageCount struct {
+	v       *view
+	l       *metapb.Layout
+	away    []uint32
+	a       *metapb.Damage
+	lacking map[object.BlobID][]missingAt // of the current run, by blob or first piece
+}
+
+func (d *damageCount) endRun() error {
+	defer clear(d.lacking)
+	for id, rows := range d.lacking {
+		if err := d.blob(id, rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// blob counts a replicated blob or a stripe that lacks some replicas or pieces.
+func (d *damageCount) blob(id object.BlobID, rows []missingAt) error {
+	spare := -max(1, id.Code().Data())
+	for slot := range max(1, id.Code().Pieces()) {
+		for _, volume := range layout.Of(d.l, id.Sibling(slot)).GetMembers() {
+			if !slices.Contains(d.away, volume) && !slices.Contains(rows, missingAt{id.Sibling(slot), volume}) {
+				spare++
+			}
+		}
+	}
+	if spare >= 0 {
+		d.repairable(uint32(id.Code()), uint32(spare), rows)
+		return nil
+	}
+	run, base := new(metapb.RunRow), id.Run()
+	_, err := load(d.v.s, runKey(base[:]), run)
+	switch (references{&run.References, &run.Holds}).charge().kind {
+	case refLive, refSpared:
+		d.a.Unreadable++
+	case refKept:
+		d.a.UnreadableKept++
+	}
+	d.a.UnrepairableRows += uint64(len(rows))
+	return err
+}
+
+func (d *damageCount) repairable(pool, spare uint32, rows []missingAt) {
+	i := slices.IndexFunc(d.a.Pools, func(p *metapb.PoolDamage) bool { return p.Pool == pool })
+	if i < 0 {
+		i, d.a.Pools = len(d.a.Pools), append(d.a.Pools, &metapb.PoolDamage{Pool: pool, Spare: spare})
+	}
+	d.a.Pools[i].Spare = min(d.a.Pools[i].Spare, spare)
+	for _, x := range rows {
+		if !slices.Contains(d.a.Volumes, x.volume) {
+			d.a.Volumes = append(d.a.Volumes, x.volume)
+		}
+	}
+}

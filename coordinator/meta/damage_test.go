@@ -1,0 +1,34 @@
+package meta
+
+import (
+	"testing"
+
+	"minikv/proto/metapb"
+)
+
+func TestDamageTellsUnreadableFromRepairable(t *testing.T) {
+	h := codedHarness(t)
+	h.do(raiseCommand(Level))
+	h.do(setSoftDelete("", 60))
+	b := h.bucket("bucket")
+	damage := func(away ...uint32) *metapb.Damage {
+		return h.read(&metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true, Away: away}}}).GetStats().Damage
+	}
+	repairable := func(spare uint32, volumes ...uint32) *metapb.Damage {
+		return &metapb.Damage{Pools: []*metapb.PoolDamage{{Pool: uint32(testCode), Spare: spare}}, Volumes: volumes}
+	}
+	w, first := h.striped()
+	h.do(putStriped(b, "k", w))
+	h.do(reportOf(first, 2, MissingDamaged))
+	equal(t, repairable(1, 2), damage())
+	equal(t, repairable(1, 2), damage(2))
+	h.do(reportOf(first.Sibling(2), 4, MissingLost))
+	equal(t, repairable(0, 2, 4), damage())
+	equal(t, &metapb.Damage{Unreadable: 1, UnrepairableRows: 2}, damage(3))
+	h.do(reportOf(first.Sibling(3), 5, MissingLost))
+	equal(t, &metapb.Damage{Unreadable: 1, UnrepairableRows: 3}, damage())
+	h.remove(b, "k")
+	equal(t, &metapb.Damage{UnreadableKept: 1, UnrepairableRows: 3}, damage())
+	h.trimAll(b)
+	equal(t, &metapb.Damage{UnrepairableRows: 3}, damage())
+}
