@@ -108,7 +108,7 @@ func (c chunksTo) Chunk(b []byte) error {
 	return err
 }
 
-// withDamage adds what the last scrub has left to the status of a coordinator.
+// withDamage adds what the last scrub and repair have left to the status of a coordinator.
 func withDamage(r *coordpb.StatusReply, c *coordinator.Coordinator) *coordpb.StatusReply {
 	r.Unrepairable = uint64(c.RepairStats().Lost)
 	if d := c.Damage(); len(d.Findings) > 0 {
