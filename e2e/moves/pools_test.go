@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/require"
 
+	"minikv/coordinator/meta"
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
 	"minikv/internal/testenv"
@@ -312,7 +313,7 @@ func TestOlderReleaseBesideAPool(t *testing.T) {
 		n.Run()
 	}
 	refuses(f.Nodes["v1"], "VOLUME has format version 2")
-	refuses(f.Nodes["c1"], "level 14")
+	refuses(f.Nodes["c1"], fmt.Sprint("level ", meta.Level))
 
 	written := harness.StatusShows(t, s.gateway, "a leader", func(st ops.StatusAnswer) bool { return st.Leader != "" }).Epoch
 	harness.Eventually(t, 2*time.Minute, "the horizon passes", func() error {
