@@ -32,7 +32,7 @@ func TestTheDyingIsNotMissing(t *testing.T) {
 	cfg := testConfig(t, vfs.NewMem(), "/c")
 	cfg.Pool.Replication = 3
 	cfg.Volumes = []*metapb.VolumeRow{{Number: 1, Id: []byte("volume-1")}, {Number: 2, Id: []byte("volume-2")}, {Number: 3, Id: []byte("volume-3")}}
-	cfg.Clock, cfg.Care = &clock{}, noCare{t: t}
+	cfg.Clock = &clock{}
 	c := open(t, cfg)
 	m := connect(t, c)
 	b := createBucket(t, m, "bucket")
@@ -53,6 +53,10 @@ func TestTheDyingIsNotMissing(t *testing.T) {
 		t.Fatalf("%d are missing", n)
 	}
 	deleteKey(t, m, b, "key")
+	// Repair begins only now: its first look could otherwise find the object alive.
+	must(t, c.Close())
+	cfg.Care = noCare{t: t}
+	c = open(t, cfg)
 	c.RepairNow()
 	// It is counted once it was answered.
 	require.Eventually(t, func() bool { return missing() == 0 && c.RepairStats().Cleared > 0 }, time.Minute, 10*time.Millisecond)
