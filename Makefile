@@ -13,7 +13,7 @@ export GOFLAGS ?= -trimpath
 # The binary is static: what is built without cgo for it serves the checks and tests, too.
 export CGO_ENABLED := 0
 # The packages whose tests start real processes and mostly wait for them.
-PROCESSES = $(addprefix ./e2e/,faults cluster moves s3 minio operations mcdiff docs consoleserver live tracing monitoring)
+PROCESSES = $(addprefix ./e2e/,faults damage cluster moves s3 minio operations mcdiff docs consoleserver live tracing monitoring)
 # All other packages with tests, except the tools, which `make check` tests. The slowest start first.
 LONGEST   = ./e2e/s3api ./e2e/iam ./e2e/sim
 PACKAGES  = $(LONGEST) $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKGS) | \

@@ -17,6 +17,8 @@
 //	    confirmation, has applied all earlier terms (one barrier per term), and a majority confirmed
 //	    the term after the read arrived.
 //	C7  Every queue is bounded, every goroutine ends with Close.
+//	C8  Open changes nothing before an inspection has shown that the log and a snapshot hold every
+//	    entry that was synced. No damaged table leaves the node (inspect.go, repair.go).
 //
 // Any failure of the log's storage is given to Options.Fatal, which in a server ends the process.
 //
@@ -33,6 +35,9 @@
 //
 //   - A CRC for each entry; a mismatch stops the process. Otherwise a flipped bit is applied.
 //     TestEveryFlippedBitIsSeen, TestDamageHalts, TestAMismatchWhileRunningIsFatal
+//   - Damage is told from a torn write by a later batch, by SYNCED and by the index of a clean stop.
+//     Otherwise the log is cut there. TestTears, TestSyncedNamesTheLastBatch,
+//     TestABadSectorLosesNothingUnnoticed
 //   - Applied entries are skipped at the start: TestEntriesAreAppliedOnce. No snapshot is restored
 //     without need: TestARestartNeedsNoRestore.
 //   - A state older than the newest snapshot restores it first. Otherwise acknowledged writes are

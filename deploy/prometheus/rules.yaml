@@ -86,6 +86,13 @@ groups:
         annotations:
           summary: Too few disks of a server have a copy of the metadata.
           remedy: Run "minikv disk list", and replace failed disks or free space on full ones.
+      - alert: MinikvMetadataDamaged
+        expr: minikv_coordinator_damaged_files{job=~".*minikv.*"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A file of the metadata is damaged and has not been repaired.
+          remedy: Run "minikv status", and follow its advice before you restart the server.
       - alert: MinikvDiskFillingUp
         expr: predict_linear(minikv_volume_free_bytes{job=~".*minikv.*"}[6h], 4 * 86400) < 0
         for: 1h

@@ -159,6 +159,21 @@ tests:
             exp_annotations:
               summary: Too few disks of a server have a copy of the metadata.
               remedy: Run "minikv disk list", and replace failed disks or free space on full ones.
+  - name: MinikvMetadataDamaged
+    interval: 1m
+    input_series:
+      - series: 'minikv_coordinator_damaged_files{job="minikv",instance="n1"}'
+        values: 1x200
+      - series: 'minikv_coordinator_damaged_files{job="minikv-healthy",instance="n1"}'
+        values: 0x200
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: MinikvMetadataDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: minikv, instance: n1}
+            exp_annotations:
+              summary: A file of the metadata is damaged and has not been repaired.
+              remedy: Run "minikv status", and follow its advice before you restart the server.
   - name: MinikvDiskFillingUp
     interval: 1m
     input_series:

@@ -47,6 +47,7 @@ var notRun = map[string]string{
 	"minikv serve --data /mnt/":             "needs several disks; TestEachLoopDiskFails does",
 	"minikv disk ":                          "needs several disks; the tests in e2e/moves do",
 	"minikv restore /backup/minikv --data /mnt/": "likewise",
+	"minikv restore --from-coordinator DIR ":     "needs damaged metadata; the tests in e2e/damage do",
 	"minikv node remove":                         "waits until the node is empty; TestClusterGrowsAndShrinks does",
 }
 

@@ -83,7 +83,7 @@ func (s *Set) choose(current []*Disk) ([]inspected, error) {
 		best = slices.IndexFunc(all, complete) // the coordinator rebuilds what is damaged
 	}
 	if best < 0 {
-		return nil, refusal(all, synced)
+		return nil, s.refusal(all, synced)
 	}
 	return slices.Concat(all[best:best+1], all[:best], all[best+1:]), nil
 }
@@ -119,8 +119,14 @@ func commonID(all []inspected) (id string) {
 	return id
 }
 
-func refusal(all []inspected, synced uint64) error {
+func (s *Set) refusal(all []inspected, synced uint64) error {
 	var findings []integrity.Finding
+	for _, st := range s.Status() {
+		if (st.Current || s.wasCurrent[st.ID]) && !st.InUse {
+			cause := fmt.Errorf("this copy may be intact, but its disk is not available (%v): bring that disk back first, if you can", st.Cause)
+			findings = append(findings, integrity.Finding{Path: s.opt.FS.PathJoin(st.Path, MetadataDir), Cause: cause})
+		}
+	}
 	for _, c := range all {
 		if findings = append(findings, c.findings()...); !c.Damaged() {
 			cause := fmt.Errorf("it ends at entry %d of the Raft log, but entries up to %d were synced", c.LogIndex, synced)

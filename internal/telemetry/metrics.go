@@ -117,6 +117,8 @@ var (
 
 	CoordinatorReady = raftMetrics.add(Gauge, "minikv_coordinator_ready",
 		"1 if the coordinator can read and write metadata.")
+	CoordinatorDamagedFiles = raftMetrics.add(Gauge, "minikv_coordinator_damaged_files",
+		"Files of this node's metadata that the last scrub has found damaged and not repaired.")
 	CoordinatorStorageFull = raftMetrics.add(Gauge, "minikv_coordinator_storage_full",
 		"1 if the coordinator rejects writes because its disk is full.")
 	CoordinatorMetadataDiffers = raftMetrics.add(Gauge, "minikv_coordinator_metadata_differs",

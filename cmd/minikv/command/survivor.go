@@ -83,8 +83,8 @@ func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget,
 		written = h.Made.Format("2006-01-02 15:04:05 MST")
 	}
 	fmt.Fprintf(e.err, `%s has %d objects in %d buckets, up to entry %d of term %d, written %s.
-Lost is what other coordinators decided after that entry: writes that were acknowledged, and deletes, which come back. If another coordinator
-is left too, look at it in the same way, and take the one of the highest term, and among those of the highest entry.
+If other coordinators or disks have later entries, their writes are lost, and their deletes are undone. Look at each one that is left in the
+same way, and take the one with the highest term, and among those the one with the highest entry.
 `, s.folder, h.Objects, h.Buckets, h.Index, h.Term, written)
 	printLoss(e.err, loss)
 	for _, v := range h.Volumes {

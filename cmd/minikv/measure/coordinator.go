@@ -22,6 +22,7 @@ func Coordinator(c *coordinator.Coordinator) []telemetry.Sample {
 	out := []telemetry.Sample{
 		telemetry.CoordinatorReady.Sample(one(st.Ready)),
 		telemetry.CoordinatorStorageFull.Sample(one(st.StorageFull)),
+		telemetry.CoordinatorDamagedFiles.Sample(float64(len(c.Damage().Findings))),
 		telemetry.RaftTerm.Sample(float64(st.Term)),
 		telemetry.RaftLeader.Sample(one(st.State == "Leader")),
 		telemetry.RaftLeaderKnown.Sample(one(st.Leader != "")),

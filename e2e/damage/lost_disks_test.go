@@ -1,0 +1,130 @@
+package damage
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+// unplug leaves an empty directory in the place of a disk.
+func unplug(t *testing.T, path string) (plug func()) {
+	require.NoError(t, errors.Join(os.Rename(path, path+".away"), os.Mkdir(path, 0o700)))
+	return func() { require.NoError(t, errors.Join(os.Remove(path), os.Rename(path+".away", path))) }
+}
+
+var lostFlag = regexp.MustCompile(`start once with --disks.lost ([\w,]+)`)
+
+// startWithoutMissingDisks follows the refusal of a start that lacks half of its disks.
+func (s *store) startWithoutMissingDisks(t *testing.T) {
+	t.Helper()
+	n := s.nodes[0]
+	from := len(n.Log())
+	s.launch(t)
+	refusal := refusalOf(t, n, from)
+	require.Regexp(t, lostFlag, refusal)
+	n.Set("--disks.lost", lostFlag.FindStringSubmatch(refusal)[1])
+	s.run(t)
+}
+
+// TestALostDiskReturnsWithNewerWrites (I31): the status says so, and either choice keeps the copy
+// that is given up.
+func TestALostDiskReturnsWithNewerWrites(t *testing.T) {
+	testenv.Part(t, "damage")
+	t.Parallel()
+	for _, choice := range []string{"go on", "go back"} {
+		t.Run(choice, func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t, 2)
+			n := s.nodes[0]
+			older, newer := n.Disks[0], n.Disks[1]
+			s.write(t, n, 5)
+			plugOlder := unplug(t, older)
+			harness.StatusShows(t, n, "a missing disk", func(st ops.StatusAnswer) bool { return len(st.Disks) == 2 && st.Disks[0].Health != ops.DiskUp })
+			s.write(t, n, 2) // inline
+			s.stop(t)
+			plugOlder()
+			plugNewer := unplug(t, newer)
+			s.startWithoutMissingDisks(t)
+			require.Len(t, s.read(t, n), 2)
+			s.stop(t)
+			plugNewer()
+
+			kept := newer
+			if choice == "go back" {
+				ran := harness.Command(t, nil, "restore", "--from-coordinator", newer, "--data", newer, "--yes")
+				require.Zero(t, ran.Code, ran.Err)
+				kept = older
+			}
+			s.run(t)
+			status := harness.StatusShows(t, n, "the disk", func(st ops.StatusAnswer) bool { return len(st.Problems) > 0 && len(st.Disks) == 2 })
+			require.Contains(t, status.Problems, ops.Problem{
+				Code: ops.ProblemDiskDeclaredLost.Code, Health: ops.Degraded, Message: status.Disks[1].Advice, Remedy: "minikv disk add " + newer,
+			})
+			require.Contains(t, status.Disks[1].Advice, "may be newer")
+			require.Zero(t, n.CLI(t, "disk", "add", newer).Code)
+			s.awaitRepaired(t)
+			require.FileExists(t, filepath.Join(kept, "coordinator.old-1", "NODE"))
+			require.Len(t, s.read(t, n), map[string]int{"go on": 2}[choice])
+		})
+	}
+}
+
+// TestTheMetadataSurvivesWhatThePoolsSurvive (I33), here the loss of the first four of eight disks.
+func TestTheMetadataSurvivesWhatThePoolsSurvive(t *testing.T) {
+	testenv.Part(t, "damage")
+	t.Parallel()
+	s := newStore(t, harness.Start(t, harness.Options{Disks: 8, Args: []string{"--code", "4+4", "--replication", "5"}}))
+	n := s.nodes[0]
+	s.write(t, n, 10)
+	harness.Eventually(t, time.Minute, "the pools survive four disks", func() error {
+		if list := n.CLI(t, "pool", "list").Out; len(regexp.MustCompile("any 4 disks").FindAllString(list, -1)) != 2 {
+			return fmt.Errorf("pool list says:\n%s", list)
+		}
+		return nil
+	})
+	n.Kill()
+	for _, path := range n.Disks[:4] {
+		unplug(t, path)
+	}
+	s.startWithoutMissingDisks(t)
+	require.Empty(t, s.read(t, n))
+}
+
+// TestPoolListCountsTheCoordinators (I33): three replicas do not outlive the only coordinator.
+func TestPoolListCountsTheCoordinators(t *testing.T) {
+	testenv.Part(t, "damage")
+	t.Parallel()
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 3, Gateways: 1})
+	list := f.Gateways()[0].Ask(t, "pool", "list").Out
+	require.Contains(t, list, "does not survive the loss of a disk")
+	require.Contains(t, list, "the metadata is on 1 disk")
+}
+
+// TestALeaderReplacesItsDamagedDatabase (I31) by that of its successor, while it keeps running.
+func TestALeaderReplacesItsDamagedDatabase(t *testing.T) {
+	testenv.Part(t, "damage")
+	t.Parallel()
+	c := harness.StartCluster(t, 3, nil, quickly...)
+	s := newStore(t, c.Nodes...)
+	s.write(t, c.Nodes[0], 40)
+	s.takeSnapshots(t)
+	s.awaitRepaired(t) // which reads all rows into the caches
+	leader, followers := c.Roles()
+	harm{kind: "coordinator/state/N/N.sst", place: "start"}.apply(t, readImage(t, leader.Data))
+	ran := followers[0].CLI(t, "verify", "--deep", "--repair")
+	require.Contains(t, ran.Out, "metadata repaired", ran.Err)
+	require.Contains(t, ran.Out, "40 objects", ran.Err)
+	require.False(t, exited(leader))
+	s.write(t, leader, 5)
+	s.requireNothingLost(t)
+}

@@ -1,0 +1,90 @@
+package moves
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"minikv/e2e/harness"
+	"minikv/internal/testenv"
+)
+
+func requireEmpty(t *testing.T, dir string) {
+	t.Helper()
+	entries, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	require.Empty(t, entries)
+}
+
+// TestAnUnmountedDiskIsNotFormatted (I27), by the evidence of /etc/fstab and of the store's record.
+func TestAnUnmountedDiskIsNotFormatted(t *testing.T) {
+	testenv.Part(t, "drives")
+	if !inMountNamespace(t) {
+		return
+	}
+	disks, paths := newLoopDisks(t, 3)
+	first := filepath.Join(paths[0], "data")
+	n := harness.Start(t, harness.Options{Data: first, Args: []string{"--ballast.size", "1MiB"}})
+	for _, path := range paths[1:] {
+		require.Zero(t, n.CLI(t, "disk", "add", path).Code)
+	}
+	n.Restart()
+	awaitHealthy(t, n)
+	require.NoError(t, n.Stop())
+
+	require.NoError(t, unix.Unmount(paths[2], 0))
+	n.Run()
+	ran := n.CLI(t, "disk", "add", paths[2], "--replace", "3")
+	require.NotZero(t, ran.Code)
+	require.Contains(t, ran.Err, paths[2]+" is not mounted")
+	requireEmpty(t, paths[2])
+	require.NoError(t, n.Stop())
+
+	require.NoError(t, unix.Unmount(paths[0], 0))
+	ports := []string{"--s3", harness.FreePort(t), "--rest", harness.FreePort(t)}
+	require.Contains(t, harness.ServeFails(t, nil, append(ports, "--data", first)...), "is a disk of a store that had another disk there")
+	requireEmpty(t, paths[0])
+
+	require.NoError(t, unix.Unmount(paths[1], 0))
+	fstab := filepath.Join(t.TempDir(), "fstab")
+	require.NoError(t, os.WriteFile(fstab, []byte(disks[0].image+" "+paths[0]+" ext4 loop 0 0\n"), 0o644))
+	if err := unix.Mount(fstab, "/etc/fstab", "", unix.MS_BIND, ""); err != nil {
+		testenv.Missing(t, "a file /etc/fstab")
+	}
+	require.Contains(t, harness.ServeFails(t, nil, append(ports, "--data", first)...), "/etc/fstab lists it")
+	requireEmpty(t, paths[0])
+}
+
+// TestBtrfs: subvolumes are one disk, and a store starts although overwriting needs space (I11).
+func TestBtrfs(t *testing.T) {
+	testenv.Part(t, "drives")
+	mkfs := testenv.Need(t, "mkfs.btrfs")
+	if !inMountNamespace(t) {
+		return
+	}
+	disks, paths := newLoopDisks(t, 2)
+	for _, d := range disks {
+		require.NoError(t, unix.Unmount(d.path, 0))
+		require.NoError(t, os.Truncate(d.image, 500<<20))
+		d.run(mkfs, "-q", "-f", d.image)
+		d.run("mount", "-o", "loop", d.image, d.path)
+		d.run(filepath.Join(filepath.Dir(mkfs), "..", "bin", "btrfs"), "subvolume", "create", d.path+"/one")
+	}
+	require.NoError(t, os.Mkdir(paths[0]+"/other", 0o700))
+	require.Contains(t, harness.ServeFails(t, nil, "--s3", harness.FreePort(t), "--rest", harness.FreePort(t),
+		"--data", paths[0]+"/one", "--data", paths[0]+"/other"), "on the same file system")
+
+	n := harness.Start(t, harness.Options{Data: paths[0] + "/one", Args: []string{"--data", paths[1] + "/one", "--ballast.size", "16MiB", "--volume.reserve", "8MiB"}})
+	load := newDiskLoad(t, n)
+	load.write(3)
+	require.NoError(t, n.Stop())
+	for _, d := range disks {
+		d.run("sh", "-c", `for size in 1M 64k 4k 4k; do dd if=/dev/zero of="$(mktemp -p "$0")" bs=$size conv=fsync; sync -f "$0"; done; true`, d.path)
+	}
+	n.Run()
+	load.checkAll()
+	require.NoError(t, n.Stop())
+}
