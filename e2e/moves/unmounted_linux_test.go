@@ -71,7 +71,7 @@ func TestBtrfs(t *testing.T) {
 		require.NoError(t, os.Truncate(d.image, 500<<20))
 		d.run(mkfs, "-q", "-f", d.image)
 		d.run("mount", "-o", "loop", d.image, d.path)
-		d.run(filepath.Join(filepath.Dir(mkfs), "..", "bin", "btrfs"), "subvolume", "create", d.path+"/one")
+		d.run(testenv.Need(t, "btrfs"), "subvolume", "create", d.path+"/one")
 	}
 	require.NoError(t, os.Mkdir(paths[0]+"/other", 0o700))
 	require.Contains(t, harness.ServeFails(t, nil, "--s3", harness.FreePort(t), "--rest", harness.FreePort(t),

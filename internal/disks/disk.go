@@ -221,7 +221,7 @@ func (d *Disk) write(r *Record, reserve uint64) error {
 		return d.overwrite(RecordName, next.encode(), next.offset())
 	}
 	err := store()
-	if vfs.IsNoSpace(err) && d.releaseBallast() { // on btrfs and ZFS, overwriting needs space too
+	for vfs.IsNoSpace(err) && d.releaseBallast() { // on btrfs and ZFS, overwriting needs space too
 		err = store()
 	}
 	if err != nil {
@@ -240,14 +240,14 @@ func (d *Disk) createLabel(l label) error {
 	return vfs.AtomicWriteFile(d.FS, d.name(RecordName), file, 0o600)
 }
 
-// releaseBallast reports whether it has freed space.
-func (d *Disk) releaseBallast() (freed bool) {
+// releaseBallast removes one of the ballast files, and reports whether there was one.
+func (d *Disk) releaseBallast() bool {
 	for _, name := range d.ballast {
 		if d.FS.Remove(d.name(name)) == nil {
-			freed = vfs.SyncDir(d.FS, d.FS.PathDir(d.name(name))) == nil || freed
+			return vfs.SyncDir(d.FS, d.FS.PathDir(d.name(name))) == nil
 		}
 	}
-	return freed
+	return false
 }
 
 func (d *Disk) overwrite(name string, b []byte, off int64) error {

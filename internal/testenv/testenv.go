@@ -26,6 +26,8 @@ var sources = map[string]string{
 	"haproxy":        "apt install haproxy",
 	"mc":             "conda-forge's minio-client",
 	"minio":          "conda-forge's minio-server",
+	"btrfs":          "apt install btrfs-progs",
+	"mkfs.btrfs":     "apt install btrfs-progs",
 	"mkfs.ext4":      "apt install e2fsprogs",
 	"nginx":          "apt install nginx",
 	"openssl":        "apt install openssl",
