@@ -17,9 +17,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestSimulatedBadSector (I29): while one coordinator is away, the two others acknowledge writes and
-// lose their power. A sector of any file of one of them goes bad. If it starts, it may elect the one
-// that was away, and no write may be lost.
+// TestSimulatedBadSector (I29): while one coordinator is away, the two others acknowledge writes
+// and lose their power. A sector of any file of one of them goes bad. If it starts, it may elect
+// the one that was away, and no write may be lost.
 func TestSimulatedBadSector(t *testing.T) {
 	t.Parallel()
 	seed := *simSeed

@@ -286,6 +286,7 @@ func (s *Set) UseOnly(d *Disk) error {
 		r.Metadata, r.Clean = true, false
 		for i := range r.Disks {
 			r.Disks[i].Current = r.Disks[i].ID == d.ID
+			r.Disks[i].Replaces = 0 // the restored metadata may give that number to another volume
 		}
 	})
 }

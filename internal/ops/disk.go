@@ -81,4 +81,8 @@ type Disk struct {
 	ReplacedBy uint32 `json:"replaced_by,omitempty"` // number of the disk that is taking its place
 	Unlisted   bool   `json:"unlisted,omitempty"`    // whether the node's settings lack its path
 	Advice     string `json:"advice,omitempty"`      // what is going on and what to do, as a sentence
+
+	DeclaredLost bool   `json:"declared_lost,omitempty"` // whether it is there, but a start with disks.lost has given it up
+	ReadOnly     bool   `json:"read_only,omitempty"`     // whether it has failed because its file system is read-only
+	Warning      string `json:"warning,omitempty"`       // why it may not be a disk of its own
 }

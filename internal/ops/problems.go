@@ -87,6 +87,9 @@ var (
 		"Mount an empty disk at its path, then run the remedy, `minikv disk add --replace`. If it holds no data, the remedy is `minikv disk remove`.")
 	ProblemDiskMissing = newProblem("disk-missing", Degraded,
 		"A disk is not mounted.", "Mount it again. If it is lost, proceed as for `disk-failed`.")
+	ProblemDiskDeclaredLost = newProblem("disk-declared-lost", Degraded,
+		"A disk that a start has declared lost is back. Its metadata may be newer than the store's.",
+		"The remedy, `minikv disk add`, moves that metadata aside. See [Start with missing disks](../guides/disks.md#start-with-missing-disks).")
 	ProblemDiskFull = newProblem("disk-full", Degraded,
 		"A disk of a node with several disks is full.", "Free space, delete objects, or add a disk.")
 	ProblemVolumeGone = newProblem("volume-gone", Degraded,

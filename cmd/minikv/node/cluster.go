@@ -249,7 +249,7 @@ func (c *cluster) operatorParts() operate.Parts {
 		Disks: allDisks{own: c.about.disks, name: name, others: c.peers},
 	}
 	if !c.alone() {
-		p.Remote, p.ScrubAt = c.remote, c.scrubAt
+		p.Remote, p.Scrubs = c.remote, c
 	}
 	return p
 }

@@ -138,8 +138,8 @@ func (c *cluster) answeringScrub(next func(context.Context, string, []byte) ([]b
 	}
 }
 
-// scrubAt has the coordinator at an address scrub its metadata.
-func (c *cluster) scrubAt(ctx context.Context, address string, q *ops.VerifyRequest) (found []operate.DamagedFile, err error) {
+// ScrubAt implements operate.Scrubs.
+func (c *cluster) ScrubAt(ctx context.Context, address string, q *ops.VerifyRequest) (found []operate.DamagedFile, err error) {
 	request, err := json.Marshal(q)
 	if err != nil {
 		return nil, err

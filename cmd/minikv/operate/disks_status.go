@@ -46,6 +46,7 @@ func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.St
 				row = l.Volumes[i]
 			}
 			disk := ops.Disk{ID: d.Id, Node: k.Node, Path: d.Path, Health: d.State, Cause: d.Cause, Metadata: d.Metadata, Unlisted: d.Unlisted}
+			disk.DeclaredLost, disk.ReadOnly, disk.Warning = d.DeclaredLost, d.ReadOnly, d.Warning
 			if k.SilentMs >= NodeUp.Milliseconds() {
 				disk.Health = ""
 			}
@@ -101,6 +102,12 @@ func diskAdvice(d *ops.Disk) string {
 	switch {
 	case d.Health == ops.DiskUnreachable:
 		return name + " is unreachable: start its node"
+	case d.DeclaredLost && d.ReplacedBy == 0:
+		return fmt.Sprintf("%s is back, but %s. To use it again, run %s, which keeps that metadata in coordinator.old-N. To go back to that "+
+			"metadata instead, see \"Start with missing disks\" in docs/guides/disks.md", name, d.Cause, add)
+	case d.ReadOnly && d.ReplacedBy == 0 && d.Shards > 0:
+		return fmt.Sprintf("%s is read-only. Check its file system, mount it writable and run %s; to replace it, mount an empty disk and run %[2]s --replace %d",
+			name, add, d.Number)
 	case d.Health == ops.DiskUnused:
 		return fmt.Sprintf("%s is not used: %s. Remove it from the settings, or mount an empty disk there and run %s", place, d.Cause, add)
 	case d.Health == ops.DiskPending:
@@ -165,8 +172,17 @@ func noteDisks(volumes []ops.NodeVolume, disks []ops.Disk) {
 // judgeDisks reports on the disks of nodes that have several.
 func judgeDisks(a *ops.StatusAnswer, r *report) {
 	for _, d := range a.Disks {
+		if d.Warning != "" && d.Health == ops.DiskUp {
+			a.Notes = append(a.Notes, fmt.Sprintf("disk %d (%s on %s): %s", d.Number, d.Path, d.Node, d.Warning))
+		}
 		switch {
 		case d.Advice == "" || d.Health == ops.DiskUnreachable || d.ID == "" && d.Number != 0: // see judgeVolumes
+		case d.DeclaredLost && d.ReplacedBy == 0:
+			remedy := "minikv disk add " + shellWord(d.Path)
+			if d.Node != Alone {
+				remedy += " --node " + d.Node
+			}
+			r.addWithRemedy(ops.ProblemDiskDeclaredLost, remedy, "%s", d.Advice)
 		case d.Health == ops.DiskFailed:
 			r.addWithRemedy(ops.ProblemDiskFailed, diskRemedy(&d), "%s", d.Advice)
 		case d.Health == ops.DiskMissing:

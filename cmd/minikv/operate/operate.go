@@ -29,7 +29,7 @@ type Parts struct {
 	Volumes     Volumes
 	Disks       Disks
 	Jobs        *monitor.Jobs
-	ScrubAt     ScrubAt                  // nil: this process is alone
+	Scrubs      Scrubs                   // nil: this process is alone
 	Coordinator *coordinator.Coordinator // of this process; nil: none
 	// Remote has the leader do what this process can't; nil: this process is alone.
 	Remote interface {
@@ -57,7 +57,7 @@ func New(p Parts) *Operator {
 	all := statusOps(p.View, p.Config, o.moves)
 	all = append(all, diskOps(p.View, p.Disks, o)...)
 	if p.Coordinator != nil {
-		all = slices.Concat(all, nodeOps(p.Coordinator, p.View), poolOps(p.Coordinator), repairOps(p.Coordinator, p.Volumes, metadataCheck{p.Coordinator, p.Config, p.ScrubAt}),
+		all = slices.Concat(all, nodeOps(p.Coordinator, p.View), poolOps(p.Coordinator, p.View), repairOps(p.Coordinator, p.Volumes, metadataCheck{p.Coordinator, p.Config, p.Scrubs}),
 			group.handlers(), backupOps(p.Coordinator), clockOps(p.Coordinator), formatOps(p.Coordinator))
 		all = append(all, ops.JobStart.Handle(func(_ context.Context, q *ops.JobStartRequest, _ ops.Progress) (*ops.JobInfo, error) {
 			return p.Jobs.Start(q, o.Leading())

@@ -15,10 +15,10 @@ import (
 )
 
 // poolOps are the operations on pools; coord leads while they run.
-func poolOps(coord *coordinator.Coordinator) []ops.Handler {
+func poolOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 	return []ops.Handler{
 		ops.PoolList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.PoolListAnswer, error) {
-			return poolList(ctx, coord)
+			return poolList(ctx, coord, v)
 		}),
 		ops.PoolSetReplication.Handle(func(ctx context.Context, q *ops.PoolReplicationRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
 			warnings, err := coord.SetReplication(ctx, coordinator.ReplicationChange{
@@ -27,7 +27,7 @@ func poolOps(coord *coordinator.Coordinator) []ops.Handler {
 			if err != nil {
 				return nil, err
 			}
-			a, err := poolList(ctx, coord)
+			a, err := poolList(ctx, coord, v)
 			if err == nil {
 				a.Warnings = warnings
 			}
@@ -38,7 +38,7 @@ func poolOps(coord *coordinator.Coordinator) []ops.Handler {
 			if err != nil {
 				return nil, err
 			}
-			a, err := poolList(ctx, coord)
+			a, err := poolList(ctx, coord, v)
 			if err != nil {
 				return nil, err
 			}
@@ -51,12 +51,12 @@ func poolOps(coord *coordinator.Coordinator) []ops.Handler {
 			if err := coord.RemovePool(ctx, q.Code); err != nil {
 				return nil, err
 			}
-			return poolList(ctx, coord)
+			return poolList(ctx, coord, v)
 		}),
 	}
 }
 
-func poolList(ctx context.Context, coord *coordinator.Coordinator) (*ops.PoolListAnswer, error) {
+func poolList(ctx context.Context, coord *coordinator.Coordinator, v View) (*ops.PoolListAnswer, error) {
 	l, reports, err := coord.Pools(ctx)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func poolList(ctx context.Context, coord *coordinator.Coordinator) (*ops.PoolLis
 	if note := coordinatorNote(coord, l); note != "" {
 		a.Notes = append(a.Notes, note)
 	}
-	return a, nil
+	return a, limitByMetadata(ctx, a, l, coord, v)
 }
 
 // coordinatorNote says how many coordinators a store of several nodes can lose.

@@ -21,8 +21,11 @@ type DamagedFile struct {
 	Table    bool   `json:"table"` // it holds rows of the database
 }
 
-// ScrubAt has the coordinator at an RPC address call ScrubMetadata.
-type ScrubAt func(ctx context.Context, address string, q *ops.VerifyRequest) ([]DamagedFile, error)
+// Scrubs reaches the other coordinators.
+type Scrubs interface {
+	// ScrubAt has the coordinator at an RPC address call ScrubMetadata.
+	ScrubAt(ctx context.Context, address string, q *ops.VerifyRequest) ([]DamagedFile, error)
+}
 
 // ScrubMetadata verifies the copies of the metadata on this node.
 func ScrubMetadata(ctx context.Context, c *coordinator.Coordinator, q *ops.VerifyRequest) (all []DamagedFile, err error) {
@@ -35,9 +38,9 @@ func ScrubMetadata(ctx context.Context, c *coordinator.Coordinator, q *ops.Verif
 
 // metadataCheck is the part of a deep verification that covers all coordinators.
 type metadataCheck struct {
-	coord   *coordinator.Coordinator
-	cfg     *config.Config
-	scrubAt ScrubAt // nil: this process is alone
+	coord  *coordinator.Coordinator
+	cfg    *config.Config
+	others Scrubs // nil: this process is alone
 }
 
 // run has all coordinators scrub. This one comes last, because a repair may take its leadership.
@@ -57,11 +60,11 @@ func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, tell ops.P
 	var wg sync.WaitGroup
 	for i, member := range members {
 		r := &results[i]
-		if r.node = nodeAt(m.cfg, member.At()); member.ID == m.coord.ID() || m.scrubAt == nil {
+		if r.node = nodeAt(m.cfg, member.At()); member.ID == m.coord.ID() || m.others == nil {
 			own = r
 			continue
 		}
-		wg.Go(func() { r.found, r.err = m.scrubAt(ctx, member.At(), q) })
+		wg.Go(func() { r.found, r.err = m.others.ScrubAt(ctx, member.At(), q) })
 	}
 	wg.Wait()
 	if own.found, err = ScrubMetadata(ctx, m.coord, q); err != nil {
@@ -71,7 +74,7 @@ func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, tell ops.P
 	for _, r := range results {
 		var problems []ops.VerifyProblem
 		where := " on " + r.node
-		if m.scrubAt == nil {
+		if m.others == nil {
 			where = ""
 		}
 		if r.err != nil {

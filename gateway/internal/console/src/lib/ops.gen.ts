@@ -243,6 +243,9 @@ export type Disk = {
   replaced_by?: number;
   unlisted?: boolean;
   advice?: string;
+  declared_lost?: boolean;
+  read_only?: boolean;
+  warning?: string;
 };
 
 export type DiskAddRequest = {
