@@ -91,6 +91,43 @@ func (c *Coordinator) foundingPool(op *metapb.CreateCluster) error {
 	return nil
 }
 
+// NarrowPool prepares a new store for weight 0 on the volumes of a node, or on one by its number.
+// If the pool that Config.Code chose automatically holds no data, it makes way for the code that
+// suits the other volumes. NarrowPool returns a sentence about that, or "" if nothing has changed.
+func (c *Coordinator) NarrowPool(ctx context.Context, name string) (string, error) {
+	const op = "coordinator.NarrowPool"
+	l, without, err := c.named(ctx, name)
+	if err != nil {
+		return "", errs.Wrap(op, err)
+	}
+	old := SuggestCode(l)
+	if c.cfg.Code != CodeAuto || old == 0 || len(layout.Coded(l)) != 1 || l.Cluster.DefaultPool != uint32(old) ||
+		meta.StatsOfPool(c.Counts(), uint32(old)).GetStripes() > 0 {
+		return "", nil
+	}
+	rest := slices.DeleteFunc(takers(l.Volumes), func(v *metapb.VolumeRow) bool { return slices.Contains(without, v) })
+	code, err := codeFor(CodeAuto, rest)
+	if err != nil || code == old || len(rest) < int(l.Pools[0].Replication) {
+		return "", err
+	}
+	if code != 0 {
+		create := &metapb.CreatePool{Pool: uint32(code), Members: rebalance.PlaceSlots(rest, code), MakeDefault: true}
+		if create.Members == nil {
+			return "", nil
+		}
+		if _, err := c.propose(ctx, op, &metapb.Command{Op: &metapb.Command_CreatePool{CreatePool: create}}); err != nil {
+			return "", err
+		}
+	}
+	if err := c.RemovePool(ctx, old.String()); err != nil {
+		return "", err
+	}
+	if code == 0 {
+		return fmt.Sprintf("the empty pool %v was removed, because no code suits the other %d disks: objects are stored as replicas", old, len(rest)), nil
+	}
+	return fmt.Sprintf("the empty pool %v was replaced by %v, which suits the other %d disks", old, code, len(rest)), nil
+}
+
 // formatOf is the format that a volume's row is to have. Recording it must not raise the level.
 func formatOf(l *metapb.Layout, v *coordpb.NodeVolume) uint32 {
 	if l.GetCluster().GetLevel() < object.LevelPools || v.Format < object.VolumeFormatPieces {

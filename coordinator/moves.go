@@ -19,6 +19,14 @@ import (
 
 // move carries out moves of shards until ctx ends, and waits for what runs.
 func (t *Topology) move(ctx context.Context) {
+	// Without a layout every volume counts as down: moves would be canceled, and shards measure 0.
+	for t.keepLayout(ctx); t.heard.Layout() == nil; t.keepLayout(ctx) {
+		select {
+		case <-t.cfg.Clock.After(watchEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
 	cfg := rebalance.Config{
 		Log: t.cfg.Log.Named("moves"), Clock: t.cfg.Clock, Up: t.up, Started: t.started, Spread: t.cfg.Spread, Policy: t.cfg.Balance,
 		Report: t.report, Probe: t.cfg.Probe, Upgraded: t.upgraded, Replaced: t.replaced,
@@ -32,12 +40,13 @@ func (t *Topology) move(ctx context.Context) {
 	m.Run(ctx)
 }
 
-// up says that a volume was heard of within Config.DownAfter, and soon enough not to be suspected
-// when it can be helped.
+// up reports whether moves may count on a volume: it is not down. One that was declared lost must
+// not be suspected either.
 func (t *Topology) up(number uint32) bool {
 	for _, row := range t.heard.Layout().GetVolumes() {
 		if row.Number == number {
-			return row.Address == "" || t.healthOf(t.heard.Silent(row.Id, t.cfg.Clock.Now())) != Down
+			health := t.healthOf(t.heard.Silent(row.Id, t.cfg.Clock.Now()))
+			return row.Address == "" || health == Up || health == Suspect && !meta.DeclaredLost(row)
 		}
 	}
 	return false
@@ -249,8 +258,11 @@ func (t *Topology) RemoveNode(ctx context.Context, name string, force bool) (los
 // volume that works would cost a shard its quorum.
 func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) (bool, error) {
 	volumes := map[uint32]VolumeStatus{}
+	heard := map[string]time.Time{} // the last heartbeat of each node
 	for _, v := range t.volumeStatuses(l, nil) {
-		volumes[v.Row.Number] = v
+		if volumes[v.Row.Number] = v; v.Heard.After(heard[v.Row.Node]) {
+			heard[v.Row.Node] = v.Heard
+		}
 	}
 	all := true
 	for _, s := range l.Shards {
@@ -258,7 +270,7 @@ func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) (bool,
 		for _, number := range s.Members {
 			switch v := volumes[number]; {
 			case goes(number):
-				affected, works = true, works || v.Health == Up && v.Row.GetState() != meta.VolumeRemoved
+				affected, works = true, works || v.Health == Up && v.Row.State != meta.VolumeRemoved && v.Heard.Equal(heard[v.Row.Node])
 			case v.Health != Down && v.Row.GetState() != meta.VolumeRemoved:
 				if live++; v.Row.GetState() < meta.VolumeOut {
 					voting++

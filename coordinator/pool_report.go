@@ -13,11 +13,13 @@ import (
 
 // PoolReport is the state of a pool as the leader sees it.
 type PoolReport struct {
-	Row     *metapb.PoolRow
-	Stats   *metapb.PoolStats // nil for replicas and for an empty pool
-	Whole   layout.Survival   // with every volume up and complete
-	Present layout.Health
-	Usable  uint64 // bytes of data that still fit; all pools share the free space
+	Row   *metapb.PoolRow
+	Stats *metapb.PoolStats // nil for replicas and for an empty pool
+	// Whole and Present count the replicated pool too, which has the small blobs and the ends of
+	// large objects. Whole is with every volume up and complete, and Code the same of this pool alone.
+	Whole, Code layout.Survival
+	Present     layout.Health
+	Usable      uint64 // bytes of data that still fit; all pools share the free space
 }
 
 // Pools reports on all pools of the returned layout, in its order. errs.NotLeader.
@@ -69,13 +71,15 @@ func (c *Coordinator) poolReports(l *metapb.Layout, missing *metapb.Answer) (out
 	stats := c.Counts()
 	for _, p := range l.GetPools() {
 		out = append(out, PoolReport{
-			Row: p, Stats: meta.StatsOfPool(stats, p.Pool), Whole: layout.HealthOf(l, p.Pool, nil, nil).Survival,
+			Row: p, Stats: meta.StatsOfPool(stats, p.Pool), Code: layout.HealthOf(l, p.Pool, nil, nil).Survival,
 			Present: layout.HealthOf(l, p.Pool, func(v uint32) bool { return up[v] }, func(shard uint32) bool { return lacking[shard] }),
 			Usable: layout.Usable(l, p.Pool, func(v uint32) (int64, bool) {
 				bytes, known := free[v]
 				return bytes, known
 			}),
 		})
+		r, replicas := &out[len(out)-1], &out[0]
+		r.Whole, r.Present.Survival = r.Code.Min(replicas.Code), r.Present.Min(replicas.Present.Survival)
 	}
 	return out
 }

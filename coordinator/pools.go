@@ -38,7 +38,7 @@ func (t *Topology) SetReplication(ctx context.Context, q ReplicationChange) (war
 	}
 	was := l.Pools[i].Replication
 	if t.cfg.Moves == nil && q.Replication > 1 {
-		return nil, errs.E(op, errs.Conflict, "this is a single-process store with one volume, so it has 1 replica of each blob; %d replicas need a cluster, created with --node and --cluster", q.Replication)
+		return nil, errs.E(op, errs.Conflict, "this is a single-process store with one volume, so it has 1 replica of each blob; %d replicas need as many disks (minikv disk add), or a cluster, created with --node and --cluster", q.Replication)
 	}
 	if q.Replication < 1 || q.Replication > meta.ReplicationMax {
 		return nil, errs.E(op, errs.Invalid, "a pool has 1 to %d replicas of each blob, not %d", meta.ReplicationMax, q.Replication)
@@ -87,7 +87,9 @@ func (t *Topology) roomFor(l *metapb.Layout, q ReplicationChange) (warnings []st
 	n := int(q.Replication)
 	switch {
 	case takes < n:
-		return nil, errs.E("", errs.Conflict, "%d volumes are up and accept shards%s, but %d replicas need as many volumes: add nodes first", takes, inBrackets(others), n)
+		return nil, errs.E("", errs.Conflict, "%d volumes are up and accept shards%s, but %d replicas need as many volumes: add disks or nodes first", takes, inBrackets(others), n)
+	case !slices.ContainsFunc(l.Volumes, func(v *metapb.VolumeRow) bool { return v.State != meta.VolumeRemoved && !nodes[v.Node] }) && len(nodes) == 1:
+		// On a single machine, replicas are there to survive disks.
 	case len(nodes) < n && !q.Crowded:
 		return nil, errs.E("", errs.Conflict, "%d replicas on %d nodes: replicas of a shard would share a node and be lost together; add nodes, or use --force", n, len(nodes))
 	case len(nodes) < n:

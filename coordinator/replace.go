@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"minikv/coordinator/meta"
+	"minikv/coordinator/repair"
 	"minikv/internal/errs"
 	"minikv/proto/metapb"
 )
@@ -44,6 +45,8 @@ func (c *Coordinator) retireVolumes(ctx context.Context, _ time.Time) error {
 	waits := func(v *metapb.VolumeRow) bool {
 		return v.State != meta.VolumeRemoved && (meta.DeclaredLost(v) || slices.Contains(replacedOnes, v.Number))
 	}
+	lastCopies := map[uint32]int64{}
+	defer c.lastCopies.Store(&lastCopies)
 	if !slices.ContainsFunc(l.GetVolumes(), waits) {
 		return nil
 	}
@@ -57,13 +60,24 @@ func (c *Coordinator) retireVolumes(ctx context.Context, _ time.Time) error {
 		case v.Row.State == meta.VolumeIn:
 			err = c.setState(ctx, op, v.Row, meta.VolumeDraining, false)
 		case v.Shards == 0 && v.Joining == 0:
-			_, err = c.RemoveNode(ctx, fmt.Sprintf("#%d", v.Row.Number), false)
+			var last repair.Last
+			last, err = c.RemoveNode(ctx, fmt.Sprintf("#%d", v.Row.Number), false)
+			lastCopies[v.Row.Number] = last.Count
 		}
 		if !errs.Is(err, errs.Conflict) { // else it is too early, or the row has changed
 			all = append(all, err)
 		}
 	}
 	return errors.Join(all...)
+}
+
+// LastCopies returns the number of blobs that keep a replaced or lost volume from being removed,
+// because no other volume is known to have them.
+func (t *Topology) LastCopies(volume uint32) int64 {
+	if counts := t.lastCopies.Load(); counts != nil {
+		return (*counts)[volume]
+	}
+	return 0
 }
 
 // declareLost records an operator's word that a volume will not return: rebuilds no longer wait for

@@ -18,9 +18,10 @@ type Topology struct {
 	heard   *register.Volumes
 	started func(volume uint32) (time.Time, bool) // tells when a volume's process started; nil: nobody does
 	// upgraded returns nil if all coordinators know the format level of automatic rebalancing.
-	upgraded func(context.Context) error
-	replaced func() []uint32                 // see rebalance.Config.Replaced
-	mover    atomic.Pointer[rebalance.Mover] // while this coordinator leads
+	upgraded   func(context.Context) error
+	replaced   func() []uint32                  // see rebalance.Config.Replaced
+	lastCopies atomic.Pointer[map[uint32]int64] // see LastCopies
+	mover      atomic.Pointer[rebalance.Mover]  // while this coordinator leads
 }
 
 // topologyMeta is the coordinator, as far as it is needed.

@@ -1,13 +1,18 @@
 package placement
 
+import "slices"
+
 // Suggest returns the erasure code that suits the volumes, or 0 and 0 if replicas do. It survives
 // two volumes, or one of several zones. From five volumes on it leaves a spare, so that a lost
-// volume can be rebuilt.
+// volume can be rebuilt. Every piece of a blob needs another volume, so small volumes limit a wide
+// code: a narrower one is chosen if more data fits with it.
 func Suggest(volumes []Volume) (data, parity int) {
 	const m, kMin, kMax = 2, 2, 6
 	zones, count := map[string]int{}, 0
+	var weights []float64
 	for _, v := range volumes {
 		if v.Weight > 0 {
+			weights = append(weights, v.Weight)
 			zones[named(v).Zone]++
 			count++
 		}
@@ -22,5 +27,32 @@ func Suggest(volumes []Volume) (data, parity int) {
 	if width < kMin+m {
 		return 0, 0
 	}
-	return min(max(count-m-1, kMin), kMax, width-m), m
+	slices.Sort(weights)
+	data, rest := kMin, weights[:count-1] // without the largest, so that the spare is of use
+	for k := kMin + 1; k <= min(count-m-1, kMax, width-m); k++ {
+		if capacity(rest, k, m) >= capacity(rest, data, m) {
+			data = k
+		}
+	}
+	if capacity(weights, data, m) < capacity(weights, 1, m) {
+		return 0, 0
+	}
+	return data, m
+}
+
+// capacity is how much data fits on volumes of the sorted sizes with the code k+m. A volume holds
+// at most one piece of each blob, so the largest may stay partly empty.
+func capacity(sizes []float64, k, m int) float64 {
+	total := 0.0
+	for _, size := range sizes {
+		total += size
+	}
+	pieces := k + m
+	for _, size := range slices.Backward(sizes) {
+		if pieces == 1 || size <= total/float64(pieces) {
+			break
+		}
+		total, pieces = total-size, pieces-1
+	}
+	return total / float64(pieces) * float64(k)
 }

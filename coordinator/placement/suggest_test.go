@@ -18,3 +18,25 @@ func TestSuggest(t *testing.T) {
 		}
 	}
 }
+
+func TestSuggestForUnequalDisks(t *testing.T) {
+	for _, c := range []struct {
+		sizes []float64
+		data  int
+	}{
+		{[]float64{10, 10, 10, 10, 0.2, 0.2}, 2},
+		{[]float64{10, 10, 10, 10, 10, 10, 0.2, 0.2}, 3},
+		{[]float64{10, 10, 10, 0.2}, 0},
+		{[]float64{10, 10, 10, 6}, 2},
+		{[]float64{10, 10, 10, 9, 9, 9, 9}, 4},
+		{[]float64{20, 20, 20, 20, 8, 8, 8, 8, 8, 8, 8, 8}, 4},
+	} {
+		var volumes []Volume
+		for i, size := range c.sizes {
+			volumes = append(volumes, Volume{Number: uint32(i + 1), Weight: size, Node: "n"})
+		}
+		if k, _ := Suggest(volumes); k != c.data {
+			t.Errorf("disks of %v: %d data pieces instead of %d", c.sizes, k, c.data)
+		}
+	}
+}

@@ -98,13 +98,13 @@ func TestRebuildsUseTheSpaceDownToTheReserve(t *testing.T) {
 		f := factsOf(l, everyone)
 		f.sizes = []int64{12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib, 12 * gib}
 		f.volumes[1] = condition{replaced: state == meta.VolumeDraining}
+		m := New(nil, nil, Config{})
 		for _, x := range []struct {
 			free    int64
 			moves   int
 			claimed []uint32
-		}{{100 * gib, 8, nil}, {99 * gib, 8, []uint32{4}}, {90 * gib, 7, nil}, {87 * gib, 7, []uint32{4}}} {
-			f.volumes[4] = condition{disk: register.Disk{Size: 100 * gib, Free: x.free, Reserve: 3 * gib}}
-			m := New(nil, nil, Config{})
+		}{{112 * gib, 8, nil}, {99 * gib, 8, []uint32{4}}, {112 * gib, 8, []uint32{4}}, {150 * gib, 8, nil}, {90 * gib, 7, []uint32{4}}} {
+			f.volumes[4] = condition{disk: register.Disk{Size: 200 * gib, Free: x.free, Reserve: 3 * gib}}
 			m.planned(f.plan(false), nil)
 			p := m.Progress()
 			require.Equal(t, [2]int{x.moves, 8 - x.moves}, [2]int{p.Rebuilds, p.Blocked})

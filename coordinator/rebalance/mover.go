@@ -106,6 +106,7 @@ type Mover struct {
 	receipts []receipt
 	fresh    map[uint32]bool // volumes that had no shards when the current rebalancing began
 	// As of the last step.
+	claimed      []uint32 // see Claimed; replaced, never changed
 	rows         []*metapb.VolumeRow
 	missing      counts
 	notes        []string

@@ -150,21 +150,25 @@ const moveCost = 4 << 20
 
 // Claimed returns the volumes whose free space is needed to restore redundancy. New objects must
 // stay off them until those moves are done.
-func (m *Mover) Claimed() (volumes []uint32) {
+func (m *Mover) Claimed() []uint32 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.paused || m.progress.plan == nil {
-		return nil
-	}
-	for _, v := range m.progress.plan.volumes {
-		if v.claimed() && m.progress.Planned+m.progress.Moving > 0 {
+	return m.claimed
+}
+
+// claims returns the volumes that the moves which restore redundancy leave with little space to
+// spare. The unused ends of segments grow with the data, so the margin does too. A volume that was
+// claimed before stays so while it would end up over 90 % full: a burst of writes could otherwise
+// take the rest before the next plan.
+func (p *plan) claims(before []uint32) (volumes []uint32) {
+	for _, v := range p.volumes {
+		tight := v.headroom(true) < 2*v.disk.Margin()+v.incoming/16 || slices.Contains(before, v.row.Number) && v.headroom(false) < 0
+		if v.restoring && tight && len(p.running)+len(p.moves) > 0 {
 			volumes = append(volumes, v.row.Number)
 		}
 	}
 	return volumes
 }
-
-func (v *volume) claimed() bool { return v.restoring && v.headroom(true) < v.disk.Margin() }
 
 // spareNote warns if a store has a disk to spare, but too little free space to rebuild its fullest
 // volume. It returns "" otherwise, and while a rebuild is due.
@@ -220,7 +224,7 @@ func (m *Mover) notesOf(p *plan) (notes []string) {
 		}
 	}
 	for _, v := range p.volumes {
-		if v.claimed() && !m.paused && len(p.moves)+len(p.running) > 0 {
+		if slices.Contains(m.claimed, v.row.Number) {
 			notes = append(notes, nameOf(v.row)+" takes no new objects until the rebuild is done, because that needs its free space")
 		}
 	}
@@ -240,6 +244,9 @@ func (m *Mover) planned(due *plan, r *metapb.RebalanceRow) {
 	p := &m.progress
 	p.take(due)
 	p.started = r.GetStartedMs()
+	if m.claimed = due.claims(m.claimed); r.GetPaused() {
+		m.claimed = nil
+	}
 	if p.Planned+p.Blocked+p.Moving+len(m.jobs) == 0 {
 		p.idleMoved, p.idleMovedBytes = p.Moved, p.movedBytes
 	}

@@ -78,3 +78,67 @@ func TestFullClusterGetsANewVolume(t *testing.T) {
 		require.True(t, bytes.Equal(body(i), got), "object %d", i)
 	}
 }
+
+// TestAFullDiskIsReplaced: a replacement that is too small gets a warning, and its rebuild is
+// blocked. One of the same size takes all data, although clients keep writing.
+func TestAFullDiskIsReplaced(t *testing.T) {
+	testenv.Part(t, "disks")
+	args := []string{"--volume.reserve", "8MiB", "--ballast.size", "1MiB", "--rebalance.auto=false"}
+	paths := []string{smallDisk(t, "400m")}
+	for _, size := range []string{"400m", "400m", "250m"} {
+		paths = append(paths, smallDisk(t, size))
+		args = append(args, "--data", paths[len(paths)-1])
+	}
+	n := harness.Start(t, harness.Options{Data: paths[0], Args: args})
+	bucket, client := n.Bucket(t), n.AWS(once)
+	body := func(i int) []byte { return harness.Noise(uint64(i), 1<<20) }
+	stored := 0
+	put := func() {
+		err := harness.PutKey(t.Context(), client, bucket, fmt.Sprint(stored), body(stored))
+		if status, _ := harness.Status(err); err == nil {
+			stored++
+		} else {
+			require.Equal(t, http.StatusInsufficientStorage, status, err)
+		}
+	}
+	for usage := (unix.Statfs_t{Bavail: 1}); usage.Bavail*100 > usage.Blocks*5; put() {
+		require.NoError(t, unix.Statfs(paths[3], &usage))
+	}
+	swap := func(size string) {
+		require.NoError(t, n.Stop())
+		require.NoError(t, unix.Unmount(paths[3], 0))
+		require.NoError(t, unix.Mount("tmpfs", paths[3], "tmpfs", 0, "size="+size))
+		n.Run()
+	}
+	mustRun(t, n, "rebalance", "limit", "256MiB")
+
+	swap("100m")
+	require.Contains(t, n.CLI(t, "disk", "add", paths[3], "--replace", "4").Err, "disk 5 is too small")
+	blocked, st := awaitProblem(t, n, ops.ProblemRebuildBlocked)
+	require.Contains(t, blocked.Message, "does not fit")
+	requireNoWaiting(t, st)
+	harness.StatusShows(t, n, "the small disk is full", func(st ops.StatusAnswer) bool {
+		return st.Rebalance != nil && st.Rebalance.Moving+st.Rebalance.Planned == 0
+	})
+
+	swap("250m")
+	mustRun(t, n, "rebalance", "limit", "16MiB")
+	require.Empty(t, n.CLI(t, "disk", "add", paths[3], "--replace", "5").Err)
+	awaitAdvice(t, n, "takes no new objects until the rebuild is done")
+	harness.Eventually(t, 2*time.Minute, "the rebuild ends", func() error {
+		if moves := harness.Rebalance(t, n, "rebalance/status", ops.None{}); moves.State != "idle" {
+			put()
+			harness.Pause(t.Context(), 200*time.Millisecond)
+			return fmt.Errorf("%+v", moves)
+		}
+		return nil
+	})
+	followStatus(t, n, nil)
+	require.Equal(t, 2, defaultPool(t, n).Present.Disks)
+	x := &traffic{t: t, bucket: bucket}
+	for i := range stored {
+		got, err := x.get(client, fmt.Sprint(i))
+		require.NoError(t, err)
+		require.True(t, bytes.Equal(body(i), got), "object %d", i)
+	}
+}

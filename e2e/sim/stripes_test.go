@@ -30,13 +30,14 @@ import (
 
 const (
 	codedVolumes   = 9
-	codedHistories = 4 // of one cluster; each loses a disk
+	codedHistories = 4 // of one cluster; each loses a disk, and the last one two
 	codedMend      = 10 * time.Minute
 )
 
 // TestSimulatedStripes is TestSimulated on three nodes with three volumes each and a 4+2 pool. In
-// each history a disk is also wiped, or lost and replaced. Every published stripe was complete
-// (I23), and repair and rebuilds make the store whole again.
+// each history a disk is also wiped, or lost and replaced. The last one begins with the loss of two
+// replicas of a shard. Every published stripe was complete (I23), and repair and rebuilds make the
+// store whole again.
 func TestSimulatedStripes(t *testing.T) {
 	testenv.Part(t, "pools")
 	t.Parallel()
@@ -71,13 +72,27 @@ func codedCluster(t *testing.T, seed uint64) (recorded []*hist.History) {
 		in := slices.DeleteFunc(s.layout(operator).Volumes, func(v *metapb.VolumeRow) bool { return v.State != meta.VolumeIn })
 		lost := in[s.random(len(in))]
 		var failure sync.WaitGroup
+		majority := s.layout(operator).Shards[0].Members[:2]
+		twice := i == codedHistories-1
+		if twice { // before the writes, because those that only these two confirm would be lost
+			s.vols[majority[0]].lost.Store(true)
+			s.vols[majority[1]].lost.Store(true)
+		}
 		failure.Go(func() {
 			harness.Pause(t.Context(), time.Duration(s.random(int(2*time.Second))))
-			if v := s.vols[lost.Number]; i%2 == 0 {
-				v.wipe()
-			} else {
+			switch {
+			case twice:
+				for _, row := range in {
+					if slices.Contains(majority, row.Number) {
+						last++
+						s.replace(operator, row, last, meta.VolumeOut)
+					}
+				}
+			case i%2 == 0:
+				s.vols[lost.Number].wipe()
+			default:
 				last++
-				s.replace(operator, lost, last)
+				s.replace(operator, lost, last, meta.VolumeRemoved)
 			}
 		})
 		ctx, stop := context.WithCancel(t.Context())
@@ -172,14 +187,14 @@ func (v *simVol) wipe() {
 	}
 }
 
-// replace loses a volume for good, and puts a new one into its node.
-func (s *sim) replace(operator *simMeta, lost *metapb.VolumeRow, number uint32) {
+// replace loses a volume for good, gives it a state, and puts a new one into its node.
+func (s *sim) replace(operator *simMeta, lost *metapb.VolumeRow, number, state uint32) {
 	s.vols[lost.Number].lost.Store(true)
 	commands := []*metapb.Command{
 		{Op: &metapb.Command_RegisterVolume{RegisterVolume: &metapb.RegisterVolume{
 			Id: simVolumeID(number), Node: lost.Node, Format: object.VolumeFormatPieces,
 		}}},
-		{Op: &metapb.Command_SetVolumeState{SetVolumeState: &metapb.SetVolumeState{Number: lost.Number, To: meta.VolumeRemoved, Force: true}}},
+		{Op: &metapb.Command_SetVolumeState{SetVolumeState: &metapb.SetVolumeState{Number: lost.Number, To: state, Force: true}}},
 	}
 	for _, c := range commands {
 		for {

@@ -49,8 +49,9 @@ func (r *DiskRequest) Check() error {
 
 // DiskListAnswer is every disk of every node.
 type DiskListAnswer struct {
-	Disks []Disk     `json:"disks"`          // sorted by node and number
-	Lost  *LostBlobs `json:"lost,omitempty"` // after a forced removal, the blobs that only that disk had
+	Disks    []Disk     `json:"disks"`              // sorted by node and number
+	Lost     *LostBlobs `json:"lost,omitempty"`     // after a forced removal, the blobs that only that disk had
+	Warnings []string   `json:"warnings,omitempty"` // after a replacement, if the new disk is too small
 }
 
 // Health of a disk.

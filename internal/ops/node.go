@@ -45,9 +45,10 @@ func (r *NodeWeightRequest) Check() error {
 
 // NodeListAnswer is every node, by name, and every volume, by number.
 type NodeListAnswer struct {
-	Nodes   []StatusNode `json:"nodes"`          // all nodes, sorted by name
-	Volumes []NodeVolume `json:"volumes"`        // all volumes, sorted by number
-	Lost    *LostBlobs   `json:"lost,omitempty"` // after a forced removal, the blobs that only that node had
+	Nodes    []StatusNode `json:"nodes"`              // all nodes, sorted by name
+	Volumes  []NodeVolume `json:"volumes"`            // all volumes, sorted by number
+	Lost     *LostBlobs   `json:"lost,omitempty"`     // after a forced removal, the blobs that only that node had
+	Warnings []string     `json:"warnings,omitempty"` // what else a change of the weight has changed
 }
 
 // LostBlobs are blobs of objects of which no volume that is left is known to have good bytes.

@@ -93,10 +93,12 @@ var (
 	ProblemDiskFull = newProblem("disk-full", Degraded,
 		"A disk of a node with several disks is full.", "Free space, delete objects, or add a disk.")
 	ProblemVolumeGone = newProblem("volume-gone", Degraded,
-		"A node has restarted with another data directory, and its former volume still has shards.",
+		"A running node no longer has a volume that still has shards, usually because it has restarted with another data directory.",
 		"The remedy, `minikv node remove --force`, rebuilds them at once.")
+	ProblemVolumeLost = newProblem("volume-lost", Degraded,
+		"A volume was declared lost, and still has shards or the only copy of some blobs.", "The message says whether the rebuild runs, or what it needs.")
 	ProblemVolumeUnreachable = newProblem("volume-unreachable", Degraded,
-		"A volume does not answer.", "Start its node. If no data depends on the volume, the remedy is `minikv node remove`.")
+		"A volume does not answer.", "Start its node. If it is lost for good, run `minikv node remove --force`. If no data depends on the volume, the remedy is `minikv node remove`.")
 	ProblemVolumeFull = newProblem("volume-full", Degraded,
 		"A volume accepts no new blobs, because its disk is full.", "Free space, delete objects, or add a node.")
 	ProblemVolumeDamaged = newProblem("volume-damaged", Degraded,
@@ -109,15 +111,22 @@ var (
 	ProblemShardsUnderReplicated = newProblem("shards-under-replicated", Degraded,
 		"Some shards have fewer volumes than the replication factor.", "`minikv rebalance status` shows the progress, or what blocks it.")
 	ProblemShardsReadOnly = newProblem("shards-read-only", Degraded,
-		"Some shards have no write quorum. New data goes to the others.", "Start the volumes that are down, or free space on those that are full.")
+		"Some shards have no write quorum. New data goes to the others.", "Start or [replace](../guides/backup.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full.")
 	ProblemNoWritableShard = newProblem("no-writable-shard", Unavailable,
-		"No shard has a write quorum.", "Start the volumes that are down, or free space on those that are full.")
+		"No shard has a write quorum.", "Start or [replace](../guides/backup.md#recover-without-lost-volumes) the volumes that are down, or free space on those that are full.")
 	ProblemPoolUnreadable = newProblem("pool-unreadable", Unavailable,
 		"Some groups of an erasure-coded pool have too few reachable volumes to be read.", "Start the volumes that are down.")
 	ProblemPoolDegraded = newProblem("pool-degraded", Degraded,
 		"Some groups of an erasure-coded pool lack a volume.", "Bring the volume back, or replace its disk.")
 	ProblemRestoreSearching = newProblem("restore-searching", Degraded,
 		"After a restore, the leader is finding out which volumes hold the data.", "Wait. The search reads no object data.")
+	ProblemRebuildPaused = newProblem("rebuild-paused", Degraded,
+		"Moves that would restore redundancy are paused.", "The remedy is `minikv rebalance resume`.")
+	ProblemRebuildBlocked = newProblem("rebuild-blocked", Degraded,
+		"Moves that would restore redundancy cannot start or finish.",
+		"Resolve the [cause](../guides/cluster.md#blocked-moves) in the message. If they wait for a volume that is lost for good, the remedy is `minikv node remove --force`.")
+	ProblemFailureDomainShared = newProblem("failure-domain-shared", Degraded,
+		"Replicas or pieces share a zone or node, although there are enough others.", "Rebalancing spreads them. The remedy, `minikv rebalance start`, does that at once.")
 	ProblemReplicasMissing = newProblem("replicas-missing", Degraded,
 		"Replicas or pieces are missing or damaged, and can be repaired.", "Repair runs in the background. The remedy, `minikv repair`, runs it at once.")
 	ProblemDataUnreadable = newProblem("data-unreadable", Unavailable,

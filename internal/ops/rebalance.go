@@ -70,17 +70,18 @@ type RebalanceBlock struct {
 
 // RebalanceVolume is a volume as the planner sees it.
 type RebalanceVolume struct {
-	Volume        uint32  `json:"volume"`         // volume number
-	Node          string  `json:"node"`           // node name
-	Shards        int     `json:"shards"`         // shards that it holds
-	PlannedShards int     `json:"planned_shards"` // shards that it will hold after the running and planned moves
-	Bytes         int64   `json:"bytes"`          // size of the shards that it holds, as last measured
-	PlannedBytes  int64   `json:"planned_bytes"`  // size of the shards that it will hold
-	DiskPercent   float64 `json:"disk_percent"`   // how full its file system is, including other files
-	BusyPercent   float64 `json:"busy_percent"`   // share of the time in which it was recently reading or writing
-	Slow          bool    `json:"slow"`           // whether requests avoid it because it is much slower than the others
-	Overloaded    bool    `json:"overloaded"`     // whether it was slow or busy for most of rebalance.load-window
-	SharePercent  int     `json:"share_percent"`  // part of its normal share that it holds: 100, or down to 50 if it was overloaded
+	Volume        uint32  `json:"volume"`                // volume number
+	Node          string  `json:"node"`                  // node name
+	Shards        int     `json:"shards"`                // shards that it holds
+	PlannedShards int     `json:"planned_shards"`        // shards that it will hold after the running and planned moves
+	Bytes         int64   `json:"bytes"`                 // size of the shards that it holds, as last measured
+	PlannedBytes  int64   `json:"planned_bytes"`         // size of the shards that it will hold
+	DiskPercent   float64 `json:"disk_percent"`          // how full its file system is, including other files
+	BusyPercent   float64 `json:"busy_percent"`          // share of the time in which it was recently reading or writing
+	Slow          bool    `json:"slow"`                  // whether requests avoid it because it is much slower than the others
+	Overloaded    bool    `json:"overloaded"`            // whether it was slow or busy for most of rebalance.load-window
+	SharePercent  int     `json:"share_percent"`         // part of its normal share that it holds: 100, or down to 50 if it was overloaded
+	LastCopies    int64   `json:"last_copies,omitempty"` // of a replaced or lost volume without shards: blobs that only it has, which keep it from being removed
 }
 
 // RebalancePlanAnswer is what rebalance/start would do.

@@ -44,7 +44,8 @@ func newDiskAdd(e *env) *cobra.Command {
 			"and must be on its own file system. Data moves to it automatically. The server finds it again " +
 			"after a restart, but add it to --data as well.\n\n" +
 			"With --replace, the data of the old disk is rebuilt or moved at once, and the old disk is then " +
-			"removed. The new disk may be mounted at the old one's path.\n\n" +
+			"removed. The new disk may be mounted at the old one's path. Replacing a disk that is down declares it " +
+			"lost: the rebuild does not wait for it, even if only one replica is left.\n\n" +
 			"If PATH holds a disk of this store that has failed or was declared lost, it is used again with " +
 			"its data. A server that has only one disk uses further ones from its next start.",
 		Example: "  minikv disk add /mnt/disk5\n  minikv disk add /mnt/disk2 --replace 2\n  minikv disk add /mnt/disk5 --node n3",
@@ -92,7 +93,7 @@ func newDiskRemove(e *env) *cobra.Command {
 		Long: "Permanently remove a disk that holds no data any more. The server closes its files, so that you " +
 			"can unmount it, and does not erase it. Remove its path from --data afterwards.\n\n" +
 			"With --force, a disk that still holds shards is removed too, and they are rebuilt from the other " +
-			"disks. Even --force is refused if too few replicas or pieces would be left.",
+			"disks, if need be from the last replica. Even --force is refused if no replica or too few pieces would be left.",
 	}
 	c.Flags().BoolVar(&force, "force", false, "remove the disk even if it still holds shards")
 	diskCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.DiskListAnswer, error) {
@@ -104,6 +105,9 @@ func newDiskRemove(e *env) *cobra.Command {
 func printDisks(e *env, a *ops.DiskListAnswer) error {
 	if l := a.Lost; l != nil {
 		fmt.Fprintf(e.err, "minikv: the disk had the only known good copies of %d blobs, such as %s\n", l.Blobs, strings.Join(l.Some, ", "))
+	}
+	for _, warning := range a.Warnings {
+		fmt.Fprintf(e.err, "minikv: warning: %s\n", warning)
 	}
 	var rows [][]string
 	for _, d := range a.Disks {

@@ -44,8 +44,10 @@ func newNode(e *env) *cobra.Command {
 				"Stop the node afterwards.\n\n"+
 				"The command is refused while the volumes hold shards or the only intact replica of a blob. "+
 				"With --force, the shards are rebuilt from other replicas, and blobs that exist only on "+
-				"this node are listed and lost. Even --force is refused if a shard would be left without a "+
-				"quorum of live replicas.", removeNode(e)),
+				"this node are listed and lost. If a shard has lost the majority of its replicas, --force declares "+
+				"the volumes lost, and they are removed once their shards have been rebuilt from the last replica. "+
+				"Even --force is refused if no replica or too few pieces would be left, or if a volume that works "+
+				"is needed for a quorum.", removeNode(e)),
 		nodeWeight(e),
 	)
 	return c
@@ -61,7 +63,8 @@ func nodeWeight(e *env) *cobra.Command {
 			"The shards follow the new weight automatically. If rebalance.auto is false, run minikv "+
 			"rebalance start.\n\n"+
 			"With weight 0, the node receives no new shards and rebalancing empties "+
-			"it. Unlike a drained node, it stays in service.",
+			"it. Unlike a drained node, it stays in service. While the pool that --code auto has chosen "+
+			"holds no data, it is replaced by one that suits the other disks.",
 		func(ctx context.Context, cl *client.Client, r *ops.NodeRequest) (*ops.NodeListAnswer, error) {
 			return ops.Call(ctx, cl, ops.NodeWeight, &ops.NodeWeightRequest{Node: r.Node, Weight: weight}, nil)
 		})
@@ -130,6 +133,9 @@ func printNodes(e *env, a *ops.NodeListAnswer) error {
 	if l := a.Lost; l != nil {
 		fmt.Fprintf(e.err, "minikv: the node had the only known good copies of %d blobs, such as %s; minikv node add brings them back as long as its disk is intact\n",
 			l.Blobs, strings.Join(l.Some, ", "))
+	}
+	for _, warning := range a.Warnings {
+		fmt.Fprintf(e.err, "minikv: warning: %s\n", warning)
 	}
 	if err := printNodeTable(e.out, a.Nodes); err != nil {
 		return err

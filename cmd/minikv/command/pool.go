@@ -49,7 +49,7 @@ func newPool(e *env) *cobra.Command {
 			"the others are released, and the space is freed a few epochs later.",
 	}
 	set.Flags().BoolVar(&q.Yes, "yes", false, "confirm lowering the replication factor, which deletes replicas of all data")
-	set.Flags().BoolVar(&q.Force, "force", false, "allow more replicas than nodes, so that some replicas share a node")
+	set.Flags().BoolVar(&q.Force, "force", false, "allow more replicas than a cluster has nodes, so that some replicas share a node")
 	wait := set.Flags().Bool("wait", false, waitHelp)
 	set.Flags().Uint32Var(&q.Pool, "pool", 0, "pool number")
 	poolRun(e, set, func(ctx context.Context, cl *client.Client, args []string) (*ops.PoolListAnswer, error) {

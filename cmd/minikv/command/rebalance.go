@@ -23,8 +23,8 @@ func newRebalance(e *env) *cobra.Command {
 			"fuller volumes to emptier ones. minikv rebalance start does that at once. The commands " +
 			"that change something require root credentials.\n\n" +
 			"The state is planning, rebalancing, moving (off drained or lost volumes), paused or idle. " +
-			"The percentage counts the bytes of the current work and restarts when the leader changes. " +
-			"Blocked moves cannot start because volumes are down, full or too few.",
+			"The percentage counts the bytes and the moves of the current work, and restarts when the leader changes. " +
+			"Blocked moves cannot start or finish; a note gives the cause.",
 		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	var limit ops.RebalanceLimitRequest
@@ -155,6 +155,9 @@ func printMoves(w io.Writer, a *ops.RebalanceAnswer) {
 		return
 	}
 	parts := []string{a.State, fmt.Sprintf("%.1f%%", a.Percent), fmt.Sprintf("%d shards moving, %d planned", a.Moving, a.Planned)}
+	if a.Blocked > 0 {
+		parts = append(parts, fmt.Sprintf("%d blocked", a.Blocked))
+	}
 	if a.ETASeconds > 0 {
 		parts = append(parts, fmt.Sprintf("%s and about %s left", bytesText(uint64(a.RemainingBytes)), durationText(a.ETASeconds)))
 	}

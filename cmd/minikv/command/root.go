@@ -210,7 +210,7 @@ func hint(err error) string {
 		return load.hint()
 	case errors.As(err, &answer) && answer.Message == client.NeedsTLS:
 		return "the server requires TLS: set --endpoint (MINIKV_ENDPOINT) to https://HOST:PORT"
-	case errors.As(err, &answer) && strings.Contains(answer.Message, "no quorum of replicas"):
+	case errors.As(err, &answer) && strings.Contains(answer.Message, "no quorum of replicas"): // from the leader of an older version
 		return "start the other volumes of those shards; if they are permanently lost, run minikv restore --lost-volumes"
 	case errors.As(err, &unknown):
 		return "pass the server's certificate, or the CA that signed it, with --ca-cert FILE (MINIKV_CA_CERT)"

@@ -28,10 +28,11 @@ type diskOperator struct {
 	view   View
 	disks  Disks
 	leader ops.Caller
+	moves  func(context.Context) *ops.RebalanceAnswer
 }
 
-func diskOps(v View, disks Disks, leader ops.Caller) []ops.Handler {
-	d := diskOperator{v, disks, leader}
+func diskOps(v View, disks Disks, leader ops.Caller, moves func(context.Context) *ops.RebalanceAnswer) []ops.Handler {
+	d := diskOperator{v, disks, leader, moves}
 	return []ops.Handler{
 		ops.DiskList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.DiskListAnswer, error) {
 			return d.list(ctx)
@@ -50,7 +51,8 @@ func (d diskOperator) list(ctx context.Context) (*ops.DiskListAnswer, error) {
 	layout := d.view.CurrentLayout(ctx)
 	short, stop := context.WithTimeout(ctx, 2*statusMax)
 	defer stop()
-	return &ops.DiskListAnswer{Disks: describeDisks(known, layout, statusVolumes(short, d.view, layout))}, nil
+	moves := d.moves(short)
+	return &ops.DiskListAnswer{Disks: describeDisks(known, layout, statusVolumes(short, d.view, layout), moves)}, nil
 }
 
 // listWhen lists the disks once done says so, or after diskSettleMax.
@@ -82,8 +84,11 @@ func volumeName(disk ops.Disk) string { return fmt.Sprintf("#%d", disk.Number) }
 func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Progress) (*ops.DiskListAnswer, error) {
 	op, dir := ops.DiskAdd.Name, path.Clean(r.Path)
 	node := r.Node
+	var old ops.Disk
+	var held uint64
 	if r.Replace != 0 {
-		old, err := d.find(ctx, op, strconv.Itoa(int(r.Replace)))
+		var err error
+		old, err = d.find(ctx, op, strconv.Itoa(int(r.Replace)))
 		switch {
 		case err != nil:
 			return nil, err
@@ -95,7 +100,7 @@ func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Prog
 		if err := d.checkReplaced(ctx, old, dir); err != nil {
 			return nil, err
 		}
-		node = old.Node
+		node, held = old.Node, d.bytesOf(ctx, old.Number)
 	}
 	if node == "" {
 		node, _ = d.view.Self()
@@ -103,13 +108,51 @@ func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Prog
 	if err := d.disks.AddDisk(ctx, node, dir, r.Replace); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	return d.listWhen(ctx, func(all []ops.Disk) bool {
-		return slices.ContainsFunc(all, func(x ops.Disk) bool {
-			return x.Node == node && x.Path == dir && (x.Health == ops.DiskPending || x.Health == ops.DiskUp && x.Number != 0)
-		}) && !slices.ContainsFunc(all, func(x ops.Disk) bool { // until its data is on the move
+	added := func(x ops.Disk) bool {
+		return x.Node == node && x.Path == dir && (x.Health == ops.DiskPending || x.Health == ops.DiskUp && x.Number != 0)
+	}
+	a, err := d.listWhen(ctx, func(all []ops.Disk) bool {
+		return slices.ContainsFunc(all, added) && !slices.ContainsFunc(all, func(x ops.Disk) bool { // until its data is on the move
 			return x.Number == r.Replace && x.ReplacedBy != 0 && x.State == meta.VolumeStateText(meta.VolumeIn)
 		})
 	})
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(a.Disks, added); i >= 0 && r.Replace != 0 {
+		a.Warnings = sizeWarnings(old, a.Disks[i], held)
+	}
+	return a, nil
+}
+
+// bytesOf returns the size of a volume's shards, or 0 if the leader cannot measure them soon.
+func (d diskOperator) bytesOf(ctx context.Context, volume uint32) uint64 {
+	ctx, cancel := context.WithTimeout(ctx, 5*statusMax)
+	defer cancel()
+	if plan, err := ops.Call(ctx, d.leader, ops.RebalancePlan, &ops.None{}, nil); err == nil {
+		for _, v := range plan.Volumes {
+			if v.Volume == volume {
+				return uint64(v.Bytes)
+			}
+		}
+	}
+	return 0
+}
+
+// sizeWarnings warns of a replacement that is too small for the held bytes of the old disk, or
+// smaller than that disk.
+func sizeWarnings(old, next ops.Disk, held uint64) []string {
+	const rest = "Data that does not fit goes to the other disks if they can take it; otherwise its rebuild is blocked until you add a disk"
+	switch room := next.Free + next.Used; {
+	case next.Capacity == 0:
+	case room < held:
+		return []string{fmt.Sprintf("disk %d is too small: it has space for %s, but disk %d held %s. %s", next.Number, ops.BytesText(room), old.Number,
+			ops.BytesText(held), rest)}
+	case next.Capacity < old.Capacity-old.Capacity/64:
+		return []string{fmt.Sprintf("disk %d (%s) is smaller than disk %d (%s). %s", next.Number, ops.BytesText(next.Capacity), old.Number,
+			ops.BytesText(old.Capacity), rest)}
+	}
+	return nil
 }
 
 // checkReplaced refuses to replace a working disk by one at the path of another disk that is out of

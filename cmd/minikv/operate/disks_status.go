@@ -16,7 +16,7 @@ import (
 )
 
 // describeDisks joins what the nodes report of their disks with the volumes of the layout.
-func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.StatusVolume) []ops.Disk {
+func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.StatusVolume, moves *ops.RebalanceAnswer) []ops.Disk {
 	shards := map[uint32]uint32{}
 	for _, s := range slices.Concat(l.GetShards(), l.GetSlots()) {
 		for _, number := range s.Members {
@@ -66,7 +66,7 @@ func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.St
 	}
 	for i := range all {
 		all[i].ReplacedBy = replacedBy[all[i].Number]
-		all[i].Advice = diskAdvice(&all[i])
+		all[i].Advice = diskAdvice(&all[i], moves)
 	}
 	slices.SortStableFunc(all, func(a, b ops.Disk) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Number-1, b.Number-1)) // those without a number last
@@ -85,7 +85,7 @@ func shellWord(s string) string {
 }
 
 // diskAdvice says what is going on with a disk and what to do; nothing if all is well.
-func diskAdvice(d *ops.Disk) string {
+func diskAdvice(d *ops.Disk, moves *ops.RebalanceAnswer) string {
 	handle, place, add := cmp.Or(d.ID, d.Path), cmp.Or(d.Path, "unknown path"), "minikv disk add "+shellWord(cmp.Or(d.Path, "PATH"))
 	if d.Number != 0 {
 		handle = strconv.Itoa(int(d.Number))
@@ -112,15 +112,22 @@ func diskAdvice(d *ops.Disk) string {
 		return fmt.Sprintf("%s is not used: %s. Remove it from the settings, or mount an empty disk there and run %s", place, d.Cause, add)
 	case d.Health == ops.DiskPending:
 		return fmt.Sprintf("%s is used from the next start: restart the server, with --data for each of its disks", place)
+	case d.Shards == 0 && lastCopies(moves, d.Number) > 0:
+		back := "Repair copies them if they are intact"
+		if broken {
+			back = "If the disk can be read again, mount it and run minikv disk add with its path"
+		}
+		return fmt.Sprintf("%s has the only copy of %d blobs; minikv verify names their objects. %s; to give them up, run minikv disk remove %s --force",
+			name, lastCopies(moves, d.Number), back, handle)
 	case d.ReplacedBy != 0 && d.Shards > 0:
-		return fmt.Sprintf("%s is being replaced by disk %d, with %d shards to go: wait, or see minikv rebalance status", name, d.ReplacedBy, d.Shards)
+		return fmt.Sprintf("%s is being replaced by disk %d, with %d shards to go%s", name, d.ReplacedBy, d.Shards, outlook(moves))
 	case d.ReplacedBy != 0:
-		return fmt.Sprintf("%s was replaced by disk %d, and is removed as soon as no blob needs repair from it", name, d.ReplacedBy)
+		return fmt.Sprintf("%s was replaced by disk %d, and is about to be removed", name, d.ReplacedBy)
 	case broken && d.Shards == 0:
 		return fmt.Sprintf("%s. It holds no data: remove it with minikv disk remove %s", trouble, handle)
 	case broken && !in:
-		return fmt.Sprintf("%s. Its data is being rebuilt on other disks, with %d shards to go. To replace it, mount an empty disk and run %s --replace %d",
-			trouble, d.Shards, add, d.Number)
+		return fmt.Sprintf("%s. Its %d shards are to be rebuilt on other disks%s. To replace it, mount an empty disk and run %s --replace %d",
+			trouble, d.Shards, outlook(moves), add, d.Number)
 	case d.Health == ops.DiskFailed:
 		return fmt.Sprintf("%s. If it is repaired, run %s; to replace it, mount an empty disk and run %[2]s --replace %d", trouble, add, d.Number)
 	case broken:
@@ -128,7 +135,7 @@ func diskAdvice(d *ops.Disk) string {
 	case d.Number != 0 && !in && d.Shards == 0:
 		return fmt.Sprintf("%s is empty: remove it with minikv disk remove %s", name, handle)
 	case d.Number != 0 && !in:
-		return fmt.Sprintf("%s is being drained, with %d shards to go: wait, or see minikv rebalance status", name, d.Shards)
+		return fmt.Sprintf("%s is being drained, with %d shards to go%s", name, d.Shards, outlook(moves))
 	case d.Full:
 		return name + " is full and accepts no new objects: free space on it, delete objects, or add a disk with minikv disk add PATH"
 	case d.Unlisted:
@@ -138,10 +145,10 @@ func diskAdvice(d *ops.Disk) string {
 }
 
 // diskRemedy returns the command that replaces or removes a failed or missing disk. There is none
-// while another disk takes its place.
-func diskRemedy(d *ops.Disk) string {
+// while another disk takes its place, or if it has data that no other disk has.
+func diskRemedy(d *ops.Disk, moves *ops.RebalanceAnswer) string {
 	switch {
-	case d.ReplacedBy != 0:
+	case d.ReplacedBy != 0 || lastCopies(moves, d.Number) > 0:
 		return ""
 	case d.Number == 0:
 		return "minikv disk remove " + shellWord(d.ID)
@@ -158,12 +165,20 @@ func reportedByDisk(a *ops.StatusAnswer, volume uint32) bool {
 	return slices.ContainsFunc(a.Disks, func(d ops.Disk) bool { return d.Number == volume && d.ID != "" && d.Health != ops.DiskUnreachable })
 }
 
+func hasSeveralDisks(disks []ops.Disk, node string) bool {
+	return slices.ContainsFunc(disks, func(d ops.Disk) bool { return d.Node == node && d.ID != "" })
+}
+
 // noteDisks explains the volumes whose disk is broken, while their node goes on with its others.
 func noteDisks(volumes []ops.NodeVolume, disks []ops.Disk) {
 	for i := range volumes {
 		for _, d := range disks {
-			if v := &volumes[i]; d.Number == v.Volume && d.ID != "" && v.Note != "" {
+			switch v := &volumes[i]; {
+			case d.Number != v.Volume || v.Note == "":
+			case d.ID != "":
 				v.Note = d.Advice
+			case hasSeveralDisks(disks, d.Node):
+				v.Note = fmt.Sprintf("gone: %s no longer has its disk", d.Node)
 			}
 		}
 	}
@@ -184,9 +199,9 @@ func judgeDisks(a *ops.StatusAnswer, r *report) {
 			}
 			r.addWithRemedy(ops.ProblemDiskDeclaredLost, remedy, "%s", d.Advice)
 		case d.Health == ops.DiskFailed:
-			r.addWithRemedy(ops.ProblemDiskFailed, diskRemedy(&d), "%s", d.Advice)
+			r.addWithRemedy(ops.ProblemDiskFailed, diskRemedy(&d, a.Rebalance), "%s", d.Advice)
 		case d.Health == ops.DiskMissing:
-			r.addWithRemedy(ops.ProblemDiskMissing, diskRemedy(&d), "%s", d.Advice)
+			r.addWithRemedy(ops.ProblemDiskMissing, diskRemedy(&d, a.Rebalance), "%s", d.Advice)
 		case d.Full:
 			r.add(ops.ProblemDiskFull, "%s", d.Advice)
 		default:

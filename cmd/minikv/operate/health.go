@@ -60,9 +60,11 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgeCopies(a, r)
 	judgeClocks(a, r)
 	judgeDisks(a, r)
-	judgeVolumes(a, r)
+	judgeVolumes(a, l, r)
 	judgeShards(a, l, r)
 	judgePools(a, l, r)
+	judgeMoves(a, l, r)
+	judgeFailureDomains(a, l, r)
 	judgeRoom(a, r)
 	judgeWorkers(a, r)
 	judgeBucketWorkers(a, r)
@@ -191,21 +193,46 @@ func successor(a *ops.StatusAnswer, of *ops.StatusVolume) (number uint32) {
 	return number
 }
 
-func judgeVolumes(a *ops.StatusAnswer, r *report) {
+// judgeUnreachable reports a volume that does not answer, unless nobody needs it any more.
+func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume, r *report) {
+	name, giveUp := fmt.Sprintf("volume %d on %s", v.Number, v.Node), giveUpCommand(a, l, v.Number)
+	unneeded := v.Shards == 0 && a.Counts != nil && a.Counts.UnderReplicated == 0
+	next := successor(a, v)
+	switch lost := declaredLost(l, v.Number); {
+	case lost && v.Shards > 0:
+		r.add(ops.ProblemVolumeLost, "%s was declared lost, with %d shards to rebuild%s", name, v.Shards, outlook(a.Rebalance))
+	case lost && lastCopies(a.Rebalance, v.Number) > 0:
+		r.add(ops.ProblemVolumeLost, "%s has the only copy of %d blobs; minikv verify names their objects. If it can be read again, bring it back; "+
+			"to give them up, run %s --force", name, lastCopies(a.Rebalance, v.Number), removeCommand(a, v.Number))
+	case lost, unneeded && next > 0:
+	case unneeded:
+		remedy := removeCommand(a, v.Number)
+		if !slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return w.Node == v.Node && w.Shards > 0 }) {
+			remedy = "minikv node remove " + shellWord(v.Node)
+		}
+		r.addWithRemedy(ops.ProblemVolumeUnreachable, remedy, "%s is unreachable%s; no data depends on it: remove it with %s", name, because(v.Cause), remedy)
+	case next > 0 && a.Leader != "": // only the leader knows the disks of a node
+		why, way := fmt.Sprintf("restarted with a different data directory, which has volume %d", next), "Bring it back: other volumes cannot replace it"
+		if hasSeveralDisks(a.Disks, v.Node) {
+			why = "no longer has its disk"
+		}
+		if giveUp != "" {
+			way = "To rebuild its data from the other volumes now, run " + giveUp
+		}
+		r.addWithRemedy(ops.ProblemVolumeGone, giveUp, "volume %d is gone: %s %s. %s", v.Number, v.Node, why, way)
+	case giveUp != "":
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s. Start its node; if it is permanently lost, run %s", name, because(v.Cause), giveUp)
+	default:
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, because(v.Cause))
+	}
+}
+
+func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	for _, v := range a.Volumes {
 		switch {
 		case reportedByDisk(a, v.Number):
-		case !v.Up && successor(a, &v) > 0 && v.Shards == 0 && a.Counts != nil && a.Counts.UnderReplicated == 0: // nobody needs it any more
-		case !v.Up && successor(a, &v) > 0:
-			remedy := fmt.Sprintf("minikv node remove %d --force", v.Number)
-			r.addWithRemedy(ops.ProblemVolumeGone, remedy, "volume %d is gone: %s restarted with a different data directory, which has volume %d. "+
-				"Its data is copied from other replicas once it is marked out (out-after), or immediately after %s", v.Number, v.Node, successor(a, &v), remedy)
-		case !v.Up && v.Shards == 0 && a.Counts != nil && a.Counts.UnderReplicated == 0:
-			remedy := "minikv node remove " + shellWord(v.Node)
-			r.addWithRemedy(ops.ProblemVolumeUnreachable, remedy, "volume %d on %s is unreachable%s; no data depends on it: remove it with %s",
-				v.Number, v.Node, because(v.Cause), remedy)
 		case !v.Up:
-			r.add(ops.ProblemVolumeUnreachable, "volume %d on %s is unreachable%s", v.Number, v.Node, because(v.Cause))
+			judgeUnreachable(a, l, &v, r)
 		case v.Full:
 			r.add(ops.ProblemVolumeFull, "volume %d on %s is full: it accepts no new blobs%s", v.Number, v.Node, untilFree(v.SpaceLacking))
 		}
@@ -222,7 +249,7 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	for _, v := range a.Volumes {
 		up[v.Number], roomy[v.Number] = v.Up, v.Up && !v.Full
 	}
-	unread, unwritten, silent, few := 0, 0, 0, 0
+	unread, unwritten, silent, awaited, few := 0, 0, 0, 0, 0
 	for _, s := range l.GetShards() {
 		if len(s.Members) < int(a.Replicas) {
 			few++
@@ -248,13 +275,17 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		}
 		if answer < len(s.Members)/2+1 {
 			silent++
+			if slices.ContainsFunc(s.Members, func(m uint32) bool { return !up[m] && !declaredLost(l, m) }) {
+				awaited++
+			}
 		}
 	}
 	if unread > 0 {
-		r.add(ops.ProblemShardsUnreadable, "%d of %d shards have no reachable volume: their objects cannot be read", unread, len(l.GetShards()))
+		r.add(ops.ProblemShardsUnreadable, "%d of %d shards have no reachable volume: their objects cannot be read. "+
+			"Start the volumes that are down; if they are permanently lost, run minikv restore --lost-volumes", unread, len(l.GetShards()))
 	}
 	if few > 0 {
-		r.add(ops.ProblemShardsUnderReplicated, "%d of %d shards still have fewer than %d replicas (minikv pool list)", few, len(l.GetShards()), a.Replicas)
+		r.add(ops.ProblemShardsUnderReplicated, "%d of %d shards still have fewer than %d replicas%s", few, len(l.GetShards()), a.Replicas, outlook(a.Rebalance))
 	}
 	if unwritten == 0 {
 		return
@@ -264,8 +295,13 @@ func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		kind = ops.ProblemNoWritableShard
 	}
 	way := ""
-	if silent > 0 {
-		way = ". Start those volumes; if they are permanently lost, run minikv restore --lost-volumes"
+	switch {
+	case silent <= unread:
+	case awaited > 0:
+		way = ". Bring those volumes back. If they are permanently lost, replace their disks with minikv disk add --replace, or remove them with " +
+			"minikv node remove --force: the shards are then rebuilt from their last replicas"
+	default:
+		way = ". They accept writes again once they are rebuilt" + outlook(a.Rebalance)
 	}
 	r.add(kind, "%d of %d shards accept no writes: most of their volumes are unreachable or full%s", unwritten, len(l.GetShards()), way)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -40,12 +41,7 @@ func nodeOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 		ops.NodeAdd.Handle(change(func(ctx context.Context, r *ops.NodeRequest) error { return coord.AddNode(ctx, r.Node) })),
 		ops.NodeDrain.Handle(change(func(ctx context.Context, r *ops.NodeRequest) error { return coord.DrainNode(ctx, r.Node) })),
 		ops.NodeRemove.Handle(n.remove),
-		ops.NodeWeight.Handle(func(ctx context.Context, r *ops.NodeWeightRequest, _ ops.Progress) (*ops.NodeListAnswer, error) {
-			if err := coord.SetWeight(ctx, r.Node, r.Weight); err != nil {
-				return nil, err
-			}
-			return n.list(ctx)
-		}),
+		ops.NodeWeight.Handle(n.setWeight),
 		ops.RebalanceStatus.Handle(set(&metapb.SetRebalance{})),
 		ops.RebalancePlan.Handle(n.plan),
 		ops.RebalanceStart.Handle(set(&metapb.SetRebalance{Running: proto.Bool(true), Paused: proto.Bool(false)})),
@@ -60,6 +56,22 @@ func nodeOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 type nodeOperator struct {
 	coord *coordinator.Coordinator
 	view  View
+}
+
+func (n nodeOperator) setWeight(ctx context.Context, r *ops.NodeWeightRequest, _ ops.Progress) (a *ops.NodeListAnswer, err error) {
+	change := ""
+	if r.Weight != nil && *r.Weight == 0 {
+		if change, err = n.coord.NarrowPool(ctx, r.Node); err != nil {
+			return nil, err
+		}
+	}
+	if err := n.coord.SetWeight(ctx, r.Node, r.Weight); err != nil {
+		return nil, err
+	}
+	if a, err = n.list(ctx); err == nil && change != "" {
+		a.Warnings = []string{change}
+	}
+	return a, err
 }
 
 // remove forgets a node, and says what only it had.
@@ -108,8 +120,9 @@ func (n nodeOperator) list(ctx context.Context) (*ops.NodeListAnswer, error) {
 		a.Volumes = append(a.Volumes, x)
 	}
 	noteSuccessors(a.Volumes)
-	if known, err := n.view.Nodes(ctx); err == nil {
-		noteDisks(a.Volumes, describeDisks(known, n.view.CurrentLayout(ctx), nil))
+	if known, err := n.view.Nodes(ctx); err == nil && slices.ContainsFunc(a.Volumes, func(v ops.NodeVolume) bool { return v.Note != "" }) {
+		moves, _ := n.rebalance(ctx, &metapb.SetRebalance{})
+		noteDisks(a.Volumes, describeDisks(known, n.view.CurrentLayout(ctx), nil, moves))
 	}
 	return a, nil
 }

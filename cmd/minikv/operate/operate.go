@@ -55,7 +55,7 @@ func New(p Parts) *Operator {
 		o.remote, group.statusOf = p.Remote, p.Remote.StatusOf
 	}
 	all := statusOps(p.View, p.Config, o.moves)
-	all = append(all, diskOps(p.View, p.Disks, o)...)
+	all = append(all, diskOps(p.View, p.Disks, o, o.moves)...)
 	if p.Coordinator != nil {
 		all = slices.Concat(all, nodeOps(p.Coordinator, p.View), poolOps(p.Coordinator, p.View), repairOps(p.Coordinator, p.Volumes, metadataCheck{p.Coordinator, p.Config, p.Scrubs}),
 			group.handlers(), backupOps(p.Coordinator), clockOps(p.Coordinator), formatOps(p.Coordinator))

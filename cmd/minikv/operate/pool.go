@@ -73,12 +73,11 @@ func poolList(ctx context.Context, coord *coordinator.Coordinator, v View) (*ops
 		x := poolOf(r.Row, slices.DeleteFunc(slices.Clone(layout.All(l)), func(s *metapb.ShardRow) bool { return layout.PoolOf(s.Shard) != r.Row.Pool }))
 		x.Code, x.Default, x.Overhead = code.String(), l.GetCluster().GetDefaultPool() == r.Row.Pool, layout.Overhead(r.Row)
 		x.Stripes, x.Bytes, x.UsableBytes, x.Degraded = r.Stats.GetStripes(), r.Stats.GetBytes(), r.Usable, r.Present.Degraded
-		// The end of a large object may be a small blob, which is replicated.
-		x.Whole, x.Present = survival(r.Whole.Min(replicas.Whole)), survival(r.Present.Min(replicas.Present.Survival))
+		x.Whole, x.Present = survival(r.Whole), survival(r.Present.Survival)
 		a.Pools = append(a.Pools, x)
-		if r.Whole.Min(replicas.Whole) != r.Whole {
+		if r.Whole != r.Code {
 			a.Notes = append(a.Notes, fmt.Sprintf("The code %v alone %s, but small blobs and the ends of large objects have only %s; "+
-				"minikv pool set-replication changes that.", code, survivalText(r.Whole, l), counted(int(replicas.Row.Replication), "replica")))
+				"%s.", code, survivalText(r.Code, l), counted(int(replicas.Row.Replication), "replica"), replicationAdvice(&r, replicas)))
 		}
 		if code != 0 && !hasSpare(l, code) {
 			a.Notes = append(a.Notes, fmt.Sprintf("The pool %v has no spare disk: it is rebuilt only after a lost disk is replaced, "+
@@ -89,6 +88,14 @@ func poolList(ctx context.Context, coord *coordinator.Coordinator, v View) (*ops
 		a.Notes = append(a.Notes, note)
 	}
 	return a, limitByMetadata(ctx, a, l, coord, v)
+}
+
+// replicationAdvice says how the replicated pool comes to survive as much as a coded one.
+func replicationAdvice(coded, replicas *coordinator.PoolReport) string {
+	if need := coded.Code.Volumes + 1; need > int(replicas.Row.Replication) {
+		return fmt.Sprintf("minikv pool set-replication %d changes that", need)
+	}
+	return "they survive as much once minikv rebalance status shows no moves"
 }
 
 // coordinatorNote says how many coordinators a store of several nodes can lose.

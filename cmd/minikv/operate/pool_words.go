@@ -80,15 +80,9 @@ func statusPools(l *metapb.Layout, stats *metapb.StatsAnswer) (out []ops.StatusP
 
 // judgePools reports erasure-coded pools whose volumes are unreachable, and what to do about it.
 func judgePools(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
-	up := map[uint32]bool{}
-	for _, v := range a.Volumes {
-		up[v.Number] = v.Up
-	}
-	for _, v := range l.GetVolumes() {
-		up[v.Number] = up[v.Number] && v.State != meta.VolumeRemoved
-	}
+	up := reachable(a, l)
 	for i, p := range layout.Coded(l) {
-		code, h := object.Code(p.Pool), layout.HealthOf(l, p.Pool, func(v uint32) bool { return up[v] }, nil)
+		code, h := object.Code(p.Pool), layout.HealthOf(l, p.Pool, up, nil)
 		empty := a.Counts != nil && i < len(a.Pools) && a.Pools[i].Stripes == 0
 		switch {
 		case h.Unreadable > 0 && !empty:
@@ -97,7 +91,7 @@ func judgePools(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 				h.Unreadable, object.Groups, code, code.Data())
 		case h.Degraded > 0:
 			r.add(ops.ProblemPoolDegraded, "%d of %d groups of the pool %v lack a volume; the pool now %s. %s", h.Degraded, object.Groups, code,
-				toleranceText(survivesDamage(a, p.Pool, h.Volumes)), rebuildAdvice(l, p.Pool, up))
+				toleranceText(min(survivesDamage(a, p.Pool, h.Volumes), layout.HealthOf(l, 0, up, nil).Volumes)), rebuildAdvice(a, l, p.Pool, up))
 		}
 	}
 }
@@ -110,24 +104,27 @@ func toleranceText(volumes int) string {
 }
 
 // rebuildAdvice says how a pool with unreachable volumes becomes whole again.
-func rebuildAdvice(l *metapb.Layout, pool uint32, up map[uint32]bool) string {
+func rebuildAdvice(a *ops.StatusAnswer, l *metapb.Layout, pool uint32, up func(uint32) bool) string {
 	var waiting []string
-	usable := 0
+	usable, giveUp := 0, ""
 	for _, v := range l.GetVolumes() {
 		holds := func(row *metapb.ShardRow) bool { return layout.PoolOf(row.Shard) == pool && row.Members[0] == v.Number }
 		switch {
-		case up[v.Number] && meta.TakesSlots(v):
+		case up(v.Number) && meta.TakesSlots(v):
 			usable++
-		case !up[v.Number] && v.State == meta.VolumeIn && slices.ContainsFunc(l.Slots, holds):
-			waiting = append(waiting, fmt.Sprint(v.Number))
+		case !up(v.Number) && v.State == meta.VolumeIn && slices.ContainsFunc(l.Slots, holds):
+			if waiting = append(waiting, fmt.Sprint(v.Number)); len(waiting) == 1 {
+				giveUp = giveUpCommand(a, l, v.Number)
+			}
 		}
 	}
 	switch {
 	case usable < object.Code(pool).Pieces():
 		return "There is no spare disk to rebuild on: bring the volume back, or add a disk. Until then, new objects are stored as replicas"
+	case len(waiting) > 0 && (giveUp == "" || obstacle(a.Rebalance) != ""):
+		return fmt.Sprintf("Bring volume %s back", strings.Join(waiting, ", "))
 	case len(waiting) > 0:
-		return fmt.Sprintf("Bring volume %s back; otherwise its pieces are rebuilt after out-after, or at once after minikv node remove %s --force",
-			strings.Join(waiting, ", "), waiting[0])
+		return fmt.Sprintf("Bring volume %s back; otherwise its pieces are rebuilt after out-after, or at once after %s", strings.Join(waiting, ", "), giveUp)
 	}
-	return "The pieces are rebuilt on other disks; minikv rebalance status shows the progress, or what blocks it"
+	return "The pieces are to be rebuilt on other disks" + outlook(a.Rebalance)
 }

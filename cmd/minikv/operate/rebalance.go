@@ -29,6 +29,9 @@ func (n nodeOperator) rebalance(ctx context.Context, change *metapb.SetRebalance
 		ETASeconds: p.ETA.Round(time.Second).Seconds(), Shards: []ops.RebalanceShard{},
 		Auto: p.Auto, Load: p.Load, Rebuilds: p.Rebuilds, Notes: p.Notes, Volumes: rebalanceVolumes(p.Volumes),
 	}
+	for i := range a.Volumes {
+		a.Volumes[i].LastCopies = n.coord.LastCopies(a.Volumes[i].Volume)
+	}
 	for _, r := range p.Reasons {
 		a.Reasons = append(a.Reasons, ops.RebalanceReason{Reason: r.Kind, Detail: r.Detail, Moves: r.Moves})
 	}
@@ -40,7 +43,7 @@ func (n nodeOperator) rebalance(ctx context.Context, change *metapb.SetRebalance
 	}
 	switch {
 	case row.GetPaused():
-		a.State = "paused"
+		a.State = movesPaused
 	case p.Planning:
 		a.State = "planning"
 	case row.GetRunning():
@@ -88,13 +91,13 @@ func rebalanceVolumes(volumes []rebalance.VolumeProgress) []ops.RebalanceVolume 
 	return out
 }
 
-// moves asks the leader once for the state of the moves. It returns nil in a single process, and if
-// no leader answers.
+// moves asks the leader once for the state of the moves. It returns nil in a process with one
+// disk, and if no leader answers.
 func (o *Operator) moves(ctx context.Context) *ops.RebalanceAnswer {
-	if o.remote == nil {
+	a, err := ops.Call(ctx, askOnce{o}, ops.RebalanceStatus, &ops.None{}, nil)
+	if err != nil || o.remote == nil && len(a.Volumes) == 0 {
 		return nil
 	}
-	a, _ := ops.Call(ctx, askOnce{o}, ops.RebalanceStatus, &ops.None{}, nil)
 	return a
 }
 

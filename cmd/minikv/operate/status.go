@@ -36,13 +36,7 @@ type View interface {
 
 func statusOps(v View, cfg *config.Config, moves func(context.Context) *ops.RebalanceAnswer) []ops.Handler {
 	return []ops.Handler{ops.Status.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StatusAnswer, error) {
-		call, cancel := context.WithTimeout(ctx, 2*statusMax)
-		defer cancel()
-		answer := make(chan *ops.RebalanceAnswer, 1)
-		go func() { answer <- moves(call) }()
-		a := statusNow(ctx, v, cfg)
-		describeMoves(a, <-answer)
-		return a, nil
+		return statusNow(ctx, v, cfg, moves), nil
 	})}
 }
 
@@ -50,7 +44,7 @@ func statusOps(v View, cfg *config.Config, moves func(context.Context) *ops.Reba
 const statusMax = time.Second
 
 // statusNow asks everyone at once; who does not answer in time is down.
-func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswer {
+func statusNow(ctx context.Context, v View, cfg *config.Config, askMoves func(context.Context) *ops.RebalanceAnswer) *ops.StatusAnswer {
 	ctx, cancel := context.WithTimeout(ctx, 2*statusMax)
 	defer cancel()
 	layout := v.CurrentLayout(ctx)
@@ -73,6 +67,8 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 		a.Coordinators = statusCoordinators(replies, cfg)
 	})
 	wg.Go(func() { a.Volumes = statusVolumes(ctx, v, layout) })
+	var moves *ops.RebalanceAnswer
+	wg.Go(func() { moves = askMoves(ctx) })
 	var known *coordpb.NodesReply
 	wg.Go(func() { known, _ = v.Nodes(ctx) })
 	ownRing := "" // the leader hears of it only with the next heartbeat
@@ -102,8 +98,9 @@ func statusNow(ctx context.Context, v View, cfg *config.Config) *ops.StatusAnswe
 	}
 	a.Differences = statusDifferences(known)
 	a.Copies = statusCopies(known)
+	describeMoves(a, moves)
 	if known != nil {
-		a.Disks = describeDisks(known, layout, a.Volumes)
+		a.Disks = describeDisks(known, layout, a.Volumes, moves)
 	}
 	a.InDoubt = statusInDoubt(a, replies, known)
 	a.Waiting = v.Waiting()

@@ -257,6 +257,7 @@ export type DiskAddRequest = {
 export type DiskListAnswer = {
   disks: Array<Disk>;
   lost?: LostBlobs;
+  warnings?: Array<string>;
 };
 
 export type DiskRequest = {
@@ -408,6 +409,7 @@ export type NodeListAnswer = {
   nodes: Array<StatusNode>;
   volumes: Array<NodeVolume>;
   lost?: LostBlobs;
+  warnings?: Array<string>;
 };
 
 export type NodeLogLevel = {
@@ -773,6 +775,7 @@ export type RebalanceVolume = {
   slow: boolean;
   overloaded: boolean;
   share_percent: number;
+  last_copies?: number;
 };
 
 export type RejoinAnswer = {
