@@ -118,6 +118,9 @@ func (s *Server) read(ctx context.Context, id object.BlobID, buf []byte, number 
 
 // replace stores what was read.
 func (s *Server) replace(ctx context.Context, w *object.Want, data []byte, f object.Fetched) object.Fetched {
+	if w.Replacing {
+		ctx = store.IntoReserve(ctx)
+	}
 	durable, err := s.Prepare(ctx, w.ID, w.Epochs, [][]byte{data})
 	if err == nil && !durable && s.cfg.Store.Fsync == store.Always {
 		err = errs.E("volume.Fetch", errs.Unavailable, "blob %s was not synced", w.ID)

@@ -203,6 +203,7 @@ func (m *Mover) facts(l *metapb.Layout) *facts {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.replaced = replaced
 	f.failing = map[uint32]failedMove{}
 	for shard, failed := range m.failed {
 		if failed.blocked() {

@@ -148,13 +148,13 @@ func (p *planner) level() bool {
 // pick finds a shard whose move brings two volumes closer, if possible one that can move at once.
 func (p *planner) pick(from, to *volume) (shard uint32, ok bool) {
 	closer := func(bytes float64) bool { return to.fill(moveMargin*bytes) <= from.fill(-moveMargin*bytes) }
-	if to.slow || to.headroom(false) < 0 || !closer(shardBase) {
+	if to.slow || to.headroom(from) < 0 || !closer(shardBase) {
 		return 0, false
 	}
 	for _, shards := range byExcess(from, to) {
 		for _, s := range shards {
 			members := p.members[s]
-			if ok && p.busy[s] || !p.accepts(to, s, false) || !closer(p.weightOf(s)) ||
+			if ok && p.busy[s] || !p.accepts(to, s, from) || !closer(p.weightOf(s)) ||
 				p.gainFor(s, to, members, from) < p.gainFor(s, from, members, from) || !p.movable(s, from) || !p.mayReplace(s, from, to) {
 				continue
 			}

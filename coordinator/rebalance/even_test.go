@@ -100,7 +100,7 @@ func TestBalanceComesToRest(t *testing.T) {
 			for _, from := range members {
 				for _, to := range p.plan.volumes {
 					next := replaced(members, []*volume{to}, []*volume{from})
-					if from.room == 0 || to.slow || !p.accepts(to, uint32(shard), false) || diversity(next) < diversity(members) {
+					if from.room == 0 || to.slow || !p.accepts(to, uint32(shard), from) || diversity(next) < diversity(members) {
 						continue
 					}
 					w := p.weightOf(uint32(shard))

@@ -28,12 +28,13 @@ const (
 
 // job is one shard's move, from the acknowledgement of its epoch to the flip.
 type job struct {
-	m       *Mover
-	row     *metapb.ShardRow
-	pool    *metapb.PoolRow // pool 0
-	slot    *slotMove       // nil for a replicated shard
-	volumes volumeRows      // as they were when the job began
-	epoch   uint64          // of the cluster, to prepare under
+	m         *Mover
+	row       *metapb.ShardRow
+	pool      *metapb.PoolRow // pool 0
+	slot      *slotMove       // nil for a replicated shard
+	replacing bool            // an operator has replaced a volume that leaves
+	volumes   volumeRows      // as they were when the job began
+	epoch     uint64          // of the cluster, to prepare under
 
 	cancel context.CancelFunc
 
@@ -304,7 +305,7 @@ func (j *job) copyBatch(ctx context.Context, to uint32, sources []uint32, batch 
 		// would pass the copy first, and the volume would drop it, although it may have confirmed a
 		// write that can still be decided.
 		epochs := object.Epochs{Cluster: max(j.epoch, x.Epoch), Shard: j.row.Epoch}
-		want := object.Want{ID: x.ID, Length: x.Length, Epochs: epochs}
+		want := object.Want{ID: x.ID, Length: x.Length, Epochs: epochs, Replacing: j.replacing}
 		if j.slot != nil {
 			want.From, want.Siblings = j.copies(x, sources), j.slot.siblings
 		} else {

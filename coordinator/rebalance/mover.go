@@ -106,6 +106,7 @@ type Mover struct {
 	receipts []receipt
 	fresh    map[uint32]bool // volumes that had no shards when the current rebalancing began
 	// As of the last step.
+	replaced     []uint32 // see Config.Replaced
 	claimed      []uint32 // see Claimed; replaced, never changed
 	rows         []*metapb.VolumeRow
 	missing      counts
@@ -335,6 +336,7 @@ func (m *Mover) start(ctx context.Context, l *metapb.Layout, row *metapb.ShardRo
 		return
 	}
 	j := &job{m: m, row: row, pool: l.Pools[0], volumes: slices.Clone(l.Volumes), epoch: l.GetCluster().GetEpoch(), at: position{began: now}}
+	j.replacing = slices.ContainsFunc(j.leaving(), func(v uint32) bool { return slices.Contains(m.replaced, v) })
 	if layout.IsSlot(row.Shard) {
 		j.slot = &slotMove{group: slices.Clone(layout.Group(l, row.Shard))}
 	}

@@ -189,9 +189,13 @@ func (v *volume) lost() bool { return v.row.State >= meta.VolumeOut }
 // urgent reports whether moves off the volume may use all space down to the reserve.
 func (v *volume) urgent() bool { return v.lost() || v.replaced }
 
-// headroom is how many bytes moves may still add.
-func (v *volume) headroom(restores bool) int64 {
-	if restores {
+// headroom is how many more bytes moves may bring from another volume. Without one, the moves give
+// shards replicas that they lack.
+func (v *volume) headroom(from *volume) int64 {
+	switch {
+	case from != nil && from.replaced:
+		return v.disk.Replaceable() - v.incoming
+	case from == nil || from.lost():
 		return v.disk.Writable() - v.incoming
 	}
 	return v.disk.Headroom() - v.incoming
@@ -319,9 +323,10 @@ func replaced(members, joining, leaving []*volume) []*volume {
 	return slices.DeleteFunc(slices.Concat(members, joining), func(v *volume) bool { return slices.Contains(leaving, v) })
 }
 
-// accepts reports whether a volume can get a replica of a shard now.
-func (p *planner) accepts(v *volume, shard uint32, restores bool) bool {
-	return v.room > 0 && !v.down && !v.unreported && v.headroom(restores) >= p.size(shard) && !slices.Contains(p.members[shard], v) &&
+// accepts reports whether a volume can get a replica of a shard now, in place of from if that is
+// not nil.
+func (p *planner) accepts(v *volume, shard uint32, from *volume) bool {
+	return v.room > 0 && !v.down && !v.unreported && v.headroom(from) >= p.size(shard) && !slices.Contains(p.members[shard], v) &&
 		(!layout.IsSlot(shard) || v.takesSlots())
 }
 

@@ -162,7 +162,7 @@ func (m *Mover) Claimed() []uint32 {
 // take the rest before the next plan.
 func (p *plan) claims(before []uint32) (volumes []uint32) {
 	for _, v := range p.volumes {
-		tight := v.headroom(true) < 2*v.disk.Margin()+v.incoming/16 || slices.Contains(before, v.row.Number) && v.headroom(false) < 0
+		tight := v.headroom(nil) < 2*v.disk.Margin()+v.incoming/16 || slices.Contains(before, v.row.Number) && v.disk.Headroom() < v.incoming
 		if v.restoring && tight && len(p.running)+len(p.moves) > 0 {
 			volumes = append(volumes, v.row.Number)
 		}

@@ -160,7 +160,7 @@ func (p *planner) target(shard uint32, stay []*volume, from *volume) (best *volu
 	}
 	extra := p.weightOf(shard)
 	for _, v := range p.plan.volumes {
-		if !p.accepts(v, shard, from == nil || from.urgent()) || slices.Contains(stay, v) || !p.mayReplace(shard, from, v) {
+		if !p.accepts(v, shard, from) || slices.Contains(stay, v) || !p.mayReplace(shard, from, v) {
 			continue
 		}
 		if best == nil || cmp.Or(

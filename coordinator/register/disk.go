@@ -69,6 +69,15 @@ func (d Disk) Writable() int64 {
 	return d.Free - d.Reserve
 }
 
+// Replaceable is how many bytes of a replaced disk the volume accepts: they may use half of its
+// reserve. It can be negative.
+func (d Disk) Replaceable() int64 {
+	if d.Size == 0 {
+		return d.Writable()
+	}
+	return d.Free - d.Reserve/2
+}
+
 // Margin is the space that may be used up before the leader hears of it: by writes in flight, and
 // by segments that the volume allocates ahead of its data.
 func (d Disk) Margin() int64 { return min(marginMax, d.Size/32) }

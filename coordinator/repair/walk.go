@@ -67,7 +67,7 @@ type Walker struct {
 	// tally, if set, gets the answers for each page, which then yields no findings.
 	tally func(map[uint32]*expected)
 
-	lostRuns [][]byte // bases of runs with a lost stripe, at most lostRunsMax
+	lostRuns [][]byte // bases of runs with a lost blob, at most lostRunsMax
 	scope    Scope
 	pace     *pace.Pace
 	found    func([]Finding) error
@@ -110,7 +110,7 @@ func (w *Walker) Walk(ctx context.Context, s Scope, found func([]Finding) error,
 
 // expected is what a volume should have of a page.
 type expected struct {
-	removed  bool // the volume is gone for good, so its unchecked pieces are lost
+	removed  bool // the volume is gone for good, so its unchecked replicas and pieces are lost
 	ids      []object.BlobID
 	lengths  []uint32
 	verdicts []object.Verdict // as far as it answered
@@ -146,7 +146,7 @@ func (w *Walker) page(ctx context.Context, runs []*metapb.Run) error {
 					continue
 				}
 				if by[v] == nil {
-					by[v] = &expected{removed: t.volumes[v].State == meta.VolumeRemoved}
+					by[v] = &expected{removed: meta.DeclaredLost(t.volumes[v])}
 				}
 				by[v].ids, by[v].lengths = append(by[v].ids, id), append(by[v].lengths, length)
 			}
@@ -253,7 +253,7 @@ func (w *Walker) judge(ctx context.Context, t *topology, by map[uint32]*expected
 	for _, id := range w.nowhere(ctx, t, lostOf(slices.Concat(suspects, gone), by), by) {
 		w.did.Lost++
 		base := id.Run()
-		if id.Coded() && len(w.lostRuns) < lostRunsMax && !slices.ContainsFunc(w.lostRuns, func(b []byte) bool { return bytes.Equal(b, base[:]) }) {
+		if len(w.lostRuns) < lostRunsMax && !slices.ContainsFunc(w.lostRuns, func(b []byte) bool { return bytes.Equal(b, base[:]) }) {
 			w.lostRuns = append(w.lostRuns, base[:])
 		}
 	}
@@ -264,12 +264,13 @@ func (w *Walker) judge(ctx context.Context, t *topology, by map[uint32]*expected
 }
 
 // nowhere returns those of the blobs and stripes that the members lack for which no other volume
-// makes up. It returns none unless every volume that was not removed has answered.
+// makes up. It returns none unless every volume has answered that was not declared lost.
 func (w *Walker) nowhere(ctx context.Context, t *topology, lacking []object.BlobID, by map[uint32]*expected) []object.BlobID {
 	if w.scope.Volume != 0 || w.asked != nil || len(lacking) == 0 {
 		return nil
 	}
 	at := slices.DeleteFunc(slices.Clone(t.Volumes), func(v *metapb.VolumeRow) bool { return v.State == meta.VolumeRemoved })
+	at = slices.DeleteFunc(at, func(v *metapb.VolumeRow) bool { return w.silent[v.Number] >= silentMax && meta.DeclaredLost(v) })
 	if slices.ContainsFunc(at, func(v *metapb.VolumeRow) bool { return w.silent[v.Number] >= silentMax }) {
 		return nil
 	}
@@ -289,6 +290,7 @@ func (w *Walker) nowhere(ctx context.Context, t *topology, lacking []object.Blob
 	for _, v := range silent {
 		w.silent[v]++
 	}
+	silent = slices.DeleteFunc(silent, func(v uint32) bool { return meta.DeclaredLost(t.volumes[v]) })
 	found := map[object.BlobID]int{}
 	for id := range holders {
 		found[id.Sibling(0)]++
@@ -341,7 +343,7 @@ func lostOf(bad []Finding, by map[uint32]*expected) (lost []object.BlobID) {
 	}
 	for _, e := range by {
 		for i, id := range e.ids {
-			mayHave := !e.removed || !id.Coded()
+			mayHave := !e.removed
 			if i < len(e.verdicts) {
 				mayHave = e.verdicts[i] == object.Good
 			}

@@ -276,3 +276,47 @@ func (x *allKinds) recovered(n *harness.Node) {
 	answer, problems, _ := harness.Verify(x.t, n, "--deep")
 	require.True(x.t, answer.Sound, "%+v: %v", answer, problems)
 }
+
+// TestTheLastReplicaLacksWrites: disk 3 misses some writes, and then the two disks that have them
+// are lost. The store recovers all else, and names exactly those objects. They are back when one of
+// the lost disks is.
+func TestTheLastReplicaLacksWrites(t *testing.T) {
+	testenv.Part(t, "layouts")
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Disks: 5, Args: []string{"--code", "off", "--shards", "32", "--rebalance.auto=false"}})
+	load := newDiskLoad(t, n)
+	unplug(t, n.Disks[2])
+	awaitProblem(t, n, ops.ProblemDiskMissing)
+	load.write(200)
+	harness.StatusShows(t, n, "no object is staged", func(st ops.StatusAnswer) bool { return st.Counts != nil && st.Counts.StagedObjects == 0 })
+	require.NoError(t, n.Stop())
+	require.NoError(t, errors.Join(os.Remove(n.Disks[2]), os.Rename(n.Disks[2]+".gone", n.Disks[2])))
+	unplug(t, n.Disks[3])
+	unplug(t, n.Disks[4])
+	startAsAdvised(t, n)
+	mustRun(t, n, "disk", "add", n.Disks[3], "--replace", "4")
+	mustRun(t, n, "disk", "add", n.Disks[4], "--replace", "5")
+	awaitAdvice(t, n, "has the only copy of", "minikv verify names their objects")
+	st := harness.StatusShows(t, n, "the rebuild has ended", func(st ops.StatusAnswer) bool { return st.Rebalance != nil && st.Rebalance.State == "idle" })
+	require.NotEqual(t, ops.Healthy, st.Health)
+	requireNoWaiting(t, st)
+
+	report, unreadable := n.CLI(t, "verify").Out, 0
+	load.client = n.AWS(once)
+	for _, i := range load.acked {
+		err := load.check(t.Context(), i)
+		require.Equal(t, err != nil, strings.Contains(report, fmt.Sprintf("%q", fmt.Sprint(i))), "object %d: %v\n%s", i, err, report)
+		if err != nil {
+			unreadable++
+		}
+	}
+	require.Positive(t, unreadable)
+	require.NoError(t, harness.PutKey(t.Context(), load.client, load.bucket, "new", diskBody(3)))
+
+	mustRun(t, n, "disk", "add", n.Disks[3]+".gone")
+	awaitHealthy(t, n)
+	awaitDisks(t, n, "the lost disks are gone", func(all []ops.Disk) bool {
+		return !slices.ContainsFunc(all, func(d ops.Disk) bool { return d.Number == 4 || d.Number == 5 })
+	})
+	load.checkAll()
+}

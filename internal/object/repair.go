@@ -19,6 +19,9 @@ type Want struct {
 	Siblings []uint32
 	// DryRun only rebuilds the piece and checks it against the sums. FetchHad means that it matched.
 	DryRun bool
+	// Replacing means that the blob comes from a disk that an operator has replaced. It may use half
+	// of the volume's reserve, because writes can have filled that disk a little beyond its own.
+	Replacing bool
 }
 
 // FetchOutcome says what became of a Want.

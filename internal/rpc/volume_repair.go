@@ -80,7 +80,7 @@ func unpackFetch(m *volumepb.FetchRequest) ([]object.Want, []VolumeAt, error) {
 			return nil, nil, err
 		}
 		wants[i] = object.Want{ID: id, Length: int64(b.Length), Epochs: object.Epochs{Cluster: b.ClusterEpoch, Shard: b.ShardEpoch}, From: b.From}
-		wants[i].Siblings, wants[i].DryRun = b.Siblings, b.DryRun
+		wants[i].Siblings, wants[i].DryRun, wants[i].Replacing = b.Siblings, b.DryRun, b.Replacing
 		total += int64(b.Length)
 	}
 	if total > object.CareBytesMax {
@@ -104,7 +104,7 @@ func (c *VolumeClient) Fetch(ctx context.Context, wants []object.Want, sources [
 		w := &wants[i]
 		req.Blobs = append(req.Blobs, &volumepb.FetchBlob{
 			Id: w.ID[:], Length: uint32(w.Length), ClusterEpoch: w.Epochs.Cluster, ShardEpoch: w.Epochs.Shard, From: w.From,
-			Siblings: w.Siblings, DryRun: w.DryRun,
+			Siblings: w.Siblings, DryRun: w.DryRun, Replacing: w.Replacing,
 		})
 	}
 	for i := range sources {

@@ -1055,6 +1055,7 @@ type FetchBlob struct {
 	// Of a piece: the source of each slot of its stripe, or 0. If no copy is found, it is rebuilt.
 	Siblings      []uint32 `protobuf:"varint,280,rep,packed,name=siblings,proto3" json:"siblings,omitempty"`
 	DryRun        bool     `protobuf:"varint,281,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only rebuild the piece and check the result; store nothing
+	Replacing     bool     `protobuf:"varint,331,opt,name=replacing,proto3" json:"replacing,omitempty"`         // it comes from a replaced disk, and may use half of the reserve
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1134,6 +1135,13 @@ func (x *FetchBlob) GetSiblings() []uint32 {
 func (x *FetchBlob) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *FetchBlob) GetReplacing() bool {
+	if x != nil {
+		return x.Replacing
 	}
 	return false
 }
@@ -1758,7 +1766,7 @@ const file_volume_proto_rawDesc = "" +
 	"writeBytes\"z\n" +
 	"\fFetchRequest\x121\n" +
 	"\x05blobs\x18\x01 \x03(\v2\x1b.minikv.volume.v1.FetchBlobR\x05blobs\x127\n" +
-	"\asources\x18\x02 \x03(\v2\x1d.minikv.volume.v1.FetchSourceR\asources\"\xc4\x01\n" +
+	"\asources\x18\x02 \x03(\v2\x1d.minikv.volume.v1.FetchSourceR\asources\"\xe3\x01\n" +
 	"\tFetchBlob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\x12#\n" +
@@ -1767,7 +1775,8 @@ const file_volume_proto_rawDesc = "" +
 	"shardEpoch\x12\x12\n" +
 	"\x04from\x18\x05 \x03(\rR\x04from\x12\x1b\n" +
 	"\bsiblings\x18\x98\x02 \x03(\rR\bsiblings\x12\x18\n" +
-	"\adry_run\x18\x99\x02 \x01(\bR\x06dryRun\"c\n" +
+	"\adry_run\x18\x99\x02 \x01(\bR\x06dryRun\x12\x1d\n" +
+	"\treplacing\x18\xcb\x02 \x01(\bR\treplacing\"c\n" +
 	"\vFetchSource\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +

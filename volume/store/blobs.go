@@ -74,7 +74,7 @@ func (st *Store) admit(ctx context.Context, id object.BlobID, ep object.Epochs, 
 			return it, durable, errs.Wrap(op, err)
 		}
 	}
-	if st.full.Load() {
+	if st.full.Load() && (st.exhausted.Load() || ctx.Value(intoReserve{}) == nil) {
 		st.flights.land(id)
 		return it, false, errs.E(op, errs.StorageFull, "the disk of this volume is full")
 	}

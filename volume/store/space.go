@@ -25,6 +25,13 @@ func (o *Options) reserve(total uint64) uint64 {
 	return max(uint64(gib), total/100*3)
 }
 
+type intoReserve struct{}
+
+// IntoReserve returns a context whose prepares are accepted until half of the reserve is used.
+func IntoReserve(ctx context.Context) context.Context {
+	return context.WithValue(ctx, intoReserve{}, true)
+}
+
 // checkSpace decides whether prepares are accepted: there is more than the reserve free, and
 // the ballast is there.
 func (j *janitor) checkSpace() error {
@@ -54,6 +61,7 @@ func (j *janitor) checkSpace() error {
 		lacking = max(lacking, 1)
 	}
 	st.counters.lacking.Store(lacking)
+	st.exhausted.Store(u.AvailBytes < reserve/2 || st.o.Ballast > 0 && !j.ballast)
 	st.tight.Store(full || u.AvailBytes < reserve+reserve/8+uint64(max(st.o.Ballast, 0)))
 	if st.full.Swap(full) != full {
 		state := "disk full: writes are refused"
@@ -111,6 +119,7 @@ func (j *janitor) layBallast(avail, reserve uint64) error {
 func (j *janitor) dropBallast() bool {
 	j.space.Lock()
 	defer j.space.Unlock()
+	j.st.exhausted.Store(true)
 	j.st.full.Store(true)
 	if !j.ballast {
 		return false

@@ -60,6 +60,7 @@ type Store struct {
 	horizon    atomic.Uint64
 	newest     atomic.Uint64 // highest epoch of a prepare seen
 	full       atomic.Bool
+	exhausted  atomic.Bool // half of the reserve is used, or the ballast is gone
 	tight      atomic.Bool // the disk is full or will be soon
 	closing    atomic.Bool
 	counters   counters
