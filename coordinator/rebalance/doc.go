@@ -16,9 +16,10 @@
 //     members, W a majority).
 //  3. Copy: the joining volumes get the union of what the members list. At most 8 shards move at
 //     once, within the limit that "minikv rebalance limit" sets. After an error the move is tried
-//     again; if a joining volume is down, an entry cancels the move.
+//     again; if a joining volume is down, an entry cancels the move. One that keeps failing gives
+//     up its slot and counts as blocked (blocked.go).
 //  4. Flip, an entry, makes the next members the members. It is refused while one of them has a
-//     missing row.
+//     missing row, which a rebuild avoids (B11).
 //  5. Release, an entry: volumes that left keep their blobs readable until the horizon has passed
 //     the flip and no member lacks a blob. Then they forget the blobs, without tombstones, because
 //     the shard may return. They also keep shards with a member that is out or removed. A volume
@@ -33,9 +34,11 @@
 // Required moves take replicas off volumes that are not in, and adjust their number. While a
 // rebalancing runs, optional moves empty volumes of weight 0, separate replicas that share a
 // failure domain, and even out the fill: the bytes of a volume's shards, divided by its room. Each
-// move of the last kind reduces the sum of bytes²/room, so they end. No move takes a disk above
-// 90 %, and one whose target gets there anyway is canceled. The leader plans again at every step,
-// from the layout, the heartbeats and the shard sizes that it has measured (sizes.go).
+// move of the last kind reduces the sum of bytes²/room, so they end. Moves that restore
+// redundancy may fill a disk down to its reserve, and gateways keep new blobs off a disk whose
+// space they need. No other move takes a disk above 90 %, and one whose target gets there anyway is
+// canceled. A move that could not finish is not started. The leader plans again at every step, from
+// the layout, the heartbeats and the shard sizes that it has measured (sizes.go).
 //
 // auto.go starts a rebalancing when the volumes stay uneven, and load.go finds slow and overloaded
 // volumes. Nothing here raises the format level.
@@ -68,9 +71,10 @@
 //	B2  What is copied is the union of the lists of at least N-W+1 of the N members, each made after
 //	    the member acknowledged the move's epoch. N is how many members the shard has, whatever its
 //	    pool asks for. If some do not answer, one of the others lacks nothing, as far as missing
-//	    rows tell.
+//	    rows tell. B10 is the only exception.
 //	B3  A shard replaces one replica at a time, so that most of those who confirmed a write before it
 //	    stay. A shard that has too few gets all that it lacks at once: all who confirmed stay.
+//	    Members that are out and down are replaced together, since none of them confirms anything.
 //	B4  A list that could not be read to its end, a copy that failed, or a volume that did not
 //	    acknowledge leaves the move unfinished.
 //	B5  Progress is soft state: lost with the leader.
@@ -85,6 +89,11 @@
 //	    lists each stripe that still has k pieces.
 //	B9  A slot flips without a living piece only if that could not be rebuilt although every volume
 //	    that is not out has answered. The piece then has a missing row, which holds up the release.
+//	B10 A move goes by fewer or incomplete lists only if an operator has declared every member lost
+//	    that does not answer. The joining volumes get missing rows for the blobs that all sources
+//	    lack, before the lists are read, and for those that no source can give (lost.go).
+//	B11 A move off a volume that is out or removed flips in spite of missing rows, and keeps them: one
+//	    entry clears them, flips, and writes them again.
 //
 // # Why nothing is lost
 //
@@ -95,6 +104,7 @@
 //   - Decided after the join: a majority of the next members confirmed it, and the others have
 //     missing rows, which the flip and the release wait for.
 //   - Prepared before and decided after the flip: the decision counts the present replicas.
+//   - After B10, a blob that only lost members had is on no member, and each has a missing row.
 //   - A cancelled move leaves the members, which had a quorum of every write all along.
 //
 // The fence is not needed for this. It keeps missing rows rare, and guards the forgetting: a volume
@@ -106,5 +116,6 @@
 // TestWritesWaitForMovesToVolumesThatAreDown, TestReadsOutlastMoves,
 // TestNodesWithTheOnlyCopyAreNotRemovedUnnoticed, TestClusterGrowsAndShrinks,
 // TestClusterOfOneReplicaMoves, TestClusterMovesUnderKills, TestClusterReplicationChanges,
-// TestClusterZones, and the model docs/model/move.pml.
+// TestClusterZones, TestEveryLayoutRecovers, TestTheLastReplicaLacksWrites, and
+// the model docs/model/move.pml.
 package rebalance

@@ -194,11 +194,10 @@ func (j *job) fence(ctx context.Context) ([]uint32, error) {
 
 // complete refuses to copy when a member does not answer and each of the others is known to lack
 // blobs. They may lack the same ones, and then no list names these. Repair brings them once that
-// member is back. A member that lacks nothing lists everything. A rebuild does not wait for members
-// that were declared lost.
+// member is back. A member that lacks nothing lists everything. If no member is left to wait for,
+// the joining volumes get missing rows for the blobs that no list names.
 func (j *job) complete(ctx context.Context, sources []uint32) error {
-	all := len(sources) == len(j.row.Members)
-	if j.slot != nil || all && !j.replacesLost() {
+	if j.slot != nil {
 		return nil
 	}
 	missing, err := j.m.missingCounts(ctx)
@@ -209,7 +208,7 @@ func (j *job) complete(ctx context.Context, sources []uint32) error {
 	if slices.ContainsFunc(sources, func(v uint32) bool { return of[v] == 0 }) {
 		return nil
 	}
-	if all || j.lastReplicas(sources) {
+	if len(sources) == len(j.row.Members) || j.lastReplicas(sources) {
 		return j.noteUnlisted(ctx, sources)
 	}
 	return errs.E("rebalance.complete", errs.Unavailable, "all reachable replicas lack blobs that the unreachable ones may have")

@@ -83,7 +83,7 @@ func (j *job) noteUnlisted(ctx context.Context, sources []uint32) error {
 		err = j.noteMissing(ctx, blobs, j.row.Joining)
 	}
 	if err == nil && total > 0 && j.at.after == (object.BlobID{}) && !j.at.whole {
-		j.m.cfg.Log.Warn("rebuilding a shard from replicas that lack blobs; minikv verify names their objects", zap.Uint32("shard", j.row.Shard),
+		j.m.cfg.Log.Warn("moving a shard whose replicas all lack some blobs; minikv verify names their objects", zap.Uint32("shard", j.row.Shard),
 			zap.Uint32s("sources", sources), zap.Int("blobs", total))
 	}
 	return errs.Wrap("rebalance.noteUnlisted", err)

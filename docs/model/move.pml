@@ -8,12 +8,15 @@
  *
  * The world is one process that picks, again and again, any step that is possible; see publish.pml. There are
  *
- *   four volumes, of which FIRST (0 to 2) are members of the shard at first, and of which a majority must have a blob;
+ *   four volumes (five with LOSS), of which FIRST (0 to 2) are members of the shard at first, and of which a majority must have a blob;
  *   one write of one blob, that begins at any time, of a gateway whose table is as old as may be;
  *   MOVES  moves from a member to another volume, one after the other, so that a volume may come back; with RESIZE, moves that add some
  *          members or give some up instead, as the pool's replication is raised and lowered;
  *   EPOCHS the cluster's epochs; the horizon follows LAG behind;
  *   EARLY  releases, of volumes that are short of space: they do not wait for the horizon, and drop committed blobs of any age;
+ *   LOSS   an operator declares volumes 0 and 1 lost, at any time. A move may then replace both at once, and go by the lists of the other
+ *          members, however few. The two volumes go on answering, as those do that come back. A flip that takes a volume out may carry
+ *          missing rows. The mutations and states with LOSS in their names need it;
  *   RESTARTS of volumes, which forget the shard's epoch, so that no promise may rest on it.
  *
  * Safety does not rest on the shard's epoch in a decision, which is checked against the row's sets in any case, nor on what volumes
@@ -22,7 +25,9 @@
  * and a quorum of the next members do the same job twice.
  *
  * After every step:
- *   I7    A published blob is on a write quorum of the shard's members.
+ *   I7    A published blob is on a write quorum of the shard's members, unless a move had to do without a lost majority and repair
+ *         has not made up for that yet.
+ *   kept  A published blob is on a volume that the shard's row names, where repair finds it.
  *   whole A member that does not have a published blob is in a missing row.
  */
 
@@ -42,8 +47,12 @@
 #define RESTARTS 1
 #endif
 
-#define ALL    15              /* set of the volumes */
-#define SIZE(s) (((s) & 1) + (((s) >> 1) & 1) + (((s) >> 2) & 1) + (((s) >> 3) & 1))
+#ifdef LOSS
+#define ALL    31              /* set of the volumes */
+#else
+#define ALL    15
+#endif
+#define SIZE(s) (((s) & 1) + (((s) >> 1) & 1) + (((s) >> 2) & 1) + (((s) >> 3) & 1) + (((s) >> 4) & 1))
 #define HAS(s, v) (((s) >> (v)) & 1)
 #define MAJORITY(of) (SIZE(of) / 2 + 1)
 #define HELD(s, of) (SIZE((s) & (of)) >= MAJORITY(of))
@@ -67,13 +76,17 @@ byte moves = 0;
 byte listed = 0;               /* volumes that acknowledged the join, and were asked for their blobs since */
 bool seen = false;             /* the blob was among them */
 bool copied = false;
+byte sources = 0;              /* with LOSS: the members whose lists it goes by; 0: not chosen yet */
+
+byte lost = 0;                 /* set of the volumes that were declared lost */
+bool forced = false;           /* a move went by too few lists */
 
 byte epoch = 1;
 byte horizon = 0;
 
 /* The volumes. */
 byte blobs = 0;                /* set of those that have the blob, durably */
-byte known[4];                 /* the shard's epoch, as a volume has heard of it */
+byte known[5];                 /* the shard's epoch, as a volume has heard of it */
 byte restarts = 0;
 
 /* The gateway, and its table. */
@@ -127,6 +140,16 @@ byte missing = 0;              /* set of volumes with a missing row */
 #define ASKED QUORUM(acked, TNEXT)
 #endif
 
+#ifdef LOSS
+#define LISTERS sources
+#define LISTED  (sources && listed == sources)
+#define CARRIES (leaving & members)
+#else
+#define LISTERS members
+#define LISTED  (SIZE(listed) >= LISTS)
+#define CARRIES false
+#endif
+
 #define NEXT   ((members & ~leaving) | joining)
 #define MOVING (joining || (leaving & members))
 /* Who must have everything before the flip: who joins, or, if nobody does, who stays. */
@@ -136,6 +159,7 @@ byte missing = 0;              /* set of volumes with a missing row */
 /* pan names the variable that is false. */
 bool I7 = true;
 bool whole = true;
+bool kept = true;
 bool never_reached = true;
 
 #ifdef REACH_BACK                /* a volume that left is a member again, and has the blob anew */
@@ -150,22 +174,27 @@ bool never_reached = true;
 #define REACHED (published && horizon == 0 && (facked & ~blobs))
 #elif defined(REACH_ANEW)        /* prepared under the old table, published under the new one */
 #define REACHED (published && fshard == 3 && moves == 1 && HAS(facked, 0))
+#elif defined(REACH_LOSS_NAMED)  /* rebuilt from a last replica that lacks the blob: every member has a missing row */
+#define REACHED (published && members == 28 && missing == 28 && !(blobs & members))
+#elif defined(REACH_LOSS_BACK)   /* the same, and then repaired from a lost volume */
+#define REACHED (published && forced && members == 28 && facked == 3 && !seen && missing == 0)
 #else
 #define REACHED false
 #endif
 
 #define CHECK \
     v = 0; w = 0; \
-    I7 = !published || HELD(blobs, members); \
+    I7 = !published || HELD(blobs, members) || (forced && (missing & members)); \
+    kept = !published || (blobs & (members | joining | leaving)); \
     whole = !published || (members & ~blobs & ~missing) == 0; \
     never_reached = !(REACHED); \
-    assert(I7); assert(whole); assert(never_reached);
+    assert(I7); assert(kept); assert(whole); assert(never_reached);
 
 byte v = 0;                    /* within a step */
 byte w = 0;
 
 #define SOME(set, x) \
-    if :: (set) & 1 -> x = 0 :: (set) & 2 -> x = 1 :: (set) & 4 -> x = 2 :: (set) & 8 -> x = 3 fi
+    if :: (set) & 1 -> x = 0 :: (set) & 2 -> x = 1 :: (set) & 4 -> x = 2 :: (set) & 8 -> x = 3 :: (set) & 16 -> x = 4 fi
 
 active proctype world()
 {
@@ -236,10 +265,32 @@ end:
 #ifdef MUTATE_POOL_QUORUM
     :: atomic { pool > 1 -> pool--; CHECK }
 #endif
-    :: atomic { MOVING && !copied && (members & ~listed) -> /* a member acknowledges the epoch and lists */
-        SOME(members & ~listed, v);
+#ifdef LOSS
+    :: atomic { lost == 0 -> lost = 3; CHECK }
+    :: atomic { !MOVING && moves < MOVES && lost && members == 7 && leaving == 0 -> /* both are replaced at once */
+        joining = 24; leaving = 3; shard++; moves++;
+        listed = 0; seen = false; copied = false; CHECK }
+    :: atomic { MOVING && !sources -> /* the fence; then rows for the joining volumes, if every source has one */
+        if
+        :: sources = members
+        :: SOME(members, v); sources = members & ~(1 << v)
+#ifdef MUTATE_LOSS_WITHOUT_OPERATOR
+        :: sources = members & ~3
+#else
+        :: sources = members & ~lost
+#endif
+        fi;
+        forced = forced || (lost && SIZE(sources) < LISTS);
+#ifdef MUTATE_LOSS_UNLISTED_NOT_NOTED
+#else
+        if :: (sources & ~missing) == 0 -> missing = missing | joining :: else -> skip fi;
+#endif
+        CHECK }
+#endif
+    :: atomic { MOVING && !copied && (LISTERS & ~listed) -> /* a member acknowledges the epoch and lists */
+        SOME(LISTERS & ~listed, v);
         known[v] = shard; listed = listed | (1 << v); seen = seen || HAS(blobs, v); CHECK }
-    :: atomic { MOVING && !copied && SIZE(listed) >= LISTS ->
+    :: atomic { MOVING && !copied && LISTED ->
         copied = true;
         /* what is undecided may be copied or not, and an orphan of below the horizon is not */
         if
@@ -247,11 +298,14 @@ end:
         :: !published -> skip
         :: !seen -> skip
         fi; CHECK }
-    :: atomic { MOVING && copied && WHOLE ->
-        missing = missing & NEXT;
+    :: atomic { MOVING && copied && (WHOLE || CARRIES) ->
+#ifdef MUTATE_LOSS_FLIP_DROPS_ROWS
+        missing = 0;
+#endif
+        missing = missing & NEXT; sources = 0;
         members = NEXT; joining = 0; shard++; flipped = epoch; CHECK }
     :: atomic { MOVING -> /* cancel */
-        missing = missing & ~joining; leaving = leaving & ~members; joining = 0; shard++; CHECK }
+        missing = missing & ~joining; leaving = leaving & ~members; joining = 0; sources = 0; shard++; CHECK }
     /* Volumes that left are released, and drop what is older than the horizon. */
     :: atomic { !MOVING && (leaving & ~members) && (missing & members) == 0 && PASSED ->
         SOME(leaving & ~members, v);

@@ -205,13 +205,15 @@ func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume
 		r.add(ops.ProblemVolumeLost, "%s has the only copy of %d blobs; minikv verify names their objects. If it can be read again, bring it back; "+
 			"to give them up, run %s --force", name, lastCopies(a.Rebalance, v.Number), removeCommand(a, v.Number))
 	case lost, unneeded && next > 0:
+	case unneeded && slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == v.Node && n.Up }): // it may have just joined
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, because(v.Cause))
 	case unneeded:
 		remedy := removeCommand(a, v.Number)
 		if !slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return w.Node == v.Node && w.Shards > 0 }) {
 			remedy = "minikv node remove " + shellWord(v.Node)
 		}
 		r.addWithRemedy(ops.ProblemVolumeUnreachable, remedy, "%s is unreachable%s; no data depends on it: remove it with %s", name, because(v.Cause), remedy)
-	case next > 0 && a.Leader != "": // only the leader knows the disks of a node
+	case next > 0 && a.Leader != "" && (next > v.Number || hasSeveralDisks(a.Disks, v.Node)): // only the leader knows the disks of a node
 		why, way := fmt.Sprintf("restarted with a different data directory, which has volume %d", next), "Bring it back: other volumes cannot replace it"
 		if hasSeveralDisks(a.Disks, v.Node) {
 			why = "no longer has its disk"

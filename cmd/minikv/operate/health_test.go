@@ -77,3 +77,17 @@ func TestProblemCodesAreUnique(t *testing.T) {
 		seen[k.Code] = true
 	}
 }
+
+// A volume that has just joined can be unknown to the node that is asked. Removing it would take
+// away the replacement of a lost one.
+func TestANewVolumeIsNotToBeRemoved(t *testing.T) {
+	a := &ops.StatusAnswer{
+		Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Nodes: []ops.StatusNode{{Node: "n4", Up: true}},
+		Volumes: []ops.StatusVolume{{Number: 5, Node: "n4"}},
+	}
+	judge(a, &metapb.Layout{})
+	require.Equal(t, []ops.Problem{{Code: "volume-unreachable", Health: ops.Degraded, Message: "volume 5 on n4 is unreachable"}}, a.Problems)
+	a.Nodes[0].Up = false
+	judge(a, &metapb.Layout{})
+	require.Equal(t, "minikv node remove n4", a.Problems[0].Remedy)
+}
