@@ -351,6 +351,8 @@ func TestWritesDuringAnOutage(t *testing.T) {
 		"a volume is slow":              {volumes: 4, opt: Options{Slow: first}, want: code},
 		"a volume is full":              {volumes: 4, fault: errs.StorageFull, refused: errs.StorageFull},
 		"a volume is known to be full":  {volumes: 4, opt: Options{Full: first}, refused: errs.StorageFull},
+		"a rebuild needs a volume":      {volumes: 4, opt: Options{Claimed: first}, refused: errs.StorageFull},
+		"the same, with spares":         {volumes: 6, opt: Options{Claimed: first}, want: code},
 		"a volume fails, with a spare":  {volumes: 5, fault: errs.Unavailable, want: code},
 		"a volume is away, with spares": {volumes: 6, opt: Options{Away: first}, want: code},
 		"a volume is full, with spares": {volumes: 6, fault: errs.StorageFull, want: code},

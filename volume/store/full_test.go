@@ -66,6 +66,25 @@ func TestCompactionBelowTheReserve(t *testing.T) {
 	}
 }
 
+// TestIntoReserve: a full volume accepts such prepares until half of its reserve is used.
+func TestIntoReserve(t *testing.T) {
+	mem := vfs.NewMem()
+	mem.SetCapacity(6 << 20)
+	o := tiny(mem)
+	o.Reserve, o.Ballast, o.CompactDead = 2<<20, 512<<10, -1
+	st, err := Open("/v", o)
+	must(t, err)
+	for n := fillUp(t, st, 20000); err == nil; n++ {
+		must(t, st.Tidy(ctx))
+		_, err = st.Prepare(IntoReserve(ctx), testID(n), object.Epochs{Cluster: 5}, [][]byte{testData(n, 20000)})
+	}
+	wantKind(t, err, errs.StorageFull)
+	if free := st.Stats().FreeBytes; free >= o.Reserve/2 || free < o.Reserve/4 {
+		t.Errorf("%d bytes are free of a reserve of %d", free, o.Reserve)
+	}
+	must(t, st.Close())
+}
+
 // fillUp prepares blobs until the volume refuses them.
 func fillUp(t *testing.T, st *Store, length int) int {
 	t.Helper()
