@@ -74,6 +74,40 @@ func (l *log) settled() error {
 	return nil
 }
 
+// sealIfDamaged continues the log in a new segment if the active one is damaged, because compaction
+// empties only sealed segments. The caller holds the janitor's lock.
+func (l *log) sealIfDamaged() error {
+	s := l.damagedActive()
+	if s == nil {
+		return nil
+	}
+	release, err := l.park()
+	if err != nil {
+		return err
+	}
+	defer release()
+	if l.active != s { // it filled up in the meantime
+		return nil
+	}
+	if err := l.rotate(0); err != nil {
+		return errs.Wrap("sealing a damaged segment", err)
+	}
+	wake(l.st.janitor.dead)
+	return l.settled()
+}
+
+// damagedActive returns the unsealed segment of this log if it is damaged, and nil otherwise.
+func (l *log) damagedActive() *seg {
+	l.st.mu.Lock()
+	defer l.st.mu.Unlock()
+	for _, s := range *l.st.segments.Load() {
+		if s.damaged && s.end == 0 && s.Kind == l.kind {
+			return s
+		}
+	}
+	return nil
+}
+
 var errNotSealed = errs.E("store", errs.Unavailable, "a failed segment is not sealed yet")
 
 // cutting is a cut whose index is not written yet.

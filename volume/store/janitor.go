@@ -182,6 +182,7 @@ func (st *Store) tidy(ctx context.Context) error {
 		return errClosed
 	}
 	failed := j.checkSpace() // the first error; nothing keeps the rest from being done
+	failed = cmp.Or(failed, st.small.sealIfDamaged(), st.large.sealIfDamaged())
 	for _, s := range *st.segments.Load() {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -141,6 +141,44 @@ func TestDamagedSegmentWaitsForRepairs(t *testing.T) {
 	must(t, st.Close())
 }
 
+// TestADamagedActiveSegmentIsSealed: damage in the segment that is still appended to does not wait
+// for that segment to fill up, which may never happen.
+func TestADamagedActiveSegmentIsSealed(t *testing.T) {
+	mem := vfs.NewMem()
+	st, err := Open("/v", tiny(mem))
+	must(t, err)
+	for n := range 5 {
+		put(t, st, n, 3000)
+	}
+	e, _, err := st.index.Get(testID(2))
+	must(t, err)
+	must(t, st.Close())
+	name := segment.Name(uint64(e.Segment), segment.Small)
+	overwrite(t, mem, "/v/"+name, e.Off(), bytes.Repeat([]byte{7}, 64))
+	st, err = Open("/v", st.o)
+	must(t, err)
+	_, err = st.ScrubNow(ctx, nil)
+	must(t, err)
+	if len(st.Damage()) != 1 {
+		t.Fatalf("the scrub found %+v, want one damaged range", st.Damage())
+	}
+
+	put(t, st, 2, 3000) // from another replica
+	must(t, st.Tidy(ctx))
+	if exists(mem, "/v/"+name) || !exists(mem, "/v/"+name+lostSuffix) {
+		t.Fatal(mem.List("/v"))
+	}
+	must(t, st.AcknowledgeDamage())
+	st = reopen(t, st)
+	if d := st.Damage(); len(d) != 0 {
+		t.Fatalf("%+v", d)
+	}
+	for n := range 5 {
+		check(t, st, n, 3000)
+	}
+	must(t, st.Close())
+}
+
 // TestAPieceThatCanBeReadAgain: records that the index lacks are not thrown away with their
 // segment, but taken for prepared.
 func TestAPieceThatCanBeReadAgain(t *testing.T) {
