@@ -113,7 +113,8 @@ func (j *job) flip(ctx context.Context) error {
 	const op = "rebalance.flip"
 	flip := &metapb.Command{Op: &metapb.Command_FlipShard{FlipShard: &metapb.FlipShard{Shard: j.row.Shard, Epoch: j.row.Epoch}}}
 	_, refusal := j.m.propose(ctx, flip)
-	if !errs.Is(refusal, errs.Unavailable) || !j.replacesLost() {
+	proposer, ok := j.m.m.(Metadata)
+	if !ok || !errs.Is(refusal, errs.Unavailable) || !j.replacesLost() {
 		return refusal
 	}
 	cleared, written := new(metapb.ClearMissing), new(metapb.ReportMissing)
@@ -131,7 +132,7 @@ func (j *job) flip(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	results, err := j.m.m.ProposeTogether(ctx, &metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: cleared}}, flip,
+	results, err := proposer.ProposeTogether(ctx, &metapb.Command{Op: &metapb.Command_ClearMissing{ClearMissing: cleared}}, flip,
 		&metapb.Command{Op: &metapb.Command_ReportMissing{ReportMissing: written}})
 	if err != nil {
 		return errs.Wrap(op, err)

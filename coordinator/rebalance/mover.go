@@ -36,7 +36,8 @@ type Volumes interface {
 	Fetch(ctx context.Context, volume uint32, wants []object.Want) ([]object.Fetched, error)
 }
 
-// Metadata is what the mover needs of its coordinator.
+// Metadata is what the mover needs of its coordinator. New also accepts a plain upkeep.Metadata; a
+// rebuild then waits until every missing replica of a shard is repaired.
 type Metadata interface {
 	upkeep.Metadata
 	// ProposeTogether puts commands into one log entry, and returns the result of each.
@@ -84,7 +85,7 @@ const (
 
 // Mover carries out moves while its coordinator leads a term. Make a new one for each term.
 type Mover struct {
-	m   Metadata
+	m   upkeep.Metadata
 	v   Volumes
 	cfg Config
 
@@ -121,7 +122,7 @@ type Mover struct {
 }
 
 // New makes a Mover; Run it.
-func New(m Metadata, v Volumes, cfg Config) *Mover {
+func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
 	}

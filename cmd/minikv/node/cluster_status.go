@@ -193,6 +193,8 @@ func (c *cluster) volumeInfo() (out []telemetry.Sample) {
 	return out
 }
 
+var _, _ operate.StatsQuerier = (*cluster)(nil), (*storage)(nil)
+
 // QueryStats reads the counts of the metadata, after the bad replicas that reads have found here.
 func (c *cluster) QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error) {
 	c.report.Flush(ctx)

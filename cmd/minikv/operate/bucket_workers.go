@@ -46,7 +46,7 @@ func judgeBucketWorkers(a *ops.StatusAnswer, r *report) {
 	for _, w := range a.BucketWorkers {
 		if w.Lost > 0 {
 			if losing++; losing <= workerReasonsMax {
-				remedy := "minikv worker ack " + shellWord(w.Bucket)
+				remedy := "minikv worker ack " + errs.ShellWord(w.Bucket)
 				r.addWithRemedy(ops.ProblemChangesLost, remedy, "%d changes of bucket %s were dropped before %s delivered them; acknowledge that with %s",
 					w.Lost, w.Bucket, w.Worker, remedy)
 			}

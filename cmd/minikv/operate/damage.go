@@ -27,7 +27,7 @@ func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []
 			q.Away = append(q.Away, volume.Number)
 		}
 	}
-	s, err := v.QueryStats(ctx, q)
+	s, err := queryStats(ctx, v, q)
 	d := s.GetDamage()
 	if err != nil || d == nil { // the leader runs an older version
 		return

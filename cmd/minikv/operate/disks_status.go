@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
-	"unicode"
 
 	"minikv/coordinator/meta"
+	"minikv/internal/errs"
 	"minikv/internal/ops"
 	"minikv/proto/coordpb"
 	"minikv/proto/metapb"
@@ -74,19 +73,9 @@ func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.St
 	return all
 }
 
-// shellWord quotes a path for a command that people paste.
-func shellWord(s string) string {
-	if !strings.ContainsFunc(s, func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/._-+:,@", r)
-	}) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
 // diskAdvice says what is going on with a disk and what to do; nothing if all is well.
 func diskAdvice(d *ops.Disk, moves *ops.RebalanceAnswer) string {
-	handle, place, add := cmp.Or(d.ID, d.Path), cmp.Or(d.Path, "unknown path"), "minikv disk add "+shellWord(cmp.Or(d.Path, "PATH"))
+	handle, place, add := cmp.Or(d.ID, d.Path), cmp.Or(d.Path, "unknown path"), "minikv disk add "+errs.ShellWord(cmp.Or(d.Path, "PATH"))
 	if d.Number != 0 {
 		handle = strconv.Itoa(int(d.Number))
 	}
@@ -139,7 +128,7 @@ func diskAdvice(d *ops.Disk, moves *ops.RebalanceAnswer) string {
 	case d.Full:
 		return name + " is full and accepts no new objects: free space on it, delete objects, or add a disk with minikv disk add PATH"
 	case d.Unlisted:
-		return fmt.Sprintf("%s is not in the server's settings, and is found only while another disk is: add --data %s", name, shellWord(d.Path))
+		return fmt.Sprintf("%s is not in the server's settings, and is found only while another disk is: add --data %s", name, errs.ShellWord(d.Path))
 	}
 	return ""
 }
@@ -151,13 +140,13 @@ func diskRemedy(d *ops.Disk, moves *ops.RebalanceAnswer) string {
 	case d.ReplacedBy != 0 || lastCopies(moves, d.Number) > 0:
 		return ""
 	case d.Number == 0:
-		return "minikv disk remove " + shellWord(d.ID)
+		return "minikv disk remove " + errs.ShellWord(d.ID)
 	case d.Shards == 0:
 		return fmt.Sprintf("minikv disk remove %d", d.Number)
 	case d.Path == "":
 		return ""
 	}
-	return fmt.Sprintf("minikv disk add %s --replace %d", shellWord(d.Path), d.Number)
+	return fmt.Sprintf("minikv disk add %s --replace %d", errs.ShellWord(d.Path), d.Number)
 }
 
 // reportedByDisk reports whether judgeDisks explains the state of a volume.
@@ -193,7 +182,7 @@ func judgeDisks(a *ops.StatusAnswer, r *report) {
 		switch {
 		case d.Advice == "" || d.Health == ops.DiskUnreachable || d.ID == "" && d.Number != 0: // see judgeVolumes
 		case d.DeclaredLost && d.ReplacedBy == 0:
-			remedy := "minikv disk add " + shellWord(d.Path)
+			remedy := "minikv disk add " + errs.ShellWord(d.Path)
 			if d.Node != Alone {
 				remedy += " --node " + d.Node
 			}

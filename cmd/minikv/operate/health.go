@@ -9,6 +9,7 @@ import (
 
 	"minikv/coordinator/member"
 	"minikv/internal/config"
+	"minikv/internal/errs"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )
@@ -25,7 +26,7 @@ func (r *report) add(kind ops.ProblemKind, format string, args ...any) {
 }
 
 // addWithRemedy reports a problem with the command that resolves it, or "" if there is none.
-// Scripts run the command as it is: it has no placeholders, and shellWord quotes its arguments.
+// Scripts run the command as it is: it has no placeholders, and errs.ShellWord quotes its arguments.
 func (r *report) addWithRemedy(kind ops.ProblemKind, remedy, format string, args ...any) {
 	r.problems = append(r.problems, ops.Problem{Code: kind.Code, Health: kind.Health, Message: fmt.Sprintf(format, args...), Remedy: remedy})
 }
@@ -136,7 +137,7 @@ func leaderSuccessor(a *ops.StatusAnswer) (note, remedy string) {
 	}
 	for _, c := range a.Coordinators {
 		if c.Up && c.Voter && !c.StorageFull {
-			remedy = "minikv raft transfer " + shellWord(c.Node)
+			remedy = "minikv raft transfer " + errs.ShellWord(c.Node)
 			return fmt.Sprintf("; %s has free space: if leadership does not move within seconds, run %s", c.Node, remedy), remedy
 		}
 	}
@@ -210,7 +211,7 @@ func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume
 	case unneeded:
 		remedy := removeCommand(a, v.Number)
 		if !slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return w.Node == v.Node && w.Shards > 0 }) {
-			remedy = "minikv node remove " + shellWord(v.Node)
+			remedy = "minikv node remove " + errs.ShellWord(v.Node)
 		}
 		r.addWithRemedy(ops.ProblemVolumeUnreachable, remedy, "%s is unreachable%s; no data depends on it: remove it with %s", name, because(v.Cause), remedy)
 	case next > 0 && a.Leader != "" && (next > v.Number || hasSeveralDisks(a.Disks, v.Node)): // only the leader knows the disks of a node

@@ -6,6 +6,7 @@ import (
 
 	"minikv/coordinator/meta"
 	"minikv/coordinator/rebalance"
+	"minikv/internal/errs"
 	"minikv/internal/layout"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
@@ -74,7 +75,7 @@ func removeCommand(a *ops.StatusAnswer, volume uint32) string {
 	if slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Node == name }) {
 		name = "#" + name
 	}
-	return "minikv node remove " + shellWord(name)
+	return "minikv node remove " + errs.ShellWord(name)
 }
 
 // giveUpCommand returns the command that declares an unreachable volume lost, or "" if it would be

@@ -24,7 +24,7 @@ import (
 // View is what a status is put together from.
 type View interface {
 	Self() (node string, roles []string)
-	QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error)
+	Stats(ctx context.Context) (*metapb.StatsAnswer, error)
 	CurrentLayout(ctx context.Context) *metapb.Layout
 	Coordinators(ctx context.Context) []*coordpb.StatusReply
 	VolumeStats(ctx context.Context, number uint32) (*volumepb.StatsReply, error)
@@ -32,6 +32,19 @@ type View interface {
 	Waiting() []string                                      // for what there to be a cluster
 	WhySilent(coordinator string) error                     // when its address was last asked; nil: it answered
 	Certificates() []*coordpb.Certificate                   // of this node, which no leader needs to tell
+}
+
+// StatsQuerier is an optional interface of a View. Without it, the status says how many replicas
+// are missing, but not what that means for their objects.
+type StatsQuerier interface {
+	QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error)
+}
+
+func queryStats(ctx context.Context, v View, q *metapb.StatsQuery) (*metapb.StatsAnswer, error) {
+	if querier, ok := v.(StatsQuerier); ok {
+		return querier.QueryStats(ctx, q)
+	}
+	return v.Stats(ctx)
 }
 
 func statusOps(v View, cfg *config.Config, moves func(context.Context) *ops.RebalanceAnswer) []ops.Handler {
@@ -54,7 +67,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config, askMoves func(co
 	describeLayout(a, layout)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		if s, err := v.QueryStats(ctx, &metapb.StatsQuery{}); err == nil {
+		if s, err := queryStats(ctx, v, &metapb.StatsQuery{}); err == nil {
 			a.Counts, a.Lifecycle, a.ExpiryPaused = statusCounts(s), statusLifecycle(s.Walk), meta.ExpiryPaused(s)
 			a.Pools = statusPools(layout, s)
 			a.FailingWorkers, a.SoftDelete = statusWorkers(s.Failing), statusSoftDelete(layout.GetCluster(), s)
