@@ -26,7 +26,8 @@ func (r *report) add(kind ops.ProblemKind, format string, args ...any) {
 }
 
 // addWithRemedy reports a problem with the command that resolves it, or "" if there is none.
-// Scripts run the command as it is: it has no placeholders, and errs.ShellWord quotes its arguments.
+// Scripts run the command as it is: it has no placeholders, and errs.ShellWord quotes its
+// arguments.
 func (r *report) addWithRemedy(kind ops.ProblemKind, remedy, format string, args ...any) {
 	r.problems = append(r.problems, ops.Problem{Code: kind.Code, Health: kind.Health, Message: fmt.Sprintf(format, args...), Remedy: remedy})
 }
