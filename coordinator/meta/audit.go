@@ -23,7 +23,11 @@ func (v *view) audit(q *metapb.AuditQuery) (*metapb.AuditAnswer, error) {
 			a.lost[string(base)] = true
 		}
 	}
-	for _, table := range []byte{tablePast, tableObjects, tableParts, tableVersions} {
+	tables := []byte{tablePast, tableObjects, tableParts, tableVersions}
+	if a.lost != nil {
+		tables = []byte{tablePast, tableObjects, tableUploads, tableVersions}
+	}
+	for _, table := range tables {
 		lower := []byte{table}
 		if len(q.After) > 0 {
 			if q.After[0] > table {
@@ -51,9 +55,15 @@ type auditor struct {
 }
 
 func (a *auditor) row(key, value []byte) (more bool, err error) {
-	if key[0] == tableParts {
+	switch key[0] {
+	case tableParts:
 		err = a.part(key, value)
-	} else {
+	case tableUploads:
+		u := new(metapb.UploadRow)
+		if err = decodeRow(value, u); err == nil {
+			err = a.nameIfLost(key, &metapb.ObjectRow{BodyId: u.Id})
+		}
+	default:
 		err = a.object(key, value)
 	}
 	if a.left--; a.left <= 0 {
@@ -101,23 +111,34 @@ func (a *auditor) object(key, value []byte) error {
 }
 
 // nameIfLost names an object that uses one of the lost runs. Its parts count as rows of the page.
-func (a *auditor) nameIfLost(key []byte, o *metapb.ObjectRow) (err error) {
-	lost := a.lost[string(object.RunOf(o).GetBase())]
-	if len(o.BodyId) > 0 {
-		err = scanTable(a.v.s, tableKey(tableParts, o.BodyId), func(_, value []byte) (bool, error) {
-			a.left--
-			p := new(metapb.PartRow)
-			err := decodeRow(value, p)
-			lost = slices.ContainsFunc(p.Slices, func(s *metapb.Slice) bool { return a.lost[string(object.RunOfSlice(s).GetBase())] })
-			return !lost, err
-		})
-	}
-	if lost && err == nil {
+func (a *auditor) nameIfLost(key []byte, o *metapb.ObjectRow) error {
+	lost := false
+	parts, err := a.v.runsOf(o, func(base []byte) bool {
+		lost = a.lost[string(base)]
+		return !lost
+	})
+	if a.left -= parts; lost && err == nil {
 		var name string
 		name, err = a.nameWithBucket(key)
 		a.r.Lost = append(a.r.Lost, name)
 	}
 	return err
+}
+
+// runsOf calls visit with the base of each run that an object uses, until it returns false. It
+// returns how many parts it has read.
+func (v *view) runsOf(o *metapb.ObjectRow, visit func(base []byte) bool) (parts int, err error) {
+	if len(o.BodyId) == 0 {
+		visit(object.RunOf(o).GetBase())
+		return 0, nil
+	}
+	err = scanTable(v.s, tableKey(tableParts, o.BodyId), func(_, value []byte) (bool, error) {
+		parts++
+		p := new(metapb.PartRow)
+		err := decodeRow(value, p)
+		return !slices.ContainsFunc(p.Slices, func(s *metapb.Slice) bool { return !visit(object.RunOfSlice(s).GetBase()) }), err
+	})
+	return parts, err
 }
 
 // nameWithBucket is name with the bucket's name in place of its id, if the bucket exists.
@@ -202,8 +223,11 @@ func (a *auditor) name(key []byte) string {
 	case len(key) > 1+bucketIDLen:
 		if name, _, err := cutEscaped(key[1+bucketIDLen:]); err == nil {
 			what := "version"
-			if key[0] == tablePast {
+			switch key[0] {
+			case tablePast:
 				what = "soft-deleted version"
+			case tableUploads:
+				what = "open upload"
 			}
 			return fmt.Sprintf("%s of %q of bucket %x", what, name, key[1:1+bucketIDLen])
 		}

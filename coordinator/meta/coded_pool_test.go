@@ -183,6 +183,15 @@ func TestDropPool(t *testing.T) {
 	require.Greater(t, h.restore(time.Unix(clockFirst, 0)).layout().Slots[0].Epoch, again.Epoch+1<<16)
 }
 
+func TestAuditNamesLostUploads(t *testing.T) {
+	h := codedHarness(t)
+	b := h.bucket("bucket")
+	h.startUpload(b, "other").part(1, "intact", 10)
+	w := h.startUpload(b, "open one").part(1, "lost", 10)
+	a := h.read(&metapb.Query{Q: &metapb.Query_Audit{Audit: &metapb.AuditQuery{LostRuns: [][]byte{w.Run.Base}}}})
+	require.Equal(t, []string{`open upload of "open one" of bucket bucket`}, a.GetAudit().Lost)
+}
+
 func TestAuditNamesLostObjects(t *testing.T) {
 	h := codedHarness(t)
 	b := h.bucket("bucket")

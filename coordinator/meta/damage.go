@@ -19,7 +19,7 @@ func (v *view) damage(away []uint32) (*metapb.Damage, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := damageCount{v: v, l: l, away: away, a: new(metapb.Damage), lacking: map[object.BlobID][]missingAt{}}
+	d := damageCount{v: v, l: l, away: away, a: new(metapb.Damage), lacking: map[object.BlobID][]missingAt{}, kept: map[string]uint64{}}
 	var run []byte
 	rows := 0
 	err = scanTable(v.s, []byte{tableMissing}, func(k, _ []byte) (bool, error) {
@@ -38,7 +38,10 @@ func (v *view) damage(away []uint32) (*metapb.Damage, error) {
 		d.lacking[x.blob.Sibling(0)] = append(d.lacking[x.blob.Sibling(0)], x)
 		return true, nil
 	})
-	return d.a, cmpErr(err, d.endRun())
+	if err := cmpErr(err, d.endRun()); err != nil {
+		return nil, err
+	}
+	return d.a, d.countSnapshots()
 }
 
 type damageCount struct {
@@ -47,6 +50,54 @@ type damageCount struct {
 	away    []uint32
 	a       *metapb.Damage
 	lacking map[object.BlobID][]missingAt // of the current run, by blob or first piece
+	kept    map[string]uint64             // unreadable blobs by the base of their run, if soft delete keeps it
+	keepers []string                      // ids of the buckets whose histories hold those runs; empty for any
+}
+
+// countSnapshots moves the blobs that a snapshot needs from UnreadableKept to Unreadable. Their
+// holds do not tell that before their period ends. If the histories with snapshots are too long to
+// read, all remaining blobs count as needed.
+func (d *damageCount) countSnapshots() error {
+	needed := func(base []byte) bool {
+		d.a.Unreadable += d.kept[string(base)]
+		d.a.UnreadableKept -= d.kept[string(base)]
+		delete(d.kept, string(base))
+		return len(d.kept) > 0
+	}
+	if slices.Contains(d.keepers, "") {
+		d.keepers = nil
+		err := scanTable(d.v.s, []byte{tableSnapshots}, func(k, _ []byte) (bool, error) {
+			d.keepers = append(d.keepers, string(k[1:1+bucketIDLen]))
+			return true, nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	slices.Sort(d.keepers)
+	left := damageRowsMax
+	for _, bucket := range slices.Compact(d.keepers) {
+		snapshots, err := snapshotsOf(d.v.s, []byte(bucket))
+		if err == nil && len(snapshots) > 0 {
+			err = scanTable(d.v.s, tableKey(tablePast, []byte(bucket)), func(k, value []byte) (bool, error) {
+				row, place := new(metapb.PastRow), k[len(k)-1-versionLen:]
+				err := decodeRow(value, row)
+				if left--; err == nil && inSnapshot(snapshots, row, place[0], place[1:]) {
+					var parts int
+					parts, err = d.v.runsOf(row.Was, needed)
+					left -= parts
+				}
+				return left > 0 && len(d.kept) > 0, err
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if left <= 0 {
+		d.a.Unreadable, d.a.UnreadableKept = d.a.Unreadable+d.a.UnreadableKept, 0
+	}
+	return nil
 }
 
 func (d *damageCount) endRun() error {
@@ -80,6 +131,10 @@ func (d *damageCount) blob(id object.BlobID, rows []missingAt) error {
 		d.a.Unreadable++
 	case refKept:
 		d.a.UnreadableKept++
+		d.kept[string(base[:])]++
+		for _, h := range run.Holds {
+			d.keepers = append(d.keepers, string(h.BucketId))
+		}
 	}
 	d.a.UnrepairableRows += uint64(len(rows))
 	return err

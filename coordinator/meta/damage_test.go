@@ -32,3 +32,27 @@ func TestDamageTellsUnreadableFromRepairable(t *testing.T) {
 	h.trimAll(b)
 	equal(t, &metapb.Damage{UnrepairableRows: 3}, damage())
 }
+
+// A snapshot needs its objects also while soft delete still keeps them for their period.
+func TestDamageOfASnapshotIsUnreadable(t *testing.T) {
+	h := codedHarness(t)
+	h.do(raiseCommand(Level))
+	h.do(setSoftDelete("", 60))
+	b := h.bucket("bucket")
+	damage := func() *metapb.Damage {
+		return h.read(&metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true, Away: []uint32{3, 4}}}}).GetStats().Damage
+	}
+	putDamaged := func(key string) {
+		w, first := h.striped()
+		h.do(putStriped(b, key, w))
+		h.do(reportOf(first, 2, MissingDamaged))
+	}
+	putDamaged("before")
+	h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: "bucket", Name: "s"}))
+	putDamaged("after")
+	h.remove(b, "before")
+	h.remove(b, "after")
+	equal(t, &metapb.Damage{Unreadable: 1, UnreadableKept: 1, UnrepairableRows: 2}, damage())
+	h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: "bucket", Name: "s", Remove: true}))
+	equal(t, &metapb.Damage{UnreadableKept: 2, UnrepairableRows: 2}, damage())
+}

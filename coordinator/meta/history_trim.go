@@ -140,16 +140,22 @@ func (t *txn) trimRow(b *metapb.BucketRow, order []byte, snapshots []*metapb.Sna
 		return nil, 0, err
 	}
 	from := pastRef(b.Id, row)
-	// The first snapshot after the row came shows it, if the row was still there.
-	i, _ := slices.BinarySearchFunc(snapshots, append(bytes.Clone(sinceOf(row.Was)), 0), func(s *metapb.SnapshotRow, since []byte) int {
-		return bytes.Compare(s.At.Stamp, since)
-	})
-	if row.Spared = kind == pastCurrent && i < len(snapshots) && !before(at, snapshots[i].At.Stamp); row.Spared {
+	if row.Spared = inSnapshot(snapshots, row, kind, at); row.Spared {
 		return row, size, t.putPast(b, key, rowKey, row, from)
 	}
 	t.remove(rowKey)
 	t.remove(order)
 	return row, size, t.changeReference(row.Was, from, noRef)
+}
+
+// inSnapshot reports whether one of the snapshots, which are sorted, shows a PastRow of a kind that
+// was replaced at a stamp.
+func inSnapshot(snapshots []*metapb.SnapshotRow, row *metapb.PastRow, kind byte, at []byte) bool {
+	// The first snapshot after the row came shows it, if the row was still there.
+	i, _ := slices.BinarySearchFunc(snapshots, append(bytes.Clone(sinceOf(row.Was)), 0), func(s *metapb.SnapshotRow, since []byte) int {
+		return bytes.Compare(s.At.Stamp, since)
+	})
+	return kind == pastCurrent && i < len(snapshots) && !before(at, snapshots[i].At.Stamp)
 }
 
 // countSpared adds bytes that only snapshots hold to the sums that quotas bound, or takes them out.
