@@ -71,7 +71,24 @@ func judge(a *ops.StatusAnswer, l *metapb.Layout) {
 	judgeWorkers(a, r)
 	judgeBucketWorkers(a, r)
 	judgeDamage(a, l, r)
+	if a.Searching {
+		r.awaitSearch()
+	}
 	r.conclude(a)
+}
+
+// awaitSearch withholds the remedies that give up a volume. Until the search of a restored store
+// has ended, they follow from the shard table of the backup.
+func (r *report) awaitSearch() {
+	kinds := []ops.ProblemKind{
+		ops.ProblemVolumeGone, ops.ProblemVolumeUnreachable, ops.ProblemShardsUnreadable, ops.ProblemShardsReadOnly,
+		ops.ProblemNoWritableShard, ops.ProblemPoolUnreadable, ops.ProblemPoolDegraded,
+	}
+	for i := range r.problems {
+		if p := &r.problems[i]; slices.ContainsFunc(kinds, func(k ops.ProblemKind) bool { return k.Code == p.Code }) {
+			p.Remedy, p.Message = "", p.Message+". The backup may be outdated here: remove no volume, and declare none lost, until the search has ended"
+		}
+	}
 }
 
 // untilFree says what a full disk waits for; nothing of nodes that do not tell.

@@ -91,3 +91,18 @@ func TestANewVolumeIsNotToBeRemoved(t *testing.T) {
 	judge(a, &metapb.Layout{})
 	require.Equal(t, "minikv node remove n4", a.Problems[0].Remedy)
 }
+
+// Until the search ends, the shard table is that of the backup.
+func TestHealthGivesUpNoVolumeDuringTheSearch(t *testing.T) {
+	l := &metapb.Layout{Shards: []*metapb.ShardRow{{Members: []uint32{1}}}}
+	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Searching: true, Volumes: []ops.StatusVolume{
+		{Number: 1, Node: "n1", Shards: 1}, {Number: 2, Node: "n1", Up: true}, {Number: 3, Node: "n2"},
+	}}
+	judge(a, l)
+	require.Equal(t, ops.Unavailable, a.Health)
+	require.Greater(t, len(a.Problems), 3)
+	for _, p := range a.Problems[1:] {
+		require.Empty(t, p.Remedy, p.Message)
+		require.Contains(t, p.Message, "until the search has ended")
+	}
+}
