@@ -25,7 +25,7 @@ const (
 type VerifyOptions struct {
 	Deep   bool
 	Rate   int64 // bytes per second read by a deep one; 0 or less: no limit
-	Repair bool  // acknowledge the damage of volumes if nothing is lost
+	Repair bool  // acknowledge the damage of volumes if nothing that is needed is lost
 }
 
 // Problem is one thing that a verification found.
@@ -85,15 +85,23 @@ func (v *Verifier) Verify(ctx context.Context, o VerifyOptions, problem func(Pro
 		}
 	}
 	v.did.Phase = ""
-	if o.Repair && v.did.Lost+v.did.Unchecked == 0 {
+	if o.Repair && v.did.Unchecked == 0 {
 		return v.did, errs.Wrap(op, v.acknowledge(ctx))
 	}
 	return v.did, nil
 }
 
 // acknowledge tells the volumes that whatever their damaged segments held has a missing row by now,
-// and a source for its repair. A volume that does not answer goes on reporting its damage.
+// and a source for its repair unless only soft delete keeps it. It does nothing while other data is
+// lost. A volume that does not answer goes on reporting its damage.
 func (v *Verifier) acknowledge(ctx context.Context) error {
+	if v.did.Lost > 0 {
+		a, err := v.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true}}})
+		// Blobs on volumes that were declared lost have no missing rows.
+		if d := a.GetStats().GetDamage(); err != nil || d.GetMore() || d.GetUnreadable() > 0 || int64(d.GetUnreadableKept()) < v.did.Lost {
+			return err
+		}
+	}
 	t, err := readTopology(ctx, v.Metadata)
 	if err != nil {
 		return err

@@ -103,3 +103,23 @@ func TestRemediesEndTheDamageOfASegment(t *testing.T) {
 		})
 	}
 }
+
+// Lost data that only soft delete keeps does not stop the remedy of a missing segment.
+func TestRemedyWorksOnceLostObjectsAreDeleted(t *testing.T) {
+	testenv.Part(t, "damage")
+	t.Parallel()
+	s := startServer(t, 1)
+	n, key := s.nodes[0], "lost"
+	require.NoError(t, harness.PutKey(t.Context(), n.AWS(harness.Retries), s.bucket, key, harness.Noise(1, 1<<20)))
+	s.stop(t)
+	names, err := filepath.Glob(filepath.Join(s.dirs()[0], "volume-1", "*.large.seg"))
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(names[0]))
+	s.run(t)
+	n.CLI(t, "verify", "--deep", "--repair")
+	harness.StatusShows(t, n, "the damage", hasProblem(ops.ProblemVolumeDamaged))
+	_, err = n.AWS(harness.Retries).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &s.bucket, Key: &key})
+	require.NoError(t, err)
+	n.CLI(t, "verify", "--deep", "--repair")
+	harness.StatusShows(t, n, "health", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
+}
