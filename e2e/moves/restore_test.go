@@ -169,6 +169,7 @@ func TestRestoreFindsTheDataOfAGrownStore(t *testing.T) {
 	harness.AwaitPool(t, n, "two replicas", harness.SteadyAt(2))
 	restoreDisks(t, n, backup, []string{second, replaceDisk(t, n, n.Data)})
 	requireLost(t, n, 0)
+	harness.AwaitPool(t, n, "two replicas again", harness.SteadyAt(2))
 	requireFound(t, n, load)
 }
 

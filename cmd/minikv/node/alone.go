@@ -50,6 +50,7 @@ func openAlone(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log *z
 	if err = c.openOwnCoordinator(ctx, cc); err != nil {
 		return c, err
 	}
+	stored := c.coord.LastLayout() // before any volume registers
 	sole.Coordinator = c.coord
 	c.leader.Own(c.coord)
 	if err = lonely(c.coord, dir.Path); err != nil {
@@ -66,6 +67,9 @@ func openAlone(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log *z
 	l, err := c.leader.Layout(ctx)
 	if err != nil {
 		return c, err
+	}
+	if want := replicasAfterRestore(stored, c.own(), cfg.Replication); want > 0 {
+		c.tasks.Go(func() { c.raiseReplication(stored.Pools[0].Replication, want) })
 	}
 	checkPolicy(log, cfg, l)
 	checkFixed(log, cfg, l)

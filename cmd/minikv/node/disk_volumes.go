@@ -209,3 +209,44 @@ func (c *cluster) addReplica(l *metapb.Layout) error {
 	}
 	return c.Refresh(c.ctx)
 }
+
+// replicationLevel is the format level that a change of the replication needs.
+const replicationLevel = 2
+
+// replicasAfterRestore returns the replication that addReplica has given a single process since the
+// backup from which it was just restored, or 0 if that of the backup stands.
+func replicasAfterRestore(stored *metapb.Layout, own []*volumePart, configured int) uint32 {
+	if !stored.GetCluster().GetKeep() || stored.Cluster.Level < replicationLevel {
+		return 0
+	}
+	known := 0
+	for _, row := range stored.Volumes {
+		if meta.TakesShards(row) {
+			known++
+		}
+	}
+	usable := 0
+	for _, v := range own {
+		if row := rowWithID(stored, v.incarnation()); row == nil || meta.TakesShards(row) {
+			usable++
+		}
+	}
+	have, want := int(stored.Pools[0].Replication), min(configured, usable)
+	if have != known || have >= want {
+		return 0
+	}
+	return uint32(want)
+}
+
+// raiseReplication raises the replication once enough volumes have registered, unless an operator
+// changes it first.
+func (c *cluster) raiseReplication(from, to uint32) {
+	for pace.Sleep(c.ctx, disksEvery) == nil {
+		if l := c.coord.LastLayout(); l != nil && l.Pools[0].Replication != from {
+			return
+		}
+		if _, err := c.coord.SetReplication(c.ctx, coordinator.ReplicationChange{Replication: to, Crowded: true}); err == nil {
+			return
+		}
+	}
+}
