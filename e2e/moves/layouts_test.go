@@ -55,6 +55,22 @@ func TestEveryLayoutRecovers(t *testing.T) {
 	}
 }
 
+// TestEveryLayoutRecoversDisksOfNodes is the same for two nodes that lose one of their two disks.
+func TestEveryLayoutRecoversDisksOfNodes(t *testing.T) {
+	testenv.Part(t, "layouts")
+	c := harness.StartClusterWithDisks(t, 3, 2, "--shards", "32", "--code", "3+2")
+	n := c.Nodes[2]
+	objects := storeAllKinds(t, n, "3+2")
+	unplug(t, c.Nodes[0].Disks[0])
+	unplug(t, c.Nodes[1].Disks[1])
+	awaitDisks(t, n, "two disks are missing", func(all []ops.Disk) bool {
+		return len(slices.DeleteFunc(all, func(d ops.Disk) bool { return d.Health != ops.DiskMissing })) == 2
+	})
+	objects.whileDegraded()
+	followStatus(t, n, nil)
+	objects.recovered(n)
+}
+
 func loseDisks(t *testing.T, disks int, lost []int, running bool, args ...string) {
 	n := harness.Start(t, harness.Options{Disks: disks, Args: args})
 	objects := storeAllKinds(t, n, layoutCodes[disks])
