@@ -125,9 +125,13 @@ func (s *striped) sound() {
 
 // codedFleet has one coordinator, one gateway and so many volumes. The horizon is 10 s behind.
 func codedFleet(t *testing.T, volumes int, change func(string, *harness.Options), args ...string) (*harness.Fleet, *striped) {
+	return codedFleetWith(t, 1, volumes, change, args...)
+}
+
+func codedFleetWith(t *testing.T, coordinators, volumes int, change func(string, *harness.Options), args ...string) (*harness.Fleet, *striped) {
 	testenv.Part(t, "pools")
 	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: volumes, Gateways: 1, Change: change, Args: append([]string{
+	f := harness.StartFleet(t, harness.Plan{Coordinators: coordinators, Volumes: volumes, Gateways: 1, Change: change, Args: append([]string{
 		"--shards", "8", "--epoch.interval", "1s", "--epoch.lag", "10", "--collect.interval", "1s", "--queue.delay", "1s",
 	}, args...)})
 	return f, &striped{t: t, gateway: f.Nodes["g1"], bucket: f.Nodes["g1"].Bucket(t)}
@@ -135,7 +139,7 @@ func codedFleet(t *testing.T, volumes int, change func(string, *harness.Options)
 
 // TestCodedClusterRebuildsGrowsAndDrains, while it takes writes. At the end its pool is removed.
 func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
-	f, s := codedFleet(t, 5, nil, "--rebalance.delay", "10s", "--soft-delete.period", "off")
+	f, s := codedFleetWith(t, 3, 5, nil, "--rebalance.delay", "10s", "--soft-delete.period", "off") // the metadata survives two disks too
 	g := s.gateway
 	require.Contains(t, s.run(2, "pool", "add", "2+3"), "M from 1 to 4 and at most K")
 	require.Contains(t, s.run(1, "pool", "add", "4+2"), "needs 6 disks, but 5")
@@ -159,7 +163,7 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 		s.await("the rebuild", func(p ops.Pool) bool { return p.Degraded == 0 && p.Moving == 0 })
 	})
 	s.sound()
-	require.EqualValues(t, 2, harness.Metric(t, f.Nodes["c1"], `minikv_pool_tolerated_failures{code="2+2"}`))
+	require.EqualValues(t, 2, harness.Metric(t, f.Leader(), `minikv_pool_tolerated_failures{code="2+2"}`))
 	require.Contains(t, s.run(1, "node", "drain", "v2"), "no spare disk")
 
 	s.during(func() {
