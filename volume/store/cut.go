@@ -155,7 +155,7 @@ func (st *Store) freeze(closed bool) *cutting {
 	}
 	st.mu.Lock()
 	for _, d := range st.damage {
-		if n, _, ok := segment.ParseName(d.Segment); ok && c.segments[n] != nil {
+		if n, _, ok := segment.ParseName(d.Segment); ok && c.segments[n] != nil && d.Cause != causeUnlinked {
 			c.damage = append(c.damage, cutDamage{n, uint64(d.From), uint64(d.To)})
 		}
 	}

@@ -33,6 +33,8 @@ type janitor struct {
 	closed    bool
 	indexNext time.Time // when the index may be written down again by itself, after a failure
 
+	unlinkedNext time.Time // when findUnlinked lists the directory again; guarded by tidy
+
 	space   sync.Mutex // guards the ballast
 	ballast bool       // it is there
 }
@@ -182,6 +184,7 @@ func (st *Store) tidy(ctx context.Context) error {
 		return errClosed
 	}
 	failed := j.checkSpace() // the first error; nothing keeps the rest from being done
+	st.findUnlinked()
 	failed = cmp.Or(failed, st.small.sealIfDamaged(), st.large.sealIfDamaged())
 	for _, s := range *st.segments.Load() {
 		if err := ctx.Err(); err != nil {

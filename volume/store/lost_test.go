@@ -179,6 +179,37 @@ func TestADamagedActiveSegmentIsSealed(t *testing.T) {
 	must(t, st.Close())
 }
 
+// TestSegmentsDeletedWhileOpen: their blobs are copied out of the open files, and survive a
+// restart.
+func TestSegmentsDeletedWhileOpen(t *testing.T) {
+	mem := vfs.NewMem()
+	st, err := Open("/v", tiny(mem))
+	must(t, err)
+	blobs := 0
+	for ; st.lastNumber.Load() < 3; blobs++ {
+		put(t, st, blobs, 3000)
+	}
+	open := *st.segments.Load()
+	for _, s := range open {
+		must(t, mem.Remove(s.Path()))
+	}
+	must(t, st.Tidy(ctx))
+	if len(st.Damage()) == 0 {
+		t.Fatal("the segments that are not copied yet are not reported")
+	}
+	for range open {
+		must(t, st.Tidy(ctx))
+	}
+	st = reopen(t, st)
+	if d := st.Damage(); len(d) != 0 {
+		t.Fatalf("%+v", d)
+	}
+	for n := range blobs {
+		check(t, st, n, 3000)
+	}
+	must(t, st.Close())
+}
+
 // TestAPieceThatCanBeReadAgain: records that the index lacks are not thrown away with their
 // segment, but taken for prepared.
 func TestAPieceThatCanBeReadAgain(t *testing.T) {
