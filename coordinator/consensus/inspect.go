@@ -51,6 +51,7 @@ type inspection struct {
 	fs     vfs.FS
 	dir    string
 	deep   bool
+	opened bool          // a coordinator has the directory open, so it is not a new one
 	tables map[any]error // the results so far, by tableKey
 	err    error         // the first one that is not damage
 
@@ -83,7 +84,7 @@ func inspect(fs vfs.FS, dir string, mode integrity.Mode) (*inspection, error) {
 	}
 	tables := map[any]error{}
 	pass := func(deep bool) *inspection {
-		in := &inspection{fs: fs, dir: dir, deep: deep, tables: tables}
+		in := &inspection{fs: fs, dir: dir, deep: deep, opened: mode == integrity.Running, tables: tables}
 		in.run()
 		return in
 	}
@@ -152,7 +153,7 @@ func (in *inspection) run() {
 }
 
 func (in *inspection) checkNode() {
-	if !in.has(nodeName) && !in.has(logDir) && !in.has(stateDir) && !in.has(snapshotDir) {
+	if !in.opened && !in.has(nodeName) && !in.has(logDir) && !in.has(stateDir) && !in.has(snapshotDir) {
 		return // a new directory
 	}
 	b, err := readSealed(in.fs, in.path(nodeName), nodeMagic)
@@ -163,7 +164,7 @@ func (in *inspection) checkNode() {
 
 func (in *inspection) checkState() {
 	b, err := readSealed(in.fs, in.path(currentFile), currentMagic)
-	if vfs.IsNotExist(err) { // a start creates an empty database
+	if vfs.IsNotExist(err) && !in.opened { // a start creates an empty database
 		in.state.intact = true
 		return
 	}
@@ -273,7 +274,7 @@ func (in *inspection) checkLog() {
 	}
 	if err != nil {
 		meta = walState{Segments: in.segmentsByName()}
-		if vfs.IsNotExist(err) && len(meta.Segments)+len(in.snapshots) == 0 && !in.has(currentFile) {
+		if vfs.IsNotExist(err) && !in.opened && len(meta.Segments)+len(in.snapshots) == 0 && !in.has(currentFile) {
 			return // a new directory
 		}
 	}
@@ -376,6 +377,38 @@ func (in *inspection) judge() {
 	if in.Usable = complete(in.base()) || complete(in.baseSetAside()); !in.Usable && !in.Damaged() {
 		in.note(snapshotDir, errs.E("", errs.Corrupt, "no snapshot reaches the beginning of the Raft log, or the log is missing"))
 	}
+	if in.Usable && in.logIsOutdated() {
+		in.Usable = false
+		in.note(logDir, errs.E("", errs.Corrupt, "it ends at entry %d, but the database has applied entries up to %d", in.LogIndex, in.state.covered))
+	}
+}
+
+// logIsOutdated reports whether the database has entries that neither the log nor a snapshot has.
+// No crash leaves that (C2). The database of a leader's snapshot can be ahead of the snapshot's
+// index, so nothing is known while one cannot be read.
+func (in *inspection) logIsOutdated() bool {
+	if !in.state.intact || in.state.covered <= in.LogIndex {
+		return false
+	}
+	for _, s := range in.snapshots {
+		if !s.intact || s.covered >= in.state.covered {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(below(in.fs, in.path(snapshotDir)), func(name string) bool { return strings.HasSuffix(name, badSuffix) })
+}
+
+// endIsUnknown reports whether the log may have had entries of which nothing is left.
+func (in *inspection) endIsUnknown() bool {
+	if in.Usable {
+		return false
+	}
+	if len(in.segments) == 0 {
+		return true
+	}
+	tail := in.segments[len(in.segments)-1]
+	gone := !in.has(path.Join(logDir, segment.FileName(tail.SegmentInfo))) && in.Synced < tail.BaseIndex
+	return gone || in.state.covered > in.Synced && in.logIsOutdated()
 }
 
 // baseSetAside is base for the snapshots that were set aside and are intact: see takeBack.

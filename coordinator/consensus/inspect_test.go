@@ -284,3 +284,59 @@ func FuzzScanSegment(f *testing.F) {
 		}
 	})
 }
+
+func exportedLoss(t *testing.T, fs vfs.FS) (loss Loss) {
+	t.Helper()
+	must(t, Export(fs, testDir, func(at Checkpointed, _ time.Time, _ io.Reader) error {
+		loss = *at.Loss
+		return nil
+	}))
+	return loss
+}
+
+// TestALogThatIsOlderThanTheDatabaseIsRefused (C2, I29): new entries would get the indexes of
+// applied ones.
+func TestALogThatIsOlderThanTheDatabaseIsRefused(t *testing.T) {
+	fs, log := vfs.NewMem(), path.Join(testDir, logDir)
+	n := agedNode(t, fs)
+	earlier := filesBelow(t, fs, log)
+	createBucket(t, n, "later")
+	must(t, n.Close())
+	must(t, errors.Join(fs.RemoveAll(log), fs.MkdirAll(log, 0o700)))
+	for name, content := range earlier {
+		must(t, vfs.AtomicWriteFile(fs, name, content, 0o600))
+	}
+	_, err := Open(agedOptions(t, fs))
+	require.ErrorAs(t, err, new(*integrity.UnusableError))
+	require.ErrorContains(t, err, "but the database has applied")
+	require.True(t, exportedLoss(t, fs).EndUnknown)
+}
+
+// TestExportSaysThatTheEndOfTheLogIsUnknown: without the log, nothing tells how much is lost.
+func TestExportSaysThatTheEndOfTheLogIsUnknown(t *testing.T) {
+	fs := vfs.NewMem()
+	agedNode(t, fs)
+	fs = fs.CrashClone(vfs.Survival{Percent: 100})
+	must(t, fs.Remove(path.Join(testDir, logMetaFile)))
+	require.False(t, exportedLoss(t, fs).EndUnknown)
+	must(t, fs.RemoveAll(path.Join(testDir, logDir)))
+	require.True(t, exportedLoss(t, fs).EndUnknown)
+}
+
+// TestARunningNodeMissesItsDirectories (I31): they do not pass for those of a new coordinator.
+func TestARunningNodeMissesItsDirectories(t *testing.T) {
+	fs := vfs.NewMem()
+	n := agedNode(t, fs)
+	want := hash(t, n)
+	must(t, fs.RemoveAll(path.Join(testDir, stateDir)))
+	requireRepaired(t, n, nil)
+	require.Equal(t, want, hash(t, n))
+
+	must(t, fs.RemoveAll(testDir))
+	r, err := Inspect(fs, testDir, integrity.Running)
+	require.NoError(t, err)
+	require.True(t, r.Damaged())
+	require.Error(t, n.Repair(t.Context(), nil))
+	require.Empty(t, below(fs, testDir), "a start must not find half a coordinator")
+	must(t, fs.MkdirAll(path.Join(testDir, logDir), 0o700)) // for Close
+}

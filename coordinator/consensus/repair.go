@@ -93,6 +93,9 @@ func (n *Node) Repair(ctx context.Context, fetch Fetch) error {
 	if err == nil {
 		err = n.rewriteSmallFiles(in)
 	}
+	if err == nil && in.damaged(currentFile) { // the database was not verified without it
+		in, err = inspect(n.opts.FS, n.opts.Dir, integrity.Running)
+	}
 	if err == nil && in.state.name != "" && in.damaged(in.state.name) {
 		err = n.replaceState(ctx, in, fetch)
 	}
@@ -120,6 +123,9 @@ func (n *Node) Repair(ctx context.Context, fetch Fetch) error {
 }
 
 func (n *Node) rewriteSmallFiles(in *inspection) error {
+	if !in.has(".") {
+		return errs.E("", errs.Corrupt, "the coordinator's directory is missing")
+	}
 	var all []error
 	if in.damaged(nodeName) {
 		id, err := hex.DecodeString(string(n.id))
@@ -129,6 +135,7 @@ func (n *Node) rewriteSmallFiles(in *inspection) error {
 		all = append(all, n.log.meta.rewrite())
 	}
 	if in.damaged(currentFile) {
+		all = append(all, vfs.MkdirAll(in.fs, in.path(stateDir), 0o700))
 		n.state.mu.RLock()
 		all = append(all, n.state.writeCurrent(n.state.number))
 		n.state.mu.RUnlock()

@@ -46,6 +46,7 @@ func Export(fs vfs.FS, dir string, f func(at Checkpointed, written time.Time, ta
 		return err
 	}
 	loss := Loss{Damage: slices.DeleteFunc(in.Findings(fs, dir), func(integrity.Finding) bool { return !in.Damaged() })}
+	loss.EndUnknown = in.endIsUnknown()
 	written, err := in.salvageInto(copied, &loss)
 	if err != nil {
 		return err
@@ -76,6 +77,8 @@ type Loss struct {
 	After     time.Time // when the last entry before the first lost one was appended; zero: unknown
 	Refused   uint64    // later commands that fail, because they depend on a lost one or have failed before
 	RowRanges int       // ranges of keys that are missing from the database
+	// EndUnknown says that the end of the log is gone, so that any number of later entries may be lost.
+	EndUnknown bool
 }
 
 // salvageInto fills the first database of s.

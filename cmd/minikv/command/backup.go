@@ -229,7 +229,11 @@ func printRestored(e *env, r *coordinator.Restored, data, lacks string) error {
 			Paused string
 		}{r, lacks, pausedAfterRestore})
 	}
-	fmt.Fprintf(e.out, "restored %d objects in %d buckets as of %s into %s, as cluster %s\n", r.Objects, r.Buckets, r.Made.Format("2006-01-02 15:04:05 MST"), data, r.NewCluster)
+	made := "an unknown time"
+	if !r.Made.IsZero() {
+		made = r.Made.Format("2006-01-02 15:04:05 MST")
+	}
+	fmt.Fprintf(e.out, "restored %d objects in %d buckets as of %s into %s, as cluster %s\n", r.Objects, r.Buckets, made, data, r.NewCluster)
 	for _, v := range r.Volumes {
 		of := ""
 		if v.Node != "" { // a process alone has no name

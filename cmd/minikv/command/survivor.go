@@ -161,7 +161,10 @@ func printLoss(w io.Writer, loss *consensus.Loss) {
 		fmt.Fprintf(w, "%d ranges of the database cannot be read. Their objects and other records are lost, and the rest may be inconsistent: "+
 			"export the restored store to a new one, or restore a backup instead.\n", loss.RowRanges)
 	}
-	if len(loss.Damage) > 0 && loss.Entries == 0 && loss.RowRanges == 0 {
+	if loss.EndUnknown {
+		fmt.Fprintln(w, "The end of the Raft log is missing. Any writes after the entry above are lost, and nothing tells how many there were.")
+	}
+	if len(loss.Damage) > 0 && !loss.EndUnknown && loss.Entries == 0 && loss.RowRanges == 0 {
 		fmt.Fprintln(w, "The damage costs nothing: other files have the same content.")
 	}
 }
