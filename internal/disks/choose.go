@@ -70,7 +70,7 @@ func (s *Set) choose(current []*Disk) ([]inspected, error) {
 			synced = max(synced, c.Synced)
 		}
 	}
-	complete := func(c inspected) bool { return c.ID == id && c.Usable && c.LogIndex >= synced }
+	complete := func(c inspected) bool { return c.ID == id && c.Usable && c.LogIndex >= synced && !s.putBack(c.disk) }
 	intact := func(c inspected) bool { return complete(c) && !c.Damaged() }
 	// A repaired file can reveal damage in those that it names.
 	for round := 0; round < 3 && !slices.ContainsFunc(all, intact) && s.repairAtStart(all, ours, synced); round++ {
@@ -130,6 +130,9 @@ func (s *Set) refusal(all []inspected, synced uint64) error {
 	for _, c := range all {
 		if findings = append(findings, c.findings()...); !c.Damaged() {
 			cause := fmt.Errorf("it ends at entry %d of the Raft log, but entries up to %d were synced", c.LogIndex, synced)
+			if c.LogIndex >= synced {
+				cause = errPutBack
+			}
 			findings = append(findings, integrity.Finding{Path: c.dir(), Cause: cause})
 		}
 	}
@@ -149,7 +152,7 @@ func (s *Set) repairAtStart(all []inspected, ours func(inspected) bool, synced u
 		aside := ""
 		for _, d := range c.Damage {
 			var err error
-			i := slices.IndexFunc(all, func(o inspected) bool { return o.Intact[d.File] && o.LogIndex >= synced })
+			i := slices.IndexFunc(all, func(o inspected) bool { return o.Intact[d.File] && o.LogIndex >= synced && !s.putBack(o.disk) })
 			switch {
 			case isTable(d.File):
 				err = c.repairTable(d.File, slices.Concat(all, stale))

@@ -131,7 +131,7 @@ func (s *Set) emptyCopy() ([]*Disk, error) {
 		}
 	}
 	if err == nil {
-		err = s.commit(func(r *Record) { r.Metadata = false })
+		err = s.commit(func(r *Record) { r.Metadata, r.Stamp = false, Generation{} })
 	}
 	if err != nil {
 		return nil, err
@@ -166,7 +166,7 @@ func (s *Set) equalize(all []inspected) ([]*Disk, error) {
 		case c.Position.Compare(source.Position) < 0:
 			s.opt.Logf("the copy of the metadata on %s is behind that on %s (entry %d of term %d, against entry %d of term %d), and is replaced",
 				c.disk.Path, source.disk.Path, c.LogIndex, c.Term, source.LogIndex, source.Term)
-		case len(c.Damage) > 0 || s.Record().Clean:
+		case len(c.Damage) > 0 || s.Record().Clean || s.putBack(c.disk):
 			s.opt.Logf("the copy of the metadata on %s differs from that on %s, and is replaced", c.disk.Path, source.disk.Path)
 		}
 		wg.Go(func() { failures[i] = s.replaceCopy(c, source) })
@@ -283,7 +283,7 @@ func (d *Disk) finishReplacement() error {
 // UseOnly makes the coordinator directory of one disk the only current copy, for a restore.
 func (s *Set) UseOnly(d *Disk) error {
 	return s.commitTo(true, func(r *Record) {
-		r.Metadata, r.Clean = true, false
+		r.Metadata, r.Clean, r.Stamp = true, false, Generation{}
 		for i := range r.Disks {
 			r.Disks[i].Current = r.Disks[i].ID == d.ID
 			r.Disks[i].Replaces = 0 // the restored metadata may give that number to another volume

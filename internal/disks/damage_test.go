@@ -195,3 +195,34 @@ func TestTheNumberOfCopiesChanges(t *testing.T) {
 	require.NoError(t, s.Close())
 	require.Len(t, copyPaths(write(t, paths, testOptions(fs), acked)), 5, "a start drops none")
 }
+
+// TestACopyThatWasPutBackIsRefused (I26), although DISKS calls it current and no newer one is there.
+func TestACopyThatWasPutBackIsRefused(t *testing.T) {
+	for _, kill := range []bool{false, true} {
+		fs, paths, acked := stopped(t, 3)
+		earlier := fs.CrashClone(vfs.Survival{Percent: 100})
+		s, m := mustStart(t, paths, testOptions(fs))
+		j := openJournal(t, m, acked)
+		if !kill { // a clean stop also reveals a copy from the same run
+			earlier = fs.CrashClone(vfs.Survival{Percent: 100})
+		}
+		j.append(t, 3)
+		require.NoError(t, j.log.Close())
+		if !kill {
+			require.NoError(t, s.Close())
+		}
+		fs = fs.CrashClone(vfs.Survival{})
+		for _, path := range paths[:2] {
+			putBack(t, fs, earlier, path+"/"+MetadataDir)
+		}
+		mount := unmount(t, fs, "/d2")
+		_, _, err := start(paths, testOptions(fs))
+		require.ErrorAs(t, err, new(*integrity.UnusableError))
+		require.ErrorContains(t, err, "/d0/coordinator: it was put back from an older copy")
+		require.ErrorContains(t, err, "bring that disk back first")
+
+		mount()
+		write(t, paths, testOptions(fs), acked)
+		requireAllIntact(t, fs, paths, acked)
+	}
+}

@@ -20,6 +20,7 @@
 //	K7 Damage is never copied, and a copy is overwritten only by a verified one that has all its
 //	   writes. Any other is moved aside.
 //	K8 Disks are recorded as lost only when the start has found metadata to go on with.
+//	K9 A start never goes on with a copy from before the last start or clean stop (stamp.go).
 //
 // docs/model/disks.pml checks K1 to K3.
 package disks

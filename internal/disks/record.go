@@ -47,6 +47,7 @@ type Record struct {
 	Forming    bool       `json:"forming,omitempty"`  // the first start has not formatted all disks yet
 	Metadata   bool       `json:"metadata,omitempty"` // the current copies hold a coordinator
 	Clean      bool       `json:"clean,omitempty"`    // the current copies are equal, byte for byte
+	Stamp      Generation `json:"stamp,omitzero"`     // the current copies have this stamp or a later one
 	Disks      []Entry    `json:"disks"`
 }
 

@@ -308,8 +308,12 @@ func (s *Set) Close() error {
 	defer s.joining.Unlock()
 	var err error
 	if m := s.mirror.Load(); m != nil {
+		stamp := s.Record().Stamp
+		if !s.starting {
+			stamp = s.stamp(m)
+		}
 		clean := m.close() && !s.starting
-		err = s.commitTo(true, func(r *Record) { r.Clean = clean })
+		err = s.commitTo(true, func(r *Record) { r.Clean, r.Stamp = clean, stamp })
 	}
 	s.mu.Lock()
 	all := slices.Concat(slices.Collect(maps.Values(s.open)), slices.Collect(maps.Values(s.visited)))

@@ -30,6 +30,10 @@ func (s *Set) Watch() error {
 				d.FS.Fail(err)
 			}
 		}
+		stamp := s.stamp(s.mirror.Load())
+		if err := s.commit(func(r *Record) { r.Stamp = stamp }); err != nil {
+			return err
+		}
 		s.starting = false
 		s.allowCopies()
 		for s.improveCopies() { // before the first write is acknowledged
