@@ -226,3 +226,52 @@ func TestACopyThatWasPutBackIsRefused(t *testing.T) {
 		requireAllIntact(t, fs, paths, acked)
 	}
 }
+
+// advisedLost returns the value of disks.lost that a refusal advises.
+func advisedLost(t *testing.T, err error) []string {
+	t.Helper()
+	require.ErrorContains(t, err, "--disks.lost ")
+	_, ids, _ := strings.Cut(err.Error(), "--disks.lost ")
+	return strings.Split(ids, ",")
+}
+
+// TestOutdatedDisksAreNamed (I32), and the start that the refusal advises goes on using them.
+func TestOutdatedDisksAreNamed(t *testing.T) {
+	fs, paths, acked := stopped(t, 3)
+	earlier := fs.CrashClone(vfs.Survival{Percent: 100})
+	opt := testOptions(fs)
+	write(t, paths, opt, acked)
+	for _, path := range paths[:2] {
+		putBack(t, fs, earlier, path)
+	}
+	_, _, err := start(paths, opt)
+	require.ErrorContains(t, err, "at /d1 (DISKS was put back")
+	opt.Lost = advisedLost(t, err)
+	write(t, paths, opt, acked)
+	write(t, paths, testOptions(fs), acked)
+	requireAllIntact(t, fs, paths, acked)
+}
+
+// TestAStoreWithoutAnyRecordCanBeStarted (I32), but only on an operator's word.
+func TestAStoreWithoutAnyRecordCanBeStarted(t *testing.T) {
+	fs, paths, acked := stopped(t, 3)
+	earlier := fs.CrashClone(vfs.Survival{Percent: 100})
+	opt := testOptions(fs)
+	write(t, paths, opt, acked)
+	putBack(t, fs, earlier, "/d0")
+	for _, path := range paths {
+		require.NoError(t, fs.Remove(path+"/"+RecordName))
+	}
+	_, _, err := start(paths, opt)
+	opt.Lost = advisedLost(t, err)
+
+	s, err := Open(paths, opt)
+	require.NoError(t, err)
+	require.NoError(t, s.Close())
+	_, _, err = start(paths, testOptions(fs))
+	require.Equal(t, opt.Lost, advisedLost(t, err), "a start that did not go on has written nothing")
+
+	write(t, paths, opt, acked)
+	write(t, paths, testOptions(fs), acked)
+	requireAllIntact(t, fs, paths, acked)
+}

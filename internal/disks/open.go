@@ -81,6 +81,9 @@ func (s *Set) openFound(found []*Disk) error {
 	}
 	found = s.withRecorded(found)
 	best := newest(found)
+	if best == nil && slices.ContainsFunc(found, (*Disk).unrecorded) && !slices.ContainsFunc(found, (*Disk).single) {
+		return s.rebuildRecord(found)
+	}
 	if best == nil || best.label.Record.Forming {
 		return s.form(found)
 	}
@@ -90,7 +93,7 @@ func (s *Set) openFound(found []*Disk) error {
 			return twoStores(best, d)
 		}
 		if j := slices.IndexFunc(found[:i], func(o *Disk) bool { return o.ID == d.ID }); j >= 0 && d.ID != "" {
-			return errs.E("", errs.Invalid, "%s and %s are the same disk, %s, or copies of it: remove one of them from --data", found[j].Path, d.Path, d.ID)
+			return sameDisk(found[j], d)
 		}
 	}
 	for _, d := range found {
@@ -104,6 +107,10 @@ func (s *Set) openFound(found []*Disk) error {
 		return errs.E("", errs.Unavailable, "none of the disks can be used: %s: %v", found[0].Path, found[0].describe(store))
 	}
 	return s.resume(best, found)
+}
+
+func sameDisk(a, b *Disk) error {
+	return errs.E("", errs.Invalid, "%s and %s are the same disk, %s, or copies of it: remove one of them from --data", a.Path, b.Path, a.ID)
 }
 
 func twoStores(a, b *Disk) error {
@@ -263,7 +270,7 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 			}
 			s.reject(d, d.errDeclaredLost())
 			continue
-		case own == nil || own.Generation.compare(e.Synced) < 0:
+		case !d.knows(e):
 			s.opt.Logf("%s on %s is damaged or was put back from an older copy: the metadata on this disk is not used", RecordName, d.Path)
 			e.Current = false
 		case e.Sound:
@@ -307,6 +314,11 @@ func (s *Set) resume(best *Disk, found []*Disk) error {
 	return nil
 }
 
+// knows reports whether DISKS is intact, and as new as the disk's entry in another record says.
+func (d *Disk) knows(e *Entry) bool {
+	return d.label.Record != nil && d.label.Record.Generation.compare(e.Synced) >= 0
+}
+
 // ErrDeclaredLost is the cause of a disk that is there, but that a start has declared lost.
 var ErrDeclaredLost = errors.New("it was declared lost (disks.lost)")
 
@@ -324,7 +336,7 @@ func (s *Set) declareLost(r *Record) (declared []Entry, forced bool) {
 		used := false
 		for i := range r.Disks {
 			e := &r.Disks[i]
-			if d := s.open[e.ID]; (name == e.ID || name == e.Path) && !e.Lost && (d == nil || d.label.Record == nil) {
+			if d := s.open[e.ID]; (name == e.ID || name == e.Path) && !e.Lost && (d == nil || !d.knows(e)) {
 				forced, used = forced || e.Sound, true
 				s.wasCurrent[e.ID] = e.Current
 				e.Lost, e.Sound, e.Current = d == nil, false, false
@@ -340,25 +352,30 @@ func (s *Set) declareLost(r *Record) (declared []Entry, forced bool) {
 
 func (s *Set) tooFew(have int, voters []string) error {
 	var absent, texts []string
+	advice := "To go on with the metadata of the others"
 	for _, st := range s.Status() {
-		if d := s.open[st.ID]; slices.Contains(voters, st.ID) && (!st.InUse || d.label.Record == nil) {
-			absent = append(absent, st.ID)
-			texts = append(texts, fmt.Sprintf("disk %s at %s (%v)", st.ID, st.Path, cmp.Or(st.Cause, errors.New(RecordName+" is damaged"))))
+		d, cause := s.open[st.ID], st.Cause
+		switch {
+		case !slices.Contains(voters, st.ID) || st.InUse && d.knows(&st.Entry):
+			continue
+		case !st.InUse:
+			advice = "Mount them and start again. If they are permanently lost"
+		case d.label.Record == nil:
+			cause = errors.New(RecordName + " is damaged")
+		default:
+			cause = errors.New(RecordName + " was put back from an older copy")
 		}
+		absent, texts = append(absent, st.ID), append(texts, fmt.Sprintf("disk %s at %s (%v)", st.ID, st.Path, cause))
 	}
-	usable := func(st Status) bool { return st.Current && st.InUse && s.open[st.ID].label.Record != nil }
+	usable := func(st Status) bool { return st.Current && st.InUse && s.open[st.ID].knows(&st.Entry) }
 	switch {
-	case len(absent) == 0 && have >= len(voters)/2+1:
-		return errs.E("", errs.StorageFull, "more than half of the disks have no space left for the file %s", RecordName)
-	case len(absent) > 0 && s.Record().Metadata && !s.opt.MetadataOptional && !slices.ContainsFunc(s.Status(), usable):
-		return s.errNoCurrentCopy(absent) // disks.lost would not help
 	case len(absent) == 0:
-		return errs.E("", errs.Corrupt, "only %d of %d disks are up to date; the others were put back from older copies. Unmount those and start again",
-			have, len(voters))
+		return errs.E("", errs.StorageFull, "more than half of the disks have no space left for the file %s", RecordName)
+	case s.Record().Metadata && !s.opt.MetadataOptional && !slices.ContainsFunc(s.Status(), usable):
+		return s.errNoCurrentCopy(absent) // disks.lost would not help
 	}
 	return errs.E("", errs.Unavailable, "only %d of %d disks are available, but more than half are needed to be sure that the metadata is current. "+
-		"Missing: %s. Mount them and start again. If they are permanently lost, start once with --disks.lost %s",
-		have, len(voters), strings.Join(texts, ", "), strings.Join(absent, ","))
+		"Missing: %s. %s, start once with --disks.lost %s", have, len(voters), strings.Join(texts, ", "), advice, strings.Join(absent, ","))
 }
 
 // settleSound makes the disks in use the sound ones, one in each record.

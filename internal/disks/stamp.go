@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path"
-	"slices"
 
 	"minikv/internal/vfs"
 )
@@ -43,14 +42,18 @@ func (s *Set) stamp(m *Mirror) Generation {
 	return r.Generation
 }
 
-// putBack reports whether the copy on a disk is older than the record says.
-func (s *Set) putBack(d *Disk) bool {
-	want := s.Record().Stamp
+// newestStamp returns the stamp of the copy on a disk, or zero.
+func (d *Disk) newestStamp() (newest Generation) {
 	names, _ := d.FS.List(d.name(MetadataDir)) // a copy that cannot be listed is not used either
-	return want != Generation{} && !slices.ContainsFunc(names, func(name string) bool {
-		g, ok := parseStamp(name)
-		return ok && g.compare(want) >= 0
-	})
+	for _, name := range names {
+		if g, ok := parseStamp(name); ok && g.compare(newest) > 0 {
+			newest = g
+		}
+	}
+	return newest
 }
+
+// putBack reports whether the copy on a disk is older than the record says.
+func (s *Set) putBack(d *Disk) bool { return d.newestStamp().compare(s.Record().Stamp) < 0 }
 
 var errPutBack = errors.New("it was put back from an older copy, and lacks the writes since")

@@ -1,0 +1,84 @@
+package disks
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"minikv/internal/errs"
+	"minikv/internal/integrity"
+)
+
+// unrecorded reports whether a directory is a disk with data, whose DISKS is missing or damaged.
+func (d *Disk) unrecorded() bool {
+	return d.problem == nil && d.ID != "" && d.label.Record == nil && !d.blank() && !d.single()
+}
+
+// rebuildRecord makes a new record for disks of which none has one. Nothing tells whether the store
+// has further disks, so the operator must name all that it is to go on with.
+func (s *Set) rebuildRecord(found []*Disk) error {
+	disks := slices.DeleteFunc(slices.Clone(found), func(d *Disk) bool { return !d.unrecorded() })
+	var ids, paths []string
+	named := true
+	for _, d := range disks {
+		if i := slices.Index(ids, d.ID); i >= 0 {
+			return sameDisk(disks[i], d)
+		}
+		ids, paths = append(ids, d.ID), append(paths, d.Path)
+		named = named && (slices.Contains(s.opt.Lost, d.ID) || slices.Contains(s.opt.Lost, d.Path))
+	}
+	if err := s.checkOneCoordinator(disks); err != nil {
+		return err
+	}
+	if !named {
+		return errs.E("", errs.Corrupt, "the file %s is missing or damaged in %s. If the store has other disks, mount them and name them with --data too. "+
+			"To go on with only these, and give up any others permanently, start once with --disks.lost %s",
+			RecordName, strings.Join(paths, ", "), strings.Join(ids, ","))
+	}
+	r := &Record{Store: newID(16)}
+	for _, d := range disks {
+		if err := d.takeLock(); err != nil {
+			return err
+		}
+		if d.label.Record != nil {
+			return errs.E("", errs.Conflict, "another process has written %s meanwhile: start again", d.name(RecordName))
+		}
+		if g := d.newestStamp(); g.compare(r.Stamp) > 0 {
+			r.Stamp = g
+		}
+	}
+	r.Generation.Epoch = r.Stamp.Epoch + lostEpochs
+	for _, d := range found {
+		if !d.unrecorded() {
+			s.reject(d, d.describe(r.Store))
+			continue
+		}
+		e := Entry{ID: d.ID, Sound: true, Current: d.hasMetadata && d.newestStamp() == r.Stamp}
+		d.locate(&e)
+		r.Disks, r.Metadata = append(r.Disks, e), r.Metadata || e.Current
+		s.open[d.ID] = d
+	}
+	s.record.Store(r)
+	s.postponed = func() error {
+		s.opt.Logf("writing a new file %s for %s (disks.lost); writes that only other disks had are gone", RecordName, strings.Join(paths, ", "))
+		var all []error
+		for _, d := range disks {
+			all = append(all, d.write(r, r.Generation.Epoch), d.mark(&s.opt))
+		}
+		return errors.Join(all...)
+	}
+	return nil
+}
+
+// checkOneCoordinator refuses disks whose copies belong to different coordinators.
+func (s *Set) checkOneCoordinator(disks []*Disk) error {
+	disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return !d.hasMetadata })
+	all, err := s.inspectCopies(disks, integrity.Start, directly)
+	all = slices.DeleteFunc(all, func(c inspected) bool { return c.ID == "" })
+	for _, c := range all {
+		if c.ID != all[0].ID {
+			return twoStores(all[0].disk, c.disk)
+		}
+	}
+	return err
+}
