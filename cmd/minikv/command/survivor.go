@@ -84,7 +84,7 @@ func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget,
 	}
 	fmt.Fprintf(e.err, `%s has %d objects in %d buckets, up to entry %d of term %d, written %s.
 If other coordinators or disks have later entries, their writes are lost, and their deletes are undone. Look at each one that is left in the
-same way, and take the one with the highest term, and among those the one with the highest entry.
+same way, and take the one with the highest term, and among those the one with the highest entry. Among equals, take an undamaged one.
 `, s.folder, h.Objects, h.Buckets, h.Index, h.Term, written)
 	printLoss(e.err, loss)
 	for _, v := range h.Volumes {
