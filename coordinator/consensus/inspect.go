@@ -308,7 +308,7 @@ func (r *segmentReport) holds(index uint64) bool {
 func (in *inspection) segmentsByName() (all []types.SegmentInfo) {
 	for _, name := range below(in.fs, in.path(logDir)) {
 		var info types.SegmentInfo
-		if _, err := fmt.Sscanf(in.fs.PathBase(name), "%020d-%016x.wal", &info.BaseIndex, &info.ID); err == nil {
+		if _, err := fmt.Sscanf(in.fs.PathBase(name), segmentNameFormat, &info.BaseIndex, &info.ID); err == nil {
 			info.MinIndex = info.BaseIndex
 			all = append(all, info)
 		}

@@ -340,3 +340,29 @@ func TestARunningNodeMissesItsDirectories(t *testing.T) {
 	require.Empty(t, below(fs, testDir), "a start must not find half a coordinator")
 	must(t, fs.MkdirAll(path.Join(testDir, logDir), 0o700)) // for Close
 }
+
+// TestSegmentsAreCombinedFromTheirCopies (I29), unless a batch is damaged in all of them.
+func TestSegmentsAreCombinedFromTheirCopies(t *testing.T) {
+	fs := vfs.NewMem()
+	must(t, agedNode(t, fs).Close())
+	r, err := Inspect(fs, testDir, integrity.Deep)
+	must(t, err)
+	for file, content := range filesBelow(t, fs, path.Join(testDir, logDir)) {
+		end := len(bytes.TrimRight(content, "\x00"))
+		if path.Ext(file) != ".wal" || end < 1000 {
+			continue
+		}
+		combine := func(offsets ...int) []byte {
+			var copies []integrity.File
+			for _, at := range offsets {
+				clone := fs.CrashClone(vfs.Survival{Percent: 100})
+				change(t, clone, file, func(b []byte) { b[at] ^= 1 })
+				copies = append(copies, integrity.File{FS: clone, Path: file})
+			}
+			return Combine(path.Join(logDir, path.Base(file)), copies, r.Synced)
+		}
+		require.Equal(t, content, combine(0, end-20), file)
+		require.Equal(t, content, combine(end/2, end/2, 40), file)
+		require.Nil(t, combine(end/2, end/2), file)
+	}
+}

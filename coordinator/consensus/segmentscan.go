@@ -16,6 +16,8 @@ import (
 // with the index of the segment, and a commit frame with the CRC32C of the batch. Frames begin at
 // multiples of 8 with a header: | type | 3 zeros | length or CRC32C, little endian |.
 const (
+	segmentNameFormat = "%020d-%016x.wal" // of its first entry and its id
+
 	walFileHeader  = 32
 	walFrameHeader = 8
 	// walEntryBytesMin is the size of the frame of an entry without data.

@@ -156,11 +156,19 @@ func (s *Set) repairAtStart(all []inspected, ours func(inspected) bool, synced u
 			switch {
 			case isTable(d.File):
 				err = c.repairTable(d.File, slices.Concat(all, stale))
-			case i < 0 || d.MaybeTorn:
+			case d.MaybeTorn:
 				continue
 			default:
-				aside = cmp.Or(aside, c.disk.asideName())
-				err = c.disk.replaceFile(d.File, all[i].disk, aside)
+				var content []byte
+				if i >= 0 {
+					content, err = vfs.ReadFile(all[i].disk.FS, all[i].disk.tree(MetadataDir).path(d.File), segmentBytesMax)
+				} else {
+					content, err = s.combine(d.File, all, synced)
+				}
+				if err == nil {
+					aside = cmp.Or(aside, c.disk.asideName())
+					err = c.disk.replaceFile(d.File, content, aside)
+				}
 			}
 			if err == nil {
 				repaired = true
@@ -171,13 +179,27 @@ func (s *Set) repairAtStart(all []inspected, ours func(inspected) bool, synced u
 	return repaired
 }
 
-// replaceFile replaces a file of the copy by that of another disk, and keeps it below aside.
-func (d *Disk) replaceFile(name string, from *Disk, aside string) error {
-	const fileBytesMax = 128 << 20 // a segment of the Raft log with the largest batch
-	content, err := vfs.ReadFile(from.FS, from.tree(MetadataDir).path(name), fileBytesMax)
-	if err != nil {
-		return err
+// segmentBytesMax is the size of a segment of the Raft log with the largest batch.
+const segmentBytesMax = 128 << 20
+
+// combine returns the content of a file that no copy has intact.
+func (s *Set) combine(name string, all []inspected, synced uint64) ([]byte, error) {
+	var copies []integrity.File
+	for _, c := range all {
+		if !s.putBack(c.disk) {
+			copies = append(copies, integrity.File{FS: c.disk.FS, Path: c.disk.tree(MetadataDir).path(name)})
+		}
 	}
+	if s.opt.Combine != nil && len(copies) > 1 {
+		if content := s.opt.Combine(name, copies, synced); content != nil {
+			return content, nil
+		}
+	}
+	return nil, errNoIntactFile
+}
+
+// replaceFile gives a file of the copy a new content, and keeps the old one below aside.
+func (d *Disk) replaceFile(name string, content []byte, aside string) error {
 	file, kept := d.tree(MetadataDir).path(name), d.tree(aside).path(name)
 	if err := vfs.MkdirAll(d.FS, path.Dir(kept), 0o700); err != nil {
 		return err

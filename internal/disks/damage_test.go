@@ -275,3 +275,23 @@ func TestAStoreWithoutAnyRecordCanBeStarted(t *testing.T) {
 	write(t, paths, testOptions(fs), acked)
 	requireAllIntact(t, fs, paths, acked)
 }
+
+// TestAStartCombinesAFileThatIsDamagedOnAllDisks (I29), and keeps the damaged ones.
+func TestAStartCombinesAFileThatIsDamagedOnAllDisks(t *testing.T) {
+	fs, _, paths, acked := killed(t, 2)
+	rot(t, fs, "/d0", "log", 0)
+	rot(t, fs, "/d1", "log", 5*entryBytes)
+	opt := testOptions(fs)
+	opt.Combine = func(name string, copies []integrity.File, _ uint64) (content []byte) {
+		require.Equal(t, "log", name)
+		require.Len(t, copies, 2)
+		for i := range acked.Load() {
+			content = append(content, entry(i)...)
+		}
+		return content
+	}
+	write(t, paths, opt, acked)
+	requireAllIntact(t, fs, paths, acked)
+	_, err := fs.Stat("/d0/" + MetadataDir + ".old-1/log")
+	require.NoError(t, err)
+}

@@ -28,6 +28,8 @@ type Options struct {
 	MetadataOptional bool
 	// Inspect verifies a copy of the metadata.
 	Inspect integrity.Inspector
+	// Combine, if not nil, repairs a file that is damaged in every copy.
+	Combine integrity.Combiner
 	// Mounts, if not nil, reads the mounts of the process.
 	Mounts func() *Mounts
 	// Ballast are files, relative to a disk, that only hold space and may be removed when it is full.

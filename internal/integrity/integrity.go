@@ -34,6 +34,16 @@ const (
 // could not be judged, for example because a newer version wrote it.
 type Inspector func(fs vfs.FS, dir string, mode Mode) (*Report, error)
 
+// File is a file on one of several disks.
+type File struct {
+	FS   vfs.FS
+	Path string
+}
+
+// Combiner puts the intact content of a file together from its damaged copies, or returns nil. name
+// is relative to the coordinator's directory, and synced is the highest Report.Synced.
+type Combiner func(name string, copies []File, synced uint64) []byte
+
 // Position says how recent a directory is.
 type Position struct {
 	LogTerm, LogIndex uint64 // of the newest intact entry, or of the snapshot if that is newer

@@ -25,7 +25,8 @@ func OpenDisksToRestore(paths []string, opt disks.Options) (*Dir, error) {
 }
 
 func withLayout(opt disks.Options) disks.Options {
-	opt.MarkerName, opt.ReadMarker, opt.Inspect = markerName, readMarker, consensus.Inspect
+	opt.MarkerName, opt.ReadMarker = markerName, readMarker
+	opt.Inspect, opt.Combine = consensus.Inspect, consensus.Combine
 	opt.Ballast = []string{filepath.Join(disks.MetadataDir, coordinatorBallast), filepath.Join((&Dir{}).Volume(1), "ballast")}
 	opt.WriteMarker = func(fs vfs.FS, dir string) error { return writeMarker(fs, dir, disks.Format) }
 	opt.Files = map[string]func(vfs.FS, string) error{
