@@ -77,7 +77,7 @@ type Loss struct {
 	After     time.Time // when the last entry before the first lost one was appended; zero: unknown
 	Refused   uint64    // later commands that fail, because they depend on a lost one or have failed before
 	RowRanges int       // ranges of keys that are missing from the database
-	// EndUnknown says that the end of the log is gone, so that any number of later entries may be lost.
+	// EndUnknown says that the end of the log is gone, so any number of later entries may be lost.
 	EndUnknown bool
 }
 

@@ -196,7 +196,7 @@ func TestTheNumberOfCopiesChanges(t *testing.T) {
 	require.Len(t, copyPaths(write(t, paths, testOptions(fs), acked)), 5, "a start drops none")
 }
 
-// TestACopyThatWasPutBackIsRefused (I26), although DISKS calls it current and no newer one is there.
+// TestACopyThatWasPutBackIsRefused (I26), although DISKS calls it current and none is newer.
 func TestACopyThatWasPutBackIsRefused(t *testing.T) {
 	for _, kill := range []bool{false, true} {
 		fs, paths, acked := stopped(t, 3)
