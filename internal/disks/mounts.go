@@ -64,6 +64,29 @@ func resolve(path string) string {
 	return path
 }
 
+const linksMax = 4
+
+// resolveOnRoot follows up to so many symbolic links in an absolute path, as far as they are on the
+// root file system. It touches no other file system.
+func (m *Mounts) resolveOnRoot(path string, links int) string {
+	if path == "/" {
+		return path
+	}
+	parent := m.resolveOnRoot(filepath.Dir(path), links)
+	path = filepath.Join(parent, filepath.Base(path))
+	if links == 0 || m.of(path).point != "/" {
+		return path
+	}
+	target, err := os.Readlink(path)
+	if err != nil {
+		return path
+	}
+	if !filepath.IsAbs(target) {
+		target = filepath.Join(parent, target)
+	}
+	return m.resolveOnRoot(filepath.Clean(target), links-1)
+}
+
 func within(path, dir string) bool { return dir == "/" || strings.HasPrefix(path+"/", dir+"/") }
 
 // depth counts the names in an absolute path.
@@ -110,6 +133,8 @@ func (m *Mounts) placeOf(path string) place {
 	for _, point := range m.listed {
 		if within(path, point) { // only then is it safe to touch: another disk may hang
 			point = resolve(point)
+		} else {
+			point = m.resolveOnRoot(point, linksMax)
 		}
 		if within(p.path, point) && len(point) > len(p.mount.point) {
 			p.listed = point

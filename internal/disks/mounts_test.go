@@ -2,6 +2,7 @@ package disks
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -30,6 +31,15 @@ func TestUnmounted(t *testing.T) {
 		require.Equal(t, want, m.Unmounted(path), path)
 	}
 	require.Empty(t, (*Mounts)(nil).Unmounted("/x/disk2"))
+}
+
+func TestFstabNamesALinkToTheMountPoint(t *testing.T) {
+	dir := resolve(t.TempDir())
+	require.NoError(t, os.Mkdir(dir+"/disk", 0o755))
+	require.NoError(t, os.Symlink("disk", dir+"/link"))
+	m := ParseMounts("1 0 8:1 / / rw - ext4 /dev/sda1 rw\n", "/dev/sdb1 "+dir+"/link ext4 defaults 0 2\n")
+	require.Equal(t, dir+"/disk", m.Unmounted(dir+"/disk/minikv"))
+	require.Empty(t, m.Unmounted(dir+"/other"))
 }
 
 func TestSubvolumesAreOneDevice(t *testing.T) {
