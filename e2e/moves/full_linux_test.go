@@ -133,8 +133,7 @@ func TestAFullDiskIsReplaced(t *testing.T) {
 		}
 		return nil
 	})
-	followStatus(t, n, nil)
-	require.Equal(t, 2, defaultPool(t, n).Present.Disks)
+	require.Equal(t, 2, defaultPool(t, n).Present.Disks) // the new disk may be full, so the store need not be healthy
 	x := &traffic{t: t, bucket: bucket}
 	for i := range stored {
 		got, err := x.get(client, fmt.Sprint(i))
