@@ -63,7 +63,13 @@ func (d *DB) copyFrom(from []byte, to *DB) (last []byte, unreadable, err error) 
 	last = slices.Clone(from)
 	b := to.p.NewBatch()
 	defer func() { b.Close() }()
-	for ok := it.SeekGE(from); ok && err == nil; ok = it.Next() {
+	var ok bool
+	if len(from) == 0 {
+		ok = it.First() // under the race detector, Pebble panics if it seeks the empty key
+	} else {
+		ok = it.SeekGE(from)
+	}
+	for ; ok && err == nil; ok = it.Next() {
 		value, readErr := it.ValueAndErr()
 		if readErr != nil {
 			break
