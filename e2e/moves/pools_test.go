@@ -163,7 +163,12 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 		s.await("the rebuild", func(p ops.Pool) bool { return p.Degraded == 0 && p.Moving == 0 })
 	})
 	s.sound()
-	require.EqualValues(t, 2, harness.Metric(t, f.Leader(), `minikv_pool_tolerated_failures{code="2+2"}`))
+	harness.Eventually(t, time.Minute, "the replicas of small blobs are rebuilt too", func() error {
+		if n := harness.Metric(t, f.Leader(), `minikv_pool_tolerated_failures{code="2+2"}`); n != 2 {
+			return fmt.Errorf("the pool tolerates %v failures", n)
+		}
+		return nil
+	})
 	require.Contains(t, s.run(1, "node", "drain", "v2"), "no spare disk")
 
 	s.during(func() {

@@ -292,7 +292,7 @@ var (
 	MovesRemainingSeconds = clusterMetrics.add(Gauge, "minikv_moves_remaining_seconds",
 		"Estimated time in seconds until the shard moves have finished; 0 if there are none or it is unknown."+leaderOnly)
 	RebalanceDiskUsedRatio = clusterMetrics.add(Gauge, "minikv_rebalance_disk_used_ratio",
-		"Used share of a volume's file system, from 0 to 1. No move fills it above 0.9."+leaderOnly, "volume")
+		"Used share of a volume's file system, from 0 to 1. Only moves that restore redundancy fill it above 0.9."+leaderOnly, "volume")
 	RebalanceSlow = clusterMetrics.add(Gauge, "minikv_rebalance_volume_slow",
 		"1 while requests avoid a volume because it is much slower than the others."+leaderOnly, "volume")
 	RebalanceBusyRatio = clusterMetrics.add(Gauge, "minikv_rebalance_volume_busy_ratio",
