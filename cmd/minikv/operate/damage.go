@@ -96,11 +96,15 @@ func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		return row.State != meta.VolumeRemoved && !meta.DeclaredLost(row) &&
 			slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Number == row.Number && !v.Up })
 	}
+	returned := slices.IndexFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Up && lastCopies(a.Rebalance, v.Number) > 0 })
 	switch {
 	case slices.ContainsFunc(l.GetVolumes(), mayReturn):
 		r.add(ops.ProblemDataUnreadable, "%s cannot be read or repaired from the reachable volumes: bring the other volumes back", blobs)
 	case !a.Damage.RepairFailed || a.Searching:
 		r.addWithRemedy(ops.ProblemDataUnreadable, "minikv repair", "%s cannot be read; repair is looking for intact copies on all volumes", blobs)
+	case returned >= 0: // repair may have failed before its return
+		r.addWithRemedy(ops.ProblemDataLost, "minikv repair", "repair has found no intact data of %s, but volume %d is back and may have it: run minikv repair. "+
+			"If that does not help, minikv verify --deep names the objects: upload them again or delete them", blobs, a.Volumes[returned].Number)
 	default:
 		purge := ""
 		if a.Level < object.LevelRecovery && a.SoftDelete != nil && a.SoftDelete.Objects > 0 {

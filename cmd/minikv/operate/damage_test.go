@@ -68,3 +68,18 @@ func TestFindingsStayUntilTheirCheckPasses(t *testing.T) {
 		require.Equal(t, level, l.Cluster.Level)
 	}
 }
+
+// Repair tries again only after a pause, during which the operator must not be told to delete
+// objects that a returned volume has.
+func TestLostDataPointsToAVolumeThatIsBack(t *testing.T) {
+	a := &ops.StatusAnswer{
+		Damage:    &ops.StatusDamage{Unreadable: 8, RepairFailed: true},
+		Volumes:   []ops.StatusVolume{{Number: 4, Up: true}},
+		Rebalance: &ops.RebalanceAnswer{Volumes: []ops.RebalanceVolume{{Volume: 4, LastCopies: 8}}},
+	}
+	r := new(report)
+	judgeDamage(a, &metapb.Layout{}, r)
+	require.Len(t, r.problems, 1)
+	require.Equal(t, "minikv repair", r.problems[0].Remedy)
+	require.Contains(t, r.problems[0].Message, "volume 4 is back")
+}
