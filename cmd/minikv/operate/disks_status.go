@@ -65,7 +65,7 @@ func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.St
 	}
 	for i := range all {
 		all[i].ReplacedBy = replacedBy[all[i].Number]
-		all[i].Advice = diskAdvice(&all[i], moves)
+		all[i].Advice = diskAdvice(&all[i], pathTaken(all, &all[i]), moves)
 	}
 	slices.SortStableFunc(all, func(a, b ops.Disk) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Number-1, b.Number-1)) // those without a number last
@@ -73,8 +73,15 @@ func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.St
 	return all
 }
 
+// pathTaken reports whether another disk is in use at the path of d, so none can be added there.
+func pathTaken(all []ops.Disk, d *ops.Disk) bool {
+	return slices.ContainsFunc(all, func(o ops.Disk) bool {
+		return o.Node == d.Node && o.Path == d.Path && o.ID != d.ID && o.Health == ops.DiskUp
+	})
+}
+
 // diskAdvice says what is going on with a disk and what to do; nothing if all is well.
-func diskAdvice(d *ops.Disk, moves *ops.RebalanceAnswer) string {
+func diskAdvice(d *ops.Disk, taken bool, moves *ops.RebalanceAnswer) string {
 	handle, place, add := cmp.Or(d.ID, d.Path), cmp.Or(d.Path, "unknown path"), "minikv disk add "+errs.ShellWord(cmp.Or(d.Path, "PATH"))
 	if d.Number != 0 {
 		handle = strconv.Itoa(int(d.Number))
@@ -114,6 +121,9 @@ func diskAdvice(d *ops.Disk, moves *ops.RebalanceAnswer) string {
 		return fmt.Sprintf("%s was replaced by disk %d, and is about to be removed", name, d.ReplacedBy)
 	case broken && d.Shards == 0:
 		return fmt.Sprintf("%s. It holds no data: remove it with minikv disk remove %s", trouble, handle)
+	case broken && taken:
+		return fmt.Sprintf("%s. Mount it at another path and run minikv disk add with that path. If it is lost, mount an empty disk at another path "+
+			"and run minikv disk add PATH --replace %d, or rebuild it on the other disks with minikv disk remove %[2]d --force", trouble, d.Number)
 	case broken && !in:
 		return fmt.Sprintf("%s. Its %d shards are to be rebuilt on other disks%s. To replace it, mount an empty disk and run %s --replace %d",
 			trouble, d.Shards, outlook(moves), add, d.Number)
@@ -134,8 +144,8 @@ func diskAdvice(d *ops.Disk, moves *ops.RebalanceAnswer) string {
 }
 
 // diskRemedy returns the command that replaces or removes a failed or missing disk. There is none
-// while another disk takes its place, or if it has data that no other disk has.
-func diskRemedy(d *ops.Disk, moves *ops.RebalanceAnswer) string {
+// while another disk takes its place or its path, or if it has data that no other disk has.
+func diskRemedy(d *ops.Disk, taken bool, moves *ops.RebalanceAnswer) string {
 	switch {
 	case d.ReplacedBy != 0 || lastCopies(moves, d.Number) > 0:
 		return ""
@@ -143,7 +153,7 @@ func diskRemedy(d *ops.Disk, moves *ops.RebalanceAnswer) string {
 		return "minikv disk remove " + errs.ShellWord(d.ID)
 	case d.Shards == 0:
 		return fmt.Sprintf("minikv disk remove %d", d.Number)
-	case d.Path == "":
+	case d.Path == "" || taken:
 		return ""
 	}
 	return fmt.Sprintf("minikv disk add %s --replace %d", errs.ShellWord(d.Path), d.Number)
@@ -188,9 +198,9 @@ func judgeDisks(a *ops.StatusAnswer, r *report) {
 			}
 			r.addWithRemedy(ops.ProblemDiskDeclaredLost, remedy, "%s", d.Advice)
 		case d.Health == ops.DiskFailed:
-			r.addWithRemedy(ops.ProblemDiskFailed, diskRemedy(&d, a.Rebalance), "%s", d.Advice)
+			r.addWithRemedy(ops.ProblemDiskFailed, diskRemedy(&d, pathTaken(a.Disks, &d), a.Rebalance), "%s", d.Advice)
 		case d.Health == ops.DiskMissing:
-			r.addWithRemedy(ops.ProblemDiskMissing, diskRemedy(&d, a.Rebalance), "%s", d.Advice)
+			r.addWithRemedy(ops.ProblemDiskMissing, diskRemedy(&d, pathTaken(a.Disks, &d), a.Rebalance), "%s", d.Advice)
 		case d.Full:
 			r.add(ops.ProblemDiskFull, "%s", d.Advice)
 		default:
