@@ -124,7 +124,8 @@ var (
 		"Moves that would restore redundancy are paused.", "The remedy is `minikv rebalance resume`.")
 	ProblemRebuildBlocked = newProblem("rebuild-blocked", Degraded,
 		"Moves that would restore redundancy cannot start or finish.",
-		"Resolve the [cause](../guides/cluster.md#blocked-moves) in the message. If they wait for a volume that is lost for good, the remedy is `minikv node remove --force`.")
+		"Resolve the [cause](../guides/cluster.md#blocked-moves) in the message. If they wait for a volume that is lost for good, the remedy is `minikv node remove --force`. "+
+			"If they lack a target while a removed volume is running, it is `minikv node add`.")
 	ProblemFailureDomainShared = newProblem("failure-domain-shared", Degraded,
 		"Replicas or pieces share a zone or node, although there are enough others.", "Rebalancing spreads them. The remedy, `minikv rebalance start`, does that at once.")
 	ProblemReplicasMissing = newProblem("replicas-missing", Degraded,
@@ -134,7 +135,8 @@ var (
 		"Start the volumes that are down. If none is, the remedy is `minikv repair`.")
 	ProblemDataLost = newProblem("data-lost", Unavailable,
 		"Some blobs have too few intact replicas or pieces, and repair has found no others.",
-		"`minikv verify --deep` names the objects. Upload them again or delete them, with their versions and snapshots.")
+		"`minikv verify --deep` names the objects. Upload them again or delete them, with their versions and snapshots. "+
+			"If a volume that was declared lost is back, first run the remedy, `minikv repair`.")
 	ProblemObjectsWrong = newProblem("objects-wrong", Unavailable,
 		"`minikv verify` has found objects that do not match their checksums, or that refer to no data.",
 		"Upload them again or delete them. Then the remedy repeats the check.")

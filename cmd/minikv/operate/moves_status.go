@@ -71,11 +71,16 @@ func declaredLost(l *metapb.Layout, volume uint32) bool {
 
 // removeCommand returns the command that removes one volume.
 func removeCommand(a *ops.StatusAnswer, volume uint32) string {
+	return "minikv node remove " + volumeArgument(a, volume)
+}
+
+// volumeArgument returns the shell word by which minikv node names a volume.
+func volumeArgument(a *ops.StatusAnswer, volume uint32) string {
 	name := fmt.Sprint(volume)
 	if slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Node == name }) {
 		name = "#" + name
 	}
-	return "minikv node remove " + errs.ShellWord(name)
+	return errs.ShellWord(name)
 }
 
 // giveUpCommand returns the command that declares an unreachable volume lost, or "" if it would be
@@ -113,6 +118,14 @@ func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		}
 		text := rebalance.Block{Cause: rebalance.Cause{Detail: b.Detail}, Moves: b.Moves}.String()
 		a.Notes = slices.DeleteFunc(a.Notes, func(note string) bool { return note == text })
+		if i := slices.IndexFunc(a.Volumes, func(v ops.StatusVolume) bool {
+			return v.Up && v.Shards > 0 && slices.ContainsFunc(l.GetVolumes(), func(row *metapb.VolumeRow) bool {
+				return row.Number == v.Number && row.State == meta.VolumeRemoved
+			})
+		}); i >= 0 && b.Cause == rebalance.CauseNoTarget {
+			remedy = "minikv node add " + volumeArgument(a, a.Volumes[i].Number)
+			text += fmt.Sprintf(". Volume %d on %s was removed, but is running: to use it again, run %s", a.Volumes[i].Number, a.Volumes[i].Node, remedy)
+		}
 		r.addWithRemedy(ops.ProblemRebuildBlocked, remedy, "%s", text)
 	}
 }
