@@ -45,6 +45,34 @@ func TestAThawedLeaderInAMixedCluster(t *testing.T) {
 	thawLeaders(t, r)
 }
 
+// TestAThawedLeaderKeepsRunning suspends all nodes amid appends, for longer than an append may
+// hang. None may take that for a hanging disk and exit.
+func TestAThawedLeaderKeepsRunning(t *testing.T) {
+	if !*faultAll {
+		t.Skip("slow: run .ci/run full faults")
+	}
+	t.Parallel()
+	r := newFaultRun(t, harness.Plan{Nodes: 3})
+	require.NoError(t, r.store(t.Context(), "key", content{1, 100}))
+	for range 4 {
+		end := r.busy(r.f.Leader())
+		for _, n := range r.f.Nodes {
+			n.Freeze()
+		}
+		harness.Pause(t.Context(), 6*time.Second)
+		for _, n := range r.f.Nodes {
+			n.Thaw()
+		}
+		end()
+		for _, n := range r.f.Nodes {
+			harness.Eventually(t, 30*time.Second, n.Name+" serves", func() error {
+				_, err := r.readOnce(n.AWS(), "key")
+				return err
+			})
+		}
+	}
+}
+
 func thawLeaders(t *testing.T, r *faultRun) {
 	key := "key"
 	require.NoError(t, r.store(t.Context(), key, content{1, 100}))
