@@ -285,7 +285,7 @@ func TestLostSegmentsOfPieces(t *testing.T) {
 		}
 		return nil
 	})
-	require.EqualValues(t, 5, harness.VolumesByNode(t, s.gateway)["v4"].Blobs)
+	s.awaitVolumes("a heartbeat counts the last pieces", func(all map[string]ops.NodeVolume) bool { return all["v4"].Blobs == 5 })
 	harness.StatusShows(t, s.gateway, "lost data, and nothing to repair", func(st ops.StatusAnswer) bool {
 		return len(st.Problems) == 1 && st.Problems[0].Code == ops.ProblemDataLost.Code
 	})
