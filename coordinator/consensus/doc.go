@@ -35,7 +35,7 @@
 //
 //   - A CRC for each entry; a mismatch stops the process. Otherwise a flipped bit is applied.
 //     TestEveryFlippedBitIsSeen, TestDamageHalts, TestAMismatchWhileRunningIsFatal
-//   - Damage is told from a torn write by a later batch, by SYNCED and by the index of a clean stop.
+//   - A later batch, SYNCED and the index of a clean stop distinguish corruption from a torn write.
 //     Otherwise the log is cut there. TestTears, TestSyncedNamesTheLastBatch,
 //     TestABadSectorLosesNothingUnnoticed
 //   - Applied entries are skipped at the start: TestEntriesAreAppliedOnce. No snapshot is restored
