@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -152,6 +153,48 @@ func TestARunningNodeRepairsItsFiles(t *testing.T) {
 			require.Equal(t, want, hash(t, again))
 		})
 	}
+}
+
+// TestASnapshotIsRepairedWithoutAMajority (I31): a leader may have to send its snapshot before
+// anything can be committed, and Raft takes no new one until then. The clock may have gone back.
+func TestASnapshotIsRepairedWithoutAMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, first, second := twoVoters(t)
+		foundCluster(t, first)
+		first.snaps.now = func() time.Time { return time.Now().Add(time.Hour) }
+		must(t, first.Snapshot(t.Context()))
+		createBucket(t, first, "behind-the-snapshot")
+		fs, want, index := first.opts.FS, hash(t, first), first.newestSnapshot()
+		g.stop(t, first)
+		g.stop(t, second)
+		for name := range filesBelow(t, fs, path.Join(testDir, snapshotDir)) {
+			if strings.Contains(name, "MANIFEST") {
+				change(t, fs, name, func(b []byte) { clear(b) })
+			}
+		}
+
+		n := g.openOn(t, fs, false, func(tr *raft.InmemTransport) raft.Transport { return tr })
+		requireRepaired(t, n, nil)
+		require.Equal(t, index, n.newestSnapshot())
+		g.stop(t, n)
+		must(t, fs.RemoveAll(path.Join(testDir, stateDir)))
+		n = g.openOn(t, fs, false, func(tr *raft.InmemTransport) raft.Transport { return tr })
+		require.Equal(t, want, hash(t, n))
+	})
+}
+
+// TestAFailedWriteOfSyncedIsCounted: writes go on, but the operator must learn of it.
+func TestAFailedWriteOfSyncedIsCounted(t *testing.T) {
+	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{Before: func(op vfs.Op) (fault vfs.Fault) {
+		if op.Kind == vfs.OpWrite && path.Base(op.Path) == syncedName {
+			fault.Err = syscall.EIO
+		}
+		return fault
+	}})
+	n := openNode(t, testOptions(t, fs, testDir))
+	awaitReady(t, n)
+	foundCluster(t, n)
+	require.Eventually(t, func() bool { return n.Status().FailedWrites > 0 }, time.Minute, 10*time.Millisecond)
 }
 
 func requireRepaired(t *testing.T, n *Node, fetch Fetch) {

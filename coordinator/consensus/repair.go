@@ -102,7 +102,7 @@ func (n *Node) Repair(ctx context.Context, fetch Fetch) error {
 	if err != nil || !in.damaged(snapshotDir) && len(in.keptSegments()) == len(in.segments) {
 		return errs.Wrap(op, err)
 	}
-	if err = n.Snapshot(ctx); err != nil {
+	if err = n.replaceSnapshot(ctx); err != nil {
 		return errs.Wrap(op, err)
 	}
 	if in, err = inspect(n.opts.FS, n.opts.Dir, integrity.Running); err != nil {
@@ -120,6 +120,35 @@ func (n *Node) Repair(ctx context.Context, fetch Fetch) error {
 		err = n.log.dropCovered(in.snapshots[0].index)
 	}
 	return errs.Wrap(op, err)
+}
+
+// replaceSnapshot takes a snapshot, also if Raft has applied nothing since the start and so refuses
+// to. A leader in that state may need one to bring up the follower that gives it a majority. The
+// new snapshot then has the index of the newest, and its database may be ahead of that, like any.
+func (n *Node) replaceSnapshot(ctx context.Context) error {
+	if err := n.takeSnapshot(ctx); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return err
+	}
+	state := n.state.snapshot()
+	ids, err := n.snaps.ids()
+	if err != nil || len(ids) == 0 {
+		return err
+	}
+	m, err := n.snaps.readMeta(ids[0])
+	if err != nil {
+		return err
+	}
+	if at, err := n.state.covered(); err != nil || at < m.Index { // it is about to be restored
+		return err
+	}
+	sink, err := n.snaps.Create(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex, nil)
+	if err != nil {
+		return err
+	}
+	if err := state.Persist(sink); err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	return sink.Close()
 }
 
 func (n *Node) rewriteSmallFiles(in *inspection) error {

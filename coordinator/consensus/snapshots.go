@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -78,7 +79,10 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 			return nil, errs.Wrap(op, err)
 		}
 	}
-	id := fmt.Sprintf("%020d-%020d-%d", index, term, s.now().UnixMilli())
+	id, err := s.newID(index, term)
+	if err != nil {
+		return nil, errs.Wrap(op, err)
+	}
 	k := &sink{s: s, tmp: s.fs.PathJoin(s.dir, id+tmpSuffix), meta: raft.SnapshotMeta{
 		Version: version, ID: id, Index: index, Term: term, Configuration: c, ConfigurationIndex: cIndex,
 	}}
@@ -89,6 +93,19 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 		return nil, errs.Wrap(op, err)
 	}
 	return k, nil
+}
+
+// newID names a snapshot. It sorts behind those of the same entry, even if the clock has gone back.
+func (s *snapshotStore) newID(index, term uint64) (string, error) {
+	ids, err := s.ids()
+	prefix, made := fmt.Sprintf("%020d-%020d-", index, term), s.now().UnixMilli()
+	for _, id := range ids {
+		if text, same := strings.CutPrefix(id, prefix); same {
+			earlier, _ := strconv.ParseInt(text, 10, 64) // 0 for a name that is not ours
+			made = max(made, earlier+1)
+		}
+	}
+	return fmt.Sprint(prefix, made), err
 }
 
 // List gives the snapshots, newest first. Names sort as (index, term, time).

@@ -34,34 +34,44 @@ func readSynced(fs vfs.FS, dir string) syncedMark {
 	return syncedMark{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
 }
 
-// syncedFile writes SYNCED. Its failures are ignored: they only leave the mark behind.
+// syncedFile writes SYNCED. A failure only leaves the mark behind, so it does not fail the batch.
+// The next sync returns it.
 type syncedFile struct {
-	f     vfs.File // nil: it could not be opened
-	dirty atomic.Bool
+	f       vfs.File // nil: it could not be opened
+	openErr error
+	dirty   atomic.Bool
+	failure atomic.Pointer[error]
 }
 
 func openSynced(fs vfs.FS, dir string) *syncedFile {
 	f, err := vfs.OpenFile(fs, fs.PathJoin(dir, syncedName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return &syncedFile{}
+		return &syncedFile{openErr: err}
 	}
 	return &syncedFile{f: f}
 }
 
 func (s *syncedFile) note(m syncedMark) {
 	if s.f == nil {
+		s.failure.Store(&s.openErr)
 		return
 	}
 	b := append(make([]byte, 0, len(syncedMagic)+20), syncedMagic...)
 	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, m.segment), m.index)
-	_, _ = s.f.WriteAt(binary.BigEndian.AppendUint32(b, crc32c.Checksum(b)), 0)
+	if _, err := s.f.WriteAt(binary.BigEndian.AppendUint32(b, crc32c.Checksum(b)), 0); err != nil {
+		s.failure.Store(new(err))
+	}
 	s.dirty.Store(true)
 }
 
-func (s *syncedFile) sync() {
+func (s *syncedFile) sync() (err error) {
 	if s.dirty.Swap(false) {
-		_ = s.f.SyncData()
+		err = s.f.SyncData()
 	}
+	if failure := s.failure.Swap(nil); failure != nil {
+		return *failure
+	}
+	return err
 }
 
 func (s *syncedFile) close() {

@@ -3,6 +3,7 @@ package consensus
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -131,12 +132,16 @@ func (n *Node) setTrailing(bytes, entries uint64) {
 // Snapshot takes one now, and goes on when ctx has ended: on a full disk it may take until there is
 // room. Nothing new to take is no error.
 func (n *Node) Snapshot(ctx context.Context) error {
+	if err := n.takeSnapshot(ctx); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return err
+	}
+	return nil
+}
+
+func (n *Node) takeSnapshot(ctx context.Context) error {
 	done := n.futures.wait(func() raft.Future { return n.raft.Snapshot() })
 	select {
 	case err := <-done:
-		if err == raft.ErrNothingNewToSnapshot {
-			return nil
-		}
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
@@ -156,7 +161,7 @@ type Status struct {
 	LastIndex     uint64   // in the log
 	SnapshotIndex uint64   // newest
 	LogBytes      uint64   // appended since the start
-	FailedWrites  uint64   // flushes and compactions of the state that failed, since the start
+	FailedWrites  uint64   // failed flushes and compactions of the state and writes of SYNCED, since the start
 	Proposed      uint64   // commands put into entries here, since the start
 	Queued        uint64   // commands that wait to be put into an entry
 	InFlight      uint64   // commands in entries that are not decided yet
@@ -174,7 +179,7 @@ func (n *Node) Status() Status {
 	return Status{
 		ID: string(n.id), State: n.raft.State().String(), Leader: string(leader), Term: n.raft.CurrentTerm(),
 		CommitIndex: n.raft.CommitIndex(), AppliedIndex: n.fsm.applied.Load(), LastIndex: n.raft.LastIndex(),
-		SnapshotIndex: n.newestSnapshot(), LogBytes: n.log.appended.Load(), FailedWrites: n.unflushed.Load(),
+		SnapshotIndex: n.newestSnapshot(), LogBytes: n.log.appended.Load(), FailedWrites: n.failedWrites.Load(),
 		Proposed: n.props.proposed.Load(), Queued: uint64(len(n.props.queue)), InFlight: n.props.inFlight(), Unknown: n.props.unknown.Load(),
 		Entries: n.props.entries.Load(), Reads: n.reads.asked.Load(), ReadRounds: n.reads.held.Load(),
 		KeptFrom: n.keptFrom(), Digests: n.state.digests.all(),
@@ -192,7 +197,9 @@ func (n *Node) syncMark() {
 	for {
 		select {
 		case <-t.C:
-			n.log.filer.synced.sync()
+			if err := n.log.filer.synced.sync(); err != nil {
+				n.reportFailedWrite("cannot write the file SYNCED; damage at the end of the Raft log may be taken for a torn write", err)
+			}
 		case <-n.stop:
 			return
 		}

@@ -1,7 +1,9 @@
 package repair
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"minikv/coordinator/meta"
@@ -67,6 +69,7 @@ type Verifier struct {
 	progress func(Verified) error
 	pace     *pace.Pace
 	did      Verified
+	answered map[uint32]bool // the volumes that have listed their blobs
 }
 
 // Verify goes through everything once, in bounded memory. problem is told of what is found as it
@@ -74,7 +77,7 @@ type Verifier struct {
 func (v *Verifier) Verify(ctx context.Context, o VerifyOptions, problem func(Problem) error, progress func(Verified) error) (Verified, error) {
 	const op = "repair.Verify"
 	v.o, v.problem, v.progress, v.did = o, problem, progress, Verified{}
-	v.pace = pace.New(v.Clock, o.Rate)
+	v.pace, v.answered = pace.New(v.Clock, o.Rate), map[uint32]bool{}
 	for _, phase := range []struct {
 		name string
 		run  func(context.Context) error
@@ -93,7 +96,7 @@ func (v *Verifier) Verify(ctx context.Context, o VerifyOptions, problem func(Pro
 
 // acknowledge tells the volumes that whatever their damaged segments held has a missing row by now,
 // and a source for its repair unless only soft delete keeps it. It does nothing while other data is
-// lost. A volume that does not answer goes on reporting its damage.
+// lost. A volume that is down goes on reporting its damage. The failure of any other is an error.
 func (v *Verifier) acknowledge(ctx context.Context) error {
 	if v.did.Lost > 0 {
 		a, err := v.Metadata.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true}}})
@@ -106,14 +109,19 @@ func (v *Verifier) acknowledge(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var failed []error
 	for _, row := range t.Volumes {
-		if row.State != meta.VolumeRemoved {
-			call, cancel := context.WithTimeout(ctx, checkMax)
-			_, _ = v.Volumes.Check(call, row, object.Check{Acknowledge: true})
-			cancel()
+		if row.State == meta.VolumeRemoved {
+			continue
+		}
+		call, cancel := context.WithTimeout(ctx, checkMax)
+		_, err := v.Volumes.Check(call, row, object.Check{Acknowledge: true})
+		cancel()
+		if err != nil && v.answered[row.Number] {
+			failed = append(failed, fmt.Errorf("volume %d could not clear its report of damaged segments: %w", row.Number, err))
 		}
 	}
-	return ctx.Err()
+	return cmp.Or(ctx.Err(), errors.Join(failed...))
 }
 
 // references looks whether all that objects point to is alive, and deep whether whole objects have
@@ -263,6 +271,7 @@ func (v *Verifier) straysOf(ctx context.Context, row *metapb.VolumeRow) error {
 		if err != nil {
 			return ctx.Err() // it was told as unchecked
 		}
+		v.answered[row.Number] = true
 		if err := v.countStrays(ctx, page); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"errors"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/object"
+	"minikv/proto/metapb"
 )
 
 // walk walks the cluster and gives its findings.
@@ -159,4 +161,23 @@ func TestEveryVerificationRecordsItsFindings(t *testing.T) {
 	must(t, err)
 	require.EqualValues(t, 1, did.Reported)
 	require.Len(t, c.missing, 1)
+}
+
+// refusingAcknowledgements is a cluster whose volume 2 cannot record an acknowledgement.
+type refusingAcknowledgements struct{ *cluster }
+
+func (c refusingAcknowledgements) Check(ctx context.Context, at *metapb.VolumeRow, q object.Check) (object.Checked, error) {
+	if q.Acknowledge && at.Number == 2 {
+		return object.Checked{}, syscall.ENOSPC
+	}
+	return c.cluster.Check(ctx, at, q)
+}
+
+func TestARepairNamesAVolumeThatKeepsItsDamageReport(t *testing.T) {
+	c := newCluster(4, 3)
+	c.put(1, 9)
+	v := &Verifier{Metadata: c, Volumes: refusingAcknowledgements{c}, Clock: realClock{}}
+	_, err := v.Verify(t.Context(), VerifyOptions{Repair: true}, func(Problem) error { return nil }, func(Verified) error { return nil })
+	require.ErrorIs(t, err, syscall.ENOSPC)
+	require.ErrorContains(t, err, "volume 2")
 }

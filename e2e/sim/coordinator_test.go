@@ -53,6 +53,7 @@ func (c *simCoord) open() {
 		BallastBytes: -1, Space: func() (uint64, uint64, error) { return 1 << 40, 1 << 40, nil },
 		KV: kv.Options{CacheBytes: 1 << 20, MemTableBytes: 256 << 10}, QueueDelay: time.Second, EpochInterval: 10 * time.Second, Day: s.day,
 		DownAfter: 1000 * time.Hour, OutAfter: 2000 * time.Hour, Blobs: simBlobs{s, c.name}, SoftDelete: s.softDelete,
+		ScrubRegularly: true,
 	}
 	for _, v := range s.vols {
 		cfg.Volumes = append(cfg.Volumes, &metapb.VolumeRow{Number: v.number, Id: []byte(v.name), Node: v.name})
