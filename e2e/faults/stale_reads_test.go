@@ -25,7 +25,7 @@ const staleReaders, staleWriters = 48, 16
 // to the old leader along with its term.
 func TestAThawedLeaderServesNothingOld(t *testing.T) {
 	t.Parallel() // most of it is waiting
-	thawLeaders(t, newFaultRun(t, harness.Plan{Nodes: 3}))
+	thawLeaders(t, newFaultRun(t, harness.Plan{Nodes: 3}), nil)
 }
 
 // TestAThawedLeaderInAMixedCluster does the same during a rolling upgrade. The first leader runs
@@ -38,11 +38,11 @@ func TestAThawedLeaderInAMixedCluster(t *testing.T) {
 	r := newFaultRun(t, harness.Plan{Nodes: 3, Release: true, ReleaseCommit: harness.SecondRelease})
 	old := r.f.Leader()
 	require.NoError(t, r.switchTo([]string{"followers"}, false))
-	thawLeaders(t, r)
+	thawLeaders(t, r, old)
 	for r.f.Leader() == old {
-		thawLeaders(t, r)
+		thawLeaders(t, r, old)
 	}
-	thawLeaders(t, r)
+	thawLeaders(t, r, old)
 }
 
 // TestAThawedLeaderKeepsRunning suspends all nodes amid appends, for longer than an append may
@@ -73,7 +73,9 @@ func TestAThawedLeaderKeepsRunning(t *testing.T) {
 	}
 }
 
-func thawLeaders(t *testing.T, r *faultRun) {
+// thawLeaders restarts the node old after its turn. An old release may exit when it thaws, because
+// it takes the suspension for a hanging disk.
+func thawLeaders(t *testing.T, r *faultRun, old *harness.Node) {
 	key := "key"
 	require.NoError(t, r.store(t.Context(), key, content{1, 100}))
 	for range *staleRounds {
@@ -100,7 +102,7 @@ func thawLeaders(t *testing.T, r *faultRun) {
 		now := r.possible(key)[0].bytes()
 		var asked sync.WaitGroup
 		var mu sync.Mutex
-		answered, old := 0, 0
+		answered, stale := 0, 0
 		for _, c := range readers {
 			asked.Go(func() {
 				got, err := r.readOnce(c, key)
@@ -111,7 +113,7 @@ func thawLeaders(t *testing.T, r *faultRun) {
 				}
 				answered++
 				if string(got) != string(now) {
-					old++
+					stale++
 				}
 			})
 		}
@@ -120,7 +122,10 @@ func thawLeaders(t *testing.T, r *faultRun) {
 		asked.Wait()
 		busy()
 		t.Logf("%s: %d of %d were answered", leader.Name, answered, staleReaders)
-		require.Zero(t, old, "old answers")
+		require.Zero(t, stale, "old answers")
+		if leader == old {
+			leader.Restart()
+		}
 	}
 }
 

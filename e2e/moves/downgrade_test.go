@@ -127,6 +127,28 @@ func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
 		mustRun(t, n, "resume")
 		requireDowngrade(t, load, n)
 	})
+	t.Run("two of four disks that the release could not rebuild", func(t *testing.T) {
+		t.Parallel()
+		n := harness.Start(t, harness.Options{Release: true, Disks: 4, Args: []string{"--shards", "16"}})
+		load := newDiskLoad(t, n)
+		load.write(20)
+		harness.StatusShows(t, n, "no object is staged", func(st ops.StatusAnswer) bool {
+			return st.Health == ops.Healthy && st.Counts.StagedObjects == 0
+		})
+		require.NoError(t, n.Stop())
+		unplug(t, n.Disks[2])
+		unplug(t, n.Disks[3])
+		startAsAdvised(t, n)
+		for _, disk := range []int{3, 4} {
+			awaitAdvice(t, n, fmt.Sprint("--replace ", disk))
+			mustRun(t, n, "disk", "add", n.Disks[disk-1], "--replace", fmt.Sprint(disk))
+		}
+		require.NoError(t, n.Stop())
+		n.SetRelease(false)
+		startAsAdvised(t, n)
+		followStatus(t, n, nil)
+		requireDowngrade(t, load, n)
+	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()
 		c := harness.StartReleaseCluster(t, 3, "--shards", "16", "--code", "2+1")
