@@ -384,6 +384,18 @@ func TestARunningNodeMissesItsDirectories(t *testing.T) {
 	must(t, fs.MkdirAll(path.Join(testDir, logDir), 0o700)) // for Close
 }
 
+// TestAFlushThatCannotSucceedStartsARepair (I31): a backup fails instead of waiting for it.
+func TestAFlushThatCannotSucceedStartsARepair(t *testing.T) {
+	fs := vfs.NewMem()
+	n := agedNode(t, fs)
+	must(t, fs.RemoveAll(path.Join(testDir, stateDir)))
+	backup := func() error { return n.Backup(t.Context(), func(Checkpointed, io.Reader) error { return nil }) }
+	require.ErrorContains(t, backup(), "cannot write the metadata to disk")
+	<-n.Suspect()
+	requireRepaired(t, n, nil)
+	require.NoError(t, backup())
+}
+
 // TestSegmentsAreCombinedFromTheirCopies (I29), unless a batch is damaged in all of them.
 func TestSegmentsAreCombinedFromTheirCopies(t *testing.T) {
 	fs := vfs.NewMem()

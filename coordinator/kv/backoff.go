@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+
+	"minikv/internal/vfs"
 )
 
 // Rests after failures in a row. A full disk gets room in seconds, and deletes must not wait for
@@ -29,10 +31,25 @@ type backoff struct {
 	mu    sync.Mutex // guards what follows
 	rest  time.Duration
 	until time.Time
+	fault *fault // the next one
+}
+
+// fault is a failure for another reason than a full disk. Waiting may never end it.
+type fault struct {
+	happened chan struct{}
+	err      error // set before happened is closed
+}
+
+func newFault() *fault { return &fault{happened: make(chan struct{})} }
+
+func (b *backoff) nextFault() *fault {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.fault
 }
 
 func newBackoff(fs vfs.FS, tell func(error)) *backoff {
-	return &backoff{FS: fs, tell: tell, closed: make(chan struct{}), failed: make(chan struct{}, 1)}
+	return &backoff{FS: fs, tell: tell, closed: make(chan struct{}), failed: make(chan struct{}, 1), fault: newFault()}
 }
 
 // listener is called with Pebble's locks held.
@@ -56,6 +73,11 @@ func (b *backoff) fail(err error) {
 	b.mu.Lock()
 	b.rest = min(max(2*b.rest, restMin), restMax)
 	b.until = time.Now().Add(b.rest)
+	if !vfs.IsNoSpace(err) {
+		b.fault.err = err
+		close(b.fault.happened)
+		b.fault = newFault()
+	}
 	b.mu.Unlock()
 	select {
 	case b.failed <- struct{}{}:
@@ -67,7 +89,7 @@ func (b *backoff) fail(err error) {
 }
 
 // Create is how Pebble begins every file; no lock is held for tables.
-func (b *backoff) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+func (b *backoff) Create(name string, c pebblevfs.DiskWriteCategory) (vfs.File, error) {
 	if strings.HasSuffix(name, ".sst") {
 		b.mu.Lock()
 		rest := time.Until(b.until)
