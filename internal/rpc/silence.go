@@ -42,7 +42,7 @@ func WhySilent(err error) string {
 	case text == "EOF", strings.Contains(text, "does not speak minikv's handshake"):
 		return "it does not use minikv's RPC protocol: check that this is its rpc port, and that cluster-tls is set on both nodes or on neither"
 	case strings.HasPrefix(text, "read tcp ") && (strings.Contains(text, "i/o timeout") || strings.Contains(text, "use of closed")):
-		return "it accepts connections but does not respond: it hangs, or this is not its rpc port"
+		return "it accepts connections but does not respond: it hangs, or this is not its rpc port, or it is still starting (see its log)"
 	case strings.Contains(text, "x509: "):
 		return "its certificate is refused: " + text[strings.Index(text, "x509: ")+6:]
 	case strings.Contains(text, "connection refused"):

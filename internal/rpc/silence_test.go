@@ -23,7 +23,7 @@ func TestWhyANodeIsSilent(t *testing.T) {
 			`connection error: desc = "transport: authentication handshake failed: remote error: tls: bad certificate"`),
 		"it does not use minikv's RPC protocol: check that this is its rpc port, and that cluster-tls is set on both nodes or on neither": errs.E("rpc.Status h:1", errs.Unavailable,
 			"%s: %s", SilentText, `connection error: desc = "transport: authentication handshake failed: secure.Client: unavailable: EOF"`),
-		"it accepts connections but does not respond: it hangs, or this is not its rpc port": errs.E("rpc.Status h:1", errs.Unavailable, "%s",
+		"it accepts connections but does not respond: it hangs, or this is not its rpc port, or it is still starting (see its log)": errs.E("rpc.Status h:1", errs.Unavailable, "%s",
 			`connection error: desc = "transport: authentication handshake failed: secure.Client: unavailable: read tcp a:1->b:2: i/o timeout"`),
 	} {
 		require.Equal(t, want, WhySilent(err))

@@ -31,8 +31,8 @@ func newNode(e *env) *cobra.Command {
 				return ops.Call(ctx, cl, ops.NodeList, &ops.None{}, nil)
 			}),
 		nodeCommand(e, "add NODE", "Return a drained, lost or removed node to service",
-			"Return a drained, lost or removed node to service. New nodes do not need this command: "+
-				"they join when they start.\n\n"+
+			"Return the volumes of a drained, lost or removed node to service. Its coordinator returns with "+
+				"minikv raft add. New nodes do not need this command: they join when they start.\n\n"+
 				"The node receives shards when other volumes are drained or lost, and by the next "+
 				"rebalancing.", nodeChange(ops.NodeAdd)),
 		nodeCommand(e, "drain NODE", "Move all data off a node",

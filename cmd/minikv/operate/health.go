@@ -129,6 +129,7 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 		case !c.Up:
 			r.add(ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, because(c.Cause))
 		case !c.Voter && c.Address == "" && c.AppliedIndex > 0 && a.Leader != "": // it was removed, and its node goes on
+			a.Notes = append(a.Notes, removedCoordinatorNote(a, c.Node))
 		case !c.Voter:
 			r.add(ops.ProblemCoordinatorNotVoter, "coordinator %s is not a voter yet", c.Node)
 		case a.Leader != "" && c.State != "leader" && (c.State == "candidate" || c.CommitIndex == 0 && commit > 0):
@@ -145,6 +146,16 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 			r.add(ops.ProblemCoordinatorFull, "the disk of coordinator %s is full%s; it will not lead while another voter has free space", c.Node, untilFree(c.SpaceLacking))
 		}
 	}
+}
+
+// removedCoordinatorNote says how a removed coordinator returns. minikv node add brings back only
+// the volumes of its node.
+func removedCoordinatorNote(a *ops.StatusAnswer, node string) string {
+	command := "minikv raft add with its RPC address"
+	if i := slices.IndexFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == node && n.Address != "" }); i >= 0 {
+		command = "minikv raft add " + errs.ShellWord(a.Nodes[i].Address)
+	}
+	return fmt.Sprintf("coordinator %s is running, but was removed and does not vote: to use it again, run %s", node, command)
 }
 
 // leaderSuccessor says whether another coordinator can take over from a leader with a full disk,

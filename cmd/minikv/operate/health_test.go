@@ -43,6 +43,15 @@ func TestHealthOfACoordinatorThatIsBack(t *testing.T) {
 	require.Equal(t, ops.Healthy, a.Health, a.Reasons)
 }
 
+func TestStatusNamesARemovedCoordinatorThatRuns(t *testing.T) {
+	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Coordinators: []ops.StatusCoordinator{
+		{Node: "n1", State: "leader", Up: true, Voter: true}, {Node: "n3", State: "follower", Up: true, AppliedIndex: 8},
+	}, Nodes: []ops.StatusNode{{Node: "n3", Address: "host3:5001", Up: true}}}
+	judge(a, &metapb.Layout{})
+	require.Equal(t, ops.Healthy, a.Health, a.Reasons)
+	require.Equal(t, []string{"coordinator n3 is running, but was removed and does not vote: to use it again, run minikv raft add host3:5001"}, a.Notes)
+}
+
 // A group of coordinators elects a leader before there is a cluster.
 func TestHealthBeforeTheClusterIsFounded(t *testing.T) {
 	a := &ops.StatusAnswer{Leader: "n1", Counts: &ops.StatusCounts{}}
