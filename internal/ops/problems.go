@@ -60,8 +60,7 @@ var (
 	ProblemMetadataDiffers = newProblem("metadata-differs", Degraded,
 		"The metadata of a coordinator differs from that of the others.", "Follow the steps in the message.")
 	ProblemMetadataDamaged = newProblem("metadata-damaged", Degraded,
-		"A file of a coordinator is damaged.",
-		"The remedy, `minikv verify --deep --repair`, finds out what they held. Repeat it when that is repaired, to [end the report](../guides/backup.md#repair-corrupted-data).")
+		"A file of a coordinator is damaged.", "The remedy is `minikv verify --deep --repair`.")
 	ProblemMetadataUnrepairable = newProblem("metadata-unrepairable", Degraded,
 		"A file of a coordinator is damaged, and its repair has failed.", "See [Damaged metadata](../guides/backup.md#damaged-metadata).")
 	ProblemMetadataCopiesMissing = newProblem("metadata-copies-missing", Degraded,
@@ -98,11 +97,12 @@ var (
 	ProblemVolumeLost = newProblem("volume-lost", Degraded,
 		"A volume was declared lost, and still has shards or the only copy of some blobs.", "The message says whether the rebuild runs, or what it needs.")
 	ProblemVolumeUnreachable = newProblem("volume-unreachable", Degraded,
-		"A volume does not answer.", "Start its node. If it is lost for good, run `minikv node remove --force`. If no data depends on the volume, the remedy is `minikv node remove`.")
+		"A volume does not answer.", "Start its node. If it is permanently lost, run `minikv node remove --force`. If no data depends on the volume, the remedy is `minikv node remove`.")
 	ProblemVolumeFull = newProblem("volume-full", Degraded,
 		"A volume accepts no new blobs, because its disk is full.", "Free space, delete objects, or add a node.")
 	ProblemVolumeDamaged = newProblem("volume-damaged", Degraded,
-		"Parts of a volume's files cannot be read.", "The remedy is `minikv verify --deep --repair`.")
+		"Parts of a volume's files cannot be read.",
+		"The remedy, `minikv verify --deep --repair`, finds out what they held. Repeat it when that is repaired, to [end the report](../guides/backup.md#repair-corrupted-data).")
 	ProblemSpacePending = newProblem("space-pending", Degraded,
 		"A disk is full, and deleted data is about to be removed from it.", "The message says when the space is free.")
 
@@ -124,7 +124,7 @@ var (
 		"Moves that would restore redundancy are paused.", "The remedy is `minikv rebalance resume`.")
 	ProblemRebuildBlocked = newProblem("rebuild-blocked", Degraded,
 		"Moves that would restore redundancy cannot start or finish.",
-		"Resolve the [cause](../guides/cluster.md#blocked-moves) in the message. If they wait for a volume that is lost for good, the remedy is `minikv node remove --force`. "+
+		"Resolve the [cause](../guides/cluster.md#blocked-moves) in the message. If they wait for a volume that is permanently lost, the remedy is `minikv node remove --force`. "+
 			"If they lack a target while a removed volume is running, it is `minikv node add`.")
 	ProblemFailureDomainShared = newProblem("failure-domain-shared", Degraded,
 		"Replicas or pieces share a zone or node, although there are enough others.", "Rebalancing spreads them. The remedy, `minikv rebalance start`, does that at once.")
