@@ -120,9 +120,7 @@ func (im *image) largest(kind string) (best file) {
 func (h harm) apply(t *testing.T, im *image) string {
 	t.Helper()
 	f := im.largest(h.kind)
-	if f.name == "" {
-		t.Skipf("the store has no such file at present")
-	}
+	require.NotEmpty(t, f.name, "the store has no such file")
 	offset := map[string]int{"middle": len(f.written) / 2, "end": max(0, len(f.written)-1)}[h.place] / sector * sector
 	bad := make([]byte, min(sector, int(f.size)-offset))
 	if rng := rand.New(rand.NewPCG(h.seed, 0)); !h.zeros || len(f.written) == 0 {

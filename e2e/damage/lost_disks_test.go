@@ -2,12 +2,10 @@ package damage
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -80,18 +78,18 @@ func TestALostDiskReturnsWithNewerWrites(t *testing.T) {
 }
 
 // TestTheMetadataSurvivesWhatThePoolsSurvive (I33), here the loss of the first four of eight disks.
+// That holds from the first write of a new store on.
 func TestTheMetadataSurvivesWhatThePoolsSurvive(t *testing.T) {
 	testenv.Part(t, "damage")
 	t.Parallel()
 	s := newStore(t, harness.Start(t, harness.Options{Disks: 8, Args: []string{"--code", "4+4", "--replication", "5"}}))
 	n := s.nodes[0]
 	s.write(t, n, 10)
-	harness.Eventually(t, time.Minute, "the pools survive four disks", func() error {
-		if list := n.CLI(t, "pool", "list").Out; len(regexp.MustCompile("any 4 disks").FindAllString(list, -1)) != 2 {
-			return fmt.Errorf("pool list says:\n%s", list)
-		}
-		return nil
-	})
+	var list ops.PoolListAnswer
+	require.NoError(t, n.Operate("pool/list", ops.None{}, &list))
+	for _, p := range list.Pools {
+		require.Equal(t, 4, p.Whole.Disks, p.Code)
+	}
 	n.Kill()
 	for _, path := range n.Disks[:4] {
 		unplug(t, path)

@@ -2,11 +2,14 @@ package damage
 
 import (
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -72,7 +75,8 @@ func tryBadSectors(t *testing.T, s *store, stop string, rng *rand.Rand) {
 		harms = harms[:*sample]
 	}
 	for _, h := range harms {
-		victim := images[rng.IntN(len(images))]
+		holders := slices.DeleteFunc(slices.Clone(images), func(im *image) bool { return im.largest(h.kind).name == "" })
+		victim := holders[rng.IntN(len(holders))]
 		t.Run(h.String(), func(t *testing.T) {
 			logged := make([]int, len(s.nodes))
 			for i, n := range s.nodes {
@@ -90,6 +94,8 @@ func tryBadSectors(t *testing.T, s *store, stop string, rng *rand.Rand) {
 				im.restore(t)
 			}
 			switch {
+			case stop == "running" && h.kind == "volume-N/CLEAN":
+				t.Skip("a running volume has no such file")
 			case stop == "running":
 				s.run(t)
 				s.awaitRepaired(t)
@@ -108,9 +114,30 @@ func tryBadSectors(t *testing.T, s *store, stop string, rng *rand.Rand) {
 func (s *store) requireNothingLost(t *testing.T) {
 	t.Helper()
 	s.awaitRepaired(t)
-	require.Empty(t, s.read(t, s.nodes[0]))
+	require.Empty(t, s.readAfterIndexRebuild(t))
 	s.stop(t)
 	s.requireIntactCopies(t)
+}
+
+// readAfterIndexRebuild is read, once more if that has met a damaged index. Such reads get 503
+// until the volume has rebuilt it.
+func (s *store) readAfterIndexRebuild(t *testing.T) (failed map[string]int) {
+	t.Helper()
+	n := s.nodes[0]
+	from := len(n.Log())
+	if failed = s.read(t, n); len(failed) == 0 || len(s.dirs()) > 1 || !strings.Contains(n.Log()[from:], "of the index fails its checksum") {
+		return failed
+	}
+	for key, status := range failed {
+		require.Equal(t, http.StatusServiceUnavailable, status, key)
+	}
+	harness.Eventually(t, time.Minute, "the index is rebuilt", func() error {
+		if failed = s.read(t, n); len(failed) > 0 {
+			return fmt.Errorf("%v", failed)
+		}
+		return nil
+	})
+	return failed
 }
 
 // checkRunning has a running store repair a file. Only a table and a segment of the only disk have
@@ -133,7 +160,7 @@ func (s *store) checkRunning(t *testing.T, path string, redundant bool) {
 // and the verification says so.
 func (s *store) requireNamedErrors(t *testing.T, path string) {
 	t.Helper()
-	failed := s.read(t, s.nodes[0])
+	failed := s.readAfterIndexRebuild(t)
 	for key, status := range failed {
 		require.Equal(t, ".seg", filepath.Ext(path), "%s gets %d", key, status)
 		require.GreaterOrEqual(t, status, http.StatusInternalServerError, key)

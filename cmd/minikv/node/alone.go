@@ -56,6 +56,9 @@ func openAlone(ctx context.Context, cfg *config.Config, dir *datadir.Dir, log *z
 	if err = lonely(c.coord, dir.Path); err != nil {
 		return c, err
 	}
+	if !c.set.Record().Metadata { // a new store has all its copies before the first write
+		c.set.SetCopiesWanted(c.copiesWanted(foundingLayout(&cc)))
+	}
 	if err = c.watchDisks(); err != nil {
 		return c, err
 	}

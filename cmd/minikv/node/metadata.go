@@ -19,6 +19,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
 	"minikv/internal/layout"
+	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/pace"
 	"minikv/proto/coordpb"
@@ -38,6 +39,15 @@ func (c *cluster) copiesWanted(l *metapb.Layout) int {
 		return copiesCluster
 	}
 	return max(copiesAlone, layout.MostLosses(l)+1)
+}
+
+// foundingLayout has the pools of a new store, as far as they decide about its copies.
+func foundingLayout(cc *coordinator.Config) *metapb.Layout {
+	l := &metapb.Layout{Pools: []*metapb.PoolRow{{Replication: cc.Pool.Replication}}}
+	if code, err := object.ParseCode(cc.Code); err == nil { // an automatic code needs no more than copiesAlone
+		l.Pools = append(l.Pools, &metapb.PoolRow{Pool: uint32(code)})
+	}
+	return l
 }
 
 // openOwnCoordinator opens the coordinator on one disk, or on the copies of its directory.
