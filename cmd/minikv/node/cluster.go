@@ -246,7 +246,7 @@ func (c *cluster) operatorParts() operate.Parts {
 	name, _ := c.Self()
 	p := operate.Parts{
 		Config: c.cfg, View: c, Volumes: c.care(), Coordinator: c.coord, Jobs: c.about.monitor.Jobs,
-		Disks: allDisks{own: c.about.disks, name: name, others: c.peers}, RefreshLayout: c.Refresh,
+		Disks: allDisks{own: c.about.disks, name: name, others: c.peers}, Layout: c.volumes,
 	}
 	if !c.alone() {
 		p.Remote, p.Scrubs = c.remote, c

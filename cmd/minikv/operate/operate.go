@@ -31,8 +31,7 @@ type Parts struct {
 	Jobs        *monitor.Jobs
 	Scrubs      Scrubs                   // nil: this process is alone
 	Coordinator *coordinator.Coordinator // of this process; nil: none
-	// RefreshLayout makes the gateway of this node read the layout. It is nil if there are no pools.
-	RefreshLayout func(context.Context) error
+	Layout      LayoutCache              // of this node's gateway; nil: there can be no pools
 	// Remote has the leader do what this process can't; nil: this process is alone.
 	Remote interface {
 		ops.Caller
@@ -40,20 +39,24 @@ type Parts struct {
 	}
 }
 
+// LayoutCache is a node's copy of the cluster layout.
+type LayoutCache interface {
+	Refresh(context.Context) error
+}
+
 // Operator has operations done: here, or at the coordinator that leads.
 type Operator struct {
 	table  ops.Table
 	coord  *coordinator.Coordinator // of this process; nil: none
 	remote ops.Caller               // nil: this process is alone
-
-	refreshLayout func(context.Context) error // may be nil
+	layout LayoutCache              // may be nil
 }
 
 var _ ops.Caller = (*Operator)(nil)
 
 // New makes the operator of a node.
 func New(p Parts) *Operator {
-	o := &Operator{coord: p.Coordinator, refreshLayout: p.RefreshLayout}
+	o := &Operator{coord: p.Coordinator, layout: p.Layout}
 	group := raftGroup{coord: p.Coordinator, cfg: p.Config}
 	if p.Remote != nil {
 		o.remote, group.statusOf = p.Remote, p.Remote.StatusOf
@@ -87,10 +90,10 @@ func (o *Operator) Operate(ctx context.Context, op ops.Spec, request []byte, sin
 	}
 	for began := (time.Time{}); ; {
 		answer, err := o.once(ctx, op, request, sink)
-		if err == nil && op.Name == ops.PoolAdd.Name && o.refreshLayout != nil {
+		if err == nil && op.Name == ops.PoolAdd.Name && o.layout != nil {
 			// The next upload to this node is to use the pool. If this fails, the node learns of it
 			// with its next heartbeat, as the other nodes do.
-			_ = o.refreshLayout(ctx)
+			_ = o.layout.Refresh(ctx)
 		}
 		if began = cmp.Or(began, time.Now()); !errs.Is(err, errs.NotProposed) || time.Since(began) > operateFind {
 			return answer, err
