@@ -42,7 +42,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.restWatches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.REST))
 
 	g.replication = replication.New(replication.Config{
-		Meta: meta, Objects: g.Objects, Ring: g.Ring, Accounts: directory, Reach: reach.New(reach.Options{Allowed: opt.ReachAllow}),
+		Meta: meta, Objects: g.Objects, Keys: g.Keys, Ring: g.Ring, Accounts: directory, Reach: reach.New(reach.Options{Allowed: opt.ReachAllow}),
 		Root: opt.Accounts.Root().CanonicalID, Region: opt.Region,
 	})
 	g.onClose(g.replication.Close)

@@ -1,11 +1,15 @@
 package gateway
 
 import (
+	"slices"
+
+	"minikv/gateway/internal/console"
 	"minikv/gateway/internal/iamapi"
 	"minikv/gateway/internal/kmsapi"
 	"minikv/gateway/internal/minioapi"
 	"minikv/gateway/internal/s3api"
 	"minikv/gateway/internal/s3port"
+	"minikv/gateway/internal/sites/standbypb"
 	"minikv/gateway/internal/standbyapi"
 )
 
@@ -29,4 +33,26 @@ func (s *Server) protocols(cfg Config, port s3port.Config) []s3port.Protocol {
 		standbyapi.Protocol(cfg.meta),          // a POST with Minikv-Standby-Request
 		s3.Protocol(),                          // everything else
 	}
+}
+
+// Extensions returns the names of the operations that are in no table of an exported package, for
+// the access control test. Each name begins with its API: minio-s3, minio-admin, standby or
+// console.
+func Extensions() (names []string) {
+	for _, op := range s3api.MinIOOperations() {
+		names = append(names, "minio-s3 "+op.Name)
+	}
+	for _, name := range minioapi.Calls() {
+		names = append(names, "minio-admin "+name)
+	}
+	for name, number := range standbypb.Operation_value {
+		if standbypb.Operation(number) != standbypb.Operation_UNKNOWN {
+			names = append(names, "standby "+name)
+		}
+	}
+	for _, name := range console.Routes() {
+		names = append(names, "console "+name)
+	}
+	slices.Sort(names)
+	return names
 }

@@ -23,6 +23,7 @@ type Record struct {
 	Caller    string    `json:"caller,omitempty"`     // ARN; "anonymous"; "": it could not be verified
 	AccessKey string    `json:"access_key,omitempty"` // its name, never its secret
 	Session   bool      `json:"session,omitempty"`    // by credentials for a while
+	Subject   string    `json:"subject,omitempty"`    // the sub claim, if an identity provider has vouched for the caller
 	Address   string    `json:"address,omitempty"`    // of the client, behind trusted proxies, too
 	Agent     string    `json:"agent,omitempty"`
 	Status    int       `json:"status,omitempty"`
@@ -41,7 +42,7 @@ type Record struct {
 const textMax = 1024
 
 func (r *Record) clip() {
-	for _, s := range []*string{&r.Bucket, &r.Key, &r.Version, &r.Source, &r.Resource, &r.Agent, &r.Code} {
+	for _, s := range []*string{&r.Bucket, &r.Key, &r.Version, &r.Source, &r.Resource, &r.Subject, &r.Agent, &r.Code} {
 		if len(*s) > textMax {
 			n := textMax
 			for n > 0 && !utf8.RuneStart((*s)[n]) {

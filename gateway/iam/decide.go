@@ -9,6 +9,10 @@ type Request struct {
 	Bucket *Bucket // nil: there is none yet, or the action is on none
 	Name   string  // of the bucket that there is not yet
 	Key    string  // "": the bucket itself; of an action on objects: each that the request will name
+	// KeyIsPrefix makes the request one for all keys that begin with Key; see policy.Request.Prefix.
+	KeyIsPrefix bool
+	// Implied is policy.Request.Implied.
+	Implied bool
 	// Facts gives what the conditions of policies ask about the request; see policy.Request. It is
 	// only asked for keys that the action has (policy.Defines). nil: nothing.
 	Facts func(key string) []string
@@ -197,7 +201,7 @@ func (r *Request) byACL() policy.Named {
 }
 
 // wide says that the request is about objects that it names later.
-func (r *Request) wide() bool { return r.Key == "" && policy.OnObjects(string(r.Action)) }
+func (r *Request) wide() bool { return r.Key == "" && !r.KeyIsPrefix && policy.OnObjects(string(r.Action)) }
 
 // query is the request as policies are asked.
 func (r *Request) query() *policy.Request {
@@ -206,7 +210,7 @@ func (r *Request) query() *policy.Request {
 		who policy.Principal
 	}{who: r.Who.principal()}
 	q := &x.Request
-	*q = policy.Request{Who: &x.who, Action: string(r.Action), Resource: r.Name, Missing: r.Missing}
+	*q = policy.Request{Who: &x.who, Action: string(r.Action), Resource: r.Name, Prefix: r.KeyIsPrefix, Implied: r.Implied, Missing: r.Missing}
 	if facts, partOf := r.Facts, string(r.PartOf); facts != nil {
 		q.Values = func(key string) []string {
 			if !policy.Defines(q.Action, key) && (partOf == "" || !policy.Defines(partOf, key)) {
@@ -218,7 +222,7 @@ func (r *Request) query() *policy.Request {
 	if r.Bucket != nil {
 		q.Resource = r.Bucket.Name
 	}
-	if r.Key != "" {
+	if r.Key != "" || r.KeyIsPrefix {
 		q.Resource += "/" + r.Key
 	}
 	return q

@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -38,6 +39,16 @@ type Rights struct {
 	Limits []*policy.Policy
 	// Gone: the caller is no more, or not any more who he was.
 	Gone bool
+}
+
+// Subject returns the sub claim of a web identity, or "" for other callers.
+func (x *Rights) Subject() string {
+	for key, values := range x.Said {
+		if strings.HasSuffix(key, ":sub") && len(values) == 1 {
+			return values[0]
+		}
+	}
+	return ""
 }
 
 // Stored is the copy of a caller's rights by which one request is decided.

@@ -142,6 +142,7 @@ func (u rule) decide(r iam.Request) iam.Decision {
 
 // firstDeny is the first explicit Deny of one of the actions, or the zero Decision.
 func firstDeny(r iam.Request, actions []iam.Action) iam.Decision {
+	r.Implied = true
 	for _, r.Action = range actions {
 		if v := iam.DecideIdentity(&r); v.Denied {
 			return v

@@ -3,6 +3,8 @@ package identity
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"regexp"
 	"strings"
 	"time"
@@ -67,6 +69,9 @@ func (d *Draft) assumeFirstRole(q *WebSignIn) (*Credentials, error) {
 		}
 		return a.Credentials, nil
 	}
+	if hint := withheldHint(q.Claims); hint != "" {
+		return nil, fail(AccessDenied, "No role trusts %s%s", name, hint)
+	}
 	groups, _ := q.Claims.Values("groups")
 	return nil, fail(AccessDenied, "No role trusts %s (groups: %s). Ask an administrator to allow your group in a role's trust policy.",
 		name, cmp.Or(strings.Join(groups, ", "), "none in the ID token"))
@@ -119,19 +124,27 @@ func (d *Draft) registered(c *oidc.Claims, digits string) (*metapb.IdentityRow, 
 
 var notInSessionName = regexp.MustCompile(`[^\w+=,.@-]`)
 
-// sessionNameOf names a person in the console and in logs.
+// sessionNameMax is the length of the longest session name.
+const sessionNameMax = 64
+
+// sessionNameOf names a person in the session's ARN, which policies and logs rely on. A verified
+// email address or the subject identifies one person if it fits unchanged. People choose their user
+// names, so these and all changed names end with a digest of the subject.
 func sessionNameOf(c *oidc.Claims) string {
-	name := c.Subject
-	if names, _ := c.Values("preferred_username"); len(names) == 1 && names[0] != "" {
-		name = names[0]
+	name, unique := c.Subject, true
+	if names, _ := c.Values("preferred_username"); len(names) == 1 && names[0] != "" && names[0] != c.Subject {
+		name, unique = names[0], false
 	}
 	if emails, _ := c.Values("email"); len(emails) == 1 && emails[0] != "" && emailVerified(c, false) {
-		name = emails[0]
+		name, unique = emails[0], true
 	}
-	if name = notInSessionName.ReplaceAllString(name, "-"); len(name) < 2 {
-		name = "user-" + name
+	clean := notInSessionName.ReplaceAllString(name, "-")
+	if unique && clean == name && len(name) >= 2 && len(name) <= sessionNameMax {
+		return name
 	}
-	return name[:min(len(name), 64)]
+	sum := sha256.Sum256([]byte(c.Issuer + " " + c.Subject))
+	digest := "=" + hex.EncodeToString(sum[:6])
+	return clean[:min(len(clean), sessionNameMax-len(digest))] + digest
 }
 
 // emailVerified reports whether the issuer has verified the token's email claim.

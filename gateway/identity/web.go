@@ -63,7 +63,7 @@ var webVerb = verb(WithWebIdentity, func(d *Draft, q *webRequest) (any, error) {
 		d.ask.Heard(iam.Action(d.action), q.RoleArn, iam.Decision{Allowed: trusted})
 	}
 	if !trusted {
-		return nil, fail(AccessDenied, "Not authorized to perform sts:"+WithWebIdentity)
+		return nil, fail(AccessDenied, "Not authorized to perform sts:%s%s", WithWebIdentity, withheldHint(claims))
 	}
 	a, err := d.assume(role, digits, &assumeRequest{
 		RoleArn: q.RoleArn, RoleSessionName: q.RoleSessionName, Policy: q.Policy, DurationSeconds: q.DurationSeconds, PolicyArns: q.PolicyArns,
@@ -73,6 +73,17 @@ var webVerb = verb(WithWebIdentity, func(d *Draft, q *webRequest) (any, error) {
 	}
 	return webAnswer{claims.Subject, claims.Client(provider.ClientIds), *a, claims.Issuer}, nil
 })
+
+// withheldHint continues a refusal if the token lacks claims that the user has. It says nothing
+// about the role.
+func withheldHint(c *oidc.Claims) string {
+	names := c.Withheld()
+	if len(names) == 0 {
+		return ""
+	}
+	return ". The identity provider has left " + strings.Join(names, ", ") + " out of the token, usually because there are too many values, " +
+		"so no role that tests them can trust it. Have the provider send only the groups that are assigned to this application."
+}
 
 // issuer finds the provider that the account registered for an issuer. No other issuer is ever
 // called.

@@ -9,6 +9,7 @@ package oidc
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,9 +68,12 @@ func (c *Claims) Client(listed []string) string {
 }
 
 // Values returns the values of any claim of a verified token, as text. The case of the name does
-// not count. ok is false if the claim has no such values: it holds an object, or the token has it
-// under several spellings.
+// not count. ok is false if the claim has no such values: it holds an object, the token has it
+// under several spellings, or it is Withheld.
 func (c *Claims) Values(name string) (values []string, ok bool) {
+	if slices.ContainsFunc(c.Withheld(), func(claim string) bool { return strings.EqualFold(claim, name) }) {
+		return nil, false
+	}
 	found := false
 	for claim, value := range c.all {
 		if !strings.EqualFold(claim, name) {
@@ -98,6 +102,18 @@ func (c *Claims) Values(name string) (values []string, ok bool) {
 		}
 	}
 	return values, true
+}
+
+// Withheld returns the claims that the user has, but that the issuer has left out of a verified
+// token. Entra ID does that with the groups of a user who has too many.
+// Source: https://openid.net/specs/openid-connect-core-1_0.html#AggregatedDistributedClaims
+func (c *Claims) Withheld() []string {
+	elsewhere, _ := c.all["_claim_names"].(map[string]any)
+	names := slices.Sorted(maps.Keys(elsewhere))
+	if has := c.all["hasgroups"]; (has == true || has == "true") && c.all["groups"] == nil && !slices.Contains(names, "groups") {
+		names = append(names, "groups")
+	}
+	return names
 }
 
 // Token is one that was read, and that nobody has vouched for.

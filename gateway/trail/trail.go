@@ -113,7 +113,9 @@ func (t *Trail) Records(r audit.Record, from *facts.Request, err error) []audit.
 		r.Caller = "anonymous"
 	case who != nil:
 		r.Caller, r.AccessKey = who.ARN(), who.AccessKey
-		r.Session = who.Rights() != nil && who.Rights().Session
+		if rights := who.Rights(); rights != nil {
+			r.Session, r.Subject = rights.Session, rights.Subject()
+		}
 	}
 	s := t.said
 	if denied := (*objects.Denied)(nil); errors.As(err, &denied) {

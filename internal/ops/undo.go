@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"context"
 	"strconv"
 	"time"
 
@@ -30,20 +29,6 @@ var (
 	SnapshotAdd    = newOp[SnapshotRequest, Snapshot](Spec{Name: "snapshot/add", Kind: Do, Place: Here, Right: RightUndoConfigure})
 	SnapshotRemove = newOp[SnapshotRequest, Snapshot](Spec{Name: "snapshot/remove", Kind: Do, Place: Here, Right: RightUndoConfigure})
 )
-
-type bucketRightKey struct{}
-
-// WithBucketRight returns the context of an operation whose caller has its Right on the buckets
-// for which may returns true. The name "*" stands for all buckets of the caller's account.
-func WithBucketRight(ctx context.Context, may func(bucket string) bool) context.Context {
-	return context.WithValue(ctx, bucketRightKey{}, may)
-}
-
-// MayUse reports whether the caller of an operation has its Right on a bucket with that owner.
-func MayUse(ctx context.Context, bucket, owner string) bool {
-	may, _ := ctx.Value(bucketRightKey{}).(func(string) bool)
-	return Viewer(ctx) == "" || Viewer(ctx) == owner && may != nil && may(bucket)
-}
 
 // UndoStatusRequest asks for a page of what buckets keep.
 type UndoStatusRequest struct {
@@ -164,6 +149,8 @@ type RestoreRequest struct {
 	User      string `json:"user,omitempty"`       // only changes made by this user or role
 	Undelete  bool   `json:"undelete,omitempty"`   // only give keys without an object the last one that they had
 	Partial   bool   `json:"partial,omitempty"`    // if the moment is no longer kept, restore the oldest one and delete nothing
+
+	AllAccounts bool `json:"all_accounts,omitempty"` // lets the store's root restore the buckets of other accounts
 }
 
 // Check refuses an incomplete request.

@@ -73,6 +73,7 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 	c.Flags().StringVar(&q.AccessKey, "key", "", "only changes made with this `access-key`")
 	c.Flags().StringVar(&q.User, "user", "", "only changes made by the user or role of this `name`")
 	c.Flags().BoolVar(&q.Exact, "exact", false, "only the key that equals PREFIX")
+	c.Flags().BoolVar(&q.AllAccounts, "all-accounts", false, "as the store's root, also restore buckets of other accounts")
 	c.Flags().BoolVar(&yes, "yes", false, "carry out the plan")
 	c.Flags().BoolVar(&detach, "no-wait", false, "with --yes, start the job without waiting for it")
 	c.RunE = func(cmd *cobra.Command, args []string) (err error) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"minikv/gateway/iam"
 	"minikv/gateway/metadata"
 	"minikv/internal/config"
 	"minikv/internal/errs"
@@ -25,6 +26,7 @@ type undo struct {
 	meta metadata.Store
 	now  time.Time
 	spec ops.Spec
+	keys *iam.Keys // that the request concerns; nil: whole buckets
 }
 
 func undoOp[Q, A any](g *Gateway, op ops.Op[Q, A], f func(undo, *Q) (*A, error)) ops.Handler {
@@ -33,7 +35,7 @@ func undoOp[Q, A any](g *Gateway, op ops.Op[Q, A], f func(undo, *Q) (*A, error))
 		if from == nil {
 			return nil, errs.E(op.Name, errs.Unsupported, "this node has no gateway, or its gateway is still starting: send the request to a node that has one")
 		}
-		return f(undo{ctx, from.Store, time.Now(), op.Spec}, q)
+		return f(undo{ctx: ctx, meta: from.Store, now: time.Now(), spec: op.Spec}, q)
 	})
 }
 
@@ -48,23 +50,6 @@ func (g *Gateway) undoOps() []ops.Handler {
 
 func (u undo) fail(kind errs.Kind, format string, args ...any) error {
 	return errs.E(u.spec.Name, kind, format, args...)
-}
-
-func (u undo) denied(bucket string) error {
-	if bucket == "" {
-		return u.fail(errs.AccessDenied, "this request needs root credentials, or a policy that allows %s", u.spec.Right)
-	}
-	return u.fail(errs.AccessDenied, "this request needs a policy that allows %s on the bucket %s of your own account", u.spec.Right, bucket)
-}
-
-func (u undo) may(b *metapb.BucketRow) bool { return ops.MayUse(u.ctx, b.Name, b.Owner) }
-
-// rootOnly guards what changes the whole store.
-func (u undo) rootOnly() error {
-	if ops.Viewer(u.ctx) != "" {
-		return u.fail(errs.AccessDenied, "only root may do this for the whole store: name a bucket")
-	}
-	return nil
 }
 
 // inUse reports whether the store has the format level of soft delete. A command of that level
@@ -123,7 +108,7 @@ func (u undo) moment(text string) (string, error) {
 
 // history reads what the buckets keep that the caller may use: those that have had a name, or all.
 func (u undo) history(bucket string) (*metapb.HistoryAnswer, error) {
-	if bucket != "" && !ops.MayUse(u.ctx, bucket, ops.Viewer(u.ctx)) {
+	if bucket != "" && !u.mayName(bucket) {
 		return nil, u.denied(bucket)
 	}
 	h, err := readHistory(u.ctx, u.meta, &metapb.HistoryQuery{Bucket: bucket, NowMs: u.now.UnixMilli()})
@@ -131,7 +116,7 @@ func (u undo) history(bucket string) (*metapb.HistoryAnswer, error) {
 		return nil, err
 	}
 	h.Buckets = slices.DeleteFunc(h.Buckets, func(b *metapb.BucketHistory) bool { return !u.may(b.Bucket) })
-	if len(h.Buckets) == 0 && (bucket != "" || !ops.MayUse(u.ctx, "*", ops.Viewer(u.ctx))) {
+	if len(h.Buckets) == 0 && (bucket != "" || !u.mayName("*")) {
 		return nil, u.denied(bucket)
 	}
 	return h, nil
@@ -155,7 +140,7 @@ func (u undo) existing(bucket string) (*metapb.BucketHistory, error) {
 
 // find resolves a moment of a bucket that the caller may use.
 func (u undo) find(bucket, moment string) (*metapb.MomentAnswer, error) {
-	if !ops.MayUse(u.ctx, bucket, ops.Viewer(u.ctx)) {
+	if !u.mayName(bucket) {
 		return nil, u.denied(bucket)
 	}
 	if bucket == "" {
@@ -235,8 +220,9 @@ func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
 	}
 	err := u.rootOnly()
 	if q.Bucket != "" {
-		if _, err = u.existing(q.Bucket); err == nil {
-			err = u.mayRaise()
+		var b *metapb.BucketHistory
+		if b, err = u.existing(q.Bucket); err == nil {
+			err = cmp.Or(u.authorizeErasure(b.Bucket), u.mayRaise())
 		}
 	}
 	if err != nil {
@@ -262,6 +248,11 @@ func (u undo) purge(q *ops.UndoPurgeRequest) (*ops.UndoPurgeAnswer, error) {
 	h, err := u.history(q.Bucket)
 	if err != nil {
 		return nil, err
+	}
+	for _, b := range h.Buckets {
+		if err := u.authorizeErasure(b.Bucket); err != nil {
+			return nil, err
+		}
 	}
 	a := new(ops.UndoPurgeAnswer)
 	if inUse, err := u.inUse(); err != nil || !inUse {
@@ -317,6 +308,9 @@ func (u undo) removeSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
 	case !slices.ContainsFunc(b.Snapshots, func(s *metapb.SnapshotRow) bool { return s.Name == q.Name }):
 		return nil, u.fail(errs.NoSuchKey, "bucket %q has no snapshot %q", q.Bucket, q.Name)
 	}
+	if err := u.authorizeErasure(b.Bucket); err != nil {
+		return nil, err
+	}
 	return u.setSnapshot(&metapb.SetSnapshot{Bucket: q.Bucket, Name: q.Name, Remove: true})
 }
 
@@ -343,7 +337,7 @@ func (u undo) diff(q *ops.DiffRequest) (*ops.DiffAnswer, error) {
 		err = u.fail(errs.Invalid, "a diff needs a first moment that is in the past")
 	}
 	if err == nil {
-		_, err = u.find(q.Bucket, from)
+		_, err = u.findToList(q.Bucket, q.Prefix, from)
 	}
 	if err != nil {
 		return nil, err
@@ -363,7 +357,7 @@ func (u undo) diff(q *ops.DiffRequest) (*ops.DiffAnswer, error) {
 }
 
 func (u undo) deleted(q *ops.DeletedRequest) (*ops.DeletedAnswer, error) {
-	m, err := u.find(q.Bucket, "")
+	m, err := u.findToList(q.Bucket, q.Prefix, "")
 	if err != nil {
 		return nil, err
 	}

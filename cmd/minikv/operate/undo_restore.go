@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -26,7 +25,8 @@ const (
 // target is the restore of one bucket.
 type target struct {
 	*metapb.MomentAnswer
-	spec *metapb.RestoreSpec
+	spec   *metapb.RestoreSpec
+	bucket *iam.Bucket // with today's rules
 }
 
 // leftOut is what the answer to a restore says besides its plans or jobs.
@@ -106,6 +106,9 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 	if err := u.checkOwner(t); err != nil {
 		return err
 	}
+	if err := u.authorizeRestore(t, q); err != nil {
+		return err
+	}
 	return conflictOfState(f(t))
 }
 
@@ -156,13 +159,10 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 			return t, u.fail(errs.Invalid, "the end %s is before the moment %s", q.Until, q.To)
 		}
 	}
-	set := documents.Set{}
-	for _, d := range t.Documents {
-		if err := set.Stored(d.Name, d.Document); err != nil {
-			return t, err
-		}
+	if t.bucket, err = bucketWithRules(t.MomentAnswer); err != nil {
+		return t, err
 	}
-	if rules := documents.RulesOf(set); rules != nil {
+	if rules := t.bucket.Rules; rules != nil {
 		spec.BlockPublic = rules.NotPublicACL
 	}
 	if t.spec = spec; q.Bucket == "" && (!t.Deleted || q.Undelete || t.NotKept != "") || t.Deleted && filtered {
@@ -232,8 +232,13 @@ func addCounts(to *ops.RestoreCounts, n *metapb.RestoreCounts) {
 
 func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
 	a, left := &ops.RestorePlan{Buckets: []ops.BucketPlan{}}, planTotalMax
+	u.keys = &iam.Keys{Prefix: q.Prefix, Exact: q.Exact}
 	out, err := u.eachTarget(q, func(t target) error {
-		p, err := u.planOf(t, min(left, planChangesMax))
+		named := min(left, planChangesMax)
+		if u.authorizeListing(u.binding(t.bucket, t.Deleted)) != nil { // the plan then has only counts
+			named = 0
+		}
+		p, err := u.planOf(t, named)
 		if err == nil {
 			a.Buckets, left = append(a.Buckets, *p), left-len(p.Changes)
 		}
@@ -244,7 +249,7 @@ func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
 }
 
 func (u undo) restore(q *ops.RestoreRequest) (a *ops.RestoreJobs, err error) {
-	a = &ops.RestoreJobs{Jobs: []ops.RestoreJob{}}
+	a, u.keys = &ops.RestoreJobs{Jobs: []ops.RestoreJob{}}, &iam.Keys{Prefix: q.Prefix, Exact: q.Exact}
 	out, err := u.eachTarget(q, func(t target) error {
 		r, err := u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_StartRestore{StartRestore: &metapb.StartRestore{
 			Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: t.spec,
@@ -279,18 +284,16 @@ func jobOf(row *metapb.RestoreRow) ops.RestoreJob {
 	return job
 }
 
-// jobs lists the jobs of the buckets that the caller may use. Root also sees those of buckets that
-// are gone.
+// jobs lists the jobs on the keys that the caller may use. Root also sees those of buckets that are
+// gone, and those of other accounts without their keys.
 func (u undo) jobs(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
-	visible, root := map[string]bool{}, ops.Viewer(u.ctx) == ""
-	if !root {
-		h, err := u.history("")
-		if err != nil {
-			return nil, err
-		}
-		for _, b := range h.Buckets {
-			visible[string(b.Bucket.Id)] = true
-		}
+	h, err := readHistory(u.ctx, u.meta, &metapb.HistoryQuery{NowMs: u.now.UnixMilli()})
+	if err != nil {
+		return nil, err
+	}
+	buckets, root := map[string]*metapb.BucketRow{}, ops.Viewer(u.ctx) == ""
+	for _, b := range h.Buckets {
+		buckets[string(b.Bucket.Id)] = b.Bucket
 	}
 	asked := new(metapb.RestoresQuery)
 	for _, text := range q.IDs {
@@ -303,9 +306,17 @@ func (u undo) jobs(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
 	}
 	a := &ops.RestoreJobs{Jobs: []ops.RestoreJob{}}
 	for _, row := range r.GetRestores().GetJobs() {
-		if job := jobOf(row); (root || visible[string(row.BucketId)]) && (len(q.IDs) == 0 || slices.Contains(q.IDs, job.ID)) {
+		job := jobOf(row)
+		own := u.mayUseJob(buckets[string(row.BucketId)], row.Spec)
+		if !own {
+			job.Conflicts = nil
+		}
+		if (own || root) && (len(q.IDs) == 0 || slices.Contains(q.IDs, job.ID)) {
 			a.Jobs = append(a.Jobs, job)
 		}
+	}
+	if len(a.Jobs) == 0 && !u.mayName("*") && !slices.ContainsFunc(h.Buckets, func(b *metapb.BucketHistory) bool { return u.may(b.Bucket) }) {
+		return nil, u.denied("")
 	}
 	for _, id := range q.IDs {
 		if !slices.ContainsFunc(a.Jobs, func(j ops.RestoreJob) bool { return j.ID == id }) {
@@ -330,6 +341,7 @@ func (u undo) cancel(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
 			return nil, err
 		}
 		a.Jobs[i] = jobOf(r.GetRestore())
+		a.Jobs[i].Conflicts = job.Conflicts // as far as the caller may see them
 	}
 	return a, nil
 }

@@ -73,6 +73,15 @@ func (x *Sender) Reset() {
 
 // SendOperation sends the simplest request that is the operation.
 func (x *Sender) SendOperation(op *s3.Operation, who Caller) string {
+	if op.Name == "PostObject" { // signed in its fields
+		return x.Send(x.URL, Caller{}, op.Method, "/bkt", FormOf(who, x.tokenOf(who)...), op.Header, FormType)
+	}
+	target, header := x.RequestOf(op)
+	return x.Send(x.URL, who, op.Method, target, S3Bodies[op.Name], header...)
+}
+
+// RequestOf returns the target and the headers of the simplest request that is the operation.
+func (x *Sender) RequestOf(op *s3.Operation) (target string, header []string) {
 	path := map[s3.Level]string{s3.LevelService: "/", s3.LevelBucket: "/bkt", s3.LevelObject: "/bkt/k"}[op.Level]
 	q := url.Values{}
 	for _, name := range []string{op.Query, op.Query2} {
@@ -86,7 +95,6 @@ func (x *Sender) SendOperation(op *s3.Operation, who Caller) string {
 			q.Set(name, op.Value)
 		}
 	}
-	header := []string{}
 	switch op.Name {
 	case "CopyObject", "UploadPartCopy":
 		header = []string{op.Header, "/bkt/k", "x-amz-metadata-directive", "REPLACE"}
@@ -96,8 +104,6 @@ func (x *Sender) SendOperation(op *s3.Operation, who Caller) string {
 		path = "/empty"
 	case "PutBucketAcl", "PutObjectAcl":
 		header = []string{"x-amz-acl", "private"}
-	case "PostObject": // signed in its fields
-		return x.Send(x.URL, Caller{}, op.Method, path, FormOf(who, x.tokenOf(who)...), op.Header, "multipart/form-data; boundary=x")
 	case "DeleteObjects":
 		sum := md5.Sum([]byte(S3Bodies[op.Name]))
 		header = []string{"Content-MD5", base64.StdEncoding.EncodeToString(sum[:])}
@@ -108,12 +114,14 @@ func (x *Sender) SendOperation(op *s3.Operation, who Caller) string {
 			header = []string{op.Header, "x"}
 		}
 	}
-	target := path
 	if len(q) > 0 {
-		target += "?" + q.Encode()
+		path += "?" + q.Encode()
 	}
-	return x.Send(x.URL, who, op.Method, target, S3Bodies[op.Name], header...)
+	return path, header
 }
+
+// FormType is the content type of FormOf.
+const FormType = "multipart/form-data; boundary=x"
 
 // FormOf is a form upload of the object k, signed with version 2.
 func FormOf(who Caller, more ...string) string {

@@ -102,8 +102,9 @@ func parseOthers(values []string, not bool) (o otherActions, err error) {
 	return o, nil
 }
 
-// minioPrefix is that of the actions of MinIO's admin API. Only statements that begin with it name
+// minioPrefix is that of the actions of MinIO's admin API. Only statements that begin with it allow
 // them: neither "*", which may come with the names of buckets alone, nor a NotAction is meant so.
+// A Deny applies to them in every spelling.
 const minioPrefix = "admin:"
 
 // UndoPrefix is that of the actions of soft delete. As with minioPrefix, only statements that begin

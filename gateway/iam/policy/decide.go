@@ -7,6 +7,12 @@ type Request struct {
 	Who      *Principal
 	Action   string // s3:GetObject
 	Resource string // BUCKET or BUCKET/KEY; of other services an ARN
+	// Prefix makes the request one for every resource that begins with Resource. An Allow must cover
+	// all of them, and a Deny applies if it can cover one.
+	Prefix bool
+	// Implied says that Action is the admin: equivalent of the request's own action. Only a statement
+	// that names it with admin: applies then.
+	Implied bool
 	// Values gives what the request has for a condition key, whose name is in lower case but for the
 	// name of a tag. nil: nothing for any.
 	Values func(key string) []string
@@ -26,6 +32,13 @@ func (r *Request) Denying() int { return r.denying }
 // parts do not say it again. Then the statement that asks for it denies nothing any more, and
 // allows.
 var Settled = []string{"settled"}
+
+// AnyValue is what Values gives for a key whose value is not known yet. A Deny that asks for it
+// applies, and an Allow does not.
+var AnyValue = []string{"any"}
+
+// is reports whether values is Settled or AnyValue itself.
+func is(values, special []string) bool { return len(values) == 1 && &values[0] == &special[0] }
 
 func (r *Request) values(key string) []string {
 	if r.Values == nil {
@@ -69,7 +82,7 @@ func (p *Policy) decide(r *Request) (v Verdict) {
 		most = Session
 	}
 	for i, h := range p.heads {
-		if !h.passes(first, arn) {
+		if !h.passes(first, arn) && !r.Prefix {
 			continue
 		}
 		s := &p.statements[i]
@@ -109,7 +122,7 @@ func (s *statement) about(r *Request, action int, known bool) bool {
 		return s.actions.has(action)
 	case strings.HasPrefix(r.Action, "s3:"):
 		return s.deny // what no policy can name may be meant by a Deny
-	case strings.HasPrefix(r.Action, minioPrefix), strings.HasPrefix(r.Action, UndoPrefix) && !s.deny:
+	case strings.HasPrefix(r.Action, minioPrefix) && (!s.deny || r.Implied), strings.HasPrefix(r.Action, UndoPrefix) && !s.deny:
 		return s.minio.match(r)
 	}
 	return s.others.match(r)
@@ -118,16 +131,17 @@ func (s *statement) about(r *Request, action int, known bool) bool {
 // covers says whether the statement is about the request's resource. One that names a variable
 // without value covers nothing that it allows, and all that it may deny.
 func (s *statement) covers(r *Request) bool {
-	if strings.HasPrefix(r.Action, minioPrefix) {
-		return true
+	resource, onBucket := strings.CutPrefix(r.Resource, resourcePrefix)
+	admin := strings.HasPrefix(r.Action, minioPrefix)
+	if admin && (!onBucket || len(s.resources)+len(s.arns) == 0) && s.minio.match(r) {
+		return true // as in MinIO, only the admin: actions on a bucket have a resource, and it is optional
 	}
 	var named, unknown bool
-	resource := strings.TrimPrefix(r.Resource, resourcePrefix)
-	if strings.HasPrefix(resource, "arn:") { // no bucket's name has a colon
+	if strings.HasPrefix(resource, "arn:") || admin && !onBucket { // no bucket's name has a colon
 		named, unknown = s.names(r, s.arns, resource)
-	} else if named, unknown = s.names(r, s.resources, resource); !named && len(s.wide) > 0 {
+	} else if named, unknown = s.namesInS3(r, resource); admin && !named && !strings.Contains(resource, "/") {
 		var too bool
-		named, too = s.names(r, s.wide, resourcePrefix+resource)
+		named, too = s.namesInS3(r, resource+"/") // MinIO takes BUCKET/* for the bucket
 		unknown = unknown || too
 	}
 	switch {
@@ -139,21 +153,41 @@ func (s *statement) covers(r *Request) bool {
 	return s.notResource
 }
 
+// namesInS3 is names for a bucket or an object.
+func (s *statement) namesInS3(r *Request, resource string) (named, unknown bool) {
+	if named, unknown = s.names(r, s.resources, resource); named || len(s.wide) == 0 {
+		return named, unknown
+	}
+	named, too := s.names(r, s.wide, resourcePrefix+resource)
+	return named, unknown || too
+}
+
 // names says whether one of the patterns is that of a resource. unknown: it may be, by a variable
 // without value.
 func (s *statement) names(r *Request, patterns []pattern, resource string) (named, unknown bool) {
 	for _, p := range patterns {
-		if !s.notResource && len(p) > 0 && p[0].kind == plain && !strings.HasPrefix(resource, p[0].text) {
+		if !s.notResource && !r.Prefix && len(p) > 0 && p[0].kind == plain && !strings.HasPrefix(resource, p[0].text) {
 			continue // whatever its variables hold
 		}
 		switch full, ok := p.filled(r); {
 		case !ok:
-			unknown = unknown || s.notResource || p.anyFilled().match(resource, &r.steps)
-		case full.match(resource, &r.steps):
+			unknown = unknown || s.notResource || s.matches(r, p.anyFilled(), resource)
+		case s.matches(r, full, resource):
 			return true, false
 		}
 	}
 	return false, unknown
+}
+
+// matches compares one of the statement's patterns with a resource, or with all that begin with it.
+func (s *statement) matches(r *Request, p pattern, resource string) bool {
+	switch {
+	case !r.Prefix:
+		return p.match(resource, &r.steps)
+	case s.deny != s.notResource: // one match takes a right away
+		return p.matchesSome(resource, &r.steps)
+	}
+	return len(p) > 0 && p[len(p)-1].kind == many && p.match(resource, &r.steps)
 }
 
 func (s *statement) holds(r *Request) bool {
@@ -165,8 +199,10 @@ func (s *statement) holds(r *Request) bool {
 			r.Missing(c.name)
 		}
 		switch {
-		case len(have) == 1 && &have[0] == &Settled[0]:
+		case is(have, Settled):
 			all = all && !s.deny
+		case is(have, AnyValue):
+			all = all && s.deny
 		case len(have) > 1 && !c.every && !c.some && namesTag(c.key):
 			all = c.holdsForTag(r, have, s.deny) && all
 		default:

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -108,6 +109,8 @@ func (p pattern) fill(r *Request) (pattern, bool) {
 	for i, x := range p {
 		if x.kind == variable {
 			switch have := r.values(x.text); {
+			case is(have, AnyValue):
+				return nil, false
 			case len(have) == 1 && !noUser(x.text, have):
 				x = piece{kind: plain, text: have[0]}
 			case x.otherwise != nil:
@@ -227,6 +230,12 @@ func (p pattern) find(s string, steps *int) (end int, ok bool) {
 // matchesBelow says whether the pattern can match a text that begins with s. Variables
 // may stand for anything.
 func (p pattern) matchesBelow(s string) bool {
+	steps := math.MaxInt
+	return p.matchesSome(s, &steps)
+}
+
+// matchesSome is matchesBelow for a request. It counts steps down, and gives up below 0.
+func (p pattern) matchesSome(s string, steps *int) bool {
 	type state struct{ piece, at int } // at: bytes of a plain piece that are used up
 	now := map[state]bool{}
 	var add func(state)
@@ -243,7 +252,10 @@ func (p pattern) matchesBelow(s string) bool {
 		}
 	}
 	add(state{})
-	for i := 0; i < len(s); i++ {
+	for i := 0; i < len(s) && len(now) > 0; i++ {
+		if *steps -= len(now); *steps < 0 {
+			return false
+		}
 		last := now
 		now = map[state]bool{}
 		for x := range last {
@@ -251,9 +263,9 @@ func (p pattern) matchesBelow(s string) bool {
 				continue
 			}
 			switch y := p[x.piece]; {
-			case y.kind == many || y.kind == variable:
+			case y.kind == many || y.kind == variable, y.kind == one && i+1 < len(s) && !utf8.RuneStart(s[i+1]):
 				add(x)
-			case y.kind == one: // names of buckets are ASCII
+			case y.kind == one:
 				add(state{x.piece + 1, 0})
 			case y.text[x.at] == s[i]:
 				add(state{x.piece, x.at + 1})

@@ -173,6 +173,20 @@ var routes = []route{
 	{path: "s3/", needsProof: true, forward: (*call).forwardS3},
 }
 
+// Routes returns the console's routes: the path of one that forwards requests, and else each method
+// with the path.
+func Routes() (names []string) {
+	for _, r := range routes {
+		if r.forward != nil {
+			names = append(names, "/"+r.path)
+		}
+		for method := range r.methods {
+			names = append(names, method+" /"+r.path)
+		}
+	}
+	return names
+}
+
 func findRoute(path string) *route {
 	for i := range routes {
 		if r := &routes[i]; r.path == path || strings.HasSuffix(r.path, "/") && strings.HasPrefix(path, r.path) {

@@ -5,8 +5,10 @@ package minioapi
 import (
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -89,6 +91,15 @@ var minioCalls = map[string]minioCall{
 	"info":                        {reads: true},
 }
 
+// liveCalls are the calls that respond with a stream.
+var liveCalls = []string{"trace", "log"}
+
+// Calls returns the names of all calls that are implemented.
+func Calls() []string {
+	names := slices.AppendSeq(append(slices.Clone(liveCalls), setConfigCall), maps.Keys(minioCalls))
+	return slices.AppendSeq(slices.AppendSeq(names, maps.Keys(minioArchives)), maps.Keys(remoteCalls))
+}
+
 // Handle implements request.Handler.
 func (c *call) Handle() error {
 	c.Operation, c.Headers = "MinIOAdmin", c.HTTP.Header
@@ -104,7 +115,7 @@ func (c *call) Handle() error {
 	if err := c.RequireSignedBody(c.verifier, sigv4.ServiceS3, body); err != nil {
 		return err
 	}
-	if name == "trace" || name == "log" {
+	if slices.Contains(liveCalls, name) {
 		return c.live(name, query)
 	}
 	if err := c.LimitRate(); err != nil {

@@ -190,7 +190,7 @@ func (c *call) setReplicationFile(bucket object.Bucket, text []byte) error {
 	if c.Port.Replication == nil {
 		return s3.NewError(s3.CodeNotImplemented, "This server does not replicate buckets.")
 	}
-	return c.Port.Replication.SetRules(c.HTTP.Context(), func() (*metapb.BucketRow, error) {
+	return c.Port.Replication.SetRules(c.WithRequester(c.HTTP.Context(), ops.RightSetBucketTarget), func() (*metapb.BucketRow, error) {
 		permit, err := c.Port.Objects.Allow(c.HTTP.Context(), c.may("s3:PutReplicationConfiguration", bucket))
 		return permit.Bucket(), err
 	}, rules)

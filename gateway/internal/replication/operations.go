@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"minikv/gateway/documents"
+	"minikv/gateway/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -37,7 +38,7 @@ func (s *Service) authorized(ctx context.Context, bucket string) (*config, error
 		return nil, errs.E("replication", errs.Invalid, "a bucket is required")
 	}
 	c, err := s.config(ctx, bucket)
-	if err == nil && !ops.MayUse(ctx, bucket, c.bucket.Owner) {
+	if err == nil && !iam.RequesterOf(ctx).MayUse(bucket, c.bucket.Owner) {
 		return nil, errs.E("replication", errs.AccessDenied, "this request needs the root credentials of the account that owns the bucket %s, "+
 			"or a policy that allows %s (%s to only read)", bucket, ops.RightSetBucketTarget, ops.RightGetBucketTarget)
 	}
@@ -62,7 +63,7 @@ func (s *Service) eachRemote(ctx context.Context, q *ops.ReplicationScope, f fun
 		all[0], err = s.authorized(ctx, q.Bucket)
 	} else {
 		all, err = s.configs(ctx)
-		all = slices.DeleteFunc(all, func(c *config) bool { return !ops.MayUse(ctx, c.bucket.Name, c.bucket.Owner) })
+		all = slices.DeleteFunc(all, func(c *config) bool { return !iam.RequesterOf(ctx).MayUse(c.bucket.Name, c.bucket.Owner) })
 	}
 	if err == nil && q.Remote != "" {
 		_, err = all[0].named(q.Remote)
@@ -242,7 +243,7 @@ func (s *Service) Resync(ctx context.Context, q *ops.ReplicateResyncRequest) (*o
 		if q.Delete && !isPeer(c.bucket, r) && !slices.ContainsFunc(c.rulesOf(r), (*documents.ReplicationRule).Deletes) {
 			return invalid("no rule of the remote %s replicates deletions, so nothing is deleted there; leave out --delete, or name another remote with --remote", r.Name)
 		}
-		return nil
+		return s.authorizeExports(ctx, c.bucket, c.rulesOf(r).exports())
 	})
 	if err != nil {
 		return nil, err

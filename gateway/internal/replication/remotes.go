@@ -97,6 +97,11 @@ func (s *Service) newRemote(ctx context.Context, c *config, q *ops.RemoteAddRequ
 	if err := checkSettings(&r.RemoteSettings, q.SecretKey); err != nil {
 		return nil, err
 	}
+	if at >= 0 && r.AllowUnencrypted && !c.remotes[at].AllowUnencrypted { // it would get the encrypted objects too
+		if err := s.authorizeExports(ctx, c.bucket, c.rulesOf(c.remotes[at]).exports()); err != nil {
+			return nil, err
+		}
+	}
 	if r.Region == "" {
 		if r.Region, err = s.findRegion(ctx, r, q.SecretKey); err != nil {
 			return nil, err
@@ -159,6 +164,11 @@ func (s *Service) SetRemote(ctx context.Context, q *ops.RemoteSetRequest) (a *op
 		r, err := c.named(q.Remote)
 		if err != nil {
 			return err
+		}
+		if q.AllowUnencrypted != nil && *q.AllowUnencrypted && !r.AllowUnencrypted { // it would get the encrypted objects too
+			if err := s.authorizeExports(ctx, c.bucket, c.rulesOf(r).exports()); err != nil {
+				return err
+			}
 		}
 		secret := q.SecretKey
 		if secret == "" {

@@ -31,6 +31,9 @@ func (s *Service) SetRules(ctx context.Context, authorize func() (*metapb.Bucket
 		case rules == nil:
 			c.rules = documents.Replication{}
 		default:
+			if err := s.authorizeRules(ctx, c, rules); err != nil {
+				return err
+			}
 			if err := s.checkRules(ctx, c, rules, s.link); err != nil {
 				return err
 			}
@@ -93,6 +96,9 @@ func (s *Service) Add(ctx context.Context, q *ops.ReplicateAddRequest) (*ops.Rep
 			return err
 		}
 		rules, id, err := c.withRule(l.remote, q)
+		if err == nil {
+			err = s.authorizeRules(ctx, c, rules)
+		}
 		if err != nil {
 			return err
 		}
@@ -208,7 +214,8 @@ func (s *Service) Remove(ctx context.Context, q *ops.ReplicateRemoveRequest) (*o
 	a := new(ops.ReplicationRules)
 	err := s.change(ctx, q.Bucket, func(c *config) error {
 		a.Rules = nil
-		c.rules.Rules = slices.DeleteFunc(c.rules.Rules, func(rule documents.ReplicationRule) bool {
+		left := c.rules
+		left.Rules = slices.DeleteFunc(slices.Clone(left.Rules), func(rule documents.ReplicationRule) bool {
 			if q.ID != "" && rule.ID != q.ID || q.Remote != "" && c.remoteOf(&rule) != c.remote(q.Remote) {
 				return false
 			}
@@ -218,6 +225,10 @@ func (s *Service) Remove(ctx context.Context, q *ops.ReplicateRemoveRequest) (*o
 		if len(a.Rules) == 0 {
 			return errs.E("replication.Remove", errs.NoSuchKey, "the bucket %s has no such replication rule; minikv replicate ls lists them", q.Bucket)
 		}
+		if err := s.authorizeRules(ctx, c, &left); err != nil {
+			return err
+		}
+		c.rules = left
 		return s.storeRules(ctx, c)
 	})
 	if err != nil {

@@ -30,6 +30,7 @@ import (
 type Config struct {
 	Meta     metadata.Store
 	Objects  *objects.Objects
+	Keys     objects.Keys
 	Ring     *keyring.Ring
 	Accounts *iam.Directory
 	Reach    *reach.Client // decides which addresses may be called
@@ -42,6 +43,7 @@ type Config struct {
 type Service struct {
 	meta     metadata.Store
 	objects  *objects.Objects
+	keys     objects.Keys
 	ring     *keyring.Ring
 	accounts *iam.Directory
 	reach    *reach.Client
@@ -56,7 +58,7 @@ type Service struct {
 // New returns a Service. Call it before the key ring is tended.
 func New(cfg Config) *Service {
 	s := &Service{
-		meta: cfg.Meta, objects: cfg.Objects, ring: cfg.Ring, accounts: cfg.Accounts, reach: cfg.Reach, root: cfg.Root, region: cfg.Region,
+		meta: cfg.Meta, objects: cfg.Objects, keys: cfg.Keys, ring: cfg.Ring, accounts: cfg.Accounts, reach: cfg.Reach, root: cfg.Root, region: cfg.Region,
 		clients: map[string]*http.Client{}, known: map[string]*known{},
 	}
 	s.ring.Also(s.reseal)

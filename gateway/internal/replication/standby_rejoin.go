@@ -55,6 +55,9 @@ func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, notify ops.P
 	if err != nil {
 		return nil, err
 	}
+	if err := s.authorizeExports(ctx, t.Row, everything.exports()); err != nil { // it names and copies versions
+		return nil, err
+	}
 	if _, err := object.ParseBucket(q.SaveIn); q.SaveIn != "" && (err != nil || q.SaveIn == q.Bucket) {
 		return nil, invalid("%q is not a valid name for another bucket", q.SaveIn)
 	}

@@ -15,6 +15,7 @@ import (
 	"minikv/internal/ops"
 	"minikv/internal/pace"
 	"minikv/internal/pairing"
+	"minikv/internal/s3client"
 	"minikv/proto/metapb"
 )
 
@@ -124,6 +125,15 @@ func (l *link) describePeer(ctx context.Context) (*standbypb.Response, error) {
 // before anything of a new pair is stored.
 func (s *Service) pairWith(ctx context.Context, q *ops.RemoteAddRequest, action metapb.PairAction, prepare func(*config, *standbypb.Response) error) (t *site, err error) {
 	err = s.change(ctx, q.Bucket, func(c *config) error {
+		var effects []iam.Action
+		if c.bucket.Versioning != metapb.Versioning_ENABLED {
+			effects = append(effects, iam.PutBucketVersioning)
+		}
+		if c.bucket.Pair == nil { // after a switch, a standby sends everything too
+			if err := s.authorizeExports(ctx, c.bucket, everything.exports(), effects...); err != nil {
+				return err
+			}
+		}
 		l, err := s.newRemote(ctx, c, q)
 		switch {
 		case err != nil:
@@ -174,10 +184,11 @@ func (s *Service) enable(ctx context.Context, c *config, lock bool) error {
 }
 
 func mayCreate(ctx context.Context, bucket, owner string) error {
-	if ops.MayUse(ctx, bucket, owner) {
-		return nil
+	caller := iam.RequesterOf(ctx)
+	if !caller.MayUse(bucket, owner) {
+		return errs.E("replication", errs.AccessDenied, "creating the bucket %s needs %s on it", bucket, ops.RightSetBucketTarget)
 	}
-	return errs.E("replication", errs.AccessDenied, "creating the bucket %s needs %s on it", bucket, ops.RightSetBucketTarget)
+	return caller.Authorize(iam.Work{Bucket: &iam.Bucket{Name: bucket, Owner: owner}, Effects: []iam.Action{iam.CreateBucket}})
 }
 
 // createLocal creates a private bucket in this store.
@@ -208,6 +219,9 @@ func (s *Service) Standby(ctx context.Context, q *ops.RemoteAddRequest) (*ops.Pa
 	created := errs.Is(err, errs.NoSuchBucket)
 	if owner := cmp.Or(ops.Viewer(ctx), s.root); created {
 		if err := mayCreate(ctx, q.Bucket, owner); err != nil {
+			return nil, err
+		}
+		if err := s.authorizeExports(ctx, &metapb.BucketRow{Name: q.Bucket, Owner: owner}, everything.exports(), iam.PutBucketVersioning); err != nil {
 			return nil, err
 		}
 		var l *link
@@ -265,6 +279,33 @@ func (s *Service) Primary(ctx context.Context, q *ops.PrimaryRequest) (*ops.Pair
 		return nil, err
 	}
 	return t.answer(), nil
+}
+
+// ConfirmPrimary returns an error unless the site that has contacted a new standby is the one that
+// the standby was set up with. Only that site knows the id of the pair, and accepts a state with it.
+func (s *Service) ConfirmPrimary(ctx context.Context, b *metapb.BucketRow, claimed *metapb.PairState) error {
+	c, err := s.config(ctx, b.Name)
+	if err != nil {
+		return err
+	}
+	r, err := c.named(b.Pair.Remote)
+	if err != nil {
+		return err
+	}
+	l, err := s.link(ctx, c, r)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, exchangeWait-time.Second) // the primary waits for exchangeWait
+	defer cancel()
+	a, err := l.standby().peer.Call(ctx, &standbypb.Request{Operation: standbypb.Operation_MEET, State: pairing.Meet(b.Pair, claimed, nil).State})
+	switch {
+	case s3client.Code(err) == sites.CodeOtherPair, err == nil && !pairing.HasID(a.State, claimed.Id):
+		return errs.E("replication.ConfirmPrimary", errs.InvalidBucketState, object.ReplicaOtherPair)
+	case err != nil:
+		return invalid("the standby cannot reach the primary that it was set up with; minikv remote ls shows its address there")
+	}
+	return nil
 }
 
 const switchWait = time.Minute // unless the request says otherwise

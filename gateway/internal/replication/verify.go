@@ -40,6 +40,9 @@ type finding struct {
 func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, notify ops.Progress) (*ops.ReplicaReport, error) {
 	report := new(ops.ReplicaReport)
 	return report, s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
+		if err := s.authorizeExports(ctx, c.bucket, c.rulesOf(r).exports()); err != nil { // the report names keys
+			return err
+		}
 		l, err := s.link(ctx, c, r)
 		if err != nil {
 			return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 	"time"
 
 	"minikv/gateway/callers"
@@ -27,19 +26,15 @@ func (r *Request) AuthorizeAdmin(accounts *iam.Directory, action string) (contex
 		return nil, err
 	}
 	r.Publish()
+	perBucket := policy.IsUndo(action) || action == ops.RightGetBucketTarget || action == ops.RightSetBucketTarget
+	if perBucket { // the operation asks for each bucket
+		ctx = r.WithRequester(ctx, action)
+	}
 	if r.Account.Operator() {
 		return ctx, nil
 	}
-	onRemotes := action == ops.RightGetBucketTarget || action == ops.RightSetBucketTarget
-	if (strings.HasPrefix(action, policy.UndoPrefix) || onRemotes) && r.Account.Owns() { // the operation asks for each bucket
-		return ops.WithBucketRight(ops.WithViewer(ctx, r.Account.CanonicalID), func(bucket string) bool {
-			if onRemotes {
-				bucket = "arn:aws:s3:::" + bucket
-			}
-			d := iam.DecideIdentity(&iam.Request{Who: r.Account, Action: iam.Action(action), Name: bucket, Facts: r.ConditionKey})
-			r.Trail.Identity(iam.Action(action), bucket, d)
-			return d.Allowed
-		}), nil
+	if perBucket && r.Account.Owns() {
+		return ops.WithViewer(ctx, r.Account.CanonicalID), nil
 	}
 	if root := accounts.Configured(r.Account.CanonicalID); action == "" || root == nil || !root.Root {
 		return nil, s3.NewError(s3.CodeAccessDenied, "This request requires root credentials.")
@@ -50,6 +45,11 @@ func (r *Request) AuthorizeAdmin(accounts *iam.Directory, action string) (contex
 		return nil, s3.Errorf(s3.CodeAccessDenied, "This request requires root credentials, or a policy that allows %s.", action)
 	}
 	return ops.WithViewer(ctx, r.Account.CanonicalID), nil
+}
+
+// WithRequester returns the context for work on buckets that needs the caller to have an action.
+func (r *Request) WithRequester(ctx context.Context, action string) context.Context {
+	return iam.WithRequester(ctx, &iam.Requester{Who: r.Account, Right: iam.Action(action), Facts: r.ConditionKey, Heard: r.Trail.Identity})
 }
 
 func (r *Request) decideAdmin(action string) iam.Decision {

@@ -3,6 +3,7 @@ package s3api
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 
 	"minikv/gateway/documents"
@@ -36,7 +37,7 @@ func (c *call) setReplication() error {
 	switch {
 	case err != nil:
 	case c.Port.Replication != nil:
-		err = c.Port.Replication.SetRules(c.HTTP.Context(), authorize, rules)
+		err = c.Port.Replication.SetRules(c.WithRequester(c.HTTP.Context(), ops.RightSetBucketTarget), authorize, rules)
 	case rules != nil:
 		err = errNoReplication
 	}
@@ -66,6 +67,9 @@ var minioReplication = []*s3.Operation{
 	{Name: "PutBucketReplicationResync", Method: http.MethodPut, Level: s3.LevelBucket, State: s3.Supported, Query: "replication-reset", Action: "s3:PutReplicationConfiguration"},
 }
 
+// MinIOOperations returns the operations that MinIO adds to S3.
+func MinIOOperations() []*s3.Operation { return append(slices.Clone(minioReplication), listenOperation) }
+
 // routeReplication replaces the route of a request that is one of minioReplication.
 func (c *call) routeReplication(op *s3.Operation, err error) (*s3.Operation, error) {
 	if c.target.Level == s3.LevelBucket && len(c.query) > 0 {
@@ -94,7 +98,7 @@ func (c *call) serveMinIOReplication() error {
 	scope := ops.ReplicationScope{Bucket: b.Name, Remote: c.query.Get("arn")}
 	var status *ops.ReplicationAnswer
 	if c.op.Writes() {
-		status, err = c.Port.Replication.Resync(c.HTTP.Context(), &ops.ReplicateResyncRequest{ReplicationScope: scope})
+		status, err = c.Port.Replication.Resync(c.WithRequester(c.HTTP.Context(), ""), &ops.ReplicateResyncRequest{ReplicationScope: scope})
 	} else {
 		status, err = c.Port.Replication.Status(c.HTTP.Context(), &scope)
 	}

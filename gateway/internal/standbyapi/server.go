@@ -169,6 +169,11 @@ func (c *call) read() (*standbypb.Response, error) {
 	case q.Operation == standbypb.Operation_DESCRIBE:
 		answer.State, answer.Unbound = &metapb.PairState{Role: local.State().GetRole()}, pairing.Unbound(local.State())
 	case q.Operation == standbypb.Operation_MEET:
+		if pairing.Unbound(local.State()) && pairing.Accepts(local.State(), q.State) {
+			if err := c.confirmPrimary(local.Row); err != nil {
+				return nil, err
+			}
+		}
 		err = local.Meet(ctx, q.State, nil)
 		answer.State, c.Quiet = local.State(), err == nil && local.Row == p.Bucket() // it comes every few seconds
 	case pairing.HasID(local.State(), q.State.GetId()):
@@ -177,6 +182,14 @@ func (c *call) read() (*standbypb.Response, error) {
 		err = errOtherPair
 	}
 	return answer, err
+}
+
+// confirmPrimary keeps a caller that only has s3:ReplicateObject from claiming a new standby.
+func (c *call) confirmPrimary(b *metapb.BucketRow) error {
+	if c.Port.Replication == nil {
+		return errOtherPair
+	}
+	return c.Port.Replication.ConfirmPrimary(c.HTTP.Context(), b, c.q.State)
 }
 
 // coded gives the refusals that the sender tells apart their codes.

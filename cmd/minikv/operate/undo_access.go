@@ -1,0 +1,112 @@
+package operate
+
+import (
+	"minikv/gateway/documents"
+	"minikv/gateway/iam"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// This file decides what the caller of a soft delete operation may do.
+
+func (u undo) caller() *iam.Requester { return iam.RequesterOf(u.ctx) }
+
+func (u undo) denied(bucket string) error {
+	if bucket == "" {
+		return u.fail(errs.AccessDenied, "this request needs root credentials, or a policy that allows %s", u.spec.Right)
+	}
+	return u.fail(errs.AccessDenied, "this request needs a policy that allows %s on the bucket %s of your own account", u.spec.Right, bucket)
+}
+
+// may reports whether the caller has the operation's right on a bucket, or on the request's keys.
+func (u undo) may(b *metapb.BucketRow) bool {
+	if u.keys != nil {
+		return u.caller().MayUseKeys(b.Name, b.Owner, *u.keys)
+	}
+	return u.caller().MayUse(b.Name, b.Owner)
+}
+
+// mayName is may for a bucket of the caller's account that has not been read yet.
+func (u undo) mayName(bucket string) bool {
+	return u.may(&metapb.BucketRow{Name: bucket, Owner: ops.Viewer(u.ctx)})
+}
+
+// rootOnly guards what changes the whole store.
+func (u undo) rootOnly() error {
+	if ops.Viewer(u.ctx) != "" {
+		return u.fail(errs.AccessDenied, "only root may do this for the whole store: name a bucket")
+	}
+	return nil
+}
+
+func bucketWithRules(m *metapb.MomentAnswer) (*iam.Bucket, error) {
+	set := documents.Set{}
+	for _, d := range m.Documents {
+		if err := set.Stored(d.Name, d.Document); err != nil {
+			return nil, err
+		}
+	}
+	return &iam.Bucket{Name: m.Bucket.Name, Owner: m.Bucket.Owner, Rules: documents.RulesOf(set)}, nil
+}
+
+// findToList is find for a request that names the keys below a prefix.
+func (u undo) findToList(bucket, prefix, moment string) (*metapb.MomentAnswer, error) {
+	u.keys = &iam.Keys{Prefix: prefix}
+	m, err := u.find(bucket, moment)
+	if err != nil {
+		return nil, err
+	}
+	b, err := bucketWithRules(m)
+	if err != nil {
+		return nil, err
+	}
+	return m, u.authorizeListing(u.binding(b, m.Deleted))
+}
+
+// binding returns a bucket with the rules that bind the caller. The root of an account can remove
+// any bucket policy, so that of a deleted bucket, which nobody can change, does not bind it.
+func (u undo) binding(b *iam.Bucket, deleted bool) *iam.Bucket {
+	if caller := u.caller(); deleted && caller != nil {
+		if rights := caller.Who.Rights(); rights == nil || rights.Root && len(rights.Limits) == 0 {
+			return &iam.Bucket{Name: b.Name, Owner: b.Owner}
+		}
+	}
+	return b
+}
+
+// authorizeListing refuses unless the caller may learn the names of the request's keys.
+func (u undo) authorizeListing(b *iam.Bucket) error {
+	return u.caller().Authorize(iam.Work{Bucket: b, Keys: *u.keys, Effects: []iam.Action{iam.ListBucket}})
+}
+
+// authorizeRestore refuses a restore that could write or delete what a policy denies the caller.
+func (u undo) authorizeRestore(t target, q *ops.RestoreRequest) error {
+	caller, b := u.caller(), t.bucket
+	if caller != nil && caller.Who.CanonicalID != b.Owner && !q.AllAccounts {
+		return u.fail(errs.AccessDenied, "the bucket %s belongs to another account: add --all-accounts, or use credentials of that account", b.Name)
+	}
+	effects := []iam.Action{iam.PutObject}
+	if !t.spec.Undelete && !t.spec.Partial {
+		effects = append(effects, iam.DeleteObject)
+	}
+	if t.Deleted {
+		if !caller.MayUse(b.Name, b.Owner) { // the right on some keys does not bring back the bucket
+			return u.denied(b.Name)
+		}
+		effects = append(effects, iam.CreateBucket)
+	}
+	return caller.Authorize(iam.Work{Bucket: u.binding(b, t.Deleted), Keys: *u.keys, Effects: effects, OtherAccounts: q.AllAccounts})
+}
+
+// authorizeErasure refuses a change that can erase the history of a whole bucket, if a policy denies
+// the operation's right on any of its keys. Root manages the space of all accounts.
+func (u undo) authorizeErasure(b *metapb.BucketRow) error {
+	return u.caller().Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, OtherAccounts: true})
+}
+
+// mayUseJob reports whether a restore job is on keys of the caller. b is nil if the bucket is gone.
+func (u undo) mayUseJob(b *metapb.BucketRow, spec *metapb.RestoreSpec) bool {
+	u.keys = &iam.Keys{Prefix: spec.GetPrefix(), Exact: spec.GetExact()}
+	return b != nil && u.may(b) && u.caller().Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, Keys: *u.keys}) == nil
+}

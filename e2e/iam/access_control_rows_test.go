@@ -1,0 +1,373 @@
+package iam
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"minikv/e2e/internal/inproc"
+	"minikv/gateway"
+	"minikv/gateway/identity"
+	"minikv/gateway/rest"
+	"minikv/gateway/s3"
+	"minikv/internal/ops"
+)
+
+// This file makes a probe of every operation in the product's tables. An operation without a row
+// fails TestAccessControl: add one that says who may call it.
+
+// audience says who gets no refusal although they have no right to the victim's data. Whatever they
+// get, it must reveal and change nothing of it.
+type audience int
+
+const (
+	nobody      audience = iota
+	ownAccount           // the root of another account, for whom it concerns that account
+	ownBuckets           // also those with rights on other buckets, to whom it shows these
+	anyIdentity          // everybody who is authenticated
+	everyone
+)
+
+// api says where a probe goes, and how it is authenticated.
+type api int
+
+const (
+	viaS3 api = iota
+	viaForm
+	viaQuery // IAM and STS
+	viaREST
+	viaMinIO
+	viaConsole
+)
+
+// probe is one request for the victim's data. In its target and body, OUTSIDE stands for the URL of
+// a server that must get no request.
+type probe struct {
+	name                 string
+	via                  api
+	method, target, body string
+	header               []string
+	open                 audience
+	// refusal is a further response that counts as one.
+	refusal string
+	// onBucket marks a request that a user with all rights sends at the end, to show that the
+	// others were refused for their rights.
+	onBucket bool
+}
+
+type adminRow struct {
+	request string
+	open    audience
+}
+
+const (
+	victimBucket = `{"bucket":"bkt"}`
+	outsideKeys  = `"endpoint":"OUTSIDE","access_key":"a","secret_key":"long-secret"`
+)
+
+// adminRows has the requests for each operation of internal/ops.
+var adminRows = map[string][]adminRow{
+	"status": {{}}, "settings": {{}}, "metrics/history": {{}}, "backup": {{}}, "resume": {{}}, "format/raise": {{}},
+	"trace": {{}}, "top": {{request: `{"count":1}`}}, "log": {{}}, "log/levels": {{}}, "log/level": {{request: `{"level":"debug"}`}},
+	"disk/list": {{}}, "disk/add": {{request: `{"path":"missing"}`}}, "disk/drain": {{request: `{"disk":"1"}`}}, "disk/remove": {{request: `{"disk":"1"}`}},
+	"node/list": {{}}, "node/add": {{request: `{"node":"1"}`}}, "node/drain": {{request: `{"node":"1"}`}}, "node/remove": {{request: `{"node":"1"}`}},
+	"node/set-weight": {{request: `{"node":"1","weight":1}`}},
+	"pool/list":       {{}}, "pool/set-replication": {{}}, "pool/add": {{request: `{"code":"2+1"}`}}, "pool/remove": {{request: `{"code":"2+1"}`}},
+	"storage/show": {{request: victimBucket}}, "storage/usage": {{request: victimBucket}}, "storage/stat": {{request: `{"bucket":"bkt","key":"k"}`}},
+	"storage/set":     {{request: `{"bucket":"bkt","compress":"on"}`}},
+	"rebalance/start": {{}}, "rebalance/pause": {{}}, "rebalance/resume": {{}}, "rebalance/limit": {{}}, "rebalance/status": {{}}, "rebalance/plan": {{}},
+	"raft/list": {{}}, "raft/add": {{}}, "raft/remove": {{}}, "raft/transfer": {{}},
+	"verify": {{}}, "verify/contents": {{}}, "repair": {{}}, "compact": {{}}, "clock/show": {{}}, "clock/accept": {{}},
+	"job/start": {{request: `{"operation":"verify"}`}}, "job/list": {{}}, "job/cancel": {{}},
+	"origin/list": {{}}, "origin/set": {{request: `{"bucket":"empty",` + outsideKeys + `}`}}, "origin/copy": {{request: victimBucket}},
+	"origin/end": {{request: victimBucket}}, "origin/record": {{request: victimBucket}},
+	"worker/list": {{}}, "worker/skip": {{request: `{"all":true}`}}, "worker/acknowledge": {{request: `{"all":true}`}},
+	"notify/targets": {{}}, "notify/test": {{request: `{"target":"outside"}`}},
+
+	"undo/status":     {{request: victimBucket}, {open: ownBuckets}, {`{"deleted":true}`, ownBuckets}},
+	"undo/deleted":    {{request: victimBucket}, {request: `{"bucket":"bkt","prefix":"secret"}`}, {request: `{"bucket":"gone"}`}},
+	"undo/diff":       {{request: `{"bucket":"bkt","from":"before"}`}},
+	"undo/plan":       {{request: `{"bucket":"bkt","to":"before"}`}, {`{"undelete":true}`, ownBuckets}, {`{"undelete":true,"all_accounts":true}`, ownBuckets}},
+	"undo/restore":    {{request: `{"bucket":"bkt","to":"before"}`}, {request: `{"bucket":"gone","undelete":true}`}, {`{"undelete":true,"all_accounts":true}`, ownBuckets}},
+	"undo/jobs":       {{open: ownBuckets}},
+	"undo/cancel":     {{`{"ids":["JOB"]}`, ownBuckets}},
+	"undo/set":        {{request: `{"bucket":"bkt","period":"48h"}`}, {request: `{"period":"off"}`}},
+	"undo/purge":      {{request: victimBucket}, {request: `{"bucket":"gone"}`}, {request: `{"all":true}`}},
+	"snapshot/list":   {{request: victimBucket}},
+	"snapshot/add":    {{request: `{"bucket":"bkt","name":"more"}`}},
+	"snapshot/remove": {{request: `{"bucket":"bkt","name":"before"}`}},
+
+	"remote/add":        {{request: `{"bucket":"bkt",` + outsideKeys + `}`}},
+	"remote/set":        {{request: `{"bucket":"bkt","remote":"copy","allow_unencrypted":true}`}},
+	"remote/list":       {{request: victimBucket}, {open: ownBuckets}},
+	"remote/remove":     {{request: `{"bucket":"bkt","remote":"copy"}`}},
+	"replicate/add":     {{request: `{"bucket":"bkt",` + outsideKeys + `}`}, {request: `{"bucket":"bkt","name":"copy","id":"more"}`}},
+	"replicate/list":    {{request: victimBucket}, {open: ownBuckets}},
+	"replicate/remove":  {{request: `{"bucket":"bkt","all":true}`}},
+	"replicate/status":  {{request: victimBucket}, {open: ownBuckets}},
+	"replicate/wait":    {{request: `{"bucket":"bkt","timeout_ms":1}`}},
+	"replicate/verify":  {{request: victimBucket}},
+	"replicate/resync":  {{request: victimBucket}},
+	"replicate/skip":    {{request: `{"bucket":"bkt","all":true}`}},
+	"replicate/resume":  {{request: victimBucket}},
+	"replicate/standby": {{request: `{"bucket":"empty",` + outsideKeys + `}`}},
+	"replicate/primary": {{request: `{"bucket":"bkt",` + outsideKeys + `}`}},
+	"replicate/switch":  {{request: victimBucket}},
+	"replicate/promote": {{request: `{"bucket":"bkt","force":true}`}},
+	"replicate/rejoin":  {{request: victimBucket}},
+	"replicate/unpair":  {{request: victimBucket}},
+}
+
+// extensionRows has the requests for each name of gateway.Extensions, but for the calls of
+// minioRows and the standby's.
+var extensionRows = map[string][]probe{
+	"minio-s3 GetBucketReplicationMetrics": {{method: "GET", target: "/bkt?replication-metrics", onBucket: true}},
+	"minio-s3 GetBucketReplicationResync":  {{method: "GET", target: "/bkt?replication-reset-status", onBucket: true}},
+	"minio-s3 PutBucketReplicationResync":  {{method: "PUT", target: "/bkt?replication-reset", onBucket: true}},
+	"minio-s3 MinIOListen":                 {{method: "GET", target: "/bkt?events=s3:ObjectCreated:*"}},
+
+	"minio-admin trace":                  {{method: "GET", target: "?s3=true"}},
+	"minio-admin log":                    {{method: "GET"}},
+	"minio-admin set-config-kv":          {{method: "PUT", body: "notify_webhook:outside endpoint=OUTSIDE", refusal: inproc.Unsupported}},
+	"minio-admin export-iam":             {{method: "GET"}},
+	"minio-admin import-iam":             {{method: "PUT"}},
+	"minio-admin import-iam-v2":          {{method: "PUT"}},
+	"minio-admin minikv-sync-iam":        {{method: "PUT"}},
+	"minio-admin export-bucket-metadata": {{method: "GET", target: "?bucket=bkt"}},
+	"minio-admin import-bucket-metadata": {{method: "PUT", target: "?bucket=bkt"}},
+	"minio-admin minikv-kms-key":         {{method: "GET", target: "?id=hers", open: ownAccount}},
+	"minio-admin minikv-import-record":   {{method: "GET", target: "?bucket=bkt"}, {method: "PUT", target: "?bucket=bkt", body: "{}"}},
+	"minio-admin list-remote-targets":    {{method: "GET", target: "?bucket=bkt", onBucket: true}, {method: "GET", open: ownBuckets}},
+	"minio-admin remove-remote-target":   {{method: "DELETE", target: "?bucket=bkt&arn=copy", onBucket: true}},
+	"minio-admin set-remote-target": {{method: "PUT", target: "?bucket=bkt", onBucket: true,
+		body: `{"type":"replication","endpoint":"HOST","targetbucket":"bkt","credentials":{"accessKey":"a","secretKey":"long-secret"}}`}},
+
+	"console GET /": {{open: everyone}}, "console HEAD /": {{open: everyone}},
+	"console GET /index.html": {{open: everyone}}, "console HEAD /index.html": {{open: everyone}},
+	"console GET /licenses.txt": {{open: everyone}}, "console HEAD /licenses.txt": {{open: everyone}},
+	"console GET /assets/": {{open: everyone}}, "console HEAD /assets/": {{open: everyone}},
+	"console GET /session":       {{open: everyone}},
+	"console DELETE /session":    {{open: everyone}},
+	"console POST /session":      {{body: `{"access_key":"rootkey","secret_key":"wrong"}`}},
+	"console POST /oidc/start":   {{open: everyone}},
+	"console GET /oidc/callback": {{open: everyone}},
+	"console POST /ticket":       {{body: `{"bucket":"bkt","key":"k","mode":"save"}`, onBucket: true}},
+	"console /download": { // the body is that of the request for a ticket
+		{body: `{"bucket":"bkt","zip":{"keys":["k"]}}`, onBucket: true}, {body: `{"bucket":"bkt","zip":{"prefixes":[""]}}`}, {body: `{"backup":{"name":"b"}}`},
+	},
+	"console /api/": {}, "console /s3/": {}, // see throughConsole
+}
+
+// probes returns the requests for all operations.
+func (v *victim) probes() []probe {
+	all := slices.Concat(v.s3Probes(), v.restProbes(), v.adminProbes(), v.extensionProbes())
+	for _, p := range all { // only those that are there by now
+		if p, ok := throughConsole(p); ok {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+func (v *victim) hasRow(name string, known bool) bool {
+	return assert.True(v.T, known, "%s has no row", name)
+}
+
+func (v *victim) s3Probes() (all []probe) {
+	for _, op := range s3.Operations() {
+		row, known := s3Permissions[op.Name]
+		if !v.hasRow(op.Name, known) {
+			continue
+		}
+		p := probe{name: "s3 " + op.Name, method: op.Method, body: inproc.S3Bodies[op.Name], onBucket: op.Level != s3.LevelService}
+		p.target, p.header = v.RequestOf(&op)
+		switch {
+		case row == missing:
+			p.refusal = inproc.Unsupported
+		case op.Name == "PostObject":
+			p.via, p.header = viaForm, []string{"Content-Type", inproc.FormType}
+		case op.Name == "CreateBucket":
+			p.open = ownAccount
+		case op.Name == "ListBuckets":
+			p.open = ownBuckets
+		case op.Name == "DeleteObjects": // which refuses each key
+			p.refusal = "200 AccessDenied"
+		}
+		all = append(all, p)
+		if op.Level == s3.LevelObject && op.Query == "" && op.Header == "" && op.Method != http.MethodPut {
+			p.name, p.target = p.name+" of a version", p.target+"?versionId="+v.version
+			all = append(all, p)
+		}
+	}
+	const alias = "/bkt--before-s3alias"
+	return append(all,
+		probe{name: "s3 GetObject of an alias", method: "GET", target: alias + "/secret-deleted", onBucket: true},
+		probe{name: "s3 ListObjects of an alias", method: "GET", target: alias, onBucket: true},
+		probe{name: "s3 CopyObject to a key of one's own", method: "PUT", target: "/bkt/theirs/k", header: []string{"x-amz-copy-source", "/bkt/k"}},
+		probe{name: "s3 CopyObject to a bucket of one's own", method: "PUT", target: "/theirs/k", header: []string{"x-amz-copy-source", alias + "/k"}},
+		probe{name: "s3 RenameObject to a key of one's own", method: "PUT", target: "/bkt/theirs/k?renameObject", header: []string{"x-amz-rename-source", "k"}},
+	)
+}
+
+func (v *victim) restProbes() (all []probe) {
+	for _, route := range rest.Routes() {
+		if service, verbs := strings.CutSuffix(route.Path, "/{verb}"); verbs {
+			all = append(all, v.verbProbes(strings.TrimPrefix(service, "/admin/v1/"))...)
+			continue
+		}
+		for _, method := range route.Methods { // adminProbes covers the route without methods
+			name := method + " " + route.Path
+			row, known := restPermissions[name]
+			if !v.hasRow(name, known) {
+				continue
+			}
+			for _, variant := range append(restVariants[name], "")[:max(1, len(restVariants[name]))] {
+				p := probe{name: "rest " + name + " " + variant, via: viaREST, method: method, onBucket: row.owner != inproc.Denied}
+				if p.target = strings.NewReplacer("{key}", "k", "{profile}", "heap").Replace(route.Path); strings.HasPrefix(variant, "?") {
+					p.target += variant
+				} else {
+					p.body = variant
+				}
+				if row == open {
+					p.open, p.onBucket = everyone, false
+				}
+				all = append(all, p)
+			}
+		}
+	}
+	return all
+}
+
+// verbProbes makes the requests of IAM, STS, KMS and their like, in each protocol that has them.
+func (v *victim) verbProbes(service string) (all []probe) {
+	names := strings.NewReplacer("111111111111", v.account, "222222222222", v.account, "KEY", v.key, "NEW", "new", "hers", "r")
+	for _, verb := range identity.Names(service) {
+		name := service + "/" + verb
+		p := probe{name: name, via: viaREST, method: "POST", target: "/admin/v1/" + name, open: ownAccount}
+		if row, known := iamRows[verb]; known && service == identity.IAM {
+			switch {
+			case row.plain == "":
+				p.open = anyIdentity
+			case row.others == noAccess:
+				p.open = nobody
+			}
+			query := p
+			query.name, query.via, query.target = name+" as a query", viaQuery, "/"
+			query.body = "Version=2010-05-08&Action=" + verb + "&" + names.Replace(row.query)
+			all, p.body = append(all, query), v.asJSON(names.Replace(row.query))
+		} else if row, known := verbPermissions[name]; v.hasRow(name, known) {
+			if p.body = names.Replace(row.request); row.other == inproc.Denied {
+				p.open = nobody
+			}
+			switch verb {
+			case "GetCallerIdentity", "GetSessionToken":
+				p.open = anyIdentity
+			case identity.WithWebIdentity:
+				p.open = everyone
+			}
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// asJSON rewrites those parameters of a query that are text, which is enough to name the resource.
+func (v *victim) asJSON(query string) string {
+	params, err := url.ParseQuery(query)
+	require.NoError(v.T, err)
+	var fields []string
+	for name := range params {
+		if !strings.Contains(name, ".") && name != "Force" && name != "Vocabulary" && name != "MaxSessionDuration" {
+			fields = append(fields, fmt.Sprintf("%q:%q", name, params.Get(name)))
+		}
+	}
+	return "{" + strings.Join(fields, ",") + "}"
+}
+
+func (v *victim) adminProbes() (all []probe) {
+	for _, spec := range ops.All() {
+		rows, known := adminRows[spec.Name]
+		v.hasRow(spec.Name, known)
+		for i, row := range rows {
+			perBucket := strings.HasPrefix(spec.Right, "undo:") || strings.HasSuffix(spec.Right, "BucketTarget")
+			all = append(all, probe{
+				name: "admin " + spec.Name + " " + row.request, via: viaREST, method: "POST", target: "/admin/v1/" + spec.Name,
+				body: strings.Replace(row.request, "JOB", v.job, 1), open: row.open, onBucket: perBucket && i == 0,
+			})
+		}
+	}
+	return all
+}
+
+func (v *victim) extensionProbes() (all []probe) {
+	for _, name := range gateway.Extensions() {
+		family, operation, _ := strings.Cut(name, " ")
+		rows, known := extensionRows[name]
+		if row, found := minioRows[operation]; found && family == "minio-admin" {
+			names := strings.NewReplacer("=bucket", "=bkt", "key-of-uma", v.key, "uma", "u", "tom", "u2", "team", "g", "used", "p", "spare", "p2", "NEW", "new-name")
+			rows, known = []probe{{method: row.method, target: names.Replace(row.path), body: names.Replace(row.body), open: ownAccount}}, true
+		}
+		if family == "standby" {
+			rows, known = []probe{v.standbyProbe(operation)}, true
+		}
+		v.hasRow(name, known)
+		for _, p := range rows {
+			switch p.name = name + " " + p.target + p.body; family {
+			case "standby":
+				p.name = name
+			case "minio-admin":
+				p.via, p.target = viaMinIO, "/minio/admin/v3/"+operation+p.target
+			case "console":
+				method, path, _ := strings.Cut(operation, "/")
+				p.via, p.method, p.target = viaConsole, strings.TrimSpace(method), "/"+path
+			}
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// standbyProbe makes a request of the protocol between two sites, which is the same for all of its
+// operations.
+func (v *victim) standbyProbe(operation string) probe {
+	kind, err := protoregistry.GlobalTypes.FindMessageByName("minikv.standby.v1.Request")
+	require.NoError(v.T, err)
+	request, fields := kind.New().Interface(), `"key":"k","replica":{}`
+	if slices.Contains([]string{"DESCRIBE", "MEET", "LIST"}, operation) {
+		fields = `"state":{}`
+	}
+	require.NoError(v.T, protojson.Unmarshal(fmt.Appendf(nil, `{"operation":%q,%s}`, operation, fields), request))
+	body, err := proto.Marshal(request)
+	require.NoError(v.T, err)
+	return probe{
+		method: "POST", target: "/bkt", body: string(body), onBucket: true,
+		header: []string{"Minikv-Standby-Request", fmt.Sprintf("%d:%x", len(body), sha256.Sum256(body))},
+	}
+}
+
+// throughConsole returns the request by which the console's page would send a probe.
+func throughConsole(p probe) (probe, bool) {
+	switch name, admin := strings.CutPrefix(p.target, "/admin/v1/"); {
+	case p.via == viaREST && admin:
+		p.target = "/api/" + name
+	case p.via == viaS3 && !strings.HasPrefix(p.name, "standby"):
+		path, query, _ := strings.Cut(p.target[1:], "?")
+		bucket, key, _ := strings.Cut(path, "/")
+		if p.target = "/s3/" + bucket + "?" + query; key != "" {
+			p.target += "&x-key=" + key
+		}
+	default:
+		return p, false
+	}
+	p.name, p.via, p.onBucket = p.name+" in the console", viaConsole, p.onBucket && p.method == http.MethodGet
+	return p, true
+}

@@ -1,0 +1,375 @@
+package iam
+
+import (
+	"archive/zip"
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/e2e/internal/inproc"
+	"minikv/gateway/minioadmin"
+	"minikv/sigv4"
+)
+
+// TestAccessControl sends every operation of every API to the binary, as callers who have no right
+// to the data that it names. Each must be refused, reveal nothing, change nothing, and make the
+// server call nobody.
+func TestAccessControl(t *testing.T) {
+	v := startVictim(t)
+	strangers, probes := v.strangers(), v.probes()
+	admin := v.signIn(v.user("admin", allowAll))
+	state := v.state()
+	require.Equal(t, state, v.state(), "the state changes by itself")
+	for _, p := range probes {
+		for _, who := range strangers {
+			got := v.send(p, who)
+			if p.open < who.needs && !got.refused(p, who) {
+				t.Errorf("%s as %s is not refused: %s", p.name, who.Name, got)
+			}
+			if leak := secrets.FindString(got.text); leak != "" && !strings.Contains(p.target+p.body, leak) {
+				t.Errorf("%s as %s reveals %s: %s", p.name, who.Name, leak, got)
+			}
+			assert.Zero(t, v.calls.Swap(0), "%s as %s makes the server call another one", p.name, who.Name)
+		}
+		if p.method != http.MethodGet && p.method != http.MethodHead {
+			require.Equal(t, state, v.state(), "%s has changed something", p.name)
+		}
+	}
+	require.Equal(t, state, v.state())
+
+	// What only reads goes first, and what removes something last.
+	slices.SortStableFunc(probes, func(a, b probe) int { return destructiveness(a) - destructiveness(b) })
+	for _, p := range probes {
+		if p.onBucket && p.refusal != inproc.Unsupported {
+			got := v.send(p, admin)
+			assert.NotContains(t, []string{inproc.Denied, inproc.Unsigned, "403"}, got.summary(), "%s with all rights: %s", p.name, got)
+		}
+	}
+	assert.NotEqual(t, state, v.state())
+	assert.NotZero(t, v.calls.Load())
+}
+
+var removing = regexp.MustCompile(`(?i)delete|remove|purge|rename|"move"`)
+
+func destructiveness(p probe) int {
+	switch {
+	case p.method == http.MethodGet || p.method == http.MethodHead:
+		return 0
+	case !removing.MatchString(p.name):
+		return 1
+	}
+	return 2
+}
+
+// secrets matches the names and contents that only the victim's owner may learn.
+var secrets = regexp.MustCompile(`secret-(content|deleted|name|bucket|tag|user|remote|key-name|copy)`)
+
+// victim is a store whose root account has one of everything.
+type victim struct {
+	*inproc.Sender
+	root    stranger
+	account string // root's
+	version string // of bkt/k
+	key     string // an access key of the user u
+	job     string // the id of a restore
+	outside string // the URL of a server that counts its calls
+	calls   atomic.Int64
+}
+
+// stranger is a caller of the test.
+type stranger struct {
+	inproc.Caller
+	token  string
+	cookie string   // of its session in the console
+	needs  audience // the narrowest one that includes it
+}
+
+const (
+	allowAll = `{"Effect":"Allow","Action":["*","admin:*","undo:*"],"Resource":"*"}`
+	denyAll  = `{"Effect":"Deny","Action":"*","Resource":"*"}`
+	// bucketActions are all actions that can be limited to a bucket.
+	bucketActions = `["*","undo:*","admin:*BucketTarget","admin:*BucketQuota"]`
+	proof         = "0123456789012345678901234567890123456789012"
+)
+
+func policyOf(statements ...string) string {
+	return `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`
+}
+
+func startVictim(t *testing.T) *victim {
+	v := &victim{root: stranger{Caller: inproc.Caller{Name: "root", Key: harness.RootUser, Secret: harness.RootPassword}}}
+	outside := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		v.calls.Add(1)
+		w.WriteHeader(http.StatusNotFound)
+	}))
+	t.Cleanup(outside.Close)
+	v.outside = outside.URL
+	n := harness.Start(t, harness.Options{
+		Args: []string{"--reach.allow", "127.0.0.1", "--rest-bucket", "bkt", "--pprof"},
+		Env:  map[string]string{"MINIO_NOTIFY_WEBHOOK_ENABLE_outside": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_outside": outside.URL},
+	})
+	v.Sender = &inproc.Sender{Store: &inproc.Store{T: t, URL: n.S3}, T: t, REST: n.REST}
+
+	var caller struct{ Account string }
+	require.NoError(t, json.Unmarshal([]byte(v.admin("sts/GetCallerIdentity", "")), &caller))
+	v.account = caller.Account
+	identities := &verbs{Store: v.Store, root: v.root.Caller}
+	identities.make()
+	v.key = identities.key
+	identities.must("CreateUser", "UserName=secret-user")
+	v.admin("kms/CreateKey", `{"Name":"r"}`)
+	v.admin("kms/CreateKey", `{"Name":"secret-key-name"}`)
+
+	const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+	for _, bucket := range []string{"/bkt", "/empty", "/gone", "/theirs", "/secret-bucket", "/secret-copy"} {
+		v.send(probe{method: "PUT", target: bucket}, v.root) // the server may have created bkt
+	}
+	v.s3("PUT", "/bkt?versioning", versioning)
+	v.s3("PUT", "/secret-copy?versioning", versioning)
+	v.version = v.s3("PUT", "/bkt/k", "secret-content", "x-amz-tagging", "secret-tag=1", "x-amz-meta-note", "secret-content").header.Get("x-amz-version-id")
+	for _, path := range []string{"/bkt/secret-name", "/bkt/secret-deleted", "/gone/secret-deleted", "/secret-bucket/secret-name"} {
+		v.s3("PUT", path, "secret-content")
+	}
+	v.s3("PUT", "/bkt?tagging", "<Tagging><TagSet><Tag><Key>secret-tag</Key><Value>1</Value></Tag></TagSet></Tagging>")
+	v.Upload = v.BeginUpload(v.root.Caller, "/bkt/k")
+	v.admin("snapshot/add", `{"bucket":"bkt","name":"before"}`)
+	for _, path := range []string{"/bkt/secret-deleted", "/gone/secret-deleted", "/gone", "/secret-bucket/secret-name"} {
+		v.s3("DELETE", path, "")
+	}
+	var started struct{ Jobs []struct{ ID string } }
+	require.NoError(t, json.Unmarshal([]byte(v.admin("undo/restore", `{"bucket":"secret-bucket","undelete":true}`)), &started))
+	v.job = started.Jobs[0].ID
+	v.admin("replicate/add", fmt.Sprintf(`{"bucket":"bkt","name":"copy","prefix":"secret-remote/","endpoint":%q,"remote_bucket":"secret-copy","access_key":%q,"secret_key":%q}`,
+		n.S3, v.root.Key, v.root.Secret))
+	v.admin("replicate/wait", victimBucket)
+	harness.Eventually(t, time.Minute, "the restore ends", func() error {
+		if jobs := v.admin("undo/jobs", ""); !strings.Contains(jobs, `"done"`) {
+			return fmt.Errorf("%s", jobs)
+		}
+		return nil
+	})
+	return v
+}
+
+// strangers returns the callers who have no right to bkt/k.
+func (v *victim) strangers() []stranger {
+	allowOn := func(resources string) string {
+		return `{"Effect":"Allow","Action":` + bucketActions + `,"Resource":[` + resources + `]}`
+	}
+	otherBucket := v.user("rights-on-another-bucket", allowOn(`"arn:aws:s3:::theirs","arn:aws:s3:::theirs/*"`))
+	otherPrefix := v.user("rights-on-another-prefix", allowOn(`"arn:aws:s3:::bkt/theirs/*"`),
+		`{"Effect":"Allow","Action":"s3:ListBucket","Resource":"arn:aws:s3:::bkt","Condition":{"StringLike":{"s3:prefix":"theirs/*"}}}`)
+	otherBucket.needs, otherPrefix.needs = ownBuckets, ownBuckets
+
+	var made struct{ AccessKey struct{ AccessKeyId, SecretAccessKey string } }
+	v.admin("iam/CreateAccount", `{"AccountName":"tenant"}`)
+	require.NoError(v.T, json.Unmarshal([]byte(v.admin("iam/CreateAccountAccessKey", `{"AccountName":"tenant"}`)), &made))
+	otherAccount := stranger{Caller: inproc.Caller{Name: "another account", Key: made.AccessKey.AccessKeyId, Secret: made.AccessKey.SecretAccessKey}, needs: ownAccount}
+
+	return []stranger{
+		{Caller: inproc.Caller{Name: "anonymous"}, needs: everyone},
+		v.signIn(v.user("no-rights")), v.signIn(v.user("denied", allowAll, denyAll)), v.revoked(),
+		v.signIn(otherBucket), v.signIn(otherPrefix), v.signIn(otherAccount),
+	}
+}
+
+func (v *victim) user(name string, statements ...string) stranger {
+	policy := ""
+	if len(statements) > 0 {
+		policy = policyOf(statements...)
+	}
+	return stranger{Caller: v.CreateUser(v.root.Caller, name, policy), needs: anyIdentity}
+}
+
+// revoked returns a session of a role that may do everything, which is revoked as the manual says.
+// Its cookie is that of an access key that was disabled after the sign-in.
+func (v *victim) revoked() stranger {
+	user := v.signIn(v.user("former-admin", allowAll))
+	putPolicy := func(statements ...string) {
+		require.Empty(v.T, v.IAM(v.root.Caller, nil, "PutRolePolicy", "RoleName", "admins", "PolicyName", "p", "PolicyDocument", policyOf(statements...)))
+	}
+	(&verbs{Store: v.Store, root: v.root.Caller}).must("CreateRole", "RoleName=admins&AssumeRolePolicyDocument="+anyTrust)
+	putPolicy(allowAll)
+	session, token, code := v.STS(user.Caller, "AssumeRole", "RoleArn", "arn:aws:iam::"+v.account+":role/admins", "RoleSessionName", "s1")
+	require.Empty(v.T, code)
+	session.Name = "a revoked session"
+	who := stranger{Caller: session, token: token, cookie: user.cookie, needs: anyIdentity}
+	require.Equal(v.T, "200", v.send(probe{via: viaREST, method: "POST", target: "/admin/v1/settings"}, who).summary())
+	putPolicy(allowAll, fmt.Sprintf(`{"Effect":"Deny","Action":"*","Resource":"*","Condition":{"DateLessThan":{"aws:TokenIssueTime":%q}}}`,
+		time.Now().Add(time.Minute).UTC().Format(time.RFC3339)))
+	require.Empty(v.T, v.IAM(v.root.Caller, nil, "UpdateAccessKey", "UserName", "former-admin", "AccessKeyId", user.Key, "Status", "Inactive"))
+	return who
+}
+
+func (v *victim) signIn(who stranger) stranger {
+	got := v.send(probe{via: viaConsole, method: "POST", target: "/session", body: fmt.Sprintf(`{"access_key":%q,"secret_key":%q}`, who.Key, who.Secret)}, who)
+	require.Equal(v.T, "200", got.summary(), "%s", got)
+	who.cookie, _, _ = strings.Cut(got.header.Get("Set-Cookie"), ";")
+	return who
+}
+
+func (v *victim) asRoot(p probe) response {
+	v.T.Helper()
+	got := v.send(p, v.root)
+	require.Less(v.T, got.status, 300, "%s %s: %s", p.method, p.target, got)
+	return got
+}
+
+func (v *victim) s3(method, target, body string, header ...string) response {
+	v.T.Helper()
+	return v.asRoot(probe{method: method, target: target, body: body, header: header})
+}
+
+func (v *victim) admin(name, request string) string {
+	v.T.Helper()
+	return v.asRoot(probe{via: viaREST, method: "POST", target: "/admin/v1/" + name, body: request}).body
+}
+
+// volatile matches the fields of the state that change without a write.
+var volatile = regexp.MustCompile(`"oldest(_ms)?":[^,}]*|"lag_seconds":[^,}]*|"node":"[^"]*"`)
+
+// state describes everything that root's account and the store's operator have.
+func (v *victim) state() []string {
+	var all []string
+	for _, target := range []string{"/", "/bkt?versions", "/empty?versions", "/theirs?versions", "/bkt?uploads", "/bkt/k?uploadId=" + v.Upload, "/bkt/k?tagging", "/bkt/k?acl"} {
+		all = append(all, v.s3("GET", target, "").body)
+	}
+	for _, name := range []string{"undo/status", "undo/jobs", "remote/list", "replicate/status", "storage/show", "job/list", "log/levels", "kms/ListKeys", "keyring/GetKeyring"} {
+		all = append(all, volatile.ReplaceAllString(v.admin(name, ""), ""))
+	}
+	provider := fmt.Sprintf(`{"OpenIDConnectProviderArn":"arn:aws:iam::%s:oidc-provider/issuer.test"}`, v.account)
+	all = append(all, v.admin("iam/ListAccounts", ""), v.admin("iam/ListRoles", ""), v.admin("iam/GetOpenIDConnectProvider", provider))
+	for _, verb := range []string{"iam/GetRole", "iam/ListRolePolicies", "iam/ListAttachedRolePolicies"} {
+		all = append(all, v.admin(verb, `{"RoleName":"r"}`))
+	}
+	return slices.Concat(all, v.exported("export-iam"), v.exported("export-bucket-metadata"))
+}
+
+// exported returns the files of an archive of MinIO's admin API.
+func (v *victim) exported(call string) (files []string) {
+	body := v.asRoot(probe{via: viaMinIO, target: "/minio/admin/v3/" + call}).body
+	archive, err := zip.NewReader(strings.NewReader(body), int64(len(body)))
+	require.NoError(v.T, err)
+	for _, f := range archive.File {
+		text, err := fs.ReadFile(archive, f.Name)
+		require.NoError(v.T, err)
+		files = append(files, f.Name+" "+string(text))
+	}
+	return files
+}
+
+// response is what a probe has got.
+type response struct {
+	status int
+	header http.Header
+	body   string
+	text   string // the headers and the body, decrypted
+}
+
+func (r response) String() string { return fmt.Sprintf("%d %.300q", r.status, r.body) }
+
+var errorCode = regexp.MustCompile(`(?i)(?:<Code>|"code":")([\w.]+)`)
+
+// summary returns the status, and the code of an error.
+func (r response) summary() string {
+	if code := errorCode.FindStringSubmatch(r.body); code != nil {
+		return fmt.Sprint(r.status, " ", code[1])
+	}
+	return fmt.Sprint(r.status)
+}
+
+// refused does not count a wrong signature, which would say nothing about the caller's rights.
+func (r response) refused(p probe, who stranger) bool {
+	switch summary := r.summary(); {
+	case summary == p.refusal, summary == inproc.Denied, summary == "403" && p.method == http.MethodHead:
+		return true
+	case who.Key == "" || p.via == viaConsole && (who.token != "" || p.target == "/session"):
+		return r.status == http.StatusUnauthorized || r.status == http.StatusForbidden || p.via == viaMinIO && r.status >= 400
+	}
+	return false
+}
+
+func (v *victim) send(p probe, who stranger) response {
+	v.T.Helper()
+	if p.via == viaConsole && p.target == "/download" {
+		ticket := v.send(probe{via: viaConsole, method: "POST", target: "/ticket", body: p.body}, who)
+		var link struct{ URL string }
+		if json.Unmarshal([]byte(ticket.body), &link) != nil || link.URL == "" {
+			return ticket
+		}
+		p.method, p.target, p.body = "GET", "/"+link.URL, ""
+	}
+	// A stream that was allowed by mistake ends with the deadline, and its status fails the test.
+	ctx, cancel := context.WithTimeout(v.T.Context(), 30*time.Second)
+	defer cancel()
+	resp, err := http.DefaultTransport.RoundTrip(v.request(ctx, p, who))
+	require.NoError(v.T, err, p.name)
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	got := response{status: resp.StatusCode, header: resp.Header, body: string(body)}
+	if p.via == viaMinIO && who != v.root && got.status == http.StatusOK && len(body) > 0 && !json.Valid(body) {
+		if plain, _, err := minioadmin.Open(ctx, who.Secret, minioKey(v.T, who.Secret), body); err == nil {
+			body = plain
+		}
+	}
+	got.text = fmt.Sprint(resp.Header, string(body))
+	return got
+}
+
+func (v *victim) request(ctx context.Context, p probe, who stranger) *http.Request {
+	base, header := v.URL, p.header
+	body := []byte(strings.NewReplacer("OUTSIDE", v.outside, "HOST", strings.TrimPrefix(v.outside, "http://")).Replace(p.body))
+	signer := sigv4.Signer{AccessKey: who.Key, SecretKey: who.Secret, Region: "us-east-1", Service: "s3"}
+	var err error
+	switch p.via {
+	case viaForm:
+		body, signer.AccessKey = []byte(inproc.FormOf(who.Caller)), ""
+		if who.token != "" {
+			body = []byte(inproc.FormOf(who.Caller, "x-amz-security-token", who.token))
+		}
+	case viaQuery:
+		signer.Service, header = "iam", []string{"Content-Type", "application/x-www-form-urlencoded"}
+	case viaREST:
+		base = v.REST
+	case viaMinIO:
+		if signer.Region = ""; who.Key != "" && (p.method == "POST" || bytes.Contains(body, []byte("ecretKey"))) {
+			body, err = minioKey(v.T, who.Secret).Seal(body)
+			require.NoError(v.T, err)
+		}
+	case viaConsole:
+		base, signer.AccessKey = v.REST+"/console", ""
+		header = append(slices.Clone(header), "X-Minikv-Proof", proof, "Cookie", who.cookie)
+	}
+	req, err := http.NewRequestWithContext(ctx, cmp.Or(p.method, "GET"), base+p.target, bytes.NewReader(body))
+	require.NoError(v.T, err)
+	for i := 0; i < len(header); i += 2 {
+		req.Header.Set(header[i], header[i+1])
+	}
+	if signer.AccessKey != "" {
+		if who.token != "" {
+			req.Header.Set("X-Amz-Security-Token", who.token)
+		}
+		sum := sha256.Sum256(body)
+		_, err = signer.Sign(req, hex.EncodeToString(sum[:]), time.Now())
+		require.NoError(v.T, err)
+	}
+	return req
+}

@@ -1,0 +1,193 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/iam"
+	"minikv/gateway/objects"
+	"minikv/gateway/s3"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// A worker reads a bucket regardless of its policy, and acts at the remote with stored credentials.
+// So whoever makes it send or delete more needs admin:SetBucketTarget, and must be able to read all
+// that it will send. Stored rules are never authorized again.
+
+// export is a part of a bucket that a worker may send.
+type export struct {
+	prefix string
+	kms    bool // including objects that are encrypted with SSE-KMS
+}
+
+func exportOf(prefix string, rule *documents.ReplicationRule) export {
+	return export{prefix, rule.KMS != documents.Disabled}
+}
+
+// exports returns all that some rules send.
+func (rules ruleSet) exports() (all []export) {
+	for _, rule := range rules {
+		all = append(all, exportOf(rule.Prefix, rule))
+	}
+	return all
+}
+
+// widens returns the parts of a bucket of which rules send or delete more than before did.
+// Removing a rule can do that, too, if one with a lower priority then applies.
+func (rules ruleSet) widens(before ruleSet) (more []export) {
+	var prefixes []string // keys with the same longest one have the same candidate rules
+	for _, rule := range slices.Concat(rules, before) {
+		prefixes = append(prefixes, rule.Prefix)
+	}
+	slices.Sort(prefixes)
+	for _, prefix := range slices.Compact(prefixes) {
+		now, was := rules.forKey(prefix), before.forKey(prefix)
+		for i, rule := range now {
+			if e := exportOf(prefix, rule); !slices.Contains(more, e) && !was.permit(rule, now[:i]) {
+				more = append(more, e)
+			}
+		}
+	}
+	return more
+}
+
+// permit reports whether these rules of one key do at least as much as rule for every object that
+// gets to it: one that has its tags, and matches none of the higher rules.
+func (rules ruleSet) permit(rule *documents.ReplicationRule, higher ruleSet) bool {
+	reaches := func(tags []s3.Tag) bool {
+		return !slices.ContainsFunc(higher, func(h *documents.ReplicationRule) bool { return includes(tags, h.Tags) })
+	}
+	if !reaches(rule.Tags) {
+		return true
+	}
+	for _, old := range rules {
+		if doesMore(rule, old) && reaches(slices.Concat(rule.Tags, old.Tags)) {
+			return false
+		}
+		if includes(rule.Tags, old.Tags) {
+			return true
+		}
+	}
+	return false
+}
+
+func includes(tags, some []s3.Tag) bool {
+	return !slices.ContainsFunc(some, func(t s3.Tag) bool { return !slices.Contains(tags, t) })
+}
+
+// doesMore reports whether a rule sends or deletes something that another one does not.
+func doesMore(rule, old *documents.ReplicationRule) bool {
+	return rule.Deletes() && !old.Deletes() ||
+		rule.DeleteVersions == documents.Enabled && old.DeleteVersions != documents.Enabled ||
+		rule.Existing == documents.Enabled && old.Existing != documents.Enabled ||
+		rule.KMS != old.KMS && rule.KMS != documents.Disabled && old.KMS != documents.Enabled
+}
+
+// authorizeRules authorizes the change from the rules of c to others.
+func (s *Service) authorizeRules(ctx context.Context, c *config, rules *documents.Replication) error {
+	after := config{bucket: c.bucket, rules: *rules, remotes: c.remotes}
+	var more []export
+	for _, r := range c.remotes {
+		more = append(more, after.rulesOf(r).widens(c.rulesOf(r))...)
+	}
+	if len(more) > 0 && !iam.RequesterOf(ctx).MayUse(c.bucket.Name, c.bucket.Owner) {
+		return errs.E("replication", errs.AccessDenied, "these rules would send or delete more of %q than the present ones, which needs %s on the bucket",
+			c.bucket.Name+"/"+more[0].prefix+"*", ops.RightSetBucketTarget)
+	}
+	return s.authorizeExports(ctx, c.bucket, more)
+}
+
+// authorizeExports refuses unless the caller may read some parts of a bucket, and no policy denies
+// the further effects.
+func (s *Service) authorizeExports(ctx context.Context, b *metapb.BucketRow, parts []export, effects ...iam.Action) error {
+	caller := iam.RequesterOf(ctx)
+	if caller == nil || len(parts) == 0 {
+		return nil
+	}
+	var set documents.Set
+	if b.Revision != 0 { // else it has no documents, or is about to be created
+		var err error
+		if set, err = s.objects.Documents(object.WithCaller(ctx, nil), objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: object.Bucket(b.Name)}); err != nil {
+			return err
+		}
+	}
+	work := iam.Work{
+		Bucket:  &iam.Bucket{Name: b.Name, Owner: b.Owner, Rules: documents.RulesOf(set)},
+		Needs:   []iam.Action{iam.GetObject},
+		Effects: append([]iam.Action{iam.GetObject.OnVersion(), iam.GetObjectTagging}, effects...),
+	}
+	var encrypted []string
+	for _, part := range parts {
+		work.Prefix = part.prefix
+		if err := caller.Authorize(work); err != nil {
+			return err
+		}
+		if part.kms {
+			encrypted = append(encrypted, part.prefix)
+		}
+	}
+	return s.authorizeDecryption(ctx, caller, b, set, encrypted)
+}
+
+// keyScanMax bounds the versions whose KMS keys one request looks at, to a few seconds.
+const keyScanMax = 200_000
+
+// authorizeDecryption refuses unless the caller may decrypt with the bucket's default KMS key, and
+// with the keys of the versions below some prefixes.
+func (s *Service) authorizeDecryption(ctx context.Context, caller *iam.Requester, b *metapb.BucketRow, set documents.Set, prefixes []string) error {
+	const op, decrypt = "replication", "kms:Decrypt"
+	allKeys := iam.Request{Who: caller.Who, Action: decrypt, Name: "arn:aws:kms:" + s.region + ":" + caller.Who.AccountID + ":key", KeyIsPrefix: true, Facts: caller.Facts}
+	if len(prefixes) == 0 || len(b.Id) == 0 || iam.DecideIdentity(&allKeys).Allowed {
+		return nil
+	}
+	checked := map[string]bool{"": true} // the store's own key needs no permission
+	check := func(name string) error {
+		if checked[name] {
+			return nil
+		}
+		checked[name] = true
+		_, err := s.keys.Master(ctx, &objects.Ask{Who: caller.Who, Facts: caller.Facts}, b.Owner, name, true)
+		if errs.Is(err, errs.AccessDenied) {
+			return errs.E(op, errs.AccessDenied, "this request would send objects that are encrypted with the KMS key %s, which needs %s on that key", name, decrypt)
+		}
+		if _, unusable := errors.AsType[*s3.Error](err); unusable { // the caller may use it once it is enabled
+			return nil
+		}
+		return err
+	}
+	if e, ok := set[documents.EncryptionName].(documents.Encryption); ok {
+		if err := check(e.Master); err != nil {
+			return err
+		}
+	}
+	slices.Sort(prefixes)
+	left := keyScanMax
+	for i, prefix := range prefixes {
+		if slices.ContainsFunc(prefixes[:i], func(shorter string) bool { return strings.HasPrefix(prefix, shorter) }) {
+			continue
+		}
+		for q, more := (&metapb.ListVersionsQuery{Bucket: b.Name, Prefix: prefix, Limit: pageSize}), true; more; {
+			if left <= 0 {
+				return errs.E(op, errs.AccessDenied, "the bucket %s has too many objects to check their KMS keys, so this request needs %s on all keys of the account", b.Name, decrypt)
+			}
+			a, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: q}})
+			if err != nil {
+				return err
+			}
+			for _, e := range a.GetListVersions().GetEntries() {
+				if err := check(e.Row.GetSeal().GetMaster()); err != nil {
+					return err
+				}
+				q.After, q.AfterVersion, left = e.Key, e.Row.Version, left-1
+			}
+			more = a.GetListVersions().GetTruncated()
+		}
+	}
+	return nil
+}
