@@ -20,6 +20,8 @@ type ConsoleOptions struct {
 	S3URL string
 	// Plaintext allows sign-in by access key without TLS from other machines.
 	Plaintext bool
+	// NoRedirect keeps the S3 port from sending browsers to Listener.
+	NoRedirect bool
 	// SessionDuration is how long a sign-in lasts. The default is 12 hours.
 	SessionDuration time.Duration
 	OIDC            ConsoleOIDC
@@ -66,7 +68,7 @@ func (g *Gateway) openConsole() {
 // consoleURL returns where the S3 port sends a browser, or nil if the console has no port of its
 // own: the REST port is often not reachable by the clients of S3.
 func (g *Gateway) consoleURL() func(host string) string {
-	if g.console == nil || g.opt.Console.Listener == nil {
+	if g.console == nil || g.opt.Console.Listener == nil || g.opt.Console.NoRedirect {
 		return nil
 	}
 	return func(host string) string { return g.console.URLFor(g.opt.Console.Listener.Addr(), host) }

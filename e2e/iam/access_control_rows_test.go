@@ -146,6 +146,7 @@ var extensionRows = map[string][]probe{
 	"minio-admin import-bucket-metadata": {{method: "PUT", target: "?bucket=bkt"}},
 	"minio-admin minikv-kms-key":         {{method: "GET", target: "?id=hers", open: ownAccount}},
 	"minio-admin minikv-import-record":   {{method: "GET", target: "?bucket=bkt"}, {method: "PUT", target: "?bucket=bkt", body: "{}"}},
+	"minio-admin minikv-storage-rules":   {{method: "GET", target: "?bucket=bkt", onBucket: true}, {method: "PUT", target: "?bucket=bkt", body: `[{"compress":"on"}]`}},
 	"minio-admin list-remote-targets":    {{method: "GET", target: "?bucket=bkt", onBucket: true}, {method: "GET", open: ownBuckets}},
 	"minio-admin remove-remote-target":   {{method: "DELETE", target: "?bucket=bkt&arn=copy", onBucket: true}},
 	"minio-admin set-remote-target": {{method: "PUT", target: "?bucket=bkt", onBucket: true,

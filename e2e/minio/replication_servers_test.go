@@ -32,12 +32,14 @@ func minikvServer(t *testing.T) server {
 	return server{n, n.Kill, n.Run}
 }
 
-func minioServer(t *testing.T) server {
+func minioServer(t *testing.T) server { return minioServerWith(t) }
+
+func minioServerWith(t *testing.T, env ...string) server {
 	addr := harness.FreePort(t)
-	return startServer(t, addr, []string{
-		"HOME=" + t.TempDir(), "MINIO_ROOT_USER=" + harness.RootUser, "MINIO_ROOT_PASSWORD=" + harness.RootPassword,
-		"MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_BROWSER=off", "MINIO_KMS_SECRET_KEY=test:" + strings.Repeat("A", 43) + "=",
-	}, testenv.Need(t, "minio"), "server", t.TempDir(), "--quiet", "--address", addr, "--console-address", harness.FreePort(t))
+	return startServer(t, addr, append(env,
+		"HOME="+t.TempDir(), "MINIO_ROOT_USER="+harness.RootUser, "MINIO_ROOT_PASSWORD="+harness.RootPassword,
+		"MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_BROWSER=off", "MINIO_KMS_SECRET_KEY=test:"+strings.Repeat("A", 43)+"=",
+	), testenv.Need(t, "minio"), "server", t.TempDir(), "--quiet", "--address", addr, "--console-address", harness.FreePort(t))
 }
 
 func versityServer(t *testing.T) server {

@@ -410,3 +410,76 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 		require.NotContains(t, n.Log(), "t0ps3cret")
 	}
 }
+
+// TestBrokersWithAndWithoutTLS sends an event to each type of target in plaintext and over TLS. A
+// server that cannot be verified, or that lacks the TLS that its target asks for, gets none.
+func TestBrokersWithAndWithoutTLS(t *testing.T) {
+	testenv.Part(t, "brokers")
+	t.Parallel()
+	brokers := testenv.Need(t, "brokers")
+	certs, serverTLS, _ := writeCertificates(t)
+	serverTLS.ClientAuth = tls.NoClientCert
+	_, hook := startWebhook(t)
+	_, queue := startSQS(t)
+	addresses := map[string]string{"hook": hook.Listener.Addr().String(), "queue": queue.Listener.Addr().String(), "rabbit": startRabbitMQ(t)}
+	for _, name := range []string{"hook", "queue", "rabbit"} {
+		addresses[name+"-tls"] = startLink(t, addresses[name], serverTLS).address
+	}
+	withTLS := fmt.Sprintf("tls {cert_file: %q, key_file: %q}\n", certs+"/CAs/ca.crt", certs+"/key.pem")
+	for name, config := range map[string]string{"nats": "", "nats-tls": withTLS, "nats-either": withTLS + "allow_non_tls: true\n"} {
+		addresses[name] = harness.FreePort(t)
+		startBroker(t, addresses[name], nil, brokers, "nats", harness.WriteConfig(t, fmt.Sprintf("listen: %q\n%s", addresses[name], config)))
+	}
+	addresses["kafka"] = harness.FreePort(t)
+	startBroker(t, addresses["kafka"], nil, brokers, "kafka", addresses["kafka"], addresses["kafka"], "events", "minikv", brokerPassword)
+	behind := harness.FreePort(t)
+	addresses["kafka-tls"] = startLink(t, behind, serverTLS).address
+	startBroker(t, behind, nil, brokers, "kafka", behind, addresses["kafka-tls"], "events", "minikv", brokerPassword)
+	addresses["nobody"] = harness.FreePort(t)
+
+	const (
+		webhook = "type: webhook, token: " + hookToken + ", "
+		sqs     = "type: sqs, " + sqsKeys + ", "
+		nats    = "type: nats, subject: events, jetstream: false, "
+		kafka   = "type: kafka, topic: events, sasl: scram-sha-512, username: minikv, password: " + brokerPassword + ", "
+		rabbit  = "type: amqp, routing_key: events, drop_unroutable: true, "
+		user    = "minikv:" + brokerPassword + "@"
+		unknown = "unknown authority"
+	)
+	trust := ", ca_file: " + certs + "/CAs"
+	cases := []struct{ target, failure string }{
+		{webhook + `url: "http://${hook}"`, ""},
+		{webhook + `url: "https://${hook-tls}"` + trust, ""},
+		{webhook + `url: "https://${hook-tls}"`, unknown},
+		{sqs + `url: "http://${queue}` + sqsPath + `"`, ""},
+		{sqs + `url: "https://${queue-tls}` + sqsPath + `"` + trust, ""},
+		{sqs + `url: "https://${queue-tls}` + sqsPath + `"`, unknown},
+		{nats + `servers: "${nats}"`, ""},
+		{nats + `servers: "${nats}"` + trust, ""},
+		{nats + `servers: ["${nats}", "${nobody}"]`, ""},
+		{nats + `servers: "${nats}", tls: true`, "the server does not offer it"},
+		{nats + `servers: "tls://${nats}"`, "the server does not offer it"},
+		{nats + `servers: "${nats-tls}"` + trust, ""},
+		{nats + `servers: "${nats-tls}", tls: true` + trust, ""},
+		{nats + `servers: "${nats-tls}"`, unknown},
+		{nats + `servers: "${nats-either}"` + trust, ""},
+		{nats + `servers: "${nats-either}", tls: true`, unknown},
+		{kafka + `servers: "${kafka}"`, ""},
+		{kafka + `servers: "${kafka-tls}", tls: true` + trust, ""},
+		{kafka + `servers: "${kafka-tls}", tls: true`, unknown},
+		{rabbit + `url: "amqp://` + user + `${rabbit}"`, ""},
+		{rabbit + `url: "amqps://` + user + `${rabbit-tls}"` + trust, ""},
+		{rabbit + `url: "amqps://` + user + `${rabbit-tls}"`, unknown},
+	}
+	var targets string
+	for i, c := range cases {
+		targets += fmt.Sprintf("- {name: t%d, %s}\n", i, os.Expand(c.target, func(name string) string { return addresses[name] }))
+	}
+	n := harness.Start(t, harness.Options{Env: map[string]string{"MINIKV_NOTIFY_TARGETS": targets, "MINIKV_REACH_ALLOW": "127.0.0.1"}})
+	for i, c := range cases {
+		var a ops.NotifyTestAnswer
+		require.NoError(t, n.Operate(ops.NotifyTest.Name, ops.NotifyTestRequest{Target: fmt.Sprint("t", i)}, &a))
+		assert.Contains(t, a.Results[0].Error, c.failure, c.target)
+		assert.Equal(t, c.failure == "", a.Results[0].Error == "", "%s: %s", c.target, a.Results[0].Error)
+	}
+}

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"bytes"
+	"crypto/md5"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -125,8 +126,10 @@ func startWebhook(t *testing.T) (*inbox, *httptest.Server) {
 }
 
 const (
-	sqsPath   = "/123456789012/events.fifo"
-	sqsKeys   = "access_key: sqs-key, secret_key: sqs-t0ps3cret, session_token: session-t0ps3cret, region: eu-north-1"
+	sqsPath    = "/123456789012/events.fifo"
+	sqsKeys    = "access_key: sqs-key, secret_key: sqs-t0ps3cret, session_token: session-t0ps3cret, region: eu-north-1"
+	sqsReceipt = `<SendMessageResponse xmlns="https://queue.amazonaws.com/doc/2012-11-05/"><SendMessageResult><MessageId>1</MessageId>` +
+		"<MD5OfMessageBody>%x</MD5OfMessageBody></SendMessageResult></SendMessageResponse>"
 	sqsDenied = "<ErrorResponse><Error><Code>SignatureDoesNotMatch</Code><Message>%s</Message></Error></ErrorResponse>"
 )
 
@@ -161,7 +164,9 @@ func startSQS(t *testing.T) (*inbox, *httptest.Server) {
 		}
 		if !b.add([]byte(form.Get("MessageBody"))) {
 			w.WriteHeader(http.StatusServiceUnavailable)
+			return
 		}
+		fmt.Fprintf(w, sqsReceipt, md5.Sum([]byte(form.Get("MessageBody"))))
 	}))
 	t.Cleanup(s.Close)
 	return b, s

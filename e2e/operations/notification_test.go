@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -149,6 +150,53 @@ notify:
 
 	require.NoError(t, putRules(t, c, bucket, false))
 	awaitWorkers(t, n, "the workers are gone", func(all []ops.BucketWorker) bool { return len(all) == 0 })
+}
+
+// A response counts as a delivery only if the target has the event.
+func TestNotificationResponses(t *testing.T) {
+	t.Parallel()
+	hook, hookServer := startWebhook(t)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch path := r.URL.Path[1:]; path {
+		case "301", "302", "303", "307", "308":
+			status, _ := strconv.Atoi(path)
+			http.Redirect(w, r, "/events/", status)
+		case "loop":
+			http.Redirect(w, r, "/loop", http.StatusTemporaryRedirect)
+		case "port":
+			http.Redirect(w, r, hookServer.URL, http.StatusTemporaryRedirect)
+		case "scheme":
+			http.Redirect(w, r, "https://"+r.Host+"/events/", http.StatusTemporaryRedirect)
+		case "page":
+			fmt.Fprint(w, "<html><body>Down for maintenance</body></html>")
+		case "digest":
+			fmt.Fprintf(w, sqsReceipt, "other")
+		default:
+			hookServer.Config.Handler.ServeHTTP(w, r)
+		}
+	}))
+	defer server.Close()
+	const notFollowed = "only 307 and 308 to the same scheme, host and port are followed"
+	cases := map[string]string{
+		"307": "", "308": "", "301": notFollowed, "302": notFollowed, "303": notFollowed, "port": notFollowed, "scheme": notFollowed,
+		"loop": "more than 5 times", "page": "is not that of SQS", "digest": "MD5OfMessageBody differs",
+	}
+	var targets string
+	for path := range cases {
+		kind := "webhook, token: " + hookToken
+		if path == "page" || path == "digest" {
+			kind = "sqs"
+		}
+		targets += fmt.Sprintf("- {name: t%s, url: \"%s/%[1]s\", type: %[3]s}\n", path, server.URL, kind)
+	}
+	n := harness.Start(t, harness.Options{Env: map[string]string{"MINIKV_NOTIFY_TARGETS": targets, "MINIKV_REACH_ALLOW": "127.0.0.1"}})
+	for path, want := range cases {
+		var a ops.NotifyTestAnswer
+		require.NoError(t, n.Operate(ops.NotifyTest.Name, ops.NotifyTestRequest{Target: "t" + path}, &a))
+		require.Contains(t, a.Results[0].Error, want, path)
+		require.Equal(t, want == "", a.Results[0].Error == "", "%s: %s", path, a.Results[0].Error)
+	}
+	require.Len(t, hook.messages(), 2)
 }
 
 // A private address needs reach.allow, except in MinIO's variables.

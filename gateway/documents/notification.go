@@ -58,7 +58,8 @@ func (r *NotificationRule) Names(name, targetType string) bool {
 	return r.TargetName == name && (r.TargetType == "" || r.TargetType == targetType)
 }
 
-func (r *NotificationRule) isMinIO() bool { return r.TargetType != "" }
+// IsMinIO reports whether the rule has an ARN of MinIO.
+func (r *NotificationRule) IsMinIO() bool { return r.TargetType != "" }
 
 func (r *NotificationRule) filter(name string) string {
 	for _, f := range r.Filters {
@@ -70,21 +71,11 @@ func (r *NotificationRule) filter(name string) string {
 }
 
 // MatchesKey applies the filters. With an ARN of AWS, a value may also be URL-encoded. With one of
-// MinIO, a * in it stands for any text.
+// MinIO, they are a MinIOFilter.
 func (r *NotificationRule) MatchesKey(key string) bool {
 	prefix, suffix := r.filter("prefix"), r.filter("suffix")
-	if r.isMinIO() {
-		start, inner, _ := strings.Cut(prefix, "*")
-		rest, ok := strings.CutPrefix(key, start)
-		if !ok || !strings.Contains(rest, inner) {
-			return false
-		}
-		inner, end, wild := strings.Cut(suffix, "*")
-		if !wild {
-			inner, end = "", suffix
-		}
-		rest, ok = strings.CutSuffix(key, end)
-		return ok && strings.Contains(rest, inner)
+	if r.IsMinIO() {
+		return MinIOFilter{prefix, suffix}.Matches(key)
 	}
 	has := func(at func(s, part string) bool, value string) bool {
 		decoded, err := url.QueryUnescape(value)
@@ -143,7 +134,7 @@ func parseNotification(body []byte) (Document, error) {
 		return nil, err
 	}
 	for i := range n.Rules {
-		if r := &n.Rules[i]; r.ID == "" && !r.isMinIO() { // the same whenever the rule comes again
+		if r := &n.Rules[i]; r.ID == "" && !r.IsMinIO() { // the same whenever the rule comes again
 			sum := sha256.Sum256(r.appendXML(nil))
 			r.ID = hex.EncodeToString(sum[:12])
 		}
@@ -244,10 +235,8 @@ func (r *NotificationRule) parseARN() error {
 		return s3.InvalidArgument(r.Element, r.ARN, "The ARN could not be parsed. A "+r.Element+" is arn:aws:"+service+":REGION:ACCOUNT:"+name+
 			" or arn:minio:"+service+"::NAME:TYPE; `minikv notify status` lists the targets.")
 	}
-	for _, f := range r.Filters {
-		if r.isMinIO() && strings.Count(f.Value, "*") > 1 {
-			return s3.InvalidArgument("FilterRule.Value", f.Value, "A prefix or suffix can not have more than one wildcard.")
-		}
+	if r.IsMinIO() {
+		return MinIOFilter{r.filter("prefix"), r.filter("suffix")}.Check()
 	}
 	return nil
 }
@@ -259,7 +248,7 @@ func (n *Notification) checkPairs() error {
 		a := &n.Rules[i]
 		for _, b := range n.Rules[:i] {
 			switch {
-			case !a.isMinIO() && !b.isMinIO() && a.overlaps(&b):
+			case !a.IsMinIO() && !b.IsMinIO() && a.overlaps(&b):
 				return s3.NewError(s3.CodeInvalidArgument, "Configuration is ambiguously defined. Cannot have overlapping suffixes in two rules "+
 					"if the prefixes are overlapping for the same event type.")
 			case a.ID != "" && a.ID == b.ID:

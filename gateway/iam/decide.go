@@ -201,7 +201,9 @@ func (r *Request) byACL() policy.Named {
 }
 
 // wide says that the request is about objects that it names later.
-func (r *Request) wide() bool { return r.Key == "" && !r.KeyIsPrefix && policy.OnObjects(string(r.Action)) }
+func (r *Request) wide() bool {
+	return r.Key == "" && !r.KeyIsPrefix && policy.OnObjects(string(r.Action))
+}
 
 // query is the request as policies are asked.
 func (r *Request) query() *policy.Request {

@@ -41,6 +41,12 @@ type Rights struct {
 	Gone bool
 }
 
+// Unlimited reports whether the caller is the root of its account, and no policy limits its key.
+func (a *Account) Unlimited() bool {
+	rights := a.Rights()
+	return a != Anonymous && (rights == nil || rights.Root && len(rights.Limits) == 0)
+}
+
 // Subject returns the sub claim of a web identity, or "" for other callers.
 func (x *Rights) Subject() string {
 	for key, values := range x.Said {

@@ -51,6 +51,12 @@ func (w *WatchRights) MayRead(c *metapb.ChangeRow) bool {
 	return ask.on(w.bucket) == nil
 }
 
+// MayDecrypt reports whether the caller may use the KMS key of the version that a change concerns,
+// which HeadObject needs too. A change does not name the key, so only an account's root qualifies.
+func (w *WatchRights) MayDecrypt(c *metapb.ChangeRow) bool {
+	return c.SealKind != object.SealedByMaster || w.ask.Who.CanonicalID == w.bucket.Owner && w.ask.Who.Unlimited()
+}
+
 // OpenFeed turns on the change feed of a bucket for a watcher, or keeps it on for another day. The
 // feed takes space, so only callers of the bucket's own account may do that.
 func (o *Objects) OpenFeed(ctx context.Context, ask Ask) (*metapb.BucketRow, error) {

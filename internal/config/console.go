@@ -19,6 +19,7 @@ type Console struct {
 	Address         string // of a port of its own; empty: none; or ConsoleOff
 	URL             string // without a final slash; empty: unknown
 	Plaintext       bool
+	Redirect        bool
 	SessionDuration time.Duration
 
 	Issuer, ClientID, ClientSecret, Label string

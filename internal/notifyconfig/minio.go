@@ -115,7 +115,7 @@ func FromMinIO(environ []string) (targets []Target, warnings []string) {
 			}
 			continue
 		}
-		t, err := m.build(ignore)
+		t, err := m.build(Target{Name: m.id, Type: m.kind, Format: FormatMinIO, FromMinIO: true}, ignore)
 		if err != nil {
 			warnings = append(warnings, fmt.Sprintf("the notification target %s is not available: %s", id, strings.ReplaceAll(err.Error(), "\n", "; ")))
 			continue
@@ -163,9 +163,8 @@ func splitVariable(name string, vars map[string]string) (kind, key, id, why stri
 	return kind, key, id, why
 }
 
-// build makes the target, and reports the keys that have no effect to ignore.
-func (m *minioTarget) build(ignore func(key, why string)) (Target, error) {
-	t := Target{Name: m.id, Type: m.kind, Format: FormatMinIO, FromMinIO: true}
+// build returns t with the values of the variables. It calls ignore for keys that have no effect.
+func (m *minioTarget) build(t Target, ignore func(key, why string)) (Target, error) {
 	var all []error
 	fail := func(key string, err error) { all = append(all, fmt.Errorf("%s: %w", m.variable(key), err)) }
 	on := func(key string) bool {

@@ -2,7 +2,10 @@ package notifyconfig
 
 import (
 	"cmp"
+	"maps"
+	"reflect"
 	"regexp"
+	"strconv"
 	"strings"
 )
 
@@ -17,6 +20,28 @@ type MinIOCommand struct {
 	Type, ID string
 	// Variables are the same settings as lines NAME=value. There are none unless IsMinIOType(Type).
 	Variables []string
+
+	values map[string]string // the same, by key
+}
+
+// Keeps reports whether the command would leave a target as it is. Keys that the command does not
+// have keep their values, as in MinIO.
+func (c MinIOCommand) Keeps(t Target) bool {
+	// These keys have no field of their own, and build would take their absence for the default.
+	values := map[string]string{}
+	switch {
+	case t.SASL != "":
+		values["SASL"], values["SASL_MECHANISM"] = "on", t.SASL
+	case t.Type == AMQP:
+		values["MANDATORY"] = strconv.FormatBool(!t.DropUnroutable)
+		if t.Transient {
+			values["DELIVERY_MODE"] = "1"
+		}
+	}
+	maps.Copy(values, c.values)
+	changed, err := (&minioTarget{kind: c.Type, id: c.ID, values: values}).build(t, func(string, string) {})
+	enabled, _ := parseBool(c.values["ENABLE"])
+	return t.FromMinIO && enabled && err == nil && reflect.DeepEqual(changed, t)
 }
 
 // ParseMinIOCommand reports false if the line is not about a notification target.
@@ -51,6 +76,7 @@ func ParseMinIOCommand(line string) (MinIOCommand, bool) {
 		}
 	}
 	finish(len(line))
+	c.values = values
 	for _, key := range keys {
 		if !strings.HasPrefix(cmp.Or(commonKeys[key], minioKeys[c.Type][key]), noEffect) && key != "COMMENT" {
 			c.Variables = append(c.Variables, MinIOVariable(c.Type, key, c.ID)+"="+values[key])

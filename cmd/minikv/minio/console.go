@@ -2,6 +2,7 @@ package minio
 
 import (
 	"net"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,6 +27,9 @@ func (p *plan) translateConsole() {
 		} else {
 			p.settings["MINIKV_CONSOLE_SESSION_DURATION"] = text
 		}
+	}
+	if p.vars["MINIO_BROWSER_REDIRECT"] != "" {
+		p.settings["MINIKV_CONSOLE_REDIRECT"] = strconv.FormatBool(p.vars.On("MINIO_BROWSER_REDIRECT"))
 	}
 	p.byDefault("MINIKV_CONSOLE_PLAINTEXT", "true") // as in MinIO; the page shows a warning
 }

@@ -15,7 +15,7 @@ func (n *Node) consoleOptions() *gateway.ConsoleOptions {
 		return nil
 	}
 	opt := &gateway.ConsoleOptions{
-		Listener: n.consoleL, S3URL: n.cfg.S3URL, Plaintext: c.Plaintext, SessionDuration: c.SessionDuration,
+		Listener: n.consoleL, S3URL: n.cfg.S3URL, Plaintext: c.Plaintext, NoRedirect: !c.Redirect, SessionDuration: c.SessionDuration,
 		OIDC: gateway.ConsoleOIDC{
 			Issuer: c.Issuer, ClientID: c.ClientID, ClientSecret: c.ClientSecret, Label: c.Label, Scopes: c.Scopes, Roles: c.Roles,
 		},

@@ -67,10 +67,8 @@ func (u undo) findToList(bucket, prefix, moment string) (*metapb.MomentAnswer, e
 // binding returns a bucket with the rules that bind the caller. The root of an account can remove
 // any bucket policy, so that of a deleted bucket, which nobody can change, does not bind it.
 func (u undo) binding(b *iam.Bucket, deleted bool) *iam.Bucket {
-	if caller := u.caller(); deleted && caller != nil {
-		if rights := caller.Who.Rights(); rights == nil || rights.Root && len(rights.Limits) == 0 {
-			return &iam.Bucket{Name: b.Name, Owner: b.Owner}
-		}
+	if caller := u.caller(); deleted && caller != nil && caller.Who.Unlimited() {
+		return &iam.Bucket{Name: b.Name, Owner: b.Owner}
 	}
 	return b
 }

@@ -92,7 +92,12 @@ func OpenFolder(path string) (*Folder, error) {
 		}
 	}
 	f.alone = len(f.buckets) == 0
-	f.plain = f.alone
+	if f.plain = f.alone; f.plain {
+		if file := f.findMinIOFile(path); file != "" {
+			return nil, fmt.Errorf("%s holds the data of a MinIO server (%s), which minikv cannot read. Its files are not the objects, and some "+
+				"have the secret keys of its users. Start MinIO on it, and run minikv import --from http://THAT-SERVER:9000", path, file)
+		}
+	}
 	return f, nil
 }
 

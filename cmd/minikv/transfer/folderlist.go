@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"io"
 	"iter"
 	"os"
 	"path/filepath"
@@ -79,4 +80,31 @@ func (f *Folder) children(dir string) (all []child, err error) {
 	}
 	slices.SortFunc(all, func(a, b child) int { return strings.Compare(a.key, b.key) })
 	return all, nil
+}
+
+// findMinIOFile returns the first file or folder below dir that only MinIO's drives have, or "".
+// It passes over folders that it cannot read: the listing reports those.
+func (f *Folder) findMinIOFile(dir string) string {
+	children, _ := f.children(dir)
+	for _, c := range children {
+		if c.key == ".minio.sys/" || c.key == "xl.meta" && beginsWith(c.path, "XL2 ") || c.key == "xl.json" && beginsWith(c.path, `{"version":"1.0.1","format":"xl"`) {
+			return c.path
+		}
+		if c.folder {
+			if found := f.findMinIOFile(c.path); found != "" {
+				return found
+			}
+		}
+	}
+	return ""
+}
+
+func beginsWith(name, magic string) bool {
+	file, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	start, _ := io.ReadAll(io.LimitReader(file, int64(len(magic)))) // a short read differs too
+	return string(start) == magic
 }

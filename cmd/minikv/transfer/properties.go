@@ -147,6 +147,9 @@ func init() { // the functions in the table use the table
 		{name: "ownership", title: "the ownership controls", lacks: productMinIO, setting: &setting{
 			query: "ownershipControls", root: "OwnershipControls", early: unchanged,
 		}},
+		{name: "storage-rules", title: "the storage rules (erasure code and compression)", lacks: productOther | productMinIO, setting: &setting{
+			read: (*S3).readStorageRules, write: (*S3).writeStorageRules, canonical: strings.TrimSpace, early: unchanged,
+		}},
 		{name: "bucket-tags", title: "the bucket's tags", setting: &setting{query: "tagging", root: "Tagging", early: unchanged}},
 		{name: "cors", title: "the CORS rules", setting: &setting{query: "cors", root: "CORSConfiguration", early: unchanged}},
 		{name: "website", title: "the website configuration", lacks: productMinIO, setting: &setting{

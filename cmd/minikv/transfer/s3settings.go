@@ -3,6 +3,7 @@ package transfer
 // How an S3 server creates buckets, and reads and writes their settings.
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -116,4 +117,22 @@ func (s *S3) writeQuota(ctx context.Context, bucket, text string) error {
 		body = quota{}
 	}
 	return s.admin(ctx, minioadmin.Call{Method: http.MethodPut, Path: "set-bucket-quota", Query: url.Values{"bucket": {bucket}}, Body: body}, nil)
+}
+
+const storageRulesPath = "minikv-storage-rules"
+
+func (s *S3) readStorageRules(ctx context.Context, bucket string) (string, error) {
+	var text []byte
+	err := s.admin(ctx, minioadmin.Call{Method: http.MethodGet, Path: storageRulesPath, Query: url.Values{"bucket": {bucket}}}, &text)
+	switch {
+	case Status(err) == http.StatusNotImplemented, errors.Is(err, errNoCredentials): // an older version does not tell them
+		return "", errUnsupported
+	case err != nil || string(text) == "[]":
+		return "", err
+	}
+	return string(text), nil
+}
+
+func (s *S3) writeStorageRules(ctx context.Context, bucket, text string) error {
+	return s.admin(ctx, minioadmin.Call{Method: http.MethodPut, Path: storageRulesPath, Query: url.Values{"bucket": {bucket}}, Body: []byte(cmp.Or(text, "[]"))}, nil)
 }

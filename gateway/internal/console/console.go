@@ -21,6 +21,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -131,6 +132,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // serveOwnPort also accepts the path of Config.URL as a prefix, for proxies that do not remove it.
 func (s *Server) serveOwnPort(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.EscapedPath()
+	if health := minioHealth[path]; health != "" {
+		r = r.Clone(r.Context())
+		r.URL, r.RequestURI = &url.URL{Path: health}, health
+		s.cfg.Admin.ServeHTTP(w, r)
+		return
+	}
 	if s.cfg.URL != nil {
 		if path+"/" == s.cfg.URL.EscapedPath() && request.IsNavigation(r) {
 			http.Redirect(w, r, path+"/", http.StatusFound)
@@ -143,8 +150,23 @@ func (s *Server) serveOwnPort(w http.ResponseWriter, r *http.Request) {
 			path = "/" + rest
 		}
 	}
+	if minioPages.MatchString(path) && r.Method == http.MethodGet {
+		w.Header().Set("Location", "./"+strings.Repeat("../", strings.Count(path, "/")-1)) // relative, for proxies
+		w.WriteHeader(http.StatusFound)
+		return
+	}
 	s.serve(w, r, strings.TrimPrefix(path, "/"))
 }
+
+// minioHealth maps the paths that health checks ask on the port of MinIO's console to those of the
+// REST port.
+var minioHealth = map[string]string{
+	"/minio/health/live": "/health/live", "/minio/health/ready": "/health/ready",
+	"/minio/health/cluster": "/health/ready", "/minio/health/cluster/read": "/health/ready",
+}
+
+// minioPages matches the pages of MinIO's console, to which READMEs and bookmarks link.
+var minioPages = regexp.MustCompile(`^/(minio|login|browser|buckets|access-keys|identity|policies|tools|settings|dashboard)(/|$)`)
 
 // route is a row of the table of routes.
 type route struct {

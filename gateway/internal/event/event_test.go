@@ -43,7 +43,10 @@ func TestMinIOMessage(t *testing.T) {
 	o := MinIO(c, source).S3.Object
 	require.Equal(t, "a+dir%2F%C3%A9%2B.txt", o.Key)
 	require.Equal(t, map[string]string{"content-type": "text/plain", "X-Amz-Meta-My-Name": "v"}, o.UserMetadata)
-	c.SealKind = object.SealedByStore + 1
+	require.Equal(t, "ann", MinIO(c, source).UserIdentity.PrincipalID)
+	c.SealKind = object.SealedByMaster
+	require.Equal(t, o, MinIO(c, source).S3.Object)
+	c.SealKind = object.SealedByCustomer
 	require.Empty(t, MinIO(c, source).S3.Object.UserMetadata, "reading it takes a key")
 }
 

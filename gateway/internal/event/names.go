@@ -2,6 +2,7 @@
 package event
 
 import (
+	"slices"
 	"strings"
 
 	"minikv/proto/metapb"
@@ -78,4 +79,19 @@ func Known(pattern string) bool {
 		}
 	}
 	return Matches(pattern, expired.aws) || Matches(pattern, expiredMarked.aws)
+}
+
+// Reads begins the names of the events of GET and HEAD.
+const Reads = "s3:ObjectAccessed:"
+
+// absent begin the names of the events that AWS or MinIO have, and minikv has not.
+var absent = []string{
+	Reads, "s3:ObjectRestore:", "s3:Replication:", "s3:IntelligentTiering", "s3:ReducedRedundancyLostObject", "s3:ObjectAnnotation:",
+	"s3:ObjectTransition:", "s3:Scanner:", "s3:BucketCreated", "s3:BucketRemoved", "s3:LifecycleDelMarkerExpiration:", "s3:ObjectRemoved:NoOP",
+	"s3:ObjectRemoved:DeleteAllVersions",
+}
+
+// Absent reports whether a pattern that is not Known names events of AWS or MinIO.
+func Absent(pattern string) bool {
+	return slices.ContainsFunc(absent, func(start string) bool { return strings.HasPrefix(pattern, start) })
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/textproto"
 	"net/url"
 	"strings"
@@ -21,6 +22,7 @@ type Source struct {
 	Owner           string // of the bucket
 	ConfigurationID string // of the rule that asks for the event
 	Endpoint        string // URL of the store, for MinIO's form; may be empty
+	DeploymentID    string // as `mc admin info` shows it, for MinIO's form
 }
 
 // Record is an S3 event record.
@@ -52,9 +54,10 @@ type RequestParameters struct {
 
 // ResponseElements identify that request.
 type ResponseElements struct {
-	RequestID string `json:"x-amz-request-id"`
-	HostID    string `json:"x-amz-id-2"`
-	Endpoint  string `json:"x-minio-origin-endpoint,omitempty"`
+	RequestID  string `json:"x-amz-request-id"`
+	HostID     string `json:"x-amz-id-2"`
+	Endpoint   string `json:"x-minio-origin-endpoint,omitempty"`
+	Deployment string `json:"x-minio-deployment-id,omitempty"`
 }
 
 // Entity is what has changed.
@@ -107,9 +110,9 @@ const lifecycleService = "s3.amazonaws.com"
 func HasObject(c *metapb.ChangeRow) bool { return !c.DeleteMarker && byKind[c.Kind] != removed }
 
 // ShowsAttributes reports whether the content type and the user metadata of a change may be passed
-// on. Reading those of SSE-KMS and SSE-C objects takes a key.
+// on. Reading those of an SSE-C object takes the customer's key.
 func ShowsAttributes(c *metapb.ChangeRow) bool {
-	return HasObject(c) && c.Attributes != nil && (c.SealKind == 0 || c.SealKind == object.SealedByStore)
+	return HasObject(c) && c.Attributes != nil && c.SealKind != object.SealedByCustomer
 }
 
 // record returns what both forms have in common.
@@ -157,21 +160,37 @@ func AWS(c *metapb.ChangeRow, s Source) Record {
 func MinIO(c *metapb.ChangeRow, s Source) Record {
 	r := record(c, s)
 	r.EventVersion, r.EventSource, r.EventName = "2.0", "minio:s3", MinIOName(c)
-	r.RequestParameters.PrincipalID, r.RequestParameters.Region = r.UserIdentity.PrincipalID, s.Region
-	r.ResponseElements.Endpoint = s.Endpoint
 	r.Source = &Client{Host: c.Client.GetAddress(), UserAgent: c.Client.GetUserAgent()}
+	if _, user, ok := strings.Cut(c.By, " "); ok { // MinIO names the user to whom an access key belongs
+		r.UserIdentity.PrincipalID, _, _ = strings.Cut(user, ":")
+	}
+	switch {
+	case c.Kind == metapb.ChangeKind_CHANGE_TRANSITION:
+		r.Source.UserAgent = "Internal: [ILM-Transition]"
+	case c.Lifecycle:
+		r.Source.UserAgent = "Internal: [ILM-Expiry]"
+	}
+	r.RequestParameters.PrincipalID, r.RequestParameters.Region = r.UserIdentity.PrincipalID, s.Region
+	r.ResponseElements.Endpoint, r.ResponseElements.Deployment = s.Endpoint, s.DeploymentID
+	r.S3.ConfigurationID = cmp.Or(s.ConfigurationID, "Config")
 	o := &r.S3.Object
-	if o.Key = url.QueryEscape(c.Key); !ShowsAttributes(c) {
-		return r
-	}
-	o.ContentType, o.UserMetadata = c.Attributes.ContentType, make(map[string]string, 1+len(c.Attributes.UserMetadata))
-	if o.ContentType != "" {
-		o.UserMetadata["content-type"] = o.ContentType
-	}
-	for _, p := range c.Attributes.UserMetadata {
-		o.UserMetadata[textproto.CanonicalMIMEHeaderKey("x-amz-meta-"+p.Name)] = p.Value
+	if o.Key = url.QueryEscape(c.Key); ShowsAttributes(c) {
+		o.ContentType, o.UserMetadata = c.Attributes.ContentType, minioMetadata(c.Attributes)
 	}
 	return r
+}
+
+// minioMetadata returns the headers that are stored with an object, in MinIO's spelling.
+func minioMetadata(a *metapb.Attributes) map[string]string {
+	all := map[string]string{
+		"content-type": a.ContentType, "content-encoding": a.ContentEncoding, "content-language": a.ContentLanguage,
+		"content-disposition": a.ContentDisposition, "cache-control": a.CacheControl, "x-amz-storage-class": a.StorageClass,
+	}
+	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
+	for _, p := range a.UserMetadata {
+		all[textproto.CanonicalMIMEHeaderKey("x-amz-meta-"+p.Name)] = p.Value
+	}
+	return all
 }
 
 // AWSMessage returns the JSON message with the record that AWS returns.

@@ -26,17 +26,19 @@ var archiveTurn = make(chan struct{}, 1)
 type minioArchive struct {
 	method string // "": GET and PUT
 	do     func(c *call, query url.Values, body []byte) error
+	small  bool // it has no archive and no secret, and authorizes its caller itself
 }
 
 var minioArchives = map[string]minioArchive{
-	"export-iam":             {http.MethodGet, (*call).exportIAM},
-	"import-iam":             {http.MethodPut, (*call).importIAM},
-	"import-iam-v2":          {http.MethodPut, (*call).importIAM},
-	"export-bucket-metadata": {http.MethodGet, (*call).exportBuckets},
-	"import-bucket-metadata": {http.MethodPut, (*call).importBuckets},
-	"minikv-sync-iam":        {http.MethodPut, (*call).syncIAM},
-	"minikv-kms-key":         {http.MethodGet, (*call).describeKMSKey},
-	"minikv-import-record":   {"", (*call).importRecord},
+	"export-iam":             {http.MethodGet, (*call).exportIAM, false},
+	"import-iam":             {http.MethodPut, (*call).importIAM, false},
+	"import-iam-v2":          {http.MethodPut, (*call).importIAM, false},
+	"export-bucket-metadata": {http.MethodGet, (*call).exportBuckets, false},
+	"import-bucket-metadata": {http.MethodPut, (*call).importBuckets, false},
+	"minikv-sync-iam":        {http.MethodPut, (*call).syncIAM, false},
+	"minikv-kms-key":         {http.MethodGet, (*call).describeKMSKey, true},
+	"minikv-import-record":   {"", (*call).importRecord, true},
+	"minikv-storage-rules":   {"", (*call).storageRules, true},
 }
 
 // archive does such a call. The body is read once its sender is known.
@@ -48,14 +50,14 @@ func (c *call) archive(name, query string, a minioArchive) error {
 		return err
 	}
 	c.Operation = "MinIOAdmin:" + name
-	small, limit := name == "minikv-kms-key" || name == "minikv-import-record", minioArchiveMax
-	if small { // these have no archive and no secret, and policies decide about them
+	limit := minioArchiveMax
+	if a.small {
 		limit = object.DocumentBytesMax
 	}
 	switch {
 	case c.HTTP.Method != a.method && (a.method != "" || c.HTTP.Method != http.MethodGet && c.HTTP.Method != http.MethodPut):
 		return s3.NewError(s3.CodeMethodNotAllowed, "")
-	case !small && !c.Account.Operator():
+	case !a.small && !c.Account.Operator():
 		return s3.NewError(s3.CodeAccessDenied, "This operation requires root credentials.")
 	}
 	params, err := url.ParseQuery(query)
@@ -75,7 +77,7 @@ func (c *call) archive(name, query string, a minioArchive) error {
 			return err
 		}
 	}
-	if small {
+	if a.small {
 		return a.do(c, params, body)
 	}
 	select {

@@ -36,7 +36,7 @@ func (c *call) setConfig(body []byte) error {
 		return s3.Errorf(s3.CodeNotImplemented, "minikv has no notification targets of the type %s. It has %s: see the setting notify.targets.",
 			command.Type, strings.Join(notifyconfig.Types, ", "))
 	}
-	if targets, _ := notifyconfig.FromMinIO(command.Variables); len(targets) == 1 && c.Port.Notify.Has(targets[0]) {
+	if c.Port.Notify.Satisfies(command) {
 		c.Set("x-minio-config-applied", "true") // no restart is needed
 		c.SendEmpty(http.StatusOK)
 		return nil

@@ -3,6 +3,7 @@ package minioapi
 import (
 	"context"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"minikv/gateway/internal/s3port"
@@ -72,3 +73,33 @@ func (c *healthCall) Fail(err error) { c.FailAs(err, s3port.S3Errors) }
 
 // Names implements request.Handler, so that the log shows which check it was.
 func (c *healthCall) Names() (bucket, key string) { return c.target.Bucket, c.target.Key }
+
+// Metrics is the row for the paths at which Prometheus scrapes MinIO. The metrics of minikv have
+// other names, so dashboards and alerts for MinIO would silently show nothing.
+var Metrics = s3port.Protocol{Matches: isMetrics, New: func() s3port.Handler { return new(metricsCall) }}
+
+var metricsPaths = regexp.MustCompile(`^/minio/(v2/metrics/(cluster|node|bucket|resource)|metrics/v3(/.*)?|prometheus/metrics)$`)
+
+// isMetrics leaves a request that is signed for S3 to the bucket named minio.
+func isMetrics(p *s3port.Port, r *http.Request) bool {
+	if !strings.HasPrefix(r.URL.Path, "/minio/") || r.Method != http.MethodGet || !metricsPaths.MatchString(r.URL.Path) {
+		return false
+	}
+	if target, err := p.Target(r); err != nil || target.VirtualHost {
+		return false
+	}
+	signed, err := p.ParseSigned(r)
+	return strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") || err == nil && sigv4.Classify(signed) == sigv4.AuthAnonymous
+}
+
+type metricsCall struct{ s3port.Call }
+
+// Handle implements request.Handler.
+func (c *metricsCall) Handle() error {
+	c.Operation = "MinIOMetrics"
+	return s3.NewError(s3.CodeNotImplemented, "MinIO's metrics are not implemented. Scrape /metrics on the REST port, whose address is the setting "+
+		"MINIKV_REST. The metrics there have other names; see docs/guides/monitoring.md.")
+}
+
+// Fail implements request.Handler.
+func (c *metricsCall) Fail(err error) { c.FailAs(err, s3port.S3Errors) }

@@ -8,6 +8,7 @@ package notify
 import (
 	"context"
 	"crypto/rand"
+	"encoding/hex"
 	"encoding/json"
 	"net/netip"
 	"reflect"
@@ -39,7 +40,7 @@ type Config struct {
 }
 
 // Service has the targets of a gateway. Safe for concurrent use. A nil Service has none, and only
-// Prepare, Has and MinIOARNs may be called on it.
+// Prepare, Satisfies, DeploymentID and MinIOARNs may be called on it.
 type Service struct {
 	Config
 	targets atomic.Pointer[targets] // never nil
@@ -112,16 +113,18 @@ func (s *Service) replace(defined []notifyconfig.Target) {
 	}
 }
 
-// Has reports whether the gateway has exactly this target.
-func (s *Service) Has(t notifyconfig.Target) bool {
-	own := s.target(t.ID())
-	if own == nil {
-		return false
+// Satisfies reports whether the gateway has the target of a command, with the command's values.
+func (s *Service) Satisfies(c notifyconfig.MinIOCommand) bool {
+	own := s.target(c.ID + ":" + c.Type)
+	return own != nil && c.Keeps(own.Target)
+}
+
+// DeploymentID returns the id of the store, as MinIO's clients are shown it.
+func (s *Service) DeploymentID() string {
+	if s == nil {
+		return ""
 	}
-	if t.CAFile == "" {
-		t.CAFile = own.CAFile // MinIO's directory of certificates
-	}
-	return reflect.DeepEqual(own.Target, t)
+	return hex.EncodeToString(s.Meta.Layout().GetCluster().GetId())
 }
 
 func minioARN(t *notifyconfig.Target) string { return "arn:minio:sqs::" + t.ID() }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
 	"minikv/gateway/documents"
@@ -25,16 +26,6 @@ const testTimeout = 10 * time.Second
 // notValidated starts the messages about destinations, as in AWS.
 const notValidated = "Unable to validate the following destination configurations: "
 
-// readEvents never happen here. They are accepted beside others, since mc adds them by default.
-const readEvents = "s3:ObjectAccessed:"
-
-// absentEvents start the events that AWS or MinIO have, and minikv has not.
-var absentEvents = []string{
-	readEvents, "s3:ObjectRestore:", "s3:Replication:", "s3:IntelligentTiering", "s3:ReducedRedundancyLostObject", "s3:ObjectAnnotation:",
-	"s3:ObjectTransition:", "s3:Scanner:", "s3:BucketCreated", "s3:BucketRemoved", "s3:LifecycleDelMarkerExpiration:", "s3:ObjectRemoved:NoOP",
-	"s3:ObjectRemoved:DeleteAllVersions",
-}
-
 // onlyMinIO matches the events that have no message in the format of AWS.
 var onlyMinIO = regexp.MustCompile(`^s3:(ObjectTransition:|ObjectCreated:(PutTagging|DeleteTagging|PutRetention|PutLegalHold))`)
 
@@ -49,7 +40,7 @@ type Request struct {
 // n.Targets. Its refusals are S3 errors.
 func (s *Service) Prepare(ctx context.Context, n *documents.Notification, q Request) error {
 	for i := range n.Rules {
-		if err := checkEvents(n.Rules[i].Events); err != nil {
+		if err := s.checkEvents(&n.Rules[i], q.Bucket.Name); err != nil {
 			return err
 		}
 	}
@@ -81,12 +72,16 @@ func (s *Service) Prepare(ctx context.Context, n *documents.Notification, q Requ
 	return tests.Wait()
 }
 
-func checkEvents(events []string) error {
-	for _, e := range events {
+// checkEvents accepts events that never happen here only beside others: reads, which mc adds by
+// default, and with an ARN of MinIO all of them, since init scripts ask for whole groups.
+func (s *Service) checkEvents(r *documents.NotificationRule, bucket string) error {
+	others := slices.ContainsFunc(r.Events, event.Known)
+	for _, e := range r.Events {
 		switch {
-		case event.Known(e):
-		case strings.HasPrefix(e, readEvents) && slices.ContainsFunc(events, event.Known):
-		case slices.ContainsFunc(absentEvents, func(start string) bool { return strings.HasPrefix(e, start) }):
+		case event.Known(e), others && strings.HasPrefix(e, event.Reads):
+		case others && event.Absent(e) && r.IsMinIO() && s != nil:
+			s.Log.Warn("a notification rule asks for an event that minikv never sends", zap.String("bucket", bucket), zap.String("event", e))
+		case event.Absent(e):
 			return s3.Errorf(s3.CodeNotImplemented, "The event %s is not implemented. Events exist for changes of objects, such as s3:ObjectCreated:* and s3:ObjectRemoved:*.", e)
 		default:
 			return s3.InvalidArgument("Event", e, fmt.Sprintf("The event is not supported for notifications: %q. Examples are s3:ObjectCreated:* and s3:ObjectRemoved:Delete.", e))

@@ -110,7 +110,8 @@ func (w *worker) send(ctx context.Context, change feed.Change) error {
 	return t.Send(ctx, &sender.Message{
 		ID: hex.EncodeToString(id[:16]), Bucket: c.bucket.Name, Key: row.Key, Event: name,
 		Body: encode(row, event.Source{
-			Region: cmp.Or(c.bucket.Region, s.Region), Bucket: c.bucket.Name, Owner: c.bucket.Owner, ConfigurationID: c.rules[i].ID, Endpoint: s.Endpoint,
+			Region: cmp.Or(c.bucket.Region, s.Region), Bucket: c.bucket.Name, Owner: c.bucket.Owner, ConfigurationID: c.rules[i].ID,
+			Endpoint: s.Endpoint, DeploymentID: s.DeploymentID(),
 		}),
 	})
 }

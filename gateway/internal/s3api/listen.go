@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/gateway/internal/event"
 	"minikv/gateway/internal/watch"
@@ -27,13 +27,6 @@ const (
 	listenPingMax     = 3600 // seconds
 	listenEventsMax   = 100  // each change is compared with all of them
 )
-
-// silentEvents begin the names of MinIO's events that never happen here. Clients ask for them
-// beside others.
-var silentEvents = []string{
-	"s3:ObjectAccessed:", "s3:BucketCreated", "s3:BucketRemoved", "s3:Replication:", "s3:ObjectRestore:", "s3:ObjectTransition:",
-	"s3:Scanner:", "s3:LifecycleDelMarkerExpiration:", "s3:ObjectRemoved:NoOP", "s3:ObjectRemoved:DeleteAllVersions",
-}
 
 func (c *call) asksForEvents() bool { return c.HTTP.Method == http.MethodGet && c.query.Has("events") }
 
@@ -68,7 +61,7 @@ func (c *call) eventPatterns() (patterns []string, err error) {
 		case p.Name != "events":
 		case event.Known(p.Value):
 			patterns = append(patterns, p.Value)
-		case slices.ContainsFunc(silentEvents, func(start string) bool { return strings.HasPrefix(p.Value, start) }):
+		case event.Absent(p.Value):
 			silent = p.Value
 		default:
 			return nil, s3.InvalidArgument("events", p.Value, "The event is unknown. Use a name such as s3:ObjectCreated:* or s3:ObjectRemoved:*.")
@@ -100,7 +93,11 @@ func (c *call) listen() error {
 	if c.s.watches == nil {
 		return s3.NewError(s3.CodeNotImplemented, "This server has no change feeds.")
 	}
-	s, err := c.s.watches.Open(&c.Request, c.ask(), c.query.Get("prefix"), nil)
+	filter := documents.MinIOFilter{Prefix: c.query.Get("prefix"), Suffix: c.query.Get("suffix")}
+	if err := filter.Check(); err != nil {
+		return err
+	}
+	s, err := c.s.watches.Open(&c.Request, c.ask(), filter.Start(), nil)
 	if err != nil {
 		return err
 	}
@@ -109,8 +106,8 @@ func (c *call) listen() error {
 	c.Set("Cache-Control", "no-store")
 	c.Set("X-Accel-Buffering", "no")
 	c.WriteHeader(http.StatusOK)
-	source := event.Source{Region: c.s.regionOf(s.Bucket), Bucket: s.Bucket.Name, Owner: s.Bucket.Owner, ConfigurationID: "Config"}
-	control, suffix := http.NewResponseController(c.Unwrap()), c.query.Get("suffix")
+	source := event.Source{Region: c.s.regionOf(s.Bucket), Bucket: s.Bucket.Name, Owner: s.Bucket.Owner, DeploymentID: c.Port.Notify.DeploymentID()}
+	control := http.NewResponseController(c.Unwrap())
 	for ping := time.Now().Add(every); control.Flush() == nil; {
 		changes, err := s.Next(ping)
 		if errors.Is(err, watch.ErrGone) {
@@ -118,7 +115,7 @@ func (c *call) listen() error {
 		} else if err != nil {
 			break // the client reconnects, and is then told what is wrong
 		}
-		text := appendEvents(nil, changes, patterns, suffix, source)
+		text := appendEvents(nil, changes, patterns, filter, source)
 		if len(text) == 0 && !time.Now().Before(ping) {
 			text = keepAlive
 		}
@@ -132,11 +129,11 @@ func (c *call) listen() error {
 	return nil
 }
 
-func appendEvents(dst []byte, changes []*metapb.ChangeRow, patterns []string, suffix string, source event.Source) []byte {
+func appendEvents(dst []byte, changes []*metapb.ChangeRow, patterns []string, filter documents.MinIOFilter, source event.Source) []byte {
 	for _, c := range changes {
 		c.Replica = false // a standby has no notifications, but its watchers see what arrives
 		wanted := func(p string) bool { return event.Matches(p, event.MinIOName(c)) || event.Matches(p, event.Name(c)) }
-		if strings.HasSuffix(c.Key, suffix) && slices.ContainsFunc(patterns, wanted) {
+		if filter.Matches(c.Key) && slices.ContainsFunc(patterns, wanted) {
 			r := event.MinIO(c, source)
 			r.S3.Object.Key = c.Key // unlike in messages to targets, it is not escaped
 			dst = append(append(dst, event.Message(r)...), '\n')

@@ -43,3 +43,12 @@ func (c *call) minioLost() error {
 	c.op, c.Operation = nil, "MinIOAdmin"
 	return s3.Errorf(s3.CodeNotImplemented, "The bucket minio does not exist. Requests to MinIO's admin API must be signed with an empty region.")
 }
+
+// minioReplica refuses a request of MinIO's bucket replication, which dictates the version id.
+func (c *call) minioReplica() error {
+	const header = "X-Minio-Source-Replication-Request"
+	if !c.query.Has("versionId") || len(c.Headers[header]) == 0 {
+		return nil
+	}
+	return s3.NewError(s3.CodeNotImplemented, "minikv cannot be the target of MinIO's replication. To copy from MinIO while it serves, run minikv import --follow.")
+}

@@ -68,7 +68,9 @@ var minioReplication = []*s3.Operation{
 }
 
 // MinIOOperations returns the operations that MinIO adds to S3.
-func MinIOOperations() []*s3.Operation { return append(slices.Clone(minioReplication), listenOperation) }
+func MinIOOperations() []*s3.Operation {
+	return append(slices.Clone(minioReplication), listenOperation)
+}
 
 // routeReplication replaces the route of a request that is one of minioReplication.
 func (c *call) routeReplication(op *s3.Operation, err error) (*s3.Operation, error) {

@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"cmp"
 	"net/http"
 
 	"minikv/gateway/iam"
@@ -51,8 +52,8 @@ func (c *call) Handle() error {
 	if err := c.controlAPI(); err != nil {
 		return err
 	}
-	if routeErr != nil {
-		return routeErr
+	if err := cmp.Or(c.minioReplica(), routeErr); err != nil {
+		return err
 	}
 	if err := c.names(); err != nil {
 		return err

@@ -313,7 +313,7 @@ func (s *Stream) reduce(c *metapb.ChangeRow) bool {
 			return false
 		}
 	}
-	if !reads || !event.ShowsAttributes(c) {
+	if !reads || !event.ShowsAttributes(c) || !s.rights.MayDecrypt(c) {
 		c.Attributes = &metapb.Attributes{StorageClass: c.Attributes.GetStorageClass()}
 	}
 	if !strings.HasPrefix(c.OtherKey, s.prefix) {

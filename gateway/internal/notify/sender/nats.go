@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go"
@@ -25,10 +26,12 @@ type natsConnection struct {
 type natsDialer struct {
 	dial func(network, address string) (net.Conn, error)
 	err  error
+	used bool // a dial has succeeded
 }
 
 func (d *natsDialer) Dial(network, address string) (conn net.Conn, _ error) {
 	conn, d.err = d.dial(network, address)
+	d.used = d.used || d.err == nil
 	return conn, d.err
 }
 
@@ -43,8 +46,7 @@ func openNATS(ctx context.Context, t *notifyconfig.Target, dial dialer) (connect
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // the default prints to standard error
 		func(o *nats.Options) error {
 			o.User, o.Password, o.Token = t.Username, t.Password, t.Token
-			o.TLSConfig, o.TLSHandshakeFirst = tlsc, t.TLSHandshakeFirst
-			o.Secure = t.TLS || t.TLSHandshakeFirst // also if the URL or the server asks for it
+			o.TLSHandshakeFirst = t.TLSHandshakeFirst
 			return nil
 		},
 	}
@@ -61,11 +63,26 @@ func openNATS(ctx context.Context, t *notifyconfig.Target, dial dialer) (connect
 		}
 		options = append(options, seed)
 	}
-	c := &natsConnection{subject: t.Subject}
-	if c.conn, err = nats.Connect(strings.Join(t.Servers, ","), options...); err != nil {
-		if d.err != nil {
+	connect := func(more ...nats.Option) (*nats.Conn, error) {
+		conn, err := nats.Connect(strings.Join(t.Servers, ","), append(more, options...)...)
+		if err != nil && d.err != nil {
 			err = d.err
 		}
+		return conn, err
+	}
+	// The client insists on TLS as soon as it has a configuration for it. A server that asks for TLS
+	// needs that configuration, so plaintext takes a second attempt.
+	c := &natsConnection{subject: t.Subject}
+	if c.conn, err = connect(nats.Secure(tlsc)); err != nil && d.used && !errors.Is(err, nats.ErrTLS) && !asksForTLS(t) {
+		secure := err
+		if c.conn, err = connect(); errors.Is(err, nats.ErrTLS) { // this server does have TLS
+			err = secure
+		}
+	}
+	if errors.Is(err, nats.ErrSecureConnWanted) {
+		return nil, errors.New("the target's settings ask for TLS, and the server does not offer it")
+	}
+	if err != nil {
 		return nil, err
 	}
 	if t.JetStream {
@@ -75,6 +92,13 @@ func openNATS(ctx context.Context, t *notifyconfig.Target, dial dialer) (connect
 		}
 	}
 	return c, nil
+}
+
+func asksForTLS(t *notifyconfig.Target) bool {
+	secure := func(server string) bool {
+		return strings.HasPrefix(server, "tls://") || strings.HasPrefix(server, "wss://")
+	}
+	return t.TLS || t.TLSHandshakeFirst || t.CertFile != "" || slices.ContainsFunc(t.Servers, secure)
 }
 
 // broken includes errors that the server reports on its own, such as a missing permission.

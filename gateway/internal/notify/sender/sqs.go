@@ -3,9 +3,12 @@ package sender
 import (
 	"cmp"
 	"context"
+	"crypto/md5"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -56,14 +59,33 @@ func (q sqs) send(ctx context.Context, m *Message) error {
 		}
 		return err
 	})
-	if err != nil || status == http.StatusOK {
+	if err != nil {
 		return err
+	}
+	if status == http.StatusOK {
+		return checkSent(answer, m.Body)
 	}
 	var refusal struct{ Error struct{ Code string } } // its Message may repeat the request
 	if xml.Unmarshal(answer, &refusal) == nil && refusal.Error.Code != "" {
 		return fmt.Errorf("%w: %s", statusError(status), refusal.Error.Code)
 	}
 	return statusError(status)
+}
+
+// checkSent refuses a response that is not SQS's receipt for a message, such as a proxy's page.
+func checkSent(answer, message []byte) error {
+	var receipt struct{ MessageId, MD5OfMessageBody string }
+	if json.Unmarshal(answer, &receipt) != nil { // some servers know only the JSON protocol's form
+		_ = xml.Unmarshal(answer, &struct{ SendMessageResult any }{&receipt}) // the receipt stays empty
+	}
+	sum := md5.Sum(message)
+	switch {
+	case receipt.MessageId == "":
+		return errors.New("the response has the status 200, but is not that of SQS: it has no MessageId")
+	case receipt.MD5OfMessageBody != "" && !strings.EqualFold(receipt.MD5OfMessageBody, hex.EncodeToString(sum[:])):
+		return errors.New("the queue has received another message than the one that was sent: MD5OfMessageBody differs")
+	}
+	return nil
 }
 
 func hexSHA256(b []byte) string {

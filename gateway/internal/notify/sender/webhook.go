@@ -2,11 +2,13 @@ package sender
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -17,9 +19,10 @@ import (
 const (
 	httpIdleMax      = 64 // connections: one for each lane of a worker
 	responseBytesMax = 64 << 10
+	redirectsMax     = 5
 )
 
-// httpConnection is what webhooks and SQS share. It follows no redirect and uses no proxy.
+// httpConnection is what webhooks and SQS share. It uses no proxy.
 type httpConnection struct {
 	target    *notifyconfig.Target
 	transport *http.Transport
@@ -38,15 +41,40 @@ func (c *httpConnection) broken() bool { return c.failed.Load() }
 func (c *httpConnection) close()       { c.transport.CloseIdleConnections() }
 
 // post sends a body, after prepare has completed the request, and returns the start of the answer.
+// It follows only redirects that repeat the request at the same server, since it has credentials.
 func (c *httpConnection) post(ctx context.Context, body []byte, prepare func(*http.Request) error) (status int, answer []byte, err error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.target.URL, bytes.NewReader(body))
+	for to, n := c.target.URL, 0; ; n++ {
+		a, answer, err := c.postTo(ctx, to, body, prepare)
+		if err != nil {
+			return 0, nil, err
+		}
+		repeats := a.StatusCode == http.StatusTemporaryRedirect || a.StatusCode == http.StatusPermanentRedirect
+		next, err := a.Location()
+		if !repeats || err != nil || originOf(next) != originOf(a.Request.URL) {
+			return a.StatusCode, answer, nil
+		}
+		if n == redirectsMax {
+			return 0, nil, fmt.Errorf("the target has redirected the request more than %d times", redirectsMax)
+		}
+		next.User = a.Request.URL.User
+		to = next.String()
+	}
+}
+
+func originOf(u *url.URL) string {
+	return u.Scheme + " " + strings.ToLower(u.Hostname()) + " " + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+}
+
+// postTo sends one request. It has read and closed the response's body.
+func (c *httpConnection) postTo(ctx context.Context, to string, body []byte, prepare func(*http.Request) error) (*http.Response, []byte, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(body))
 	if err != nil {
-		return 0, nil, errors.New("the URL is not valid") // err would show it
+		return nil, nil, errors.New("the URL is not valid") // err would show it
 	}
 	r.Header.Set("User-Agent", clientName)
 	r.Header["Idempotency-Key"] = nil // not sent: it permits a retry if an idle connection was closed
 	if err := prepare(r); err != nil {
-		return 0, nil, err
+		return nil, nil, err
 	}
 	a, err := c.transport.RoundTrip(r) // unlike a Client's, its errors do not show the URL
 	if err != nil {
@@ -54,17 +82,17 @@ func (c *httpConnection) post(ctx context.Context, body []byte, prepare func(*ht
 		if errors.Is(err, io.EOF) {
 			err = errors.New("the target closed the connection without a response")
 		}
-		return 0, nil, err
+		return nil, nil, err
 	}
 	defer a.Body.Close()
-	answer, _ = io.ReadAll(io.LimitReader(a.Body, responseBytesMax)) // the status decides
-	return a.StatusCode, answer, nil
+	answer, _ := io.ReadAll(io.LimitReader(a.Body, responseBytesMax)) // the status decides
+	return a, answer, nil
 }
 
 func statusError(status int) error {
 	text := fmt.Sprintf("the target responded with %d %s", status, http.StatusText(status))
 	if status/100 == 3 {
-		text += "; redirects are not followed"
+		text += "; only 307 and 308 to the same scheme, host and port are followed"
 	}
 	return errors.New(text)
 }

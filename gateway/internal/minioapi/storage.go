@@ -1,0 +1,81 @@
+package minioapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/internal/s3port"
+	"minikv/gateway/s3"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// storageRules reads or replaces the storage rules of a bucket for import and export, which know
+// only the S3 port. Whoever may list the bucket may read them, and only root may change them.
+func (c *call) storageRules(query url.Values, body []byte) error {
+	bucket, err := object.ParseBucket(query.Get("bucket"))
+	if err != nil {
+		return err
+	}
+	row, err := c.Port.Objects.Bucket(c.HTTP.Context(), c.may(iam.ListBucket, bucket))
+	if err != nil {
+		return err
+	}
+	if c.HTTP.Method == http.MethodPut {
+		return c.setStorageRules(row, body)
+	}
+	text, err := json.Marshal(storageRulesOf(row))
+	if err == nil {
+		c.SendAs(s3port.JSON, http.StatusOK, text)
+	}
+	return err
+}
+
+func storageRulesOf(b *metapb.BucketRow) []ops.StorageSetRequest {
+	rules := []ops.StorageSetRequest{}
+	for _, r := range b.Storage {
+		rule := ops.StorageSetRequest{Class: r.StorageClass}
+		if r.Pool != nil {
+			rule.Code = object.Code(*r.Pool).String()
+		}
+		if r.Compression != 0 {
+			rule.Compress = object.Compression(r.Compression).String()
+		}
+		rules = append(rules, rule)
+	}
+	slices.SortFunc(rules, func(a, b ops.StorageSetRequest) int { return cmp.Compare(a.Class, b.Class) })
+	return rules
+}
+
+func (c *call) setStorageRules(b *metapb.BucketRow, body []byte) error {
+	var rules []ops.StorageSetRequest
+	switch {
+	case !c.Account.Operator():
+		return s3.NewError(s3.CodeAccessDenied, "Changing storage rules requires root credentials.")
+	case json.Unmarshal(body, &rules) != nil:
+		return s3.NewError(s3.CodeInvalidRequest, "The body is not a JSON list of storage rules.")
+	case c.Port.Operations == nil || !c.Port.Identities.HasLevel(object.LevelPools): // a rule would raise the level
+		return s3.NewError(s3.CodeNotImplemented, "The store's format level is too low for storage rules. Run `minikv format raise`.")
+	}
+	for _, old := range b.Storage {
+		if !slices.ContainsFunc(rules, func(r ops.StorageSetRequest) bool { return r.Class == old.StorageClass }) {
+			rules = append(rules, ops.StorageSetRequest{Class: old.StorageClass})
+		}
+	}
+	for _, rule := range rules {
+		rule.Bucket, rule.Code, rule.Compress = b.Name, cmp.Or(rule.Code, "default"), cmp.Or(rule.Compress, "default")
+		if _, err := ops.Call(c.HTTP.Context(), c.Port.Operations, ops.StorageSet, &rule, nil); errs.Is(err, errs.Invalid) {
+			return s3.NewError(s3.CodeInvalidRequest, errs.Message(err))
+		} else if err != nil {
+			return err
+		}
+	}
+	c.SendEmpty(http.StatusNoContent)
+	return nil
+}
