@@ -211,7 +211,7 @@ func (l *planner) versions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.Obj
 	var all []removed
 	err := w.each(pastVersion, l.spec.To, func(at []byte, row *metapb.PastRow) bool {
 		was := row.Was
-		if l.meant(at, row.By) && (l.spec.Undelete && !was.DeleteMarker || !l.spec.Undelete && !l.meant(object.StoredAt(was), was.By)) {
+		if l.meant(at, row.By) && (l.spec.Undelete && !was.DeleteMarker || !l.spec.Undelete && !l.meantCreation(was)) {
 			all = append(all, removed{at, was.Version, was.NullVersion, proto.Size(was)})
 		}
 		return true
@@ -241,6 +241,14 @@ func (l *planner) versions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.Obj
 		l.rows, l.bytes = l.rows+1, l.bytes+v.bytes
 	}
 	return nil
+}
+
+// meantCreation reports whether a restore is known to revert the creation of a version. Its row
+// names the author only until somebody else reveals it or changes its tags.
+func (l *planner) meantCreation(o *metapb.ObjectRow) bool {
+	created := object.StoredAt(o)
+	anybody := l.spec.AccessKey == "" && l.spec.User == ""
+	return l.meant(created, o.By) && (anybody || bytes.Equal(sinceOf(o), created))
 }
 
 func hasNullVersion(cur *metapb.ObjectRow, s *metapb.StackRow) bool {

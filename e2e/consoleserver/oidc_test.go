@@ -155,7 +155,7 @@ func TestOIDCChoosesRoleByGroup(t *testing.T) {
 	for page, role := range map[string]string{s.own: "admins", other.own: "readers"} {
 		b = newBrowser(t, page)
 		require.Equal(t, "#/", b.follow(p.authorize(b, "//elsewhere.test/", both)))
-		require.Equal(t, "arn:aws:sts::111111111111:assumed-role/"+role+"/Bob--", b.session().User.ARN)
+		require.Regexp(t, "^arn:aws:sts::111111111111:assumed-role/"+role+"/Bob--=[0-9a-f]{12}$", b.session().User.ARN)
 		s.signedIn(inproc.Root).send("POST", "api/iam/DeleteRole", `{"RoleName":"`+role+`","Force":true}`).expect("200")
 		b.send("GET", "s3/", "").expect(notSignedIn)
 		p.addRole(s, role, "groups", map[string]string{"admins": "ops", "readers": "staff"}[role], "*")
@@ -168,7 +168,7 @@ func TestOIDCChoosesRoleByGroup(t *testing.T) {
 				signIns = append(signIns, fmt.Sprint(r.Allowed, " ", r.Code, r.Caller))
 			}
 		}
-		if got := strings.Join(signIns, ", "); got != "false InvalidIdentityToken, true arn:aws:sts::111111111111:assumed-role/admins/Bob--" {
+		if got := strings.Join(signIns, ", "); !strings.HasPrefix(got, "false InvalidIdentityToken, true arn:aws:sts::111111111111:assumed-role/admins/Bob--=") {
 			return errors.New(got)
 		}
 		return nil
@@ -268,4 +268,41 @@ func TestOnlySingleSignOnExtendsShareLinks(t *testing.T) {
 	request := jsonOf(claims{"Bucket": "rest", "Key": "k", "Endpoint": s.s3, "DurationSeconds": 604800})
 	link := decode[struct{ Expiration time.Time }](b.send("POST", "api/sts/Presign", request, "Cookie", cookie))
 	require.WithinDuration(t, time.Now().Add(15*time.Minute), link.Expiration, 5*time.Minute)
+}
+
+func TestOIDCTellsPeopleApart(t *testing.T) {
+	p := newProvider(t)
+	s := start(t, p.option())
+	p.register(s)
+	host := strings.TrimPrefix(p.URL, "http://")
+	statement := func(effect string, condition claims) claims {
+		return claims{"Effect": effect, "Action": "sts:AssumeRoleWithWebIdentity", "Condition": condition,
+			"Principal": claims{"Federated": "arn:aws:iam::111111111111:oidc-provider/" + host}}
+	}
+	require.Empty(t, s.IAM(inproc.Root, nil, "CreateRole", "RoleName", "staff", "AssumeRolePolicyDocument", jsonOf(claims{
+		"Version": "2012-10-17", "Statement": []claims{
+			statement("Allow", claims{"StringEquals": claims{host + ":aud": clientID}}),
+			statement("Deny", claims{"ForAnyValue:StringEquals": claims{host + ":groups": "contractors"}}),
+		}})))
+
+	for _, withheld := range []claims{{"_claim_names": claims{"groups": "src1"}}, {"hasgroups": true}} {
+		b := newBrowser(t, s.page)
+		require.Contains(t, b.follow(p.authorize(b, "#/", withheld)), "has left groups out of the token")
+		require.Nil(t, b.session().User)
+	}
+
+	names := map[string]bool{}
+	for i, person := range []claims{
+		{"email": "boss@example.com", "email_verified": true}, {"preferred_username": "boss@example.com"}, {"preferred_username": "boss@example.com"},
+		{"preferred_username": "Иван"}, {"preferred_username": "Петр"}, {"email": "ä@example.com", "email_verified": true},
+		{"email": "ö@example.com", "email_verified": true}, {"preferred_username": "u-8"}, {},
+	} {
+		person["sub"] = fmt.Sprint("u-", i)
+		b := newBrowser(t, s.page)
+		require.Equal(t, "#/", b.follow(p.authorize(b, "#/", person)))
+		name := strings.TrimPrefix(b.session().User.ARN, "arn:aws:sts::111111111111:assumed-role/staff/")
+		require.False(t, names[name], "%v gets the name %s of another person", person, name)
+		names[name] = true
+	}
+	require.True(t, names["boss@example.com"] && names["u-8"], "names that are unique have changed: %v", names)
 }

@@ -250,7 +250,7 @@ func (v *victim) restProbes() (all []probe) {
 
 // verbProbes makes the requests of IAM, STS, KMS and their like, in each protocol that has them.
 func (v *victim) verbProbes(service string) (all []probe) {
-	names := strings.NewReplacer("111111111111", v.account, "222222222222", v.account, "KEY", v.key, "NEW", "new", "hers", "r")
+	names := strings.NewReplacer("111111111111", v.account, "222222222222", v.account, "KEY", v.key, "NEW", "new")
 	for _, verb := range identity.Names(service) {
 		name := service + "/" + verb
 		p := probe{name: name, via: viaREST, method: "POST", target: "/admin/v1/" + name, open: ownAccount}

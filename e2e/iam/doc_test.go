@@ -1,5 +1,6 @@
-// Package iam tests access control: IAM, STS, bucket policies, ACLs, and MinIO's admin API. The tests
-// of the access_control files run the binary, and the others a store in the test's own process.
+// Package iam tests access control: IAM, STS, bucket policies, ACLs, and MinIO's admin API. The
+// tests of the access_control files run the binary, and the others a store in the test's own
+// process.
 package iam
 
 import (

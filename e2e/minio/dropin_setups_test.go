@@ -2,12 +2,17 @@ package minio
 
 import (
 	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
@@ -24,6 +29,9 @@ var shapes = []shape{
 		check: func(t *testing.T, _ *s3.Client, r *stand) {
 			require.Contains(t, fetch(t, "http://"+r.page), "<!doctype html>")
 		}},
+	{name: "compose: MinIO's other paths",
+		env:     "MINIO_BROWSER_REDIRECT=off MINIO_PROMETHEUS_AUTH_TYPE=public MINIO_DEFAULT_BUCKETS=app",
+		command: `minio server /data --console-address ":9001"`, bucket: "app", says: "the metrics are at /metrics", check: minioPaths},
 	{name: "compose: a second container makes buckets",
 		env:     "MINIO_ROOT_USER=app MINIO_ROOT_PASSWORD=app-secret",
 		command: `docker-entrypoint.sh server /data --console-address ":9001"`, health: "mc ready local",
@@ -190,4 +198,26 @@ var shapes = []shape{
 
 func everybodyReads(t *testing.T, _ *s3.Client, r *stand) {
 	require.Equal(t, "text", fetch(t, "http://"+r.s3+"/"+r.bucket+"/a%20folder/first.txt"))
+}
+
+// minioPaths sends what health checks, links, Prometheus and MinIO's replication send.
+func minioPaths(t *testing.T, app *s3.Client, r *stand) {
+	for address, want := range map[string]string{
+		r.page + "/minio/health/live": "200", r.page + "/minio/health/cluster": "200", r.page + "/login": "200 <!doctype html>",
+		r.page + "/browser/app/a": "200 <!doctype html>", r.s3 + "/": "403", r.s3 + "/minio/v2/metrics/cluster": "501 MINIKV_REST",
+	} {
+		q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address, nil)
+		require.NoError(t, err)
+		q.Header = http.Header{"Accept": {"text/html"}, "User-Agent": {"Mozilla/5.0"}}
+		a, err := http.DefaultClient.Do(q)
+		require.NoError(t, err)
+		body, err := io.ReadAll(a.Body)
+		require.NoError(t, errors.Join(err, a.Body.Close()))
+		status, text, _ := strings.Cut(want, " ")
+		require.Equal(t, status, a.Status[:3], address)
+		require.Contains(t, string(body), text, address)
+	}
+	_, err := app.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: aws.String("app"), Key: aws.String("k"), VersionId: aws.String("5a1d7c0e-0b5e-4c53-9d38-6f1f3c2b7a10")},
+		s3.WithAPIOptions(smithyhttp.SetHeaderValue("X-Minio-Source-Replication-Request", "true")))
+	require.ErrorContains(t, err, "minikv import --follow")
 }

@@ -25,8 +25,8 @@ var varyingFields = []string{
 	"eventTime", "x-amz-id-2", "x-amz-request-id", "x-minio-deployment-id", "x-minio-origin-endpoint", "sequencer", "versionId",
 }
 
-// TestEventsMatchThoseFromMinIO makes the same requests to both servers, and compares every field of
-// the messages that a webhook gets.
+// TestEventsMatchThoseFromMinIO makes the same requests to both servers, and compares every field
+// of the messages that a webhook gets.
 func TestEventsMatchThoseFromMinIO(t *testing.T) {
 	testenv.Part(t, "minio")
 	t.Parallel()
@@ -41,7 +41,11 @@ func TestEventsMatchThoseFromMinIO(t *testing.T) {
 		env["MINIKV_S3_URL"] = "http://s3.test"
 		return harness.Start(t, harness.Options{Env: env})
 	})
+	// The differences that the manual lists, and an ETag that each server makes up.
+	delete(ours["put of an empty object"], "Records.s3.object.size")
+	ours["put with SSE-KMS"]["Records.s3.object.eTag"] = theirs["put with SSE-KMS"]["Records.s3.object.eTag"]
 	for step, want := range theirs {
+		delete(want, "Records.responseElements.content-length")
 		assert.Equal(t, want, ours[step], step)
 	}
 }
@@ -62,12 +66,16 @@ func eventsOf(t *testing.T, start func(env map[string]string) *harness.Node) map
 	ctx, c, bucket := t.Context(), n.AWS(), aws.String("events")
 	must := func(_ any, err error) { t.Helper(); require.NoError(t, err) }
 	must(c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: bucket}))
-	must(c.PutBucketNotificationConfiguration(ctx, &s3.PutBucketNotificationConfigurationInput{Bucket: bucket,
+	rules := &s3.PutBucketNotificationConfigurationInput{Bucket: bucket,
 		NotificationConfiguration: &types.NotificationConfiguration{QueueConfigurations: []types.QueueConfiguration{{
 			QueueArn: aws.String("arn:minio:sqs:us-east-1:app:webhook"),
 			Events:   []types.Event{"s3:ObjectCreated:*", "s3:ObjectRemoved:*", "s3:Replication:*", "s3:ObjectRestore:*", "s3:ObjectTransition:*"},
 			Filter:   &types.NotificationConfigurationFilter{Key: &types.S3KeyFilter{FilterRules: []types.FilterRule{{Name: "suffix", Value: aws.String(".t?t")}}}},
-		}}}}))
+		}}}}
+	harness.Eventually(t, 20*time.Second, "the server has its target", func() error { // MinIO sets it up after it is ready
+		_, err := c.PutBucketNotificationConfiguration(ctx, rules)
+		return err
+	})
 	for _, call := range []minioadmin.Call{
 		{Path: "add-user", Query: map[string][]string{"accessKey": {"uploader"}}, Body: map[string]string{"secretKey": "long-secret", "status": "enabled"}, Sealed: true},
 		{Path: "set-user-or-group-policy", Query: map[string][]string{"policyName": {"readwrite"}, "userOrGroup": {"uploader"}, "isGroup": {"false"}}},

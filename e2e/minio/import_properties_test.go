@@ -179,7 +179,9 @@ func TestImportOfProperties(t *testing.T) {
 			there.put("settings?"+d[0], d[1])
 		}
 		require.Zero(t, s.from.CLI(t, "quota", "set", "settings", "1GiB", "--objects", "77").Code)
+		require.Zero(t, s.from.CLI(t, "storage", "set", "settings", "--class", "STANDARD_IA", "--compress", "on", "--code", "replicas").Code)
 		s.imports(t, "--bucket settings")
+		require.Equal(t, s.from.CLI(t, "storage", "show", "settings"), s.to.CLI(t, "storage", "show", "settings"))
 		for _, d := range settingsOf("settings") {
 			require.Equal(t, there.get("settings?"+d[0]), here.get("settings?"+d[0]))
 		}

@@ -111,3 +111,20 @@ func TestAliasIsPartOfItsBucket(t *testing.T) {
 		return nil
 	})
 }
+
+// Copying from an alias is how S3 clients get one object back.
+func TestCopyFromAnAliasToTheSameKey(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{})
+	c, then := n.AWS(), map[string]string{"deleted": "a cat", "overwritten": string(harness.Noise(1, 100_000)), "unchanged": "a bird"}
+	makeBucket(t, c, "albums", then)
+	undoCLI(t, n, 0, "snapshot", "add", "albums", "then")
+	deleteAll(t, c, "albums", "deleted")
+	putAll(t, c, "albums", map[string]string{"overwritten": "garbage"})
+	for key := range then {
+		_, err := c.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: new("albums"), Key: &key, CopySource: new(object.Alias("albums", "then") + "/" + key)})
+		require.NoError(t, err, key)
+	}
+	require.Equal(t, then, bodiesOf(t, c, "albums"))
+	requireSound(t, n)
+}

@@ -45,7 +45,8 @@ type Work struct {
 	Keys
 	Needs   []Action // must be allowed
 	Effects []Action // need no Allow, but no policy may deny them
-	// OtherAccounts is the explicit word of the store's root that the bucket may be of another account.
+	// OtherAccounts is the explicit word of the store's root that the bucket may be of another
+	// account.
 	OtherAccounts bool
 }
 

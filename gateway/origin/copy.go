@@ -137,7 +137,7 @@ func (s *Store) answers(ctx context.Context, b *metapb.BucketRow) error {
 	if err != nil {
 		return err
 	}
-	a, err := src.do(ctx, http.MethodHead, "", nil, nil)
+	a, err := src.do(ctx, http.MethodHead, "", nil)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func (s *source) hasPrefix(ctx context.Context, prefix string) (bool, error) {
 	if '!' < last && last < utf8.RuneSelf {
 		before += string(last-1) + afterAll
 	}
-	for c := s.cursor(prefix[:len(prefix)-len(rest)], "", before, probePage); c.more; {
+	for c := s.cursor(prefix[:len(prefix)-len(rest)], "", before, probePage); c.More(); {
 		page, err := c.next(ctx)
 		if err != nil {
 			return false, unlessImpossible(err)

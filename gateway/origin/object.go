@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
-	"strconv"
-	"strings"
 	"time"
 
 	"minikv/gateway/objects"
@@ -17,6 +14,7 @@ import (
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/s3client"
 	"minikv/proto/metapb"
 )
 
@@ -48,7 +46,7 @@ func (s *source) look(ctx context.Context, key string, number uint32) (d describ
 		}
 	}
 	if err == nil && d.row != nil && tagged(d.header) {
-		if d.row.Tags, err = s.tags(ctx, key, d.row); denied(err) {
+		if d.row.Tags, err = s.tags(ctx, key, d.header.Get("ETag")); denied(err) {
 			err = nil // whatever depends on the tags asks again
 		}
 	}
@@ -60,20 +58,15 @@ func (s *source) look(ctx context.Context, key string, number uint32) (d describ
 
 // head asks the origin for a path.
 func (s *source) head(ctx context.Context, key string, number uint32) (d described, err error) {
-	var q url.Values
-	if number > 0 {
-		q = url.Values{"partNumber": {strconv.FormatUint(uint64(number), 10)}}
+	a, err := s.bucket.Stat(ctx, key, "", int(number))
+	switch {
+	case err != nil:
+		return d, s.failure(ctx, http.MethodHead, err)
+	case a == nil:
+		return d, s.stands(ctx)
 	}
-	a, err := s.do(ctx, http.MethodHead, key, q, http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}})
-	if err == nil && a == nil {
-		err = s.stands(ctx)
-	}
-	if a == nil || err != nil {
-		return d, err
-	}
-	defer a.Body.Close()
 	d.header = a.Header
-	if d.row, err = rowOfHeader(a.Header, a.ContentLength); err != nil {
+	if d.row, err = rowOfHeader(a.Header, a.Size); err != nil {
 		return d, err
 	}
 	first, last, size, partial := contentRange(a.Header)
@@ -95,7 +88,7 @@ func contentRange(h http.Header) (first, last, size uint64, ok bool) {
 // rowOfHeader makes the row that an object would have here.
 func rowOfHeader(h http.Header, size int64) (*metapb.ObjectRow, error) {
 	modified, err := http.ParseTime(h.Get("Last-Modified"))
-	if err != nil || size < 0 {
+	if err != nil || h.Get("Content-Length") == "" {
 		return nil, errs.E("origin", errs.Unavailable, "the origin returned no size or modification time for an object: check that it is an S3 server")
 	}
 	row := newRow(h.Get("ETag"), uint64(size), modified)
@@ -136,6 +129,7 @@ func classOf(class string) string {
 }
 
 func newRow(etag string, size uint64, modified time.Time) *metapb.ObjectRow {
+	etag = `"` + s3client.PlainETag(etag) + `"`
 	tag, ok := digest.ParseETag(etag)
 	if !ok { // of a store with tags of its own
 		tag.Sum = md5.Sum([]byte(etag))
@@ -145,7 +139,7 @@ func newRow(etag string, size uint64, modified time.Time) *metapb.ObjectRow {
 	}
 }
 
-func versionOf(etag string) []byte { return object.OriginVersion(strings.Trim(etag, `"`)) }
+func versionOf(etag string) []byte { return object.OriginVersion(s3client.PlainETag(etag)) }
 
 // open reads n bytes from off on of the object that look has found, and verifies them if they are
 // the whole object. errs.SourceChanged: the origin has another one by now.
@@ -168,7 +162,7 @@ func (s *source) get(ctx context.Context, key string, row *metapb.ObjectRow, off
 	if off != 0 || n != row.Size {
 		h["Range"] = []string{fmt.Sprintf("bytes=%d-%d", off, off+n-1)}
 	}
-	a, err := s.do(ctx, http.MethodGet, key, nil, h)
+	a, err := s.do(ctx, http.MethodGet, key, h)
 	if err != nil {
 		return nil, err
 	}

@@ -2,12 +2,7 @@ package origin
 
 import (
 	"context"
-	"encoding/xml"
-	"io"
-	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -28,120 +23,31 @@ type found struct {
 	row    *metapb.ObjectRow // nil: it is made of the fields above
 }
 
-type listAnswer struct {
-	XMLName               xml.Name
-	EncodingType          string
-	IsTruncated           bool
-	NextContinuationToken string
-	Contents              []found
-	CommonPrefixes        []struct{ Prefix string }
-}
-
-const (
-	// pageMax is how many keys every store gives at once.
-	pageMax = 1000
-	// idlePagesMax bounds the pages in a row that have no new key. A store sends them while it
-	// passes over delete markers.
-	idlePagesMax = 10000
-)
+// pageMax is how many keys every store gives at once.
+const pageMax = 1000
 
 // afterAll follows a prefix in place of all the rest of its keys: U+10FFFF is no character.
 const afterAll = "\U0010FFFF"
 
 // cursor reads a listing of the origin page by page.
 type cursor struct {
-	src   *source
-	query url.Values // of the next page
-	more  bool
+	*s3client.Listing
+	src *source
 }
 
-func (s *source) cursor(prefix, delimiter, after string, limit int) *cursor {
-	q := url.Values{"list-type": {"2"}, "encoding-type": {"url"}, "max-keys": {strconv.Itoa(limit)}, "prefix": {prefix}}
-	if delimiter != "" {
-		q.Set("delimiter", delimiter)
-	}
-	if after != "" {
-		q.Set("start-after", after)
-	}
-	return &cursor{src: s, query: q, more: true}
+func (s *source) cursor(prefix, delimiter, after string, limit int) cursor {
+	return cursor{s.bucket.List(s3client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, PageSize: limit}), s}
 }
 
-// next returns the keys and then the common prefixes of a page, in the origin's order. It passes
-// over empty pages, so only the last one is empty. After an error it may be called again.
-func (c *cursor) next(ctx context.Context) ([]found, error) {
-	const op = "origin.list"
-	for range idlePagesMax {
-		l, err := c.src.listAnswer(ctx, c.query)
-		if err != nil {
-			return nil, err
-		}
-		page, err := l.entries(c.query.Get("prefix"))
-		if err != nil {
-			return nil, err
-		}
-		name, position := "continuation-token", l.NextContinuationToken
-		if position == "" && len(page) > 0 {
-			name, position = "start-after", page[len(page)-1].Key
-		}
-		if l.IsTruncated && (position == "" || position == c.query.Get(name)) {
-			return nil, errs.E(op, errs.Unavailable, "the origin's list is truncated, but has no new continuation token")
-		}
-		c.query.Del("continuation-token")
-		c.query.Set(name, position)
-		if c.more = l.IsTruncated; len(page) > 0 || !c.more {
-			return page, nil
-		}
+// next returns the keys and then the common prefixes of a page, in the origin's order. Only the
+// last page is empty. After an error it may be called again.
+func (c cursor) next(ctx context.Context) ([]found, error) {
+	entries, err := c.Next(ctx)
+	page := make([]found, len(entries))
+	for i, e := range entries {
+		page[i] = found{Key: e.Key, Size: uint64(e.Size), ETag: e.ETag, LastModified: e.Modified, StorageClass: e.StorageClass, prefix: e.Prefix}
 	}
-	return nil, errs.E(op, errs.Unavailable, "the origin's list has more than %d empty pages in a row", idlePagesMax)
-}
-
-func (s *source) listAnswer(ctx context.Context, query url.Values) (*listAnswer, error) {
-	const op = "origin.list"
-	l := new(listAnswer)
-	if err := s.readXML(ctx, query, l); err != nil {
-		return nil, err
-	}
-	if root := l.XMLName.Local; !strings.HasPrefix(root, "ListBucket") && !strings.HasPrefix(root, "ListObjects") {
-		return nil, errs.E(op, errs.Unavailable, "the origin returned a <%s> document instead of a list of objects", root)
-	}
-	return l, nil
-}
-
-// readXML reads a page of a list of the origin's bucket.
-func (s *source) readXML(ctx context.Context, query url.Values, into any) error {
-	a, err := s.do(ctx, http.MethodGet, "", query, nil)
-	if err != nil {
-		return err
-	}
-	defer a.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(a.Body, s3client.ResponseMax))
-	if err != nil {
-		return unavailable(ctx, err)
-	}
-	if err := xml.Unmarshal(text, into); err != nil {
-		return errs.E("origin.list", errs.Unavailable, "cannot parse the origin's list: %v", err)
-	}
-	return nil
-}
-
-// entries decodes the keys and common prefixes. It drops those without the prefix that was asked
-// for, which come from a store that cleans the prefix like a path.
-func (l *listAnswer) entries(prefix string) (page []found, err error) {
-	all := l.Contents
-	for _, p := range l.CommonPrefixes {
-		all = append(all, found{Key: p.Prefix, prefix: true})
-	}
-	for _, f := range all {
-		if l.EncodingType == "url" {
-			if f.Key, err = url.QueryUnescape(f.Key); err != nil {
-				return nil, errs.E("origin.list", errs.Unavailable, "cannot decode a key in the origin's list: %v", err)
-			}
-		}
-		if f.Key != "" && strings.HasPrefix(f.Key, prefix) {
-			page = append(page, f)
-		}
-	}
-	return page, nil
+	return page, c.src.failure(ctx, "a listing", err)
 }
 
 // list is a page of keys after one, in order. more: others follow, and the page is not empty. A
@@ -155,7 +61,7 @@ func (s *source) list(ctx context.Context, prefix, delimiter, after string) (pag
 	}
 	c := s.cursor(prefix, delimiter, after, pageMax)
 	last := map[bool]string{} // by kind
-	for n := 0; c.more && len(page) == 0; n++ {
+	for n := 0; c.More() && len(page) == 0; n++ {
 		all, err := c.next(ctx)
 		if err == nil && n == 0 {
 			err = s.beginsAfter(ctx, all, prefix, delimiter, after)
@@ -173,7 +79,7 @@ func (s *source) list(ctx context.Context, prefix, delimiter, after string) (pag
 		}
 	}
 	slices.SortFunc(page, func(a, b found) int { return strings.Compare(a.Key, b.Key) })
-	return page, c.more, nil
+	return page, c.More(), nil
 }
 
 // beginsAfter checks the first page of a list that is to begin after a key. It may repeat that key

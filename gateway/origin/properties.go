@@ -1,16 +1,13 @@
 package origin
 
 import (
-	"bytes"
 	"context"
-	"encoding/xml"
 	"errors"
-	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
+	"minikv/gateway/objects"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -18,41 +15,20 @@ import (
 	"minikv/proto/metapb"
 )
 
-// subresourceBytesMax is more than the tags, the ACL or the lock of an object take.
-const subresourceBytesMax = 64 << 10
-
-// subresource reads a document of an object, such as ?tagging, or of the bucket if row is nil. It
-// returns nil if there is none or the origin does not support it. See denied for the errors.
-func (s *source) subresource(ctx context.Context, key string, row *metapb.ObjectRow, name string) ([]byte, error) {
-	a, err := s.do(ctx, http.MethodGet, key, url.Values{name: {""}}, nil)
-	if unsupported(err) {
-		return nil, nil
+// unlessAbsent converts the error of reading a subresource. One that the origin does not have, or
+// whose object is gone, is not set. See denied for the errors that remain.
+func (s *source) unlessAbsent(ctx context.Context, name string, err error) error {
+	switch status := s3client.Status(err); {
+	case errors.Is(err, s3client.ErrUnsupported), status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented,
+		status == http.StatusNotFound && s3client.Code(err) != "NoSuchBucket", status == http.StatusBadRequest && !s3client.Temporary(err):
+		return nil
 	}
-	if a == nil {
-		return nil, err
-	}
-	defer a.Body.Close()
-	if etag := a.Header.Get("ETag"); etag != "" && bytes.Equal(versionOf(etag), row.GetVersion()) && a.ContentLength == int64(row.Size) {
-		return nil, nil // the store ignores the parameter and sends the object
-	}
-	text, err := io.ReadAll(io.LimitReader(a.Body, subresourceBytesMax))
-	if err != nil {
-		return nil, unavailable(ctx, err)
-	}
-	return text, nil
+	return s.failure(ctx, "GET ?"+name, err)
 }
 
-// unsupported reports whether an error means that the origin does not have a subresource.
-func unsupported(err error) bool {
-	switch s3client.Status(err) {
-	case http.StatusNotFound:
-		return s3client.Code(err) != "NoSuchBucket"
-	case http.StatusBadRequest:
-		return s3client.Code(err) != "RequestTimeout"
-	case http.StatusMethodNotAllowed, http.StatusNotImplemented:
-		return true
-	}
-	return false
+// properties returns the subresources of an object, or of the bucket if key is empty.
+func (s *source) properties(key, etag string) s3client.Properties {
+	return s.bucket.Properties(s3client.Entry{Key: key, ETag: s3client.PlainETag(etag)}, nil)
 }
 
 // denied reports whether the origin has refused a request to the credentials.
@@ -66,13 +42,16 @@ func tagged(h http.Header) bool {
 }
 
 // tags reads the tags of an object. Not every store announces them in its answer to HEAD.
-func (s *source) tags(ctx context.Context, key string, row *metapb.ObjectRow) ([]*metapb.Pair, error) {
-	text, err := s.subresource(ctx, key, row, "tagging")
-	if len(text) == 0 {
-		return nil, err
-	}
-	tags, err := s3.ParseTagging(text)
+func (s *source) tags(ctx context.Context, key, etag string) ([]*metapb.Pair, error) {
+	read, err := s.properties(key, etag).Tags(ctx)
 	if err != nil {
+		return nil, s.unlessAbsent(ctx, "tagging", err)
+	}
+	tags := make([]s3.Tag, len(read))
+	for i, t := range read {
+		tags[i] = s3.Tag(t)
+	}
+	if err := s3.CheckObjectTags(tags); err != nil {
 		return nil, errs.WrapKind("origin", errs.Unavailable, err)
 	}
 	var pairs []*metapb.Pair
@@ -88,7 +67,7 @@ func (s *Store) Tags(ctx context.Context, b *metapb.BucketRow, key string, row *
 	if err != nil {
 		return nil, err
 	}
-	return src.tags(ctx, key, row)
+	return src.tags(ctx, key, objects.RowETag(row).String())
 }
 
 // sealOf is the kind of encryption that an object has at the origin, and needs here; nil: none.
@@ -108,11 +87,12 @@ func (s *source) mayLock(ctx context.Context) (bool, error) {
 	if known := s.locks.Load(); known != nil {
 		return *known, nil
 	}
-	text, err := s.subresource(ctx, "", nil, "object-lock")
+	var lock struct{ ObjectLockEnabled string }
+	err := s.unlessAbsent(ctx, "object-lock", s.properties("", "").Decode(ctx, "object-lock", "ObjectLockConfiguration", &lock))
 	if err != nil && !denied(err) {
 		return false, err
 	}
-	may := err != nil || bytes.Contains(text, []byte("ObjectLockEnabled>Enabled<"))
+	may := err != nil || lock.ObjectLockEnabled == "Enabled"
 	s.locks.Store(&may)
 	return may, nil
 }
@@ -135,6 +115,8 @@ func (c *copying) inspect(ctx context.Context) (lost []Loss, err error) {
 		switch err := p.read(ctx); {
 		case denied(err):
 			lost = append(lost, lossOf(p.name, c.key, "the credentials may not read it at the origin"))
+		case errors.Is(err, s3client.ErrGarbled) && p.name != LostTags:
+			lost = append(lost, lossOf(p.name, c.key, "cannot parse the origin's response"))
 		case errors.As(err, &why):
 			lost = append(lost, lossOf(p.name, c.key, string(why)))
 		case err != nil:
@@ -153,47 +135,52 @@ const noLocksHere notCopied = "the bucket here has no object lock"
 
 func (c *copying) readTags(ctx context.Context) (err error) {
 	if len(c.row.Tags) == 0 {
-		c.row.Tags, err = c.src.tags(ctx, c.key, c.row)
+		c.row.Tags, err = c.src.tags(ctx, c.key, c.header.Get("ETag"))
 	}
 	return err
 }
 
-// readLock reads the retention or the legal hold of the object, unless its header had it.
-func (c *copying) readLock(ctx context.Context, inHeader bool, name string, parse func([]byte) (s3.ObjectLock, error)) (s3.ObjectLock, error) {
-	if l := c.row.Lock; inHeader {
-		return s3.ObjectLock{Mode: l.Mode, UntilMS: l.UntilMs, Hold: l.Hold}, nil
-	}
-	var text []byte
-	may, err := c.src.mayLock(ctx)
-	if may {
-		text, err = c.src.subresource(ctx, c.key, c.row, name)
-	}
-	if len(text) == 0 {
-		return s3.ObjectLock{}, err
-	}
-	l, err := parse(text)
-	if err != nil {
-		err = notCopied("cannot parse the origin's response")
-	}
-	return l, err
+func (c *copying) properties() s3client.Properties {
+	return c.src.properties(c.key, c.header.Get("ETag"))
 }
 
-func (c *copying) readRetention(ctx context.Context) error {
-	l, err := c.readLock(ctx, c.row.Lock.GetMode() != 0, "retention", s3.ParseRetention)
+// readLock calls read if the origin's objects may have locks.
+func (c *copying) readLock(ctx context.Context, name string, read func() error) error {
+	if may, err := c.src.mayLock(ctx); !may {
+		return err
+	}
+	return c.src.unlessAbsent(ctx, name, read())
+}
+
+func (c *copying) readRetention(ctx context.Context) (err error) {
+	mode, until := c.row.Lock.GetMode(), c.row.Lock.GetUntilMs()
+	if mode == 0 {
+		err = c.readLock(ctx, "retention", func() error {
+			r, err := c.properties().Retention(ctx)
+			mode, until = s3.LockModeOf(r.Mode), r.Until.UnixMilli()
+			return err
+		})
+	}
 	switch {
-	case err != nil || l.Mode == 0 || l.UntilMS <= time.Now().UnixMilli():
+	case err != nil || mode == 0 || until <= time.Now().UnixMilli():
 		return err
 	case !c.permit.Bucket().ObjectLock:
 		return noLocksHere
 	}
-	c.lock = &metapb.Lock{Mode: l.Mode, UntilMs: l.UntilMS}
+	c.lock = &metapb.Lock{Mode: mode, UntilMs: until}
 	return nil
 }
 
-func (c *copying) readLegalHold(ctx context.Context) error {
-	l, err := c.readLock(ctx, c.row.Lock.GetHold() != 0, "legal-hold", s3.ParseLegalHold)
+func (c *copying) readLegalHold(ctx context.Context) (err error) {
+	held := c.row.Lock.GetHold() == object.HoldOn
+	if c.row.Lock.GetHold() == 0 {
+		err = c.readLock(ctx, "legal-hold", func() (err error) {
+			held, err = c.properties().LegalHold(ctx)
+			return err
+		})
+	}
 	switch {
-	case err != nil || l.Hold != object.HoldOn:
+	case err != nil || !held:
 		return err
 	case !c.permit.Bucket().ObjectLock:
 		return noLocksHere
@@ -208,17 +195,12 @@ func (c *copying) readACL(ctx context.Context) error {
 	if strings.HasPrefix(c.header.Get("Server"), "MinIO") { // it has no ACLs, and refuses the question to most users
 		return nil
 	}
-	text, err := c.src.subresource(ctx, c.key, c.row, "acl")
-	if len(text) == 0 {
-		return err
-	}
 	var acl struct {
-		XMLName  xml.Name                                 `xml:"AccessControlPolicy"`
 		Owner    string                                   `xml:"Owner>ID"`
 		Grantees []struct{ ID, URI, EmailAddress string } `xml:"AccessControlList>Grant>Grantee"`
 	}
-	if xml.Unmarshal(text, &acl) != nil {
-		return notCopied("cannot parse the origin's response")
+	if err := c.properties().Decode(ctx, "acl", "AccessControlPolicy", &acl); err != nil {
+		return c.src.unlessAbsent(ctx, "acl", err)
 	}
 	for _, g := range acl.Grantees {
 		if g.URI != "" || g.ID != acl.Owner && g.ID+g.EmailAddress != "" {
@@ -248,47 +230,18 @@ func (s *source) olderVersions(ctx context.Context) ([]Loss, error) {
 }
 
 func (s *source) firstOlderVersion(ctx context.Context) (key string, err error) {
-	text, err := s.subresource(ctx, "", nil, "versioning")
-	if !denied(err) && !bytes.Contains(text, []byte("Status>Enabled<")) && !bytes.Contains(text, []byte("Status>Suspended<")) {
+	var versioning struct{ Status string }
+	err = s.unlessAbsent(ctx, "versioning", s.properties("", "").Decode(ctx, "versioning", "VersioningConfiguration", &versioning))
+	if !denied(err) && versioning.Status != "Enabled" && versioning.Status != "Suspended" {
 		return "", err
 	}
-	for q := (url.Values{"versions": {""}, "encoding-type": {"url"}}); ; {
-		var page struct {
-			XMLName                                          xml.Name
-			EncodingType, NextKeyMarker, NextVersionIdMarker string
-			IsTruncated                                      bool
-			Version                                          []struct {
-				Key      string
-				IsLatest bool
-			}
+	for e, err := range s.bucket.Versions(s3client.ListOptions{}).All(ctx) {
+		if err != nil {
+			return "", s.unlessAbsent(ctx, "versions", err)
 		}
-		if err := s.readXML(ctx, q, &page); unsupported(err) {
-			return "", nil
-		} else if err != nil {
-			return "", err
-		}
-		decoded := func(key string) string {
-			if plain, err := url.QueryUnescape(key); err == nil && page.EncodingType == "url" {
-				return plain
-			}
-			return key
-		}
-		for _, v := range page.Version {
-			if !v.IsLatest {
-				return decoded(v.Key), nil
-			}
-		}
-		next := decoded(page.NextKeyMarker)
-		stuck := page.IsTruncated && next == q.Get("key-marker") && page.NextVersionIdMarker == q.Get("version-id-marker")
-		if stuck || !strings.HasPrefix(page.XMLName.Local, "List") {
-			return "", errs.E("origin.versions", errs.Unavailable, "the origin's list of versions is malformed")
-		}
-		if !page.IsTruncated {
-			return "", nil
-		}
-		q.Set("key-marker", next)
-		if q.Del("version-id-marker"); page.NextVersionIdMarker != "" {
-			q.Set("version-id-marker", page.NextVersionIdMarker)
+		if !e.Latest && !e.Marker {
+			return e.Key, nil
 		}
 	}
+	return "", nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,8 +19,7 @@ import (
 // source speaks S3 to the other store of a bucket.
 type source struct {
 	base     string // URL of its bucket, for messages
-	bucket   string
-	client   *s3client.Client
+	bucket   *s3client.Bucket
 	revision uint64 // of the document
 
 	stood atomic.Int64         // when its bucket was last seen, in nanoseconds since 1970
@@ -39,7 +37,7 @@ func (s *source) stands(ctx context.Context) error {
 	if now := time.Now().UnixNano(); now-s.stood.Load() < int64(standsFor) {
 		return nil
 	}
-	a, err := s.do(ctx, http.MethodHead, "", nil, nil)
+	a, err := s.do(ctx, http.MethodHead, "", nil)
 	if err != nil {
 		return err
 	}
@@ -49,38 +47,59 @@ func (s *source) stands(ctx context.Context) error {
 
 func newSource(d *document, secret string, client *reach.Client) *source {
 	return &source{
-		base:   strings.TrimSuffix(d.Endpoint, "/") + "/" + sigv4.EncodePath(d.Bucket),
-		bucket: d.Bucket,
-		client: s3client.New(s3client.Config{URL: d.Endpoint, Region: d.Region, Credentials: s3client.Static(d.AccessKey, secret, ""), HTTP: client.Stream}),
+		base: strings.TrimSuffix(d.Endpoint, "/") + "/" + sigv4.EncodePath(d.Bucket),
+		bucket: &s3client.Bucket{
+			Name: d.Bucket, Around: traced,
+			Client: s3client.New(s3client.Config{URL: d.Endpoint, Region: d.Region, Credentials: s3client.Static(d.AccessKey, secret, ""), HTTP: client.Stream}),
+		},
 	}
 }
 
-// do makes a request. 404 is no answer; all else that is not as asked is an error.
-func (s *source) do(ctx context.Context, method, key string, query url.Values, header http.Header) (_ *http.Response, err error) {
-	const op = "origin"
+func traced(ctx context.Context, q *s3client.Request, send func(context.Context) error) error {
 	ctx, span := tracing.Start(ctx, "origin.request")
-	span.Text("http.request.method", method)
-	defer func() { span.End(err) }()
-	a, err := s.client.Send(ctx, s3client.Request{Method: method, Bucket: s.bucket, Key: key, Query: query, Header: header})
-	refused := new(s3client.Error)
+	span.Text("http.request.method", q.Method)
+	err := send(ctx)
+	if s3client.Status(err) == http.StatusNotFound { // which is an answer
+		span.End(nil)
+	} else {
+		span.End(err)
+	}
+	return err
+}
+
+// do makes a request whose response the caller reads. It returns nil if a key is missing.
+func (s *source) do(ctx context.Context, method, key string, header http.Header) (a *http.Response, err error) {
+	q := s3client.Request{Method: method, Bucket: s.bucket.Name, Key: key, Header: header}
+	err = traced(ctx, &q, func(ctx context.Context) (err error) {
+		a, err = s.bucket.Client.Send(ctx, q)
+		return err
+	})
 	switch {
-	case err == nil && (a.StatusCode == http.StatusOK || a.StatusCode == http.StatusPartialContent):
-		return a, nil
-	case err == nil:
-		refused.Status = a.StatusCode
+	case err == nil && a.StatusCode != http.StatusOK && a.StatusCode != http.StatusPartialContent:
 		a.Body.Close()
-	case !errors.As(err, &refused):
-		return nil, unavailable(ctx, err)
-	case refused.Status == http.StatusNotFound && key != "" && refused.Code != "NoSuchBucket":
+		a, err = nil, &s3client.Error{Status: a.StatusCode}
+	case s3client.Status(err) == http.StatusNotFound && key != "" && s3client.Code(err) != "NoSuchBucket":
 		return nil, nil
+	}
+	return a, s.failure(ctx, method, err)
+}
+
+// failure turns an error of a request to the origin into one of this store.
+func (s *source) failure(ctx context.Context, request string, err error) error {
+	const op = "origin"
+	refused, answered := errors.AsType[*s3client.Error](err)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, s3client.ErrGarbled):
+		return errs.WrapKind(op, errs.Unavailable, fmt.Errorf("cannot use the origin: %w", err))
+	case !answered:
+		return unavailable(ctx, err)
 	case refused.Status == http.StatusRequestedRangeNotSatisfiable:
-		return nil, errs.E(op, errs.InvalidPartNumber, "the object at the origin has no such part")
+		return errs.E(op, errs.InvalidPartNumber, "the object at the origin has no such part")
 	}
-	if len(query) == 1 {
-		method += " ?" + strings.TrimSuffix(query.Encode(), "=")
-	}
-	err = errs.E(op, errs.Unavailable, "the origin %s answers %d %s %s to %s", s.base, refused.Status, http.StatusText(refused.Status), refused.Code, method)
-	return nil, &refusal{err, refused}
+	err = errs.E(op, errs.Unavailable, "the origin %s answers %d %s %s to %s", s.base, refused.Status, http.StatusText(refused.Status), refused.Code, request)
+	return &refusal{err, refused}
 }
 
 // unavailable keeps what the client itself has ended.

@@ -113,7 +113,7 @@ func TestListIsNeverSilentlyShort(t *testing.T) {
 		"start-after shown":   {pages: map[string]page{"b": {"", "b c"}}, after: "b", want: "c"},
 		"folder by folder":    {pages: map[string]page{"": {"1", "d/1 d/2"}, "d/2": {"", "d.txt z"}}, after: "d/2", want: "not in byte order"},
 		"token repeats":       {pages: map[string]page{"": {"1", ""}, "1": {"1", ""}}, want: "no new continuation token"},
-		"maintenance page":    {want: "<html> document instead of a list"},
+		"maintenance page":    {want: "which is not a listing"},
 	} {
 		src := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			at := r.URL.Query().Get("continuation-token")

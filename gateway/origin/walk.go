@@ -16,7 +16,7 @@ func (s *Store) eachLeft(ctx context.Context, b *metapb.BucketRow, try trier, f 
 	if err != nil {
 		return nil, err
 	}
-	for c := src.cursor("", "", "", pageMax); c.more; {
+	for c := src.cursor("", "", "", pageMax); c.More(); {
 		var page []found
 		var known map[string]*metapb.ObjectRow
 		if err = try(func() (err error) { page, err = c.next(ctx); return err }); err == nil && len(page) > 0 {

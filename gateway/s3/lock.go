@@ -41,6 +41,9 @@ func LockModeName(mode uint32) string { return nameOf(lockModes, mode) }
 // LockHoldName likewise.
 func LockHoldName(hold uint32) string { return nameOf(lockHolds, hold) }
 
+// LockModeOf is the inverse of LockModeName. It returns 0 for other names.
+func LockModeOf(name string) uint32 { return lockModes[name] }
+
 func nameOf(names map[string]uint32, n uint32) string {
 	for name, v := range names {
 		if v == n {

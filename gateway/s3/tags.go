@@ -55,6 +55,9 @@ func badTagHeader(s string) *Error {
 // A missing TagSet is an empty one: SDKs leave out a nil list.
 func ParseTagging(body []byte) ([]Tag, error) { return parseTagging(body, objectTags) }
 
+// CheckObjectTags refuses tags that an object cannot have.
+func CheckObjectTags(tags []Tag) error { return checkTags(tags, objectTags) }
+
 // ParseBucketTagging is ParseTagging for PutBucketTagging: 50 tags.
 func ParseBucketTagging(body []byte) ([]Tag, error) { return parseTagging(body, bucketTags) }
 

@@ -1,6 +1,7 @@
 package notifyconfig
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -98,4 +99,18 @@ func FuzzMinIO(f *testing.F) {
 		}
 		FromMinIO(variables(line))
 	})
+}
+
+func TestACommandKeepsATargetThatHasItsValues(t *testing.T) {
+	targets, warnings := FromMinIO(variables(`WEBHOOK_ENABLE=on WEBHOOK_ENDPOINT=http://h/ WEBHOOK_AUTH_TOKEN=t
+		KAFKA_ENABLE=on KAFKA_BROKERS=k:9092 KAFKA_TOPIC=t KAFKA_SASL=on KAFKA_SASL_MECHANISM=sha512 KAFKA_SASL_USERNAME=u KAFKA_SASL_PASSWORD=p
+		AMQP_ENABLE=on AMQP_URL=amqp://a/ AMQP_ROUTING_KEY=r AMQP_MANDATORY=off AMQP_DELIVERY_MODE=1`))
+	require.Empty(t, warnings)
+	for line, keeps := range map[string]bool{
+		"notify_webhook enable=on": true, "notify_webhook endpoint=http://h/ queue_limit=0": true, "notify_kafka brokers=k:9092": true, "notify_amqp routing_key=r": true,
+		"notify_webhook enable=off": false, "notify_webhook auth_token=u": false, "notify_kafka sasl=off": false, "notify_amqp mandatory=on": false,
+	} {
+		c, _ := ParseMinIOCommand(line)
+		require.Equal(t, keeps, c.Keeps(targets[slices.IndexFunc(targets, func(t Target) bool { return t.Type == c.Type })]), line)
+	}
 }

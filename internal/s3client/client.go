@@ -1,9 +1,10 @@
-// Package s3client is the client for other S3 stores. Import and export, read-through, the built-in
-// mc and minikv doctor all use it.
+// Package s3client is the client for other S3 stores. Import and export, read-through, replication,
+// the built-in mc and minikv doctor all use it.
 //
-// A Client has the AWS SDK's client for typed operations, and Send for requests whose response the
-// caller must see unchanged: the SDK accepts any XML as an empty result. The caller provides the
-// HTTP client, so a gateway keeps its limits on which addresses it may reach.
+// A Bucket lists, describes and writes objects, and checks each response: the AWS SDK accepts any
+// XML as an empty result. A Client also has the SDK's client for typed operations, and Send for
+// other requests. The caller provides the HTTP client, so a gateway keeps its limits on which
+// addresses it may reach.
 package s3client
 
 import (

@@ -147,20 +147,3 @@ func (c *Client) errorOf(resp *http.Response) *Error {
 	e.Region = cmp.Or(e.Region, resp.Header.Get("X-Amz-Bucket-Region"))
 	return e
 }
-
-// Call sends a request to the bucket's region, retries it after temporary errors, and reads up to
-// ResponseMax bytes of the response.
-func (c *Client) Call(ctx context.Context, q Request) (body []byte, header http.Header, err error) {
-	q.Region = c.RegionOf(ctx, q.Bucket)
-	err = Retry(ctx, func() error {
-		resp, err := c.Send(ctx, q)
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-		header = resp.Header
-		body, err = io.ReadAll(io.LimitReader(resp.Body, ResponseMax))
-		return err
-	})
-	return body, header, err
-}

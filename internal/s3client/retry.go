@@ -63,3 +63,12 @@ func Pause(ctx context.Context, attempt int) bool {
 	d := min(pauseMin<<min(attempt-1, 16), pauseMax)
 	return pace.Sleep(ctx, d/2+rand.N(d/2)) == nil
 }
+
+// Retrying is a Bucket.Around that sends a request to the bucket's region, and repeats it after
+// temporary errors unless it has a Stream.
+func (c *Client) Retrying(ctx context.Context, q *Request, send func(context.Context) error) error {
+	if q.Region = c.RegionOf(ctx, q.Bucket); q.Stream != nil {
+		return send(ctx)
+	}
+	return Retry(ctx, func() error { return send(ctx) })
+}

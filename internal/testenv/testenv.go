@@ -20,6 +20,8 @@ var sources = map[string]string{
 	"python3":        "apt install python3",
 	"restic":         "conda-forge's restic",
 	"vault":          "conda-forge's vault",
+	"weed":           "conda-forge's seaweedfs",
+	"garage":         "conda-forge's garage",
 	"chromium":       "apt install chromium",
 	"curl":           "apt install curl",
 	"docker-compose": "conda-forge's docker-compose",

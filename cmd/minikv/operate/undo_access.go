@@ -97,8 +97,8 @@ func (u undo) authorizeRestore(t target, q *ops.RestoreRequest) error {
 	return caller.Authorize(iam.Work{Bucket: u.binding(b, t.Deleted), Keys: *u.keys, Effects: effects, OtherAccounts: q.AllAccounts})
 }
 
-// authorizeErasure refuses a change that can erase the history of a whole bucket, if a policy denies
-// the operation's right on any of its keys. Root manages the space of all accounts.
+// authorizeErasure refuses a change that can erase the history of a whole bucket, if a policy
+// denies the operation's right on any of its keys. Root manages the space of all accounts.
 func (u undo) authorizeErasure(b *metapb.BucketRow) error {
 	return u.caller().Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, OtherAccounts: true})
 }

@@ -5,11 +5,12 @@ package transfer
 
 import (
 	"context"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"minikv/internal/s3client"
 )
 
 const (
@@ -46,7 +47,7 @@ func grantsOf(doc *element, bucketOwner string) string {
 }
 
 func (s *S3) readObjectACL(ctx context.Context, bucket string, o *Object) error {
-	doc, err := s.objectDocument(ctx, bucket, o, "acl", "AccessControlPolicy")
+	doc, err := s.document(ctx, bucket, o, "acl", "AccessControlPolicy")
 	if err == nil {
 		owner, _ := s.owners.Load(bucket)
 		id, _ := owner.(string)
@@ -56,7 +57,7 @@ func (s *S3) readObjectACL(ctx context.Context, bucket string, o *Object) error 
 }
 
 func (s *S3) readBucketACL(ctx context.Context, bucket string) (string, error) {
-	doc, err := s.document(ctx, bucket, "", url.Values{"acl": {""}}, "AccessControlPolicy")
+	doc, err := s.document(ctx, bucket, nil, "acl", "AccessControlPolicy")
 	if err != nil {
 		return "", err
 	}
@@ -65,15 +66,16 @@ func (s *S3) readBucketACL(ctx context.Context, bucket string) (string, error) {
 }
 
 func (s *S3) writeObjectACL(ctx context.Context, bucket string, here, there *Object) error {
-	return s.writeACL(ctx, bucket, here.Key, versionQuery("acl", here.Version), there.ACL)
+	return s.writeACL(ctx, bucket, here, there.ACL)
 }
 
 func (s *S3) writeBucketACL(ctx context.Context, bucket, grants string) error {
-	return s.writeACL(ctx, bucket, "", url.Values{"acl": {""}}, grants)
+	return s.writeACL(ctx, bucket, new(Object), grants)
 }
 
-func (s *S3) writeACL(ctx context.Context, bucket, key string, query url.Values, grants string) error {
-	doc, err := s.document(ctx, bucket, key, query, "AccessControlPolicy")
+// writeACL replaces the ACL of an object, or of the bucket if the object has no key.
+func (s *S3) writeACL(ctx context.Context, bucket string, o *Object, grants string) error {
+	doc, err := s.document(ctx, bucket, o, "acl", "AccessControlPolicy")
 	if err != nil {
 		return err
 	}
@@ -85,7 +87,7 @@ func (s *S3) writeACL(ctx context.Context, bucket, key string, query url.Values,
 			leaf(kind, who) + "</Grantee>" + leaf("Permission", permission) + "</Grant>"
 	}
 	body := "<Owner>" + leaf("ID", owner) + "</Owner><AccessControlList>" + list + "</AccessControlList>"
-	return s.put(ctx, bucket, key, query, document("AccessControlPolicy", body), nil)
+	return s.put(ctx, bucket, o.Key, s3client.VersionQuery("acl", o.Version), document("AccessControlPolicy", body), nil)
 }
 
 // aclObstacle holds grants back while the target lacks a setting that limits them at the source.

@@ -1,7 +1,8 @@
 package transfer
 
 import (
-	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"net/http"
+
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
@@ -16,8 +17,30 @@ type Checksums struct {
 	SHA256    *string            `json:"sha256,omitempty"`
 }
 
-func checksumsOf(o *s3.GetObjectOutput) Checksums {
-	return Checksums{o.ChecksumType, o.ChecksumCRC32, o.ChecksumCRC32C, o.ChecksumCRC64NVME, o.ChecksumSHA1, o.ChecksumSHA256}
+func checksumsOf(h http.Header) Checksums {
+	c := Checksums{Type: types.ChecksumType(h.Get("X-Amz-Checksum-Type"))}
+	for name, field := range c.byHeader() {
+		*field = text(h.Get(name))
+	}
+	return c
+}
+
+func (c *Checksums) byHeader() map[string]**string {
+	return map[string]**string{
+		"X-Amz-Checksum-Crc32": &c.CRC32, "X-Amz-Checksum-Crc32c": &c.CRC32C, "X-Amz-Checksum-Crc64nvme": &c.CRC64NVME,
+		"X-Amz-Checksum-Sha1": &c.SHA1, "X-Amz-Checksum-Sha256": &c.SHA256,
+	}
+}
+
+// header returns the checksums as a request has them.
+func (c Checksums) header() http.Header {
+	h := http.Header{}
+	for name, field := range c.byHeader() {
+		if *field != nil {
+			h.Set(name, **field)
+		}
+	}
+	return h
 }
 
 // algorithm is the one for an upload in parts.

@@ -29,6 +29,7 @@ type S3 struct {
 	url    *url.URL
 
 	kind     atomic.Uint32 // its product
+	buckets  sync.Map      // *s3client.Bucket, by name
 	owners   sync.Map      // canonical ids, by bucket
 	keyNames sync.Map      // of KMS keys, by their ids
 
@@ -62,3 +63,11 @@ func OpenS3(ctx context.Context, cfg S3Config) (_ *S3, err error) {
 }
 
 func (s *S3) String() string { return s.url.String() }
+
+func (s *S3) bucket(name string) *s3client.Bucket {
+	b, known := s.buckets.Load(name)
+	if !known {
+		b, _ = s.buckets.LoadOrStore(name, &s3client.Bucket{Client: s.client, Name: name, Around: s.client.Retrying})
+	}
+	return b.(*s3client.Bucket)
+}

@@ -33,7 +33,7 @@ func (r *run) follow(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err != nil && (hopeless(err) || !s3client.Temporary(err) && !errors.Is(err, errGarbled)) {
+		if err != nil && (hopeless(err) || !s3client.Temporary(err) && !errors.Is(err, s3client.ErrGarbled)) {
 			return err
 		}
 		if err != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 )
@@ -13,16 +12,14 @@ import (
 const bucketARN = "arn:aws:s3:::"
 
 func (s *S3) readPolicy(ctx context.Context, bucket string) (string, error) {
-	body, _, err := s.fetch(ctx, bucket, "", url.Values{"policy": {""}})
+	body, err := s.properties(bucket, nil).Read(ctx, "policy")
 	switch body = bytes.TrimSpace(body); {
 	case err != nil || len(body) == 0:
 		return "", err
 	case json.Valid(body):
 		return string(body), nil
-	case parsed(string(body)).name() == "ListBucketResult":
-		return "", errUnsupported
 	}
-	return "", s.garbled("a bucket policy", body)
+	return "", s.client.Garbled("a bucket policy", body)
 }
 
 // statementsOf parses a policy. Changes to the statements change the policy.

@@ -124,7 +124,7 @@ func init() { // the functions in the table use the table
 			obstacle: (*run).lockObstacle, stricter: retainsLonger, optional: true, lock: true,
 		}},
 		{name: "legal-hold", title: "the object lock legal hold", object: &objectProperty{
-			code: "l", value: func(o *Object) string { return string(hold(o.Lock.Hold)) }, read: (*S3).readHold, write: (*S3).writeHold,
+			code: "l", value: func(o *Object) string { return hold(o.Lock.Hold) }, read: (*S3).readHold, write: (*S3).writeHold,
 			assign:   func(to, from *Object) { to.Lock.Hold = from.Lock.Hold },
 			obstacle: (*run).lockObstacle, lock: true,
 		}},

@@ -25,9 +25,6 @@ func (r *resuming) cause(err error) error {
 	return err
 }
 
-// Len tells the SDK how much there is to send.
-func (r *resuming) Len() int { return int(r.left) }
-
 func (r *resuming) Read(b []byte) (int, error) {
 	for r.left > 0 {
 		if r.body == nil {

@@ -3,14 +3,10 @@ package transfer
 // Requests that bypass the SDK, which accepts any XML as an empty result.
 
 import (
-	"bytes"
 	"context"
-	"encoding/xml"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"minikv/gateway/minioadmin"
@@ -18,53 +14,31 @@ import (
 )
 
 var (
-	errUnsupported   = errors.New("the server does not support it")
-	errGarbled       = errors.New("the answer is not that of an S3 server") // such as a proxy's error page
+	errUnsupported   = s3client.ErrUnsupported
 	errNoCredentials = errors.New("there are no credentials")
 )
 
-// otherRoot matches the names that some servers give to the root element of a document.
-var otherRoot = regexp.MustCompile(`(Configuration|Output|Result|Response|Retention|LegalHold)$`)
-
-// fetch reads a subresource. It returns errUnsupported if the server does not have it.
-func (s *S3) fetch(ctx context.Context, bucket, key string, query url.Values) ([]byte, http.Header, error) {
-	body, header, err := s.client.Call(ctx, s3client.Request{Method: http.MethodGet, Bucket: bucket, Key: key, Query: query})
-	switch code, status := s3client.Code(err), Status(err); {
-	case status == http.StatusNotImplemented, status == http.StatusMethodNotAllowed,
-		key == "" && (code == "InvalidArgument" || code == "InvalidRequest" || code == "InvalidURI"),
-		code == "NotImplemented", code == "XNotImplemented", code == "NotSupported", code == "UnsupportedOperation", code == "UnsupportedArgument":
-		err = errUnsupported
+// properties returns the subresources of an object, or of the bucket if o is nil.
+func (s *S3) properties(bucket string, o *Object) s3client.Properties {
+	var of s3client.Entry
+	if o != nil {
+		of = s3client.Entry{Key: o.Key, Version: o.Version, ETag: o.ETag}
 	}
-	return body, header, err
+	return s.bucket(bucket).Properties(of, nil)
 }
 
-// document reads a subresource that is XML. A server that does not know a subresource may ignore
-// it, and answer with the listing or the object instead.
-func (s *S3) document(ctx context.Context, bucket, key string, query url.Values, root string) (*element, error) {
-	body, header, err := s.fetch(ctx, bucket, key, query)
-	if err != nil {
+// document reads a subresource that is XML. It returns an empty element if that is not set.
+func (s *S3) document(ctx context.Context, bucket string, o *Object, name, root string) (*element, error) {
+	doc := new(element)
+	if err := s.properties(bucket, o).Decode(ctx, name, root, doc); err != nil {
 		return nil, err
 	}
-	doc := new(element)
-	err = xml.Unmarshal(body, doc)
-	switch name := doc.name(); {
-	case err == nil && name == root, len(bytes.TrimSpace(body)) == 0:
-		return doc, nil
-	case name == "ListBucketResult", key != "" && header.Get("ETag") != "":
-		return nil, errUnsupported
-	case err == nil && otherRoot.MatchString(name): // servers differ in the names of roots
-		doc.XMLName.Local = root
-		return doc, nil
-	}
-	return nil, s.garbled("a "+root+" document", body)
-}
-
-func (s *S3) garbled(want string, body []byte) error {
-	return fmt.Errorf("%w: %s sent %.60q, which is not %s", errGarbled, s, body, want)
+	doc.XMLName.Local = root // servers differ in the names of roots
+	return doc, nil
 }
 
 func (s *S3) put(ctx context.Context, bucket, key string, query url.Values, body string, header http.Header) error {
-	_, _, err := s.client.Call(ctx, s3client.Request{Method: http.MethodPut, Bucket: bucket, Key: key, Query: query, Body: body, Header: header})
+	_, err := s.bucket(bucket).Change(ctx, s3client.Request{Method: http.MethodPut, Key: key, Query: query, Body: body, Header: header})
 	return err
 }
 

@@ -58,7 +58,7 @@ func (s *S3) setting(ctx context.Context, bucket string, prop *property) (text s
 		text, err = of.read(s, ctx, bucket)
 	default:
 		var doc *element
-		if doc, err = s.document(ctx, bucket, "", url.Values{of.query: {""}}, of.root); err == nil && of.extract != nil {
+		if doc, err = s.document(ctx, bucket, nil, of.query, of.root); err == nil && of.extract != nil {
 			doc = of.extract(doc)
 		}
 		if err == nil && doc != nil && len(doc.Children) > 0 {
@@ -89,7 +89,7 @@ func (s *S3) configure(ctx context.Context, bucket string, prop *property, text 
 	case of.reset != "":
 		return s.put(ctx, bucket, "", query, of.reset, nil)
 	}
-	_, _, err := s.client.Call(ctx, s3client.Request{Method: http.MethodDelete, Bucket: bucket, Query: query})
+	_, err := s.bucket(bucket).Change(ctx, s3client.Request{Method: http.MethodDelete, Query: query})
 	return err
 }
 

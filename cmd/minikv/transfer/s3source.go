@@ -6,15 +6,16 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"maps"
+	"net/http"
 	"strconv"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"minikv/internal/s3client"
 )
 
 // Stat asks for a key's newest version.
@@ -23,12 +24,9 @@ func (s *S3) Stat(ctx context.Context, bucket, key string) (*Object, error) {
 }
 
 // described returns an object with the properties that a response to GET or HEAD shows.
-func (s *S3) described(ctx context.Context, e Entry, result middleware.Metadata, metadata map[string]string) *Object {
-	o := &Object{Entry: e, Metadata: map[string]string{}}
-	maps.Copy(o.Metadata, metadata)
-	if resp, ok := awsmiddleware.GetRawResponse(result).(*smithyhttp.Response); ok {
-		describe(o, resp.Header)
-	}
+func (s *S3) described(ctx context.Context, e Entry, h http.Header) *Object {
+	o := &Object{Entry: e}
+	describe(o, h)
 	o.Encryption.Key = s.keyName(ctx, o.Encryption.Key)
 	return o
 }
@@ -48,11 +46,11 @@ func (s *S3) Open(ctx context.Context, bucket string, e Entry) (*Object, io.Read
 	if err != nil {
 		return nil, nil, changedOr(err)
 	}
-	if etag := plainETag(out.ETag); etag != "" && e.Version != "" {
+	if etag := s3client.PlainETag(aws.ToString(out.ETag)); etag != "" && e.Version != "" {
 		e.ETag = etag // SeaweedFS lists some versions with another one
 	}
-	o := s.described(ctx, e, out.ResultMetadata, out.Metadata)
-	o.First, o.Checksums = aws.ToInt64(out.ContentLength), checksumsOf(out)
+	o := s.described(ctx, e, awsmiddleware.GetRawResponse(out.ResultMetadata).(*smithyhttp.Response).Header)
+	o.First = aws.ToInt64(out.ContentLength)
 	if in.PartNumber != nil { // then the checksum may be that of the part
 		o.Checksums = Checksums{} // without any, the ETag vouches for the copy
 		if whole, err := s.inspect(ctx, bucket, e); err == nil && whole.ETag == e.ETag {
@@ -118,22 +116,17 @@ var errNoParts = errors.New("the parts do not make the object")
 // eachPart asks for the length of every part.
 func (s *S3) eachPart(ctx context.Context, bucket string, o *Object, parts int) (lengths []int64, err error) {
 	var sum int64
-	for n := int32(1); len(lengths) < parts; n++ {
-		in := &s3.HeadObjectInput{Bucket: &bucket, Key: &o.Key, PartNumber: &n}
-		if o.Version != "" {
-			in.VersionId = &o.Version
-		}
-		out, err := s.client.SDK.HeadObject(ctx, in, s.client.At(ctx, bucket))
+	for n := 1; len(lengths) < parts && sum <= o.Size; n++ {
+		part, err := s.bucket(bucket).Stat(ctx, o.Key, o.Version, n)
 		switch status := Status(err); {
 		case (status == 416 || status == 400) && n < partsMax: // uploads may leave numbers out
 			continue
 		case err != nil:
 			return nil, err
+		case part == nil:
+			return nil, errNoParts
 		}
-		lengths = append(lengths, aws.ToInt64(out.ContentLength))
-		if sum += aws.ToInt64(out.ContentLength); sum > o.Size {
-			break
-		}
+		lengths, sum = append(lengths, part.Size), sum+part.Size
 	}
 	if sum != o.Size {
 		return nil, errNoParts

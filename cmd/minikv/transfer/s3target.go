@@ -6,14 +6,13 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
+	smithytime "github.com/aws/smithy-go/time"
 
 	"minikv/internal/s3client"
 )
@@ -63,15 +62,6 @@ func (s *S3) learned(err error, o *Object, sent options) bool {
 	return true
 }
 
-// withExpires sends an Expires header that is not a date.
-func withExpires(h Headers) func(*s3.Options) {
-	return func(o *s3.Options) {
-		if h.ExpiresText != "" {
-			o.APIOptions = append(slices.Clip(o.APIOptions), smithyhttp.SetHeaderValue("Expires", h.ExpiresText))
-		}
-	}
-}
-
 // refusedOr tells that a condition is false: somebody else wrote the key.
 func refusedOr(err error) error {
 	if status := Status(err); status == 412 || status == 409 {
@@ -80,57 +70,117 @@ func refusedOr(err error) error {
 	return err
 }
 
-// conditions have a write replace only what is known.
-func (s *S3) conditions(old *Entry) (match, noneMatch *string) {
+// condition has a write replace only what is known.
+func (s *S3) condition(old *Entry) s3client.Condition {
 	switch {
 	case s.noConditions.Load():
-		return nil, nil
+		return s3client.Condition{}
 	case old == nil || old.Marker:
-		return nil, aws.String("*")
+		return s3client.Condition{Absent: true}
 	}
-	return aws.String(`"` + old.ETag + `"`), nil
+	return s3client.Condition{ETag: old.ETag}
 }
 
-// streamed sends a body that can't be read twice: it is signed without a hash of the bytes, and not
-// repeated by the SDK.
-func streamed(o *s3.Options) {
-	o.Retryer = aws.NopRetryer{}
-	o.APIOptions = append(slices.Clip(o.APIOptions), v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware)
+// upload describes the write of an object, without its digests and parts.
+func (s *S3) upload(o *Object, old *Entry, read Reader) *s3client.Upload {
+	return &s3client.Upload{
+		Key: o.Key, Header: s.headerOf(o), Condition: s.condition(old), Size: o.Size, Tries: s3client.AttemptsMax,
+		Data: func(ctx context.Context, offset, size int64, send func(io.Reader) error) error {
+			if len(o.Parts) > 0 {
+				select {
+				case s.parts <- struct{}{}:
+					defer func() { <-s.parts }()
+				case <-ctx.Done():
+					return context.Cause(ctx)
+				}
+			}
+			body := &resuming{ctx: ctx, open: read, from: offset, left: size}
+			defer body.Close()
+			return body.cause(send(body))
+		},
+	}
+}
+
+// headerOf returns the headers that give a new object its properties.
+func (s *S3) headerOf(o *Object) http.Header {
+	h := http.Header{}
+	for name, value := range marked(o) {
+		h.Set("X-Amz-Meta-"+name, value)
+	}
+	values := map[string]string{
+		"Content-Type": o.Headers.ContentType, "Content-Encoding": o.Headers.ContentEncoding, "Content-Language": o.Headers.ContentLanguage,
+		"Content-Disposition": o.Headers.ContentDisposition, "Cache-Control": o.Headers.CacheControl, "Expires": o.Headers.ExpiresText,
+		"X-Amz-Website-Redirect-Location": o.Headers.Redirect, "X-Amz-Storage-Class": s.class(o), "X-Amz-Tagging": o.Tags,
+		"X-Amz-Object-Lock-Mode": o.Lock.Mode, "X-Amz-Object-Lock-Legal-Hold": hold(o.Lock.Hold), "X-Amz-Acl": string(cannedACLs[o.ACL]),
+		"X-Amz-Server-Side-Encryption": o.Encryption.Algorithm, "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id": aws.ToString(s.keyID(o.Encryption)),
+	}
+	if !o.Headers.Expires.IsZero() {
+		values["Expires"] = o.Headers.Expires.UTC().Format(http.TimeFormat)
+	}
+	if !o.Lock.Until.IsZero() {
+		values["X-Amz-Object-Lock-Retain-Until-Date"] = smithytime.FormatDateTime(o.Lock.Until)
+	}
+	for name, value := range values {
+		if value != "" {
+			h.Set(name, value)
+		}
+	}
+	return h
 }
 
 func (s *S3) writeWhole(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (string, error) {
-	in := &s3.PutObjectInput{
-		Bucket: &bucket, Key: &o.Key, ContentLength: &o.Size, Metadata: marked(o), Tagging: text(o.Tags),
-		ContentType: text(o.Headers.ContentType), ContentEncoding: text(o.Headers.ContentEncoding),
-		ContentDisposition: text(o.Headers.ContentDisposition), ContentLanguage: text(o.Headers.ContentLanguage),
-		CacheControl: text(o.Headers.CacheControl), Expires: stamp(o.Headers.Expires),
-		WebsiteRedirectLocation: text(o.Headers.Redirect), StorageClass: types.StorageClass(s.class(o)),
-		ObjectLockMode: types.ObjectLockMode(o.Lock.Mode), ObjectLockRetainUntilDate: stamp(o.Lock.Until),
-		ObjectLockLegalHoldStatus: hold(o.Lock.Hold), ACL: cannedACLs[o.ACL],
-		ServerSideEncryption: types.ServerSideEncryption(o.Encryption.Algorithm), SSEKMSKeyId: s.keyID(o.Encryption),
-	}
-	in.IfMatch, in.IfNoneMatch = s.conditions(old)
+	u := s.upload(o, old, read)
+	u.Digests = http.Header{}
 	if c := o.Checksums; !s.noChecksums.Load() && o.parts() == 0 && (c.whole() || c.Type == "") {
-		in.ChecksumCRC32, in.ChecksumCRC32C, in.ChecksumCRC64NVME, in.ChecksumSHA1, in.ChecksumSHA256 = c.CRC32, c.CRC32C, c.CRC64NVME, c.SHA1, c.SHA256
+		u.Digests = c.header()
 	}
 	if sum, err := hex.DecodeString(o.ETag); err == nil && len(sum) == md5.Size && !o.Odd {
-		in.ContentMD5 = aws.String(base64.StdEncoding.EncodeToString(sum))
+		u.Digests.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum))
 	}
-	var out *s3.PutObjectOutput
-	err := s3client.Retry(ctx, func() (err error) {
-		body := &resuming{ctx: ctx, open: read, left: o.Size}
-		defer body.Close()
-		in.Body = body
-		out, err = s.client.SDK.PutObject(ctx, in, s.client.At(ctx, bucket), streamed, withExpires(o.Headers))
-		return body.cause(err)
-	})
+	done, err := s.bucket(bucket).Upload(ctx, u)
 	if s3client.Code(err) == "BadDigest" {
 		err = errLayout
 	}
-	if err != nil {
-		return "", err
+	return done.ETag, err
+}
+
+// writeParts uploads an object in its parts. If they do not give the ETag that the object has, the
+// upload is given up before anybody sees it.
+func (s *S3) writeParts(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (string, error) {
+	begun, have := s.resume(ctx, bucket, o) // it may give the object the mark of an earlier run
+	u := s.upload(o, old, read)
+	if sums := o.Checksums; !s.noChecksums.Load() && sums.whole() && sums.algorithm() != "" {
+		u.ChecksumAlgorithm, u.ChecksumType, u.Digests = string(sums.algorithm()), string(sums.Type), sums.header()
 	}
-	return plainETag(out.ETag), nil
+	var offset int64
+	for i, size := range o.Parts {
+		u.Parts, offset = append(u.Parts, s3client.Part{Offset: offset, Size: size, ETag: have[i]}), offset+size
+	}
+	u.Check = func(etags []string) error {
+		if !o.Odd && etagOf(etags) != o.ETag {
+			return errLayout
+		}
+		return nil
+	}
+	if begun == nil {
+		id, err := s.bucket(bucket).Begin(ctx, u)
+		if err != nil {
+			return "", err
+		}
+		begun = s.remember(bucket, o, id)
+	}
+	u.ID = begun.Upload
+	done, err := s.bucket(bucket).Upload(ctx, u)
+	switch {
+	case err == nil:
+		begun.forget()
+	case begun.file == "" || ctx.Err() == nil && !s3client.Temporary(err): // else the next run goes on with it
+		s.abandon(ctx, bucket, o.Key, begun)
+	}
+	if s3client.Code(err) == "EntityTooSmall" {
+		err = errLayout
+	}
+	return done.ETag, err
 }
 
 func text(s string) *string {
@@ -140,16 +190,9 @@ func text(s string) *string {
 	return &s
 }
 
-func stamp(t time.Time) *time.Time {
-	if t.IsZero() {
-		return nil
-	}
-	return &t
-}
-
-func hold(on bool) types.ObjectLockLegalHoldStatus {
+func hold(on bool) string {
 	if on {
-		return types.ObjectLockLegalHoldStatusOn
+		return "ON"
 	}
 	return ""
 }
@@ -169,23 +212,20 @@ func (s *S3) Remove(ctx context.Context, bucket string, old Entry) error {
 
 // remove also returns the version id of the delete marker, if the bucket has made one.
 func (s *S3) remove(ctx context.Context, bucket string, old Entry) (marker string, err error) {
-	in := &s3.DeleteObjectInput{Bucket: &bucket, Key: &old.Key}
+	var c s3client.Condition
 	if !old.Marker {
-		in.IfMatch, _ = s.conditions(&old)
+		c = s.condition(&old)
 	}
-	out, err := s.client.SDK.DeleteObject(ctx, in, s.client.At(ctx, bucket))
-	if Status(err) == 501 && in.IfMatch != nil {
+	marker, err = s.bucket(bucket).Delete(ctx, old.Key, "", c, nil)
+	if Status(err) == 501 && c.ETag != "" {
 		s.noConditions.Store(true)
 		return s.remove(ctx, bucket, old)
 	}
-	if err != nil {
-		return "", refusedOr(err)
-	}
-	return aws.ToString(out.VersionId), nil
+	return marker, refusedOr(err)
 }
 
 // removeVersion permanently deletes a version or a delete marker.
 func (s *S3) removeVersion(ctx context.Context, bucket, key, version string) error {
-	_, err := s.client.SDK.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key, VersionId: &version}, s.client.At(ctx, bucket))
+	_, err := s.bucket(bucket).Delete(ctx, key, version, s3client.Condition{}, nil)
 	return err
 }

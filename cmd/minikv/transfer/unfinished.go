@@ -13,7 +13,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"minikv/internal/s3client"
 )
 
 // unfinished is an upload that was begun. A file in the user's cache remembers each one while it
@@ -38,14 +39,15 @@ func (s *S3) cacheFile(kind, bucket, key string) string {
 	return filepath.Join(dir, "minikv", kind, hex.EncodeToString(sum[:16]))
 }
 
-// resume finds the upload of an object that an earlier run began, and its parts by their index.
-func (s *S3) resume(ctx context.Context, bucket string, o *Object) (*unfinished, map[int]types.CompletedPart) {
+// resume finds the upload of an object that an earlier run began, and the ETags of its parts by
+// their index.
+func (s *S3) resume(ctx context.Context, bucket string, o *Object) (*unfinished, map[int]string) {
 	u := &unfinished{file: s.cacheFile("uploads", bucket, o.Key)}
 	b, err := os.ReadFile(u.file)
 	if err != nil || json.Unmarshal(b, u) != nil || u.Upload == "" {
 		return nil, nil
 	}
-	parts := map[int]types.CompletedPart{}
+	parts := map[int]string{}
 	if nonce := markOf(&Object{Entry: o.Entry, Metadata: map[string]string{markName: u.Mark}}).fields.Get(fieldNonce); nonce != "" {
 		o.nonce = nonce
 	}
@@ -63,7 +65,7 @@ func (s *S3) resume(ctx context.Context, bucket string, o *Object) (*unfinished,
 		}
 		for _, p := range page.Parts {
 			if i := int(aws.ToInt32(p.PartNumber)) - 1; i >= 0 && i < len(o.Parts) && aws.ToInt64(p.Size) == o.Parts[i] {
-				parts[i] = types.CompletedPart{PartNumber: p.PartNumber, ETag: p.ETag}
+				parts[i] = s3client.PlainETag(aws.ToString(p.ETag))
 			}
 		}
 	}
@@ -87,8 +89,6 @@ func (u *unfinished) forget() { _ = os.Remove(u.file) }
 
 // abandon gives the space of an upload back.
 func (s *S3) abandon(ctx context.Context, bucket, key string, u *unfinished) {
-	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
-	defer cancel()
-	_, _ = s.client.SDK.AbortMultipartUpload(end, &s3.AbortMultipartUploadInput{Bucket: &bucket, Key: &key, UploadId: &u.Upload}, s.client.At(end, bucket))
+	_ = s.bucket(bucket).Abort(ctx, &s3client.Upload{Key: key}, u.Upload)
 	u.forget()
 }

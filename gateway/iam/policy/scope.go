@@ -100,5 +100,6 @@ func Defines(action, key string) bool {
 	return scope == nil || scope.has(i)
 }
 
-// ActionSpecific reports whether only some actions of S3 have a condition key, given by its KeyName.
+// ActionSpecific reports whether only some actions of S3 have a condition key, given by its
+// KeyName.
 func ActionSpecific(key string) bool { return scopeOf(key) != nil }

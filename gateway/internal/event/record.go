@@ -173,6 +173,7 @@ func MinIO(c *metapb.ChangeRow, s Source) Record {
 	r.RequestParameters.PrincipalID, r.RequestParameters.Region = r.UserIdentity.PrincipalID, s.Region
 	r.ResponseElements.Endpoint, r.ResponseElements.Deployment = s.Endpoint, s.DeploymentID
 	r.S3.ConfigurationID = cmp.Or(s.ConfigurationID, "Config")
+	r.S3.Bucket.OwnerIdentity.PrincipalID = cmp.Or(r.UserIdentity.PrincipalID, s.Owner) // MinIO's buckets have no owners
 	o := &r.S3.Object
 	if o.Key = url.QueryEscape(c.Key); ShowsAttributes(c) {
 		o.ContentType, o.UserMetadata = c.Attributes.ContentType, minioMetadata(c.Attributes)

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 
@@ -10,9 +11,6 @@ import (
 	"minikv/proto/metapb"
 )
 
-// checkKey is the key of the upload that tests the right to write. It is never completed.
-const checkKey = ".minikv-replication-check"
-
 func (l *link) unusable(what string, err error) error {
 	return invalid("cannot %s %s: %s", what, l.remote.url(), describe(err))
 }
@@ -20,34 +18,20 @@ func (l *link) unusable(what string, err error) error {
 // checkAccess refuses a remote whose bucket is missing, or that does not know the credentials.
 // Without a rule it is unknown which keys they must be allowed to list.
 func (l *link) checkAccess(ctx context.Context) error {
-	if _, _, err := l.list(ctx, "", 1, nil); err != nil && (s3client.Code(err) != "AccessDenied" || len(l.rules) > 0) {
+	if err := l.canList(ctx, nil); err != nil && (s3client.Code(err) != "AccessDenied" || len(l.rules) > 0) {
 		return l.unusable("list", err)
 	}
 	return nil
 }
 
-func (m *mirror) probe(ctx context.Context) error {
-	_, _, err := m.list(ctx, "", 1, m.sourceHeader())
-	return err
-}
+func (m *mirror) probe(ctx context.Context) error { return m.canList(ctx, m.sourceHeader()) }
 
 func (m *mirror) check(ctx context.Context) error {
 	if err := m.probe(ctx); err != nil {
 		return m.unusable("replicate to", err)
 	}
-	key := m.rules[0].Prefix + checkKey
-	id, err := m.createUpload(ctx, key, m.sourceHeader())
-	if s3client.Status(err) == http.StatusForbidden { // a policy may insist on encryption
-		id, err = m.createUpload(ctx, key, http.Header{SourceHeader: {m.source}, headerEncryption: {"AES256"}})
-		if err != nil {
-			return invalid("cannot write to %s: its credentials lack s3:PutObject (%s)", m.remote.url(), describe(err))
-		}
-	}
-	if err != nil {
-		return m.unusable("write to", err)
-	}
-	if err := m.abortUpload(ctx, key, id, nil); err != nil {
-		return m.unusable("abort an upload at", err)
+	if err := m.checkPermissions(ctx, m.rules); err != nil {
+		return err
 	}
 	return m.checkProtection(ctx)
 }
@@ -55,15 +39,15 @@ func (m *mirror) check(ctx context.Context) error {
 // checkProtection refuses a remote that would lose what versioning and object lock keep here.
 func (l *link) checkProtection(ctx context.Context) error {
 	var answer struct{ Status, ObjectLockEnabled string }
-	read := func(subresource string) error {
-		err := l.get(ctx, s3client.Request{Method: http.MethodGet, Query: url.Values{subresource: {""}}}, &answer)
-		if status := s3client.Status(err); err == nil || status == http.StatusNotFound || status == http.StatusNotImplemented || status == http.StatusBadRequest {
+	read := func(subresource, root string) error {
+		err := l.there.Properties(s3client.Entry{}, nil).Decode(ctx, subresource, root, &answer)
+		if err == nil || errors.Is(err, s3client.ErrUnsupported) || s3client.Status(err) == http.StatusBadRequest {
 			return nil
 		}
 		return l.unusable("read the "+subresource+" configuration of", err)
 	}
 	if l.bucket.Versioning == metapb.Versioning_ENABLED && !l.remote.AllowUnversioned {
-		if err := read("versioning"); err != nil {
+		if err := read("versioning", "VersioningConfiguration"); err != nil {
 			return err
 		}
 		if answer.Status != s3.VersioningEnabled {
@@ -72,7 +56,7 @@ func (l *link) checkProtection(ctx context.Context) error {
 		}
 	}
 	if l.bucket.ObjectLock {
-		if err := read("object-lock"); err != nil {
+		if err := read("object-lock", "ObjectLockConfiguration"); err != nil {
 			return err
 		}
 		if answer.ObjectLockEnabled != "Enabled" {
@@ -85,7 +69,7 @@ func (l *link) checkProtection(ctx context.Context) error {
 // createBucket creates the remote's bucket if it is missing, with versioning and object lock as
 // here.
 func (l *link) createBucket(ctx context.Context) (created bool, err error) {
-	if _, _, err := l.list(ctx, "", 1, nil); err == nil {
+	if err := l.canList(ctx, nil); err == nil {
 		return false, nil
 	} else if s3client.Code(err) != "NoSuchBucket" {
 		return false, l.unusable("list", err)
@@ -98,12 +82,12 @@ func (l *link) createBucket(ctx context.Context) (created bool, err error) {
 		body := s3.AppendElement(s3.AppendRoot(nil, "CreateBucketConfiguration"), "LocationConstraint", l.remote.Region)
 		q.Body = string(s3.AppendClose(body, "CreateBucketConfiguration"))
 	}
-	if _, _, err := l.do(ctx, q); err != nil {
+	if _, err := l.there.Change(ctx, q); err != nil {
 		return false, l.unusable("create the bucket", err)
 	}
 	if l.bucket.Versioning == metapb.Versioning_ENABLED && !l.bucket.ObjectLock {
 		q = s3client.Request{Method: http.MethodPut, Query: url.Values{"versioning": {""}}, Body: string(s3.AppendVersioning(nil, s3.VersioningEnabled))}
-		_, _, _ = l.do(ctx, q) // checkProtection reports a server without versioning
+		_, _ = l.there.Change(ctx, q) // checkProtection reports a server without versioning
 	}
 	return true, nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"minikv/gateway/documents"
+	"minikv/gateway/iam"
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -64,15 +65,21 @@ func (s *Service) config(ctx context.Context, bucket string) (*config, error) {
 // pageSize is how many buckets, keys or parked changes are read at a time.
 const pageSize = 1000
 
-// configs reads the configurations of all buckets that have remotes.
+// configs reads the configurations of the buckets that have remotes, and that the caller of an
+// operation may use. It refuses a caller who may use no bucket at all.
 func (s *Service) configs(ctx context.Context) (all []*config, err error) {
+	caller := iam.RequesterOf(ctx)
+	allowed := caller == nil || caller.MayUse("*", caller.Who.CanonicalID)
 	for q := (&metapb.ListBucketsQuery{Limit: pageSize}); ; {
 		a, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: q}})
 		if err != nil {
 			return nil, err
 		}
 		for _, b := range a.GetListBuckets().GetBuckets() {
-			if q.After = b.Name; !b.HasRemotes {
+			if q.After = b.Name; allowed && !b.HasRemotes || !caller.MayUse(b.Name, b.Owner) {
+				continue
+			}
+			if allowed = true; !b.HasRemotes {
 				continue
 			}
 			if c, err := s.config(ctx, b.Name); err == nil {
@@ -81,8 +88,12 @@ func (s *Service) configs(ctx context.Context) (all []*config, err error) {
 				return nil, err
 			}
 		}
-		if !a.GetListBuckets().GetTruncated() {
+		switch {
+		case a.GetListBuckets().GetTruncated():
+		case allowed:
 			return all, nil
+		default:
+			return nil, errs.E("replication", errs.AccessDenied, "this request needs a policy that allows %s on a bucket", caller.Right)
 		}
 	}
 }

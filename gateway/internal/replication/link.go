@@ -4,10 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -34,11 +32,12 @@ type link struct {
 	source string // see sourceID
 	remote *remote
 	rules  ruleSet
-	client *s3client.Client
+	there  *s3client.Bucket
 	limits *limits
 	lacks  sync.Map // the features that the remote has turned out not to have
 
-	encrypts atomic.Bool // the remote has confirmed that it encrypts an upload
+	encrypts  atomic.Bool // the remote has confirmed that it encrypts an upload
+	keepsTags atomic.Bool // the remote has stored the tags of an upload
 
 	// Of the worker that uses the link. Otherwise nothing is sent, and these are unset.
 	state  *progress
@@ -104,7 +103,7 @@ func (s *Service) linkWith(c *config, r *remote, secret string) (*link, error) {
 	}
 	return &link{
 		Service: s, bucket: c.bucket, source: sourceID(c.bucket), remote: r, rules: c.rulesOf(r),
-		client: s3client.New(cfg), limits: newLimits(r.Bandwidth),
+		there: &s3client.Bucket{Client: s3client.New(cfg), Name: r.RemoteBucket, Around: withDeadline}, limits: newLimits(r.Bandwidth),
 	}, nil
 }
 
@@ -194,49 +193,18 @@ const (
 	completeWait = 30 * time.Minute // some servers copy all parts
 )
 
-// do sends a request for the remote's bucket once, and reads the response.
-func (l *link) do(ctx context.Context, q s3client.Request) (http.Header, []byte, error) {
-	if _, limited := ctx.Deadline(); !limited && q.Size <= smallMax {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, requestWait)
-		defer cancel()
+// withDeadline sends a request once, within the time that it may take.
+func withDeadline(ctx context.Context, q *s3client.Request, send func(context.Context) error) error {
+	if _, limited := ctx.Deadline(); limited || q.Size > smallMax {
+		return send(ctx)
 	}
-	resp, err := l.request(ctx, q)
-	if err != nil {
-		return nil, nil, err
+	wait := requestWait
+	if q.Method == http.MethodPost && q.Query.Has("uploadId") {
+		wait = completeWait
 	}
-	defer resp.Body.Close()
-	if q.Method == http.MethodHead || resp.ContentLength == 0 {
-		return resp.Header, nil, nil
-	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, s3client.ResponseMax))
-	return resp.Header, body, err
-}
-
-// request is do that leaves the response's body to the caller.
-func (l *link) request(ctx context.Context, q s3client.Request) (*http.Response, error) {
-	q.Bucket = l.remote.RemoteBucket
-	resp, err := l.client.Send(ctx, q)
-	if refusal := (*s3client.Error)(nil); errors.As(err, &refusal) && refusal.Code == "" {
-		refusal.Message = q.Method + " was answered with " + http.StatusText(refusal.Status)
-	}
-	return resp, err
-}
-
-// get is do for a response in XML. into has an XMLName, so that other documents are refused.
-func (l *link) get(ctx context.Context, q s3client.Request, into any) error {
-	_, body, err := l.do(ctx, q)
-	if err != nil {
-		return err
-	}
-	if refusal := (s3client.Error{Status: http.StatusInternalServerError}); strings.Contains(string(body[:min(len(body), 4096)]), "<Error>") &&
-		xml.Unmarshal(body, &refusal) == nil {
-		return &refusal // CompleteMultipartUpload can fail after its status
-	}
-	if err := xml.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("the response is not that of an S3 server: %w", err)
-	}
-	return nil
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	return send(ctx)
 }
 
 // errorMax bounds the text of an error that is stored, in bytes.

@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
-	"slices"
+	"strings"
 	"sync/atomic"
 
 	"minikv/gateway/documents"
@@ -39,7 +38,9 @@ func (m *mirror) send(ctx context.Context, lane int, c *metapb.ChangeRow) (err e
 	case metapb.ChangeKind_CHANGE_DELETE_VERSION:
 		err = m.sendDeleteVersion(ctx, c)
 	case metapb.ChangeKind_CHANGE_RESTORE, metapb.ChangeKind_CHANGE_REVEAL:
-		err = m.sendReturned(ctx, c)
+		if err = m.sendReturned(ctx, c); err == nil && c.Kind == metapb.ChangeKind_CHANGE_REVEAL {
+			err = m.trimMarkers(ctx, c.Key)
+		}
 	case metapb.ChangeKind_CHANGE_PUT_TAGS, metapb.ChangeKind_CHANGE_DELETE_TAGS,
 		metapb.ChangeKind_CHANGE_RETENTION, metapb.ChangeKind_CHANGE_LEGAL_HOLD:
 		err = m.sendProperties(ctx, c)
@@ -98,106 +99,56 @@ func (m *mirror) wrote(there *replica) bool { return there != nil && there.mark.
 // isEcho reports whether another program has copied a replica back. Sending it again would start a
 // loop.
 func (m *mirror) isEcho(obj *objects.Object, there *replica) bool {
-	return m.wrote(there) && markText(obj.Row) == there.header.Get(markHeader) && there.etag == objects.RowETag(obj.Row).String() &&
+	return m.wrote(there) && markText(obj.Row) == there.Header.Get(markHeader) && there.ETag == objects.RowETag(obj.Row).String() &&
 		metadataDifference(obj, there) == ""
 }
 
 // write uploads a version in place of what the remote has; nil: it has nothing.
 func (m *mirror) write(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, there *replica) error {
+	if there != nil && there.Size == 0 && obj.Size == 0 && strings.HasSuffix(key, "/") { // SeaweedFS shows a folder that no ETag matches
+		return m.put(ctx, key, obj, rule, s3client.Condition{})
+	}
 	if there != nil {
-		return m.put(ctx, key, obj, rule, http.Header{"If-Match": {`"` + there.etag + `"`}})
+		return m.put(ctx, key, obj, rule, s3client.Condition{ETag: there.ETag})
 	}
 	err := m.put(ctx, key, obj, rule, ifAbsent)
 	if s3client.Status(err) == http.StatusPreconditionFailed { // VersityGW takes a delete marker for an object
 		if there, failed := m.head(ctx, key, ""); failed == nil && there == nil {
-			return m.put(ctx, key, obj, rule, nil)
+			return m.put(ctx, key, obj, rule, s3client.Condition{})
 		}
 	}
 	return err
 }
 
-var ifAbsent = http.Header{"If-None-Match": {"*"}}
+var ifAbsent = s3client.Condition{Absent: true}
 
 // put uploads a version with its mark, or counts it as left out.
-func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, condition http.Header) error {
+func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, condition s3client.Condition) error {
 	if reason := m.unsendable(obj.Row, rule); reason != "" {
 		m.state.omit(key, reason)
 		return nil
 	}
-	extra := uploadHeaders{all: m.sourceHeader(), commit: condition}
+	u := &upload{link: m.link, key: key, obj: obj, rule: rule, condition: condition}
 	if text := formatMark(m.source, obj.Row, m.remote.RemoteBucket, key); markFits(obj.Row, text) {
-		extra.object = http.Header{markHeader: {text}}
+		u.mark = text
 	}
-	if err := m.upload(ctx, key, obj, rule, extra); err != nil {
+	done, err := u.run(ctx)
+	if err == nil {
+		err = m.checkName(ctx, key, int64(obj.Size))
+	}
+	if err != nil || len(obj.Row.Tags) == 0 || m.keepsTags.Load() {
 		return err
 	}
-	return m.checkName(ctx, key)
+	// Garage ignores the tags of an upload. Credentials that may not read them leave that unknown.
+	same, err := m.sameTags(ctx, obj, s3client.Entry{Key: key, ETag: done.ETag})
+	if err == nil && !same {
+		m.state.omit(key, noTagsThere)
+	}
+	m.keepsTags.Store(same || s3client.Status(err) == http.StatusForbidden)
+	return nil
 }
 
-func (m *mirror) sourceHeader() http.Header { return http.Header{SourceHeader: {m.source}} }
-
-// mayDelete reports whether a rule asks for a deletion at the remote. The tags of a deleted object
-// are unknown, so a rule with tags covers only the objects that this bucket has sent.
-func (m *mirror) mayDelete(key string, there *replica, asks func(*documents.ReplicationRule) bool) bool {
-	return slices.ContainsFunc(m.rules.forKey(key), func(rule *documents.ReplicationRule) bool {
-		return asks(rule) && (len(rule.Tags) == 0 || m.wrote(there))
-	})
-}
-
-func (m *mirror) sendDelete(ctx context.Context, c *metapb.ChangeRow, asks func(*documents.ReplicationRule) bool) error {
-	if !slices.ContainsFunc(m.rules.forKey(c.Key), asks) {
-		return feed.Ignored
-	}
-	there, err := m.head(ctx, c.Key, "")
-	if err != nil || there == nil || !m.mayDelete(c.Key, there, asks) || m.wrote(there) && there.mark.changed > string(c.Stamp) {
-		return err
-	}
-	return m.remove(ctx, c.Key, there)
-}
-
-// remove deletes the current object of a key, if that is still the one that was seen.
-func (m *mirror) remove(ctx context.Context, key string, there *replica) error {
-	const feature = "conditional deletes"
-	q := s3client.Request{Method: http.MethodDelete, Key: key, Header: m.sourceHeader()}
-	_, unconditional := m.lacks.Load(feature)
-	if !unconditional {
-		q.Header.Set("If-Match", `"`+there.etag+`"`)
-	}
-	_, _, err := m.do(ctx, q)
-	switch status := s3client.Status(err); {
-	case status == http.StatusNotImplemented && !unconditional:
-		m.lacks.Store(feature, true)
-		return m.remove(ctx, key, there)
-	case s3client.Code(err) == "NoSuchKey":
-		return nil
-	}
-	return err
-}
-
-func deletesVersions(rule *documents.ReplicationRule) bool {
-	return rule.DeleteVersions == documents.Enabled
-}
-
-// sendDeleteVersion removes the replicas of a version. It never bypasses a lock.
-func (m *mirror) sendDeleteVersion(ctx context.Context, c *metapb.ChangeRow) error {
-	if c.DeleteMarker || !slices.ContainsFunc(m.rules.forKey(c.Key), deletesVersions) {
-		return feed.Ignored
-	}
-	replicas, err := m.replicasOf(ctx, c.Key, c.Version, c.Size)
-	for _, r := range replicas {
-		if err == nil {
-			_, _, err = m.do(ctx, s3client.Request{Method: http.MethodDelete, Key: c.Key, Query: versionQuery(url.Values{}, r.version), Header: m.sourceHeader()})
-		}
-	}
-	if err != nil || !c.Latest {
-		return err
-	}
-	// The remote may now show a version that this bucket no longer has.
-	if obj, err := m.stat(ctx, c.Key, ""); err != nil || obj != nil {
-		return err
-	}
-	return m.sendDelete(ctx, c, deletesVersions)
-}
+func (l *link) sourceHeader() http.Header { return http.Header{SourceHeader: {l.source}} }
 
 // sendReturned handles an older version that has become current again.
 func (m *mirror) sendReturned(ctx context.Context, c *metapb.ChangeRow) error {
@@ -271,8 +222,8 @@ func (m *mirror) repair(ctx context.Context, _ int, key string, w *metapb.Replic
 	case err != nil:
 	case obj != nil:
 		err = m.reconcile(ctx, key, obj, rule, there, w.Overwrite)
-	case there != nil && m.mayDelete(key, there, (*documents.ReplicationRule).Deletes):
-		err = m.remove(ctx, key, there)
+	case there != nil:
+		err = m.remove(ctx, there, (*documents.ReplicationRule).Deletes)
 	}
 	if errors.Is(err, errGone) {
 		return nil

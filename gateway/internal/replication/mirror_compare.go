@@ -9,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -31,10 +30,11 @@ func (m *mirror) compare(ctx context.Context, key string, deep bool) (difference
 	switch {
 	case err != nil || obj == nil && there == nil:
 		return difference{}, err
-	case obj == nil && m.mayDelete(key, there, (*documents.ReplicationRule).Deletes):
-		return difference{"extra", "only the remote has it"}, nil
 	case obj == nil:
-		return difference{kind: kept}, nil
+		if deletes, err := m.mayDelete(ctx, there, (*documents.ReplicationRule).Deletes); !deletes {
+			return difference{kind: kept}, err
+		}
+		return difference{"extra", "only the remote has it"}, nil
 	}
 	rule := m.rules.match(key, obj.Row)
 	if rule == nil {
@@ -53,14 +53,14 @@ func (m *mirror) compare(ctx context.Context, key string, deep bool) (difference
 }
 
 func (m *mirror) compareObjects(ctx context.Context, key string, obj *objects.Object, there *replica, deep bool) (difference, error) {
-	if obj.Size != there.size {
-		return difference{"content", fmt.Sprintf("%d bytes here, %d at the remote", obj.Size, there.size)}, nil
+	if int64(obj.Size) != there.Size {
+		return difference{"content", fmt.Sprintf("%d bytes here, %d at the remote", obj.Size, there.Size)}, nil
 	}
-	same := m.sameContent
+	same := func() (bool, error) { return m.sameContent(ctx, key, obj, there) }
 	if deep {
-		same = m.sameBytes
+		same = func() (bool, error) { return m.sameBytes(ctx, key, obj, there.Version) }
 	}
-	if ok, err := same(ctx, key, obj, there); err != nil || !ok {
+	if ok, err := same(); err != nil || !ok {
 		return difference{"content", "the bytes differ"}, err
 	}
 	if !deep {
@@ -69,7 +69,7 @@ func (m *mirror) compareObjects(ctx context.Context, key string, obj *objects.Ob
 	if name := metadataDifference(obj, there); name != "" {
 		return difference{"metadata", name + " differs"}, nil
 	}
-	if ok, err := m.sameTags(ctx, key, obj, there); err != nil || !ok {
+	if ok, err := m.sameTags(ctx, obj, there.Entry); err != nil || !ok {
 		return difference{"tags", "the tags differ"}, err
 	}
 	switch lock := obj.Row.Lock; {
@@ -84,33 +84,34 @@ func (m *mirror) compareObjects(ctx context.Context, key string, obj *objects.Ob
 }
 
 func (m *mirror) lacksEncryption(obj *objects.Object, there *replica) bool {
-	return obj.Row.Seal != nil && !m.remote.AllowUnencrypted && there.header.Get(headerEncryption) == ""
+	return obj.Row.Seal != nil && !m.remote.AllowUnencrypted && there.Header.Get(headerEncryption) == ""
 }
 
 // sameContent compares by ETag or checksum, and else reads both objects. Different ETags prove
 // nothing: they depend on the parts and on the encryption.
 func (m *mirror) sameContent(ctx context.Context, key string, obj *objects.Object, there *replica) (bool, error) {
-	if obj.Size != there.size {
+	if int64(obj.Size) != there.Size {
 		return false, nil
 	}
-	if there.etag == objects.RowETag(obj.Row).String() {
+	if there.ETag == objects.RowETag(obj.Row).String() {
 		return true, nil
 	}
-	if sum := objects.DigestChecksum(obj.Row.Checksum); !sum.IsZero() && there.header.Get(sum.Algorithm.Header()) == sum.String() {
+	if sum := objects.DigestChecksum(obj.Row.Checksum); !sum.IsZero() && there.Header.Get(sum.Algorithm.Header()) == sum.String() {
 		return true, nil
-	} else if sum.Type == digest.FullObject && there.header.Get(s3.HeaderChecksumType) == sum.Type.String() && there.header.Get(sum.Algorithm.Header()) != "" {
+	} else if sum.Type == digest.FullObject && there.Header.Get(s3.HeaderChecksumType) == sum.Type.String() && there.Header.Get(sum.Algorithm.Header()) != "" {
 		return false, nil
 	}
-	return m.sameBytes(ctx, key, obj, there)
+	return m.sameBytes(ctx, key, obj, there.Version)
 }
 
-func (m *mirror) sameBytes(ctx context.Context, key string, obj *objects.Object, there *replica) (bool, error) {
-	leave, err := m.limits.enter(ctx)
+// sameBytes reads an object here, and a version of its key at the remote.
+func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, version string) (bool, error) {
+	leave, err := l.limits.enter(ctx)
 	if err != nil {
 		return false, err
 	}
 	defer leave()
-	r, err := m.open(ctx, key, obj, 0, obj.Size)
+	r, err := l.open(ctx, key, obj, 0, obj.Size)
 	if err != nil {
 		return false, err
 	}
@@ -119,19 +120,19 @@ func (m *mirror) sameBytes(ctx context.Context, key string, obj *objects.Object,
 	if r.Close(); err != nil {
 		return false, fmt.Errorf("cannot read the object: %w", err)
 	}
-	resp, err := m.request(ctx, s3client.Request{Method: http.MethodGet, Key: key, Query: versionQuery(url.Values{}, there.version)})
+	resp, err := l.there.Client.Send(ctx, s3client.Request{Method: http.MethodGet, Bucket: l.there.Name, Key: key, Query: s3client.VersionQuery("", version)})
 	if err != nil {
 		return false, err
 	}
 	defer resp.Body.Close()
-	_, err = io.Copy(theirs, &pacedBody{ctx: ctx, limits: m.limits, source: io.LimitReader(resp.Body, int64(obj.Size)+1)})
+	_, err = io.Copy(theirs, &pacedBody{ctx: ctx, limits: l.limits, source: io.LimitReader(resp.Body, int64(obj.Size)+1)})
 	return bytes.Equal(ours.Sum(nil), theirs.Sum(nil)), err
 }
 
 // metadataDifference returns the name of a header that differs. The storage class is the remote's
 // own matter.
 func metadataDifference(obj *objects.Object, there *replica) string {
-	h := there.header.Clone()
+	h := there.Header.Clone()
 	h.Del(headerClass)
 	h.Del(markHeader)
 	parsed, err := s3.ParseMetadata(h)
@@ -154,19 +155,21 @@ func headersOf(m s3.Metadata) http.Header {
 	return h
 }
 
-func (m *mirror) sameTags(ctx context.Context, key string, obj *objects.Object, there *replica) (bool, error) {
-	var answer struct {
-		Tags []s3.Tag `xml:"TagSet>Tag"`
+// tagsOf reads the tags of an object of the remote.
+func (m *mirror) tagsOf(ctx context.Context, there s3client.Entry) (pairs []*metapb.Pair, err error) {
+	tags, err := m.there.Properties(there, nil).Tags(ctx)
+	for _, t := range tags {
+		pairs = append(pairs, &metapb.Pair{Name: t.Key, Value: t.Value})
 	}
-	err := m.get(ctx, s3client.Request{Method: http.MethodGet, Key: key, Query: versionQuery(url.Values{"tagging": {""}}, there.version)}, &answer)
-	if s3client.Status(err) == http.StatusNotImplemented || s3client.Code(err) == "NoSuchTagSet" {
+	return pairs, err
+}
+
+func (m *mirror) sameTags(ctx context.Context, obj *objects.Object, there s3client.Entry) (bool, error) {
+	theirs, err := m.tagsOf(ctx, there)
+	if errors.Is(err, s3client.ErrUnsupported) {
 		err = nil
 	}
-	theirs := map[string]string{}
-	for _, t := range answer.Tags {
-		theirs[t.Key] = t.Value
-	}
-	return maps.Equal(theirs, object.Names(obj.Row.Tags)), err
+	return maps.Equal(object.Names(theirs), object.Names(obj.Row.Tags)), err
 }
 
 // lacksRetention reports whether a replica is retained less than its source. It may be retained
@@ -181,8 +184,8 @@ func lacksRetention(lock *metapb.Lock, there *replica) bool {
 
 func retentionOf(there *replica) (mode uint32, untilMs int64) {
 	for _, mode = range []uint32{object.Compliance, object.Governance} {
-		until, err := time.Parse(time.RFC3339Nano, there.header.Get(headerLockUntil))
-		if err == nil && there.header.Get(headerLockMode) == s3.LockModeName(mode) {
+		until, err := time.Parse(time.RFC3339Nano, there.Header.Get(headerLockUntil))
+		if err == nil && there.Header.Get(headerLockMode) == s3.LockModeName(mode) {
 			return mode, until.UnixMilli()
 		}
 	}
@@ -191,32 +194,43 @@ func retentionOf(there *replica) (mode uint32, untilMs int64) {
 
 // holdDiffers ignores a hold that was only ever set at the remote.
 func holdDiffers(lock *metapb.Lock, there *replica) bool {
-	return lock.GetHold() != 0 && (lock.Hold == object.HoldOn) != (there.header.Get(headerLockHold) == s3.LockHoldName(object.HoldOn))
+	return lock.GetHold() != 0 && (lock.Hold == object.HoldOn) != (there.Header.Get(headerLockHold) == s3.LockHoldName(object.HoldOn))
 }
 
-// setProperties gives a replica the tags and the lock of its source.
+const noTagsThere = "the remote does not store its tags"
+
+// setProperties gives a replica the tags and the lock of its source. S3 confirms these changes with
+// nothing but a status, so it reads them back.
 func (m *mirror) setProperties(ctx context.Context, key string, obj *objects.Object, there *replica) error {
-	set := func(method, subresource string, body []byte) error {
-		query := versionQuery(url.Values{subresource: {""}}, there.version)
-		_, _, err := m.do(ctx, s3client.Request{Method: method, Key: key, Query: query, Header: m.sourceHeader(), Body: string(body)})
+	properties, lock := m.there.Properties(there.Entry, m.sourceHeader()), obj.Row.Lock
+	same, err := m.sameTags(ctx, obj, there.Entry)
+	if err == nil && !same {
+		var tags []s3client.Tag
+		for _, t := range obj.Row.Tags {
+			tags = append(tags, s3client.Tag{Key: t.Name, Value: t.Value})
+		}
+		if err = properties.SetTags(ctx, tags); err == nil {
+			same, err = m.sameTags(ctx, obj, there.Entry)
+		}
+		if err == nil && !same || s3client.Status(err) == http.StatusNotImplemented { // later changes of the key need not wait for that
+			m.state.omit(key, noTagsThere)
+			err = nil
+		}
+	}
+	if err != nil || !lacksRetention(lock, there) && !holdDiffers(lock, there) {
 		return err
 	}
-	same, err := m.sameTags(ctx, key, obj, there)
-	if err == nil && !same && len(obj.Row.Tags) == 0 {
-		err = set(http.MethodDelete, "tagging", nil)
-	} else if err == nil && !same {
-		var tags []s3.Tag
-		for _, t := range obj.Row.Tags {
-			tags = append(tags, s3.Tag{Key: t.Name, Value: t.Value})
-		}
-		err = set(http.MethodPut, "tagging", s3.AppendTagging(nil, tags))
-	}
-	lock := obj.Row.Lock
-	if err == nil && lacksRetention(lock, there) {
-		err = set(http.MethodPut, "retention", s3.AppendRetention(nil, s3.ObjectLock{Mode: lock.Mode, UntilMS: lock.UntilMs}))
+	if lacksRetention(lock, there) {
+		err = properties.SetRetention(ctx, s3client.Retention{Mode: s3.LockModeName(lock.Mode), Until: time.UnixMilli(lock.UntilMs)}, false)
 	}
 	if err == nil && holdDiffers(lock, there) {
-		err = set(http.MethodPut, "legal-hold", s3.AppendLegalHold(nil, s3.ObjectLock{Hold: lock.Hold}))
+		err = properties.SetLegalHold(ctx, lock.Hold == object.HoldOn)
+	}
+	if err == nil {
+		there, err = m.head(ctx, key, there.Version)
+	}
+	if err == nil && there != nil && (lacksRetention(lock, there) || holdDiffers(lock, there)) {
+		err = invalid("the remote does not show the retention or the legal hold that it has accepted; its credentials need s3:GetObjectRetention and s3:GetObjectLegalHold")
 	}
 	return err
 }

@@ -1,17 +1,11 @@
 package replication
 
 import (
-	"cmp"
 	"context"
-	"encoding/xml"
 	"errors"
-	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/objects"
@@ -21,91 +15,60 @@ import (
 	"minikv/proto/metapb"
 )
 
-// replica is an object of the remote, as HeadObject shows it.
+// replica is an object of the remote. Its Version is "" if it was asked for as the current object.
 type replica struct {
-	version string // the id by which it was asked for; "": it is the current object
-	header  http.Header
-	size    uint64
-	etag    string // without quotes
-	mark    mark
-}
-
-func versionQuery(q url.Values, version string) url.Values {
-	if version != "" {
-		q.Set("versionId", version)
-	}
-	return q
+	*s3client.Object
+	mark mark
 }
 
 // head looks at an object of the remote; nil: there is none.
 func (m *mirror) head(ctx context.Context, key, version string) (*replica, error) {
-	h, _, err := m.do(ctx, s3client.Request{
-		Method: http.MethodHead, Key: key, Query: versionQuery(url.Values{}, version), Header: http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}},
-	})
-	if s3client.Status(err) == http.StatusNotFound {
-		return nil, nil
+	o, err := m.there.Stat(ctx, key, version, 0)
+	if o != nil && version == "" {
+		err = m.checkName(ctx, key, o.Size)
 	}
-	if err == nil && version == "" {
-		err = m.checkName(ctx, key)
-	}
-	if err != nil {
+	if o == nil || err != nil {
 		return nil, err
 	}
-	size, _ := strconv.ParseUint(h.Get("Content-Length"), 10, 64) // some servers send none for an empty object
-	return &replica{
-		version: version, header: h, size: size, etag: strings.Trim(h.Get("Etag"), `"`),
-		mark: parseMark(h.Get(markHeader), m.remote.RemoteBucket, key),
-	}, nil
+	return &replica{o, parseMark(o.Header.Get(markHeader), m.remote.RemoteBucket, key)}, nil
 }
 
-// uncleanPath reports whether a key has an empty segment, "." or "..". Servers that store files may
-// drop those, and so take it for another key.
+// uncleanPath reports whether a server that stores files may take a key for another one, or for a
+// folder: it has a backslash, a final slash, or a segment that is empty, "." or "..".
 func uncleanPath(key string) bool {
-	key = "/" + key
-	return strings.Contains(key, "//") || strings.Contains(key+"/", "/./") || strings.Contains(key+"/", "/../")
+	key = "/" + key + "/"
+	return strings.Contains(key, "//") || strings.Contains(key, "/./") || strings.Contains(key, "/../") || strings.Contains(key, `\`)
 }
 
-// checkName refuses a key for which the remote has answered, if it does not list that very key.
-func (m *mirror) checkName(ctx context.Context, key string) error {
-	if !uncleanPath(key) {
+// checkName refuses a key for which the remote has answered, unless it lists that very key with the
+// size. Servers need not list an empty folder marker, which loses no data.
+func (m *mirror) checkName(ctx context.Context, key string, size int64) error {
+	if !uncleanPath(key) || size == 0 && !uncleanPath(strings.TrimSuffix(key, "/")) {
 		return nil
 	}
-	entries, _, err := m.listPrefix(ctx, key, "", 2, nil) // with 1, it would stop at an empty page
-	if err == nil && (len(entries) == 0 || entries[0].Key != key) {
-		err = invalid(`the remote takes this key for another one; rename it so that it has no empty, "." or ".." segment`)
-	}
-	return err
-}
-
-// listed is an entry of a remote's listing.
-type listed struct {
-	Key, ETag, VersionId string
-	Size                 uint64
-}
-
-// decodeKeys undoes the encoding of a listing, which not every server applies when it is asked to.
-func decodeKeys(encoding string, entries []listed) (err error) {
-	for i := range entries {
-		e := &entries[i]
-		if encoding == "url" {
-			e.Key, err = url.QueryUnescape(e.Key)
-		}
-		if err != nil || !utf8.ValidString(e.Key) {
-			return fmt.Errorf("the remote lists a key that is not valid: %q", e.Key)
-		}
-		e.ETag = strings.Trim(e.ETag, `"`)
+	entries, err := m.there.List(s3client.ListOptions{Prefix: key, PageSize: 1}).Next(ctx)
+	switch {
+	case err != nil:
+		return err
+	case len(entries) == 0 || entries[0].Key != key:
+		return invalid(`the remote takes this key for another one; rename it so that it has no backslash, no final slash, and no empty, "." or ".." segment`)
+	case entries[0].Size != size:
+		return invalid("the remote keeps %d of the %d bytes under this key; rename it so that it does not end with a slash", entries[0].Size, size)
 	}
 	return nil
 }
 
 // replicasOf finds the versions of the remote that are replicas of a version.
 func (m *mirror) replicasOf(ctx context.Context, key string, version []byte, size uint64) (found []*replica, err error) {
-	ids, err := m.versionsOf(ctx, key, size)
+	versions, err := m.versionsOf(ctx, key)
 	if s3client.Status(err) == http.StatusNotImplemented {
-		ids, err = []string{""}, nil
+		versions, err = []s3client.Entry{{Size: int64(size)}}, nil
 	}
-	for _, id := range ids {
-		there, err := m.head(ctx, key, id)
+	for _, v := range versions {
+		if v.Marker || v.Size != int64(size) {
+			continue
+		}
+		there, err := m.head(ctx, key, v.Version)
 		if err != nil {
 			return nil, err
 		}
@@ -116,63 +79,24 @@ func (m *mirror) replicasOf(ctx context.Context, key string, version []byte, siz
 	return found, err
 }
 
-// versionsOf returns the ids of the versions of a key that have a size.
-func (m *mirror) versionsOf(ctx context.Context, key string, size uint64) (ids []string, err error) {
-	for query := (url.Values{"versions": {""}, "prefix": {key}, "encoding-type": {"url"}}); ; {
-		var page struct {
-			XMLName                                          xml.Name `xml:"ListVersionsResult"`
-			EncodingType, NextKeyMarker, NextVersionIdMarker string
-			IsTruncated                                      bool
-			Version                                          []listed
-		}
-		if err := m.get(ctx, s3client.Request{Method: http.MethodGet, Query: query}, &page); err != nil {
+// versionsOf returns the versions and delete markers that the remote has of a key, newest first.
+func (m *mirror) versionsOf(ctx context.Context, key string) (all []s3client.Entry, err error) {
+	for e, err := range m.there.Versions(s3client.ListOptions{Prefix: key}).All(ctx) {
+		if err != nil {
 			return nil, err
 		}
-		next := []listed{{Key: page.NextKeyMarker}}
-		if err := cmp.Or(decodeKeys(page.EncodingType, page.Version), decodeKeys(page.EncodingType, next)); err != nil {
-			return nil, err
+		if e.Key != key { // a key comes before all that begin with it
+			break
 		}
-		for _, v := range page.Version {
-			if v.Key == key && v.Size == size {
-				ids = append(ids, v.VersionId)
-			}
-		}
-		if !page.IsTruncated || next[0].Key != key || page.NextVersionIdMarker == query.Get("version-id-marker") {
-			return ids, nil
-		}
-		query.Set("key-marker", key)
-		query.Set("version-id-marker", page.NextVersionIdMarker)
+		all = append(all, e)
 	}
+	return all, nil
 }
 
-// list reads a page of the remote's objects that the rules may cover.
-func (l *link) list(ctx context.Context, after string, limit int, h http.Header) (entries []listed, truncated bool, err error) {
-	return l.listPrefix(ctx, l.rules.prefix(), after, limit, h)
-}
-
-func (l *link) listPrefix(ctx context.Context, prefix, after string, limit int, h http.Header) (entries []listed, truncated bool, err error) {
-	query := url.Values{"list-type": {"2"}, "encoding-type": {"url"}, "max-keys": {strconv.Itoa(limit)}, "prefix": {prefix}}
-	if after != "" {
-		query.Set("start-after", after)
-	}
-	for {
-		var page struct {
-			XMLName                             xml.Name `xml:"ListBucketResult"`
-			EncodingType, NextContinuationToken string
-			IsTruncated                         bool
-			Contents                            []listed
-		}
-		if err := l.get(ctx, s3client.Request{Method: http.MethodGet, Query: query, Header: h}, &page); err != nil {
-			return nil, false, err
-		}
-		if len(page.Contents) > 0 || !page.IsTruncated || limit == 1 {
-			return page.Contents, page.IsTruncated, decodeKeys(page.EncodingType, page.Contents)
-		}
-		if page.NextContinuationToken == query.Get("continuation-token") { // else the page had only delete markers
-			return nil, false, errors.New("the remote's listing does not advance")
-		}
-		query.Set("continuation-token", page.NextContinuationToken)
-	}
+// canList returns the error of listing the objects that the rules may cover.
+func (l *link) canList(ctx context.Context, h http.Header) error {
+	_, err := l.there.List(s3client.ListOptions{Prefix: l.rules.prefix(), PageSize: 1, Header: h}).Page(ctx)
+	return err
 }
 
 // page reads a page on each side, and covers the keys up to where the shorter one ends.
@@ -186,10 +110,12 @@ func (m *mirror) page(ctx context.Context, after string, quick bool) (keyPage, e
 	if err != nil {
 		return keyPage{}, err
 	}
-	there, truncated, err := m.list(ctx, after, pageSize, nil)
+	listing := m.there.List(s3client.ListOptions{Prefix: m.rules.prefix(), After: after, PageSize: pageSize})
+	there, err := listing.Next(ctx)
 	if err != nil {
 		return keyPage{}, err
 	}
+	truncated := listing.More()
 	p := keyPage{done: !here.Truncated && !truncated}
 	if here.Truncated {
 		p.last = here.Entries[len(here.Entries)-1].Key
@@ -201,7 +127,7 @@ func (m *mirror) page(ctx context.Context, after string, quick bool) (keyPage, e
 		return keyPage{}, errors.New("the remote does not list its keys in order")
 	}
 	within := func(key string) bool { return key > after && (p.done || key <= p.last) && len(m.rules.forKey(key)) > 0 }
-	extra := map[string]listed{}
+	extra := map[string]s3client.Entry{}
 	for _, e := range there {
 		if within(e.Key) {
 			extra[e.Key] = e
@@ -212,7 +138,7 @@ func (m *mirror) page(ctx context.Context, after string, quick bool) (keyPage, e
 		if delete(extra, e.Key); !within(e.Key) || m.rules.match(e.Key, e.Row) == nil {
 			continue
 		}
-		if p.examined++; !quick || !found || twin.Size != e.Row.Size || twin.ETag != objects.RowETag(e.Row).String() {
+		if p.examined++; !quick || !found || twin.Size != int64(e.Row.Size) || twin.ETag != objects.RowETag(e.Row).String() {
 			p.keys = append(p.keys, e.Key)
 		}
 	}

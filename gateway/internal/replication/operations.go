@@ -63,7 +63,6 @@ func (s *Service) eachRemote(ctx context.Context, q *ops.ReplicationScope, f fun
 		all[0], err = s.authorized(ctx, q.Bucket)
 	} else {
 		all, err = s.configs(ctx)
-		all = slices.DeleteFunc(all, func(c *config) bool { return !iam.RequesterOf(ctx).MayUse(c.bucket.Name, c.bucket.Owner) })
 	}
 	if err == nil && q.Remote != "" {
 		_, err = all[0].named(q.Remote)

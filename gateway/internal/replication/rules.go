@@ -42,8 +42,7 @@ func (s *Service) SetRules(ctx context.Context, authorize func() (*metapb.Bucket
 	})
 }
 
-// checkRules puts rules into c, and checks the remotes that they begin to use. Those that are in
-// use may be down, which must not keep anybody from changing the rules.
+// checkRules puts rules into c, and checks the remotes of which they need more than before.
 func (s *Service) checkRules(ctx context.Context, c *config, rules *documents.Replication, linkTo func(context.Context, *config, *remote) (*link, error)) error {
 	if c.bucket.Origin != 0 {
 		return invalid("the bucket %s reads through to an origin; replicate it after minikv origin end", c.bucket.Name)
@@ -56,12 +55,15 @@ func (s *Service) checkRules(ctx context.Context, c *config, rules *documents.Re
 		}
 	}
 	for _, r := range c.remotes {
-		if len(c.rulesOf(r)) == 0 || len(before.rulesOf(r)) > 0 {
+		was := before.rulesOf(r)
+		if len(c.rulesOf(r).widens(was)) == 0 {
 			continue
 		}
 		l, err := linkTo(ctx, c, r)
-		if err == nil {
+		if err == nil && len(was) == 0 {
 			err = l.destination().check(ctx)
+		} else if err == nil {
+			err = (&mirror{link: l}).checkMore(ctx, was)
 		}
 		if err != nil {
 			return err
@@ -91,6 +93,11 @@ func (c *config) checkDestination(arn string, before *config) error {
 func (s *Service) Add(ctx context.Context, q *ops.ReplicateAddRequest) (*ops.ReplicateAdded, error) {
 	a := new(ops.ReplicateAdded)
 	return a, s.change(ctx, q.Bucket, func(c *config) error {
+		if q.Endpoint != "" { // before the server calls that address
+			if err := s.authorizeExports(ctx, c.bucket, []export{{prefix: q.Prefix, kms: true}}); err != nil {
+				return err
+			}
+		}
 		l, err := s.linkForAdd(ctx, c, &q.RemoteAddRequest)
 		if err != nil {
 			return err

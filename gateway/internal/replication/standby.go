@@ -39,7 +39,7 @@ var requests atomic.Uint64
 func isPeer(b *metapb.BucketRow, r *remote) bool { return b.Pair != nil && b.Pair.Remote == r.Name }
 
 func (l *link) standby() *standby {
-	return &standby{l, &sites.Remote{Client: l.client, Bucket: l.remote.RemoteBucket, Region: l.remote.Region}}
+	return &standby{l, &sites.Remote{Client: l.there.Client, Bucket: l.remote.RemoteBucket, Region: l.remote.Region}}
 }
 
 func (s *standby) local() *sites.Local { return &sites.Local{Meta: s.meta, Row: s.bucket} }

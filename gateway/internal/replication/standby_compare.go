@@ -96,7 +96,7 @@ func (s *standby) compareData(ctx context.Context, key string, row *metapb.Objec
 		return difference{}, err
 	}
 	id := object.VersionText(row.Version, row.NullVersion)
-	same, err := (&mirror{link: s.link}).sameBytes(ctx, key, obj, &replica{version: id})
+	same, err := s.sameBytes(ctx, key, obj, id)
 	if err != nil || same {
 		return difference{}, err
 	}

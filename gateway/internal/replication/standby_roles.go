@@ -282,7 +282,8 @@ func (s *Service) Primary(ctx context.Context, q *ops.PrimaryRequest) (*ops.Pair
 }
 
 // ConfirmPrimary returns an error unless the site that has contacted a new standby is the one that
-// the standby was set up with. Only that site knows the id of the pair, and accepts a state with it.
+// the standby was set up with. Only that site knows the id of the pair, and accepts a state with
+// it.
 func (s *Service) ConfirmPrimary(ctx context.Context, b *metapb.BucketRow, claimed *metapb.PairState) error {
 	c, err := s.config(ctx, b.Name)
 	if err != nil {

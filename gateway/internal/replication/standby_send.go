@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"io"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -20,6 +21,11 @@ import (
 	"minikv/internal/pairing"
 	"minikv/internal/s3client"
 	"minikv/proto/metapb"
+)
+
+const (
+	partsAtOnce = 4               // of one object
+	abortWait   = 5 * time.Second // for the abort of a failed upload, also at shutdown
 )
 
 // transfer makes one version at the standby what it is here. It runs in the lane of its key.

@@ -5,19 +5,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"encoding/xml"
-	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"minikv/gateway/documents"
 	"minikv/gateway/objects"
@@ -30,24 +25,12 @@ import (
 )
 
 const (
-	partsAtOnce = 4               // of one object
-	abortWait   = 5 * time.Second // for the abort of a failed upload, also at shutdown
-)
-
-const (
 	headerEncryption = "X-Amz-Server-Side-Encryption"
 	headerClass      = "X-Amz-Storage-Class"
 	headerLockMode   = "X-Amz-Object-Lock-Mode"
 	headerLockUntil  = "X-Amz-Object-Lock-Retain-Until-Date"
 	headerLockHold   = "X-Amz-Object-Lock-Legal-Hold"
 )
-
-// uploadHeaders are what a destination adds to the requests of an upload.
-type uploadHeaders struct {
-	all    http.Header // to each of them
-	object http.Header // to PutObject and CreateMultipartUpload
-	commit http.Header // to PutObject and CompleteMultipartUpload
-}
 
 // The features that an upload can do without. A checksum is named by its algorithm and type.
 const (
@@ -60,38 +43,33 @@ const (
 // upload is one version on its way.
 type upload struct {
 	*link
-	key     string
-	obj     *objects.Object
-	rule    *documents.ReplicationRule
-	extra   uploadHeaders
+	key       string
+	obj       *objects.Object
+	rule      *documents.ReplicationRule
+	condition s3client.Condition
+	mark      string // "": it does not fit
+
 	parts   []*metapb.PartRow // none: it goes in one request
 	dropped []string          // features that this attempt leaves out
-
-	encrypted bool // the remote has confirmed that it is
 }
 
-// upload sends a version with its headers, tags, lock and checksum, in the parts that it has here.
+// run sends the version with its headers, tags, lock and checksum, in the parts that it has here.
 // If the remote refuses an optional feature, it is sent again without that.
-func (l *link) upload(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, extra uploadHeaders) (err error) {
-	u := &upload{link: l, key: key, obj: obj, rule: rule, extra: extra}
-	encrypted := obj.Row.Seal != nil && !l.remote.AllowUnencrypted
-	if err := l.mayTravel(obj.Row); err != nil {
-		return err
+func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
+	encrypted := u.obj.Row.Seal != nil && !u.remote.AllowUnencrypted
+	if err := u.mayTravel(u.obj.Row); err != nil {
+		return done, err
 	}
-	if encrypted && !l.encrypts.Load() {
+	if encrypted && !u.encrypts.Load() {
 		if err := u.checkEncryption(ctx); err != nil {
-			return err
+			return done, err
 		}
 	}
-	if u.parts, err = partsOf(ctx, obj); err != nil {
-		return err
+	if u.parts, err = partsOf(ctx, u.obj); err != nil {
+		return done, err
 	}
 	for {
-		if len(u.parts) > 0 {
-			err = u.multipart(ctx)
-		} else {
-			err = u.put(ctx)
-		}
+		done, err = u.there.Upload(ctx, u.attempt())
 		feature := u.suspect(err)
 		if feature == "" {
 			break
@@ -99,37 +77,45 @@ func (l *link) upload(ctx context.Context, key string, obj *objects.Object, rule
 		u.dropped = append(u.dropped, feature)
 	}
 	if err != nil {
-		return err
+		return done, err
 	}
 	if n := len(u.dropped); n > 0 {
-		l.lacks.Store(u.dropped[n-1], true)
+		u.lacks.Store(u.dropped[n-1], true)
 	}
-	if l.state.sent(obj.Size); encrypted && !u.encrypted {
-		l.state.omit(key, "the remote has stored it without encryption; accept that with minikv remote set --allow-unencrypted")
+	if u.state.sent(u.obj.Size); encrypted && !done.Encrypted {
+		u.state.omit(u.key, "the remote has stored it without encryption; accept that with minikv remote set --allow-unencrypted")
 	}
-	return nil
+	return done, nil
 }
 
 // checkEncryption refuses a remote that ignores the request to encrypt, before it gets any of the
 // object's bytes. It sends one byte of its own in an upload that is never completed.
 func (u *upload) checkEncryption(ctx context.Context) error {
-	h := u.header(u.describeObject())
-	h.Del(headerClass) // the remote may lack it
-	id, err := u.createUpload(ctx, u.key, h)
+	test := &s3client.Upload{
+		Key: u.key, Header: u.describeObject(""), Common: u.sourceHeader(), // the remote may lack the storage class
+		Parts: []s3client.Part{{Size: 1, Digests: http.Header{"Content-Md5": {md5OfTestByte}}}},
+		Data: func(_ context.Context, _, _ int64, send func(io.Reader) error) error {
+			return send(strings.NewReader("0"))
+		},
+	}
+	id, err := u.there.Begin(ctx, test)
 	if err != nil {
 		return err
 	}
-	query := url.Values{"uploadId": {id}, "partNumber": {"1"}}
-	answer, _, err := u.do(ctx, s3client.Request{Method: http.MethodPut, Key: u.key, Query: query, Header: u.header(), Body: "0"})
-	if err = cmp.Or(err, u.abortUpload(ctx, u.key, id, u.header())); err != nil {
+	part, err := u.there.SendPart(ctx, test, id, 0)
+	if err = cmp.Or(err, u.there.Abort(ctx, test, id)); err != nil {
 		return err
 	}
-	if answer.Get(headerEncryption) == "" {
+	if !part.Encrypted {
 		return invalid("the remote would store it without encryption; accept that with minikv remote set --allow-unencrypted")
 	}
 	u.encrypts.Store(true)
 	return nil
 }
+
+// md5OfTestByte is the Content-MD5 of "0". AWS demands a digest if the object has a retention
+// period.
+const md5OfTestByte = "z80ghJXVZe9m59/5+Ydk2g=="
 
 // mayTravel refuses to send an encrypted object where others could read it.
 func (l *link) mayTravel(row *metapb.ObjectRow) error {
@@ -177,20 +163,30 @@ func (u *upload) checksumFeature() string {
 	return featureChecksum + c.Algorithm.String() + " " + c.Type.String() + " " + strconv.FormatBool(len(u.parts) > 0)
 }
 
+// The codes with which servers refuse an option that they do not know. Other errors with the status
+// 400, such as RequestTimeout and BadDigest, say nothing about the next request.
+var (
+	refusedOption   = []string{"InvalidArgument", "InvalidRequest", "NotImplemented", "InvalidEncryptionAlgorithmError", "InvalidEncryptionMethod"}
+	refusedChecksum = []string{"InvalidPart", "MalformedXML", "XAmzContentChecksumMismatch"} // of servers that lack an algorithm or a type
+)
+
 // suspect returns the feature that may have caused an error; "": none is left.
 func (u *upload) suspect(err error) string {
-	status, conditional := s3client.Status(err), u.extra.commit.Get("If-Match")+u.extra.commit.Get("If-None-Match") != ""
+	status, code := s3client.Status(err), s3client.Code(err)
 	switch {
 	case status != http.StatusBadRequest && status != http.StatusNotImplemented:
-	case s3client.Code(err) == "InvalidStorageClass":
+	case code == "InvalidStorageClass":
 		if u.uses(u.classFeature()) {
 			return u.classFeature()
 		}
+	case !u.checksum().IsZero() && slices.Contains(refusedChecksum, code):
+		return u.checksumFeature()
+	case status == http.StatusBadRequest && !slices.Contains(refusedOption, code):
 	case !u.checksum().IsZero():
 		return u.checksumFeature()
 	case u.remote.AllowUnencrypted && u.obj.Row.Seal != nil && u.uses(featureEncryption):
 		return featureEncryption
-	case status == http.StatusNotImplemented && conditional && u.uses(featureConditions):
+	case status == http.StatusNotImplemented && u.condition != s3client.Condition{} && u.uses(featureConditions):
 		return featureConditions
 	}
 	return ""
@@ -215,28 +211,58 @@ func partChecksum(p *metapb.PartRow, a digest.Algorithm) digest.Checksum {
 	return digest.Checksum{}
 }
 
-// header returns the headers that all requests have, and more.
-func (u *upload) header(more ...http.Header) http.Header {
-	h := make(http.Header, 12)
-	maps.Copy(h, u.extra.all)
-	for _, m := range more {
-		maps.Copy(h, m)
+// attempt describes the upload with the features that are left.
+func (u *upload) attempt() *s3client.Upload {
+	row, sum, class := u.obj.Row, u.checksum(), u.rule.StorageClass
+	if class == "" && u.uses(u.classFeature()) {
+		class = row.GetAttributes().GetStorageClass()
 	}
-	if !u.uses(featureConditions) {
-		h.Del("If-Match")
-		h.Del("If-None-Match")
+	a := &s3client.Upload{
+		Key: u.key, Header: u.describeObject(class), Common: u.sourceHeader(), Size: int64(u.obj.Size), Tries: 1,
+		Data: func(ctx context.Context, offset, size int64, send func(io.Reader) error) error {
+			return u.readRange(ctx, u.key, u.obj, uint64(offset), uint64(size), send)
+		},
+	}
+	if u.uses(featureConditions) {
+		a.Condition = u.condition
+	}
+	switch {
+	case len(u.parts) == 0 && row.EtagParts == 0:
+		a.Digests = u.digests(row.Etag, sum)
+	case len(u.parts) == 0 || sum.Type == digest.FullObject:
+		a.Digests = u.digests(nil, sum)
+	}
+	for _, p := range u.parts {
+		a.Parts = append(a.Parts, s3client.Part{Offset: int64(p.Offset), Size: int64(p.Size), Digests: u.digests(p.Etag, partChecksum(p, sum.Algorithm))})
+		a.Tries = partTries
+	}
+	if !sum.IsZero() {
+		a.ChecksumAlgorithm, a.ChecksumType = sum.Algorithm.String(), sum.Type.String()
+	}
+	return a
+}
+
+// partTries is how often a part is sent, so that one broken connection does not void a large
+// upload.
+const partTries = 3
+
+// digests returns the headers with which the remote verifies data. Both arguments may be empty.
+func (u *upload) digests(etag []byte, sum digest.Checksum) http.Header {
+	h := http.Header{}
+	if !object.HidesMD5(u.obj.Row.Seal) && len(etag) > 0 {
+		h.Set("Content-Md5", base64.StdEncoding.EncodeToString(etag))
+	}
+	if !sum.IsZero() {
+		h.Set(sum.Algorithm.Header(), sum.String())
 	}
 	return h
 }
 
 // describeObject returns the headers that say what the object is.
-func (u *upload) describeObject() http.Header {
+func (u *upload) describeObject(class string) http.Header {
 	row, h := u.obj.Row, make(http.Header, 8)
 	m := objects.MetadataOf(row.Attributes)
-	if !u.uses(u.classFeature()) {
-		m.StorageClass = ""
-	}
-	m.StorageClass = cmp.Or(u.rule.StorageClass, m.StorageClass)
+	m.StorageClass = class
 	m.SetHeader(h)
 	if len(row.Tags) > 0 {
 		tags := url.Values{}
@@ -261,44 +287,14 @@ func (u *upload) describeObject() http.Header {
 	default:
 		h.Set(headerEncryption, "AES256")
 	}
-	maps.Copy(h, u.extra.object)
+	if u.mark != "" {
+		h[markHeader] = []string{u.mark} // in the spelling of SetHeader, so that it replaces an earlier mark
+	}
 	return h
 }
 
 // retained reports whether a retention period still runs.
 func retained(l *metapb.Lock) bool { return l.GetMode() != 0 && l.UntilMs > time.Now().UnixMilli() }
-
-func (u *upload) put(ctx context.Context) error {
-	row, h := u.obj.Row, u.header(u.describeObject(), u.extra.commit)
-	if row.EtagParts == 0 {
-		u.setMD5(h, row.Etag)
-	}
-	if c := u.checksum(); !c.IsZero() {
-		h.Set(c.Algorithm.Header(), c.String())
-	}
-	answer, err := u.sendRange(ctx, s3client.Request{Method: http.MethodPut, Key: u.key, Header: h}, 0, u.obj.Size)
-	u.encrypted = answer.Get(headerEncryption) != ""
-	return err
-}
-
-func (u *upload) setMD5(h http.Header, etag []byte) {
-	if !object.HidesMD5(u.obj.Row.Seal) && len(etag) > 0 {
-		h.Set("Content-Md5", base64.StdEncoding.EncodeToString(etag))
-	}
-}
-
-// sendRange sends a request whose body is a range of the object.
-func (u *upload) sendRange(ctx context.Context, q s3client.Request, off, n uint64) (h http.Header, err error) {
-	if q.Size = int64(n); n > smallMax {
-		q.Header.Set("Expect", "100-continue") // a refusal then costs no bandwidth, and is not lost in a reset
-	}
-	err = u.readRange(ctx, u.key, u.obj, off, n, func(body io.Reader) (err error) {
-		q.Stream = body
-		h, _, err = u.do(ctx, q)
-		return err
-	})
-	return h, err
-}
 
 // readRange calls send with a range of an object, within the limits of the remote.
 func (l *link) readRange(ctx context.Context, key string, obj *objects.Object, off, n uint64, send func(io.Reader) error) error {
@@ -329,94 +325,5 @@ func (l *link) readRange(ctx context.Context, key string, obj *objects.Object, o
 	if cause := body.stop(); err != nil && cause != nil {
 		err = fmt.Errorf("cannot read the object: %w", cause)
 	}
-	return err
-}
-
-func (u *upload) multipart(ctx context.Context) error {
-	h, sum := u.header(u.describeObject()), u.checksum()
-	if !sum.IsZero() {
-		h.Set("X-Amz-Checksum-Algorithm", sum.Algorithm.String())
-		h.Set(s3.HeaderChecksumType, sum.Type.String())
-	}
-	id, err := u.createUpload(ctx, u.key, h)
-	if err != nil {
-		return err
-	}
-	etags := make([]string, len(u.parts))
-	group, running := errgroup.WithContext(ctx)
-	group.SetLimit(partsAtOnce)
-	answers := make([]http.Header, len(u.parts))
-	for i, p := range u.parts {
-		group.Go(func() (err error) {
-			h := u.header()
-			if u.setMD5(h, p.Etag); !sum.IsZero() {
-				h.Set(sum.Algorithm.Header(), partChecksum(p, sum.Algorithm).String())
-			}
-			query := url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(i + 1)}}
-			answers[i], err = u.sendPart(running, s3client.Request{Method: http.MethodPut, Key: u.key, Query: query, Header: h}, p)
-			etags[i] = answers[i].Get("Etag")
-			return err
-		})
-	}
-	if err = group.Wait(); err == nil {
-		u.encrypted = answers[0].Get(headerEncryption) != ""
-		err = u.complete(ctx, id, etags, sum)
-	}
-	if err != nil {
-		_ = u.abortUpload(ctx, u.key, id, u.header()) // the first error is the one to report
-	}
-	return err
-}
-
-// partTries is how often a part is sent, so that one broken connection does not void a large
-// upload.
-const partTries = 3
-
-func (u *upload) sendPart(ctx context.Context, q s3client.Request, p *metapb.PartRow) (http.Header, error) {
-	for try := 1; ; try++ {
-		h, err := u.sendRange(ctx, q, p.Offset, p.Size)
-		if err == nil || try == partTries || !s3client.Temporary(err) || !s3client.Pause(ctx, try) {
-			return h, err
-		}
-	}
-}
-
-func (u *upload) complete(ctx context.Context, id string, etags []string, sum digest.Checksum) error {
-	body := s3.AppendRoot(nil, "CompleteMultipartUpload")
-	for i, etag := range etags {
-		body = s3.AppendElement(s3.AppendOpen(body, "Part"), "PartNumber", strconv.Itoa(i+1))
-		if body = s3.AppendElement(body, "ETag", etag); !sum.IsZero() {
-			body = s3.AppendElement(body, sum.Algorithm.Element(), partChecksum(u.parts[i], sum.Algorithm).String())
-		}
-		body = s3.AppendClose(body, "Part")
-	}
-	h := u.header(u.extra.commit)
-	if sum.Type == digest.FullObject {
-		h.Set(sum.Algorithm.Header(), sum.String())
-		h.Set(s3.HeaderChecksumType, sum.Type.String())
-	}
-	ctx, cancel := context.WithTimeout(ctx, completeWait)
-	defer cancel()
-	var result struct {
-		XMLName xml.Name `xml:"CompleteMultipartUploadResult"`
-	}
-	return u.get(ctx, s3client.Request{
-		Method: http.MethodPost, Key: u.key, Query: url.Values{"uploadId": {id}}, Header: h, Body: string(s3.AppendClose(body, "CompleteMultipartUpload")),
-	}, &result)
-}
-
-func (l *link) createUpload(ctx context.Context, key string, h http.Header) (id string, err error) {
-	var result struct{ UploadId string }
-	err = l.get(ctx, s3client.Request{Method: http.MethodPost, Key: key, Query: url.Values{"uploads": {""}}, Header: h}, &result)
-	if err == nil && result.UploadId == "" {
-		err = errors.New("the response to CreateMultipartUpload has no upload id")
-	}
-	return result.UploadId, err
-}
-
-func (l *link) abortUpload(ctx context.Context, key, id string, h http.Header) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortWait)
-	defer cancel()
-	_, _, err := l.do(ctx, s3client.Request{Method: http.MethodDelete, Key: key, Query: url.Values{"uploadId": {id}}, Header: h})
 	return err
 }

@@ -180,9 +180,11 @@ func (c *call) copyHeaders(req *objects.CopyRequest) error {
 }
 
 // unchanged says that the copy would put an object in its own place as it is, encryption aside.
-// Naming a storage class makes it legal, though it be the one the object has, as with S3.
+// Naming a storage class makes it legal, though it be the one the object has, as with S3. An alias
+// is another bucket, although its row has the name of the one that it shows.
 func (c *call) unchanged(req *objects.CopyRequest) bool {
-	return req.Source.Bucket().GetName() == string(c.bucket) && req.Source.Key() == c.key && (req.Source.Version == "" || req.Source.Bucket().GetVersioning() == metapb.Versioning_UNVERSIONED) &&
+	return req.Source.Bucket().GetName() == string(c.bucket) && req.Source.Bucket().GetAlias() == "" && req.Source.Key() == c.key &&
+		(req.Source.Version == "" || req.Source.Bucket().GetVersioning() == metapb.Versioning_UNVERSIONED) &&
 		!req.ReplaceAttributes && !req.ReplaceTags && req.Checksum == 0 && c.Get("X-Amz-Storage-Class") == "" && req.Redirect == ""
 }
 

@@ -1074,6 +1074,7 @@ export type RestoreRequest = {
   user?: string;
   undelete?: boolean;
   partial?: boolean;
+  all_accounts?: boolean;
 };
 
 export type ResumeAnswer = {

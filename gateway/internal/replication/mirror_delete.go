@@ -1,0 +1,155 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/internal/feed"
+	"minikv/internal/errs"
+	"minikv/internal/s3client"
+	"minikv/proto/metapb"
+)
+
+// deletion reports whether a rule asks for a kind of deletion at the remote.
+type deletion func(*documents.ReplicationRule) bool
+
+func deletesVersions(rule *documents.ReplicationRule) bool {
+	return rule.DeleteVersions == documents.Enabled
+}
+
+// allAsk reports whether the rules of one key ask for a deletion whatever tags its object has.
+func (rules ruleSet) allAsk(asks deletion) bool {
+	return len(rules) > 0 && len(rules[len(rules)-1].Tags) == 0 &&
+		!slices.ContainsFunc(rules, func(rule *documents.ReplicationRule) bool { return !asks(rule) })
+}
+
+// mayDelete reports whether the rule that applies to an object of the remote asks for its deletion.
+// The source object is gone, so the tags of its replica choose the rule. If they are unknown, all
+// rules that could apply must agree.
+func (m *mirror) mayDelete(ctx context.Context, there *replica, asks deletion) (bool, error) {
+	rules := m.rules.forKey(there.Key)
+	if all := rules.allAsk(asks); all || !m.wrote(there) || !slices.ContainsFunc(rules, asks) {
+		return all, nil
+	}
+	tags, err := m.tagsOf(ctx, there.Entry)
+	if errors.Is(err, s3client.ErrUnsupported) {
+		return false, nil
+	}
+	rule := rules.match(there.Key, &metapb.ObjectRow{Tags: tags})
+	return err == nil && rule != nil && asks(rule), err
+}
+
+func (m *mirror) sendDelete(ctx context.Context, c *metapb.ChangeRow, asks deletion) error {
+	if !slices.ContainsFunc(m.rules.forKey(c.Key), asks) {
+		return feed.Ignored
+	}
+	there, err := m.head(ctx, c.Key, "")
+	if err != nil || there == nil || m.wrote(there) && there.mark.changed > string(c.Stamp) {
+		return err
+	}
+	return m.remove(ctx, there, asks)
+}
+
+// remove deletes an object of the remote if its rule asks for that: a version by its id, and the
+// current object if that is still the one that was seen. It never bypasses a lock.
+func (m *mirror) remove(ctx context.Context, there *replica, asks deletion) error {
+	if may, err := m.mayDelete(ctx, there, asks); !may {
+		return err
+	}
+	const feature = "conditional deletes"
+	var condition s3client.Condition
+	if _, unconditional := m.lacks.Load(feature); !unconditional && there.Version == "" {
+		condition.ETag = there.ETag
+	}
+	_, err := m.there.Delete(ctx, there.Key, there.Version, condition, m.sourceHeader())
+	switch {
+	case s3client.Status(err) == http.StatusNotImplemented && condition.ETag != "":
+		m.lacks.Store(feature, true)
+		return m.remove(ctx, there, asks)
+	case s3client.Code(err) == "NoSuchKey", s3client.Code(err) == "NoSuchVersion":
+		return nil
+	}
+	return err
+}
+
+// sendDeleteVersion removes the replicas of a version, or the counterpart of a delete marker.
+func (m *mirror) sendDeleteVersion(ctx context.Context, c *metapb.ChangeRow) error {
+	if !slices.ContainsFunc(m.rules.forKey(c.Key), deletesVersions) {
+		return feed.Ignored
+	}
+	if !c.DeleteMarker {
+		if err := m.removeReplicas(ctx, c); err != nil {
+			return err
+		}
+	}
+	return m.trimMarkers(ctx, c.Key)
+}
+
+func (m *mirror) removeReplicas(ctx context.Context, c *metapb.ChangeRow) error {
+	replicas, err := m.replicasOf(ctx, c.Key, c.Version, c.Size)
+	for _, r := range replicas {
+		if err == nil {
+			err = m.remove(ctx, r, deletesVersions)
+		}
+	}
+	if err != nil || !c.Latest {
+		return err
+	}
+	// The remote may now show a version that this bucket no longer has.
+	if obj, err := m.stat(ctx, c.Key, ""); err != nil || obj != nil {
+		return err
+	}
+	return m.sendDelete(ctx, c, deletesVersions)
+}
+
+// trimMarkers removes the oldest delete markers of a key at the remote, until that has no more of
+// them than this bucket. Markers have no metadata, so nothing tells which one is whose counterpart.
+// The newest one stays while it hides a version.
+func (m *mirror) trimMarkers(ctx context.Context, key string) error {
+	if !m.rules.forKey(key).allAsk(deletesVersions) {
+		return nil
+	}
+	all, err := m.versionsOf(ctx, key)
+	if s3client.Status(err) == http.StatusNotImplemented {
+		return nil
+	}
+	markers := slices.DeleteFunc(slices.Clone(all), func(e s3client.Entry) bool { return !e.Marker })
+	if err != nil || len(markers) == 0 {
+		return err
+	}
+	keep, err := m.markersHere(ctx, key)
+	if all[0].Marker && len(markers) < len(all) {
+		keep = max(keep, 1)
+	}
+	for i := len(markers) - 1; i >= keep && err == nil; i-- {
+		_, err = m.there.Delete(ctx, key, markers[i].Version, s3client.Condition{}, m.sourceHeader())
+	}
+	return err
+}
+
+// markersHere counts the delete markers that this bucket has of a key.
+func (m *mirror) markersHere(ctx context.Context, key string) (n int, err error) {
+	for q := (&metapb.ListVersionsQuery{Bucket: m.bucket.Name, Prefix: key, Limit: keyPageSize}); ; {
+		a, err := m.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: q}})
+		if errs.Is(err, errs.NoSuchBucket) { // it was emptied and deleted
+			return 0, nil
+		}
+		if err != nil {
+			return 0, targetError{err}
+		}
+		for _, e := range a.GetListVersions().GetEntries() {
+			if e.Key != key {
+				return n, nil
+			}
+			if q.After, q.AfterVersion = e.Key, e.Row.Version; e.Row.DeleteMarker {
+				n++
+			}
+		}
+		if !a.GetListVersions().GetTruncated() {
+			return n, nil
+		}
+	}
+}

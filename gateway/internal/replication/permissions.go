@@ -1,0 +1,139 @@
+package replication
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/gateway/documents"
+	"minikv/internal/s3client"
+	"minikv/proto/metapb"
+)
+
+// This file tests what the credentials of a remote may do. Each test names a random key that has no
+// object, so nothing is stored or locked: a server responds with 403 if the permission is missing,
+// and else with another error.
+
+const (
+	checkKey         = ".minikv-replication-check"
+	rulesCheckedMax  = 16 // of one request
+	checkInUseWithin = 10 * time.Second
+)
+
+// checkPermissions refuses a remote that denies what some rules need, and names all such actions.
+func (m *mirror) checkPermissions(ctx context.Context, rules ruleSet) error {
+	var missing []string
+	for _, rule := range rules[:min(len(rules), rulesCheckedMax)] {
+		for _, p := range m.permissionsFor(ctx, rule) {
+			switch err := p.try(); {
+			case s3client.Status(err) == http.StatusForbidden && !slices.Contains(missing, p.action):
+				missing = append(missing, p.action)
+			case err != nil && s3client.Status(err) != http.StatusForbidden && p.mustWork:
+				return m.unusable("write to", err)
+			}
+		}
+	}
+	if len(missing) > 0 {
+		return lackingPermissions{invalid("cannot replicate to %s: its credentials lack %s", m.remote.url(), strings.Join(missing, ", "))}
+	}
+	return nil
+}
+
+// lackingPermissions is the error of a remote that has answered.
+type lackingPermissions struct{ error }
+
+func (e lackingPermissions) Unwrap() error { return e.error }
+
+// permission is an action at the remote, and a request that needs it.
+type permission struct {
+	action   string
+	try      func() error
+	mustWork bool // the request does not depend on an object
+}
+
+// permissionsFor returns what the worker needs for a rule, in the order in which to try it.
+func (m *mirror) permissionsFor(ctx context.Context, rule *documents.ReplicationRule) []permission {
+	key := rule.Prefix + checkKey + "-" + rand.Text()[:8]
+	test, id := &s3client.Upload{Key: key, Common: m.sourceHeader()}, ""
+	all := []permission{
+		{"s3:PutObject", func() (err error) {
+			if id, err = m.there.Begin(ctx, test); s3client.Status(err) == http.StatusForbidden { // a policy may insist on encryption
+				test.Header = http.Header{headerEncryption: {"AES256"}}
+				id, err = m.there.Begin(ctx, test)
+			}
+			return err
+		}, true},
+		{"s3:AbortMultipartUpload", func() error {
+			if id == "" {
+				return nil
+			}
+			return m.there.Abort(ctx, test, id)
+		}, true},
+	}
+	add := func(action string, try func() error) { all = append(all, permission{action: action, try: try}) }
+	onObject := func(noun, version string) {
+		p := m.there.Properties(s3client.Entry{Key: key, Version: version}, m.sourceHeader())
+		add("s3:Get"+noun, func() error { return errorOf(m.there.Stat(ctx, key, version, 0)) })
+		add("s3:Get"+noun+"Tagging", func() error { return errorOf(p.Tags(ctx)) })
+		add("s3:Put"+noun+"Tagging", func() error { return p.SetTags(ctx, []s3client.Tag{{Key: "test", Value: "test"}}) })
+		add("s3:Delete"+noun+"Tagging", func() error { return p.SetTags(ctx, nil) })
+	}
+	remove := func(version string) (string, error) {
+		return m.there.Delete(ctx, key, version, s3client.Condition{}, m.sourceHeader())
+	}
+	onObject("Object", "")
+	if m.bucket.Versioning != metapb.Versioning_UNVERSIONED && !m.remote.AllowUnversioned {
+		add("s3:ListBucketVersions", func() error { return errorOf(m.versionsOf(ctx, key)) })
+		onObject("ObjectVersion", "null")
+		if deletesVersions(rule) {
+			add("s3:DeleteObjectVersion", func() error { return errorOf(remove("null")) })
+		}
+	}
+	if rule.Deletes() {
+		add("s3:DeleteObject", func() error {
+			// The condition keeps most servers from making a delete marker.
+			marker, err := m.there.Delete(ctx, key, "", s3client.Condition{ETag: strings.Repeat("0", 32)}, m.sourceHeader())
+			if s3client.Status(err) == http.StatusForbidden { // the condition needs s3:GetObject too
+				marker, err = remove("")
+			}
+			if marker != "" {
+				_, _ = remove(marker) // credentials that may not do this leave it
+			}
+			return err
+		})
+	}
+	if m.bucket.ObjectLock {
+		p := m.there.Properties(s3client.Entry{Key: key}, m.sourceHeader())
+		add("s3:GetObjectRetention", func() error { return errorOf(p.Retention(ctx)) })
+		add("s3:PutObjectRetention", func() error {
+			return p.SetRetention(ctx, s3client.Retention{Mode: "GOVERNANCE", Until: time.Now().Add(time.Hour)}, false)
+		})
+		add("s3:GetObjectLegalHold", func() error { return errorOf(p.LegalHold(ctx)) })
+		add("s3:PutObjectLegalHold", func() error { return p.SetLegalHold(ctx, false) })
+	}
+	return all
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+// checkMore tests the permissions for what the rules of a remote that is in use do beyond before.
+// That remote may be down, which must not keep anybody from changing the rules.
+func (m *mirror) checkMore(ctx context.Context, before ruleSet) error {
+	wider := m.rules.widens(before)
+	rules := slices.DeleteFunc(slices.Clone(m.rules), func(rule *documents.ReplicationRule) bool {
+		return !slices.Contains(wider, exportOf(rule.Prefix, rule))
+	})
+	ctx, cancel := context.WithTimeout(ctx, checkInUseWithin)
+	defer cancel()
+	if len(rules) == 0 || m.probe(ctx) != nil {
+		return nil
+	}
+	if err := m.checkPermissions(ctx, rules); errors.As(err, new(lackingPermissions)) {
+		return err
+	}
+	return nil
+}

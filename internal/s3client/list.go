@@ -1,0 +1,275 @@
+package s3client
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"fmt"
+	"iter"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	smithytime "github.com/aws/smithy-go/time"
+)
+
+// Entry is an object, a version, a delete marker or a common prefix.
+type Entry struct {
+	Key          string
+	Version      string // "" in a listing of objects
+	Size         int64
+	ETag         string // without quotes
+	Modified     time.Time
+	StorageClass string
+	Marker       bool // it is a delete marker
+	Latest       bool // it is the newest entry of its key
+	Prefix       bool // Key is a common prefix
+}
+
+// ListOptions select what is listed.
+type ListOptions struct {
+	Prefix, Delimiter string
+	After             string // only objects after this key; not every server honors it
+	PageSize          int    // 0: the server's default
+	Header            http.Header
+}
+
+// Listing reads a listing page by page. After an error, it can be asked for the same page again.
+type Listing struct {
+	bucket *Bucket
+	header http.Header
+	query  url.Values // of the next page
+	last   string     // the key with which the previous page ended
+	done   bool
+}
+
+// List lists the current objects.
+func (b *Bucket) List(o ListOptions) *Listing {
+	return b.listing(url.Values{"list-type": {"2"}}, o)
+}
+
+// Versions lists the versions and delete markers: those of a key together, and the newest first.
+func (b *Bucket) Versions(o ListOptions) *Listing { return b.listing(url.Values{"versions": {""}}, o) }
+
+func (b *Bucket) listing(q url.Values, o ListOptions) *Listing {
+	q.Set("encoding-type", "url") // XML cannot hold every character
+	for name, value := range map[string]string{"prefix": o.Prefix, "delimiter": o.Delimiter, "start-after": o.After} {
+		if value != "" {
+			q.Set(name, value)
+		}
+	}
+	if o.PageSize > 0 {
+		q.Set("max-keys", strconv.Itoa(o.PageSize))
+	}
+	return &Listing{bucket: b, header: o.Header, query: q}
+}
+
+// More reports whether a page is left.
+func (l *Listing) More() bool { return !l.done }
+
+// listDocument is a page. The SDK would keep versions apart from delete markers, and so lose their
+// order.
+type listDocument struct {
+	EncodingType, NextKeyMarker, NextVersionIdMarker, NextContinuationToken string
+
+	IsTruncated bool
+	Items       []struct {
+		XMLName                                                  xml.Name
+		Key, Prefix, VersionId, ETag, LastModified, StorageClass string
+		IsLatest                                                 *bool
+		Size                                                     int64
+	} `xml:",any"`
+}
+
+// Servers differ in what they call the root.
+var (
+	objectsRoot  = regexp.MustCompile(`^List(Bucket|Objects)(V2)?(Result|Response|Output)$`)
+	versionsRoot = regexp.MustCompile(`^List(Bucket|Object)?Versions(Result|Response|Output)$`)
+)
+
+// Page reads the next page, which may be empty although more follow. It has the keys in the
+// server's order, and then the common prefixes.
+func (l *Listing) Page(ctx context.Context) ([]Entry, error) {
+	root, doc := objectsRoot, new(listDocument)
+	if l.query.Has("versions") {
+		root = versionsRoot
+	}
+	if err := l.bucket.document(ctx, Request{Method: http.MethodGet, Query: l.query, Header: l.header}, root, "a listing", doc); err != nil {
+		return nil, err
+	}
+	entries, prefixes, flagged, err := doc.entries(l.query.Get("prefix"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrGarbled, err)
+	}
+	if l.query.Has("versions") {
+		orderVersions(entries, flagged, l.last)
+	}
+	last := l.last
+	if len(entries) > 0 {
+		last = entries[len(entries)-1].Key
+	}
+	if doc.IsTruncated {
+		next := l.following(doc, last)
+		if next.Encode() == l.query.Encode() {
+			return nil, fmt.Errorf("%w: the listing of %s is truncated, but has no new continuation token", ErrGarbled, l.bucket.Name)
+		}
+		l.query = next
+	}
+	l.last, l.done = last, !doc.IsTruncated
+	return append(entries, prefixes...), nil
+}
+
+// following returns the query for the page after doc. Markers are opaque: MinIO appends its own
+// state to the key.
+func (l *Listing) following(doc *listDocument, last string) url.Values {
+	q := maps.Clone(l.query)
+	switch key, err := doc.decoded(doc.NextKeyMarker); {
+	case q.Has("versions"):
+		if key != "" && err == nil {
+			q.Set("key-marker", key)
+			if q.Del("version-id-marker"); doc.NextVersionIdMarker != "" {
+				q.Set("version-id-marker", doc.NextVersionIdMarker)
+			}
+		}
+	case doc.NextContinuationToken != "":
+		q.Set("continuation-token", doc.NextContinuationToken)
+	case last != l.last:
+		q.Del("continuation-token")
+		q.Set("start-after", last)
+	}
+	return q
+}
+
+// emptyPagesMax bounds the empty pages in a row. A server sends them while it passes over delete
+// markers.
+const emptyPagesMax = 10000
+
+// Next is Page, but passes over empty pages, so that only the last one can be empty.
+func (l *Listing) Next(ctx context.Context) ([]Entry, error) {
+	for range emptyPagesMax {
+		if page, err := l.Page(ctx); err != nil || len(page) > 0 || l.done {
+			return page, err
+		}
+	}
+	return nil, fmt.Errorf("%w: the listing of %s has more than %d empty pages in a row", ErrGarbled, l.bucket.Name, emptyPagesMax)
+}
+
+// All yields the remaining entries, and ends after an error.
+func (l *Listing) All(ctx context.Context) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		for l.More() {
+			page, err := l.Next(ctx)
+			if err != nil {
+				yield(Entry{}, err)
+				return
+			}
+			for _, e := range page {
+				if !yield(e, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// entries decodes a page. It drops what lacks the prefix that was asked for, which comes from a
+// server that cleans the prefix like a path. flagged says that the server marks the latest
+// versions.
+func (doc *listDocument) entries(prefix string) (entries, prefixes []Entry, flagged bool, err error) {
+	for _, item := range doc.Items {
+		kind := item.XMLName.Local
+		if kind != "Contents" && kind != "Version" && kind != "DeleteMarker" && kind != "CommonPrefixes" {
+			continue
+		}
+		e := Entry{
+			Version: item.VersionId, Size: item.Size, ETag: PlainETag(item.ETag), StorageClass: item.StorageClass,
+			Marker: kind == "DeleteMarker", Prefix: kind == "CommonPrefixes", Latest: kind == "Contents" || item.IsLatest != nil && *item.IsLatest,
+		}
+		if e.Key, err = doc.decoded(item.Key + item.Prefix); err != nil || !utf8.ValidString(e.Key) {
+			return nil, nil, false, fmt.Errorf("the listing has a key that is not valid: %q", item.Key+item.Prefix)
+		}
+		if item.LastModified != "" {
+			if e.Modified, err = smithytime.ParseDateTime(item.LastModified); err != nil {
+				return nil, nil, false, err
+			}
+		}
+		switch flagged = flagged || item.IsLatest != nil; {
+		case e.Key == "" || !strings.HasPrefix(e.Key, prefix):
+		case e.Prefix:
+			prefixes = append(prefixes, e)
+		default:
+			entries = append(entries, e)
+		}
+	}
+	return entries, prefixes, flagged, nil
+}
+
+// decoded undoes the encoding of a key, which not every server applies when it is asked to.
+func (doc *listDocument) decoded(key string) (string, error) {
+	if doc.EncodingType != "url" {
+		return key, nil
+	}
+	return url.QueryUnescape(key)
+}
+
+// orderVersions puts the entries of each key together and the newest first. last is the key with
+// which the previous page ended.
+func orderVersions(all []Entry, flagged bool, last string) {
+	switches := 0
+	for i := 1; i < len(all); i++ {
+		if all[i-1].Marker != all[i].Marker {
+			switches++
+		}
+	}
+	if switches == 1 { // some servers send all versions of a page, and then all delete markers
+		slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Or(strings.Compare(a.Key, b.Key), newestFirst(a, b)) })
+	}
+	for from, to := 0, 0; from < len(all); from = to {
+		for to < len(all) && all[to].Key == all[from].Key {
+			to++
+		}
+		switch group := all[from:to]; {
+		case !flagged:
+			group[0].Latest = group[0].Key != last
+		case !group[0].Latest && slices.ContainsFunc(group, func(e Entry) bool { return e.Latest }):
+			slices.SortStableFunc(group, newestFirst)
+		}
+	}
+}
+
+func newestFirst(a, b Entry) int {
+	switch {
+	case a.Latest == b.Latest:
+		return b.Modified.Compare(a.Modified)
+	case a.Latest:
+		return -1
+	}
+	return 1
+}
+
+var bucketsRoot = regexp.MustCompile(`^List(AllMyBucketsResult|BucketsResponse)$`)
+
+// Buckets returns the names of the buckets that the credentials' owner has. It retries requests
+// after temporary errors.
+func (c *Client) Buckets(ctx context.Context) (names []string, err error) {
+	service := &Bucket{Client: c, Around: c.Retrying}
+	for q := (url.Values{}); ; {
+		var page struct {
+			ContinuationToken string
+			Names             []string `xml:"Buckets>Bucket>Name"`
+		}
+		if err := service.document(ctx, Request{Method: http.MethodGet, Query: q}, bucketsRoot, "a listing", &page); err != nil {
+			return nil, err
+		}
+		if names = append(names, page.Names...); page.ContinuationToken == "" || page.ContinuationToken == q.Get("continuation-token") {
+			return names, nil
+		}
+		q.Set("continuation-token", page.ContinuationToken)
+	}
+}

@@ -1,0 +1,163 @@
+package s3client
+
+import (
+	"bytes"
+	"context"
+	"encoding/xml"
+	"fmt"
+	"net/http"
+	"regexp"
+	"time"
+
+	smithytime "github.com/aws/smithy-go/time"
+)
+
+// Properties reads and writes the subresources of one object, or of the bucket. A server leaves a
+// property out of its response to HEAD if the credentials may not read it, so only these tell that
+// an object does not have one.
+type Properties struct {
+	bucket *Bucket
+	of     Entry
+	header http.Header
+}
+
+// Properties returns the subresources of an object, which needs its key and ETag, and its version
+// unless it is the current one. The zero Entry stands for the bucket. h is sent with each change.
+func (b *Bucket) Properties(of Entry, h http.Header) Properties { return Properties{b, of, h} }
+
+// otherRoot matches the names that servers give to the root of a document instead of AWS's.
+var otherRoot = regexp.MustCompile(`(Configuration|Output|Result|Response|Retention|LegalHold)$`)
+
+// Read returns the text of a subresource, or nil if it is not set. It returns ErrUnsupported if the
+// server does not have it, also if the server ignores the parameter and sends the object or a
+// listing.
+func (p Properties) Read(ctx context.Context, name string) (text []byte, err error) {
+	q := Request{Method: http.MethodGet, Key: p.of.Key, Query: VersionQuery(name, p.of.Version)}
+	err = p.bucket.exchange(ctx, q, func(resp *http.Response) (err error) {
+		if etag := PlainETag(resp.Header.Get("Etag")); etag != "" && etag == p.of.ETag {
+			return ErrUnsupported
+		}
+		if text, err = readBody(resp); p.of.Key == "" && objectsRoot.MatchString(rootOf(text)) {
+			return ErrUnsupported
+		}
+		return err
+	})
+	switch code := Code(err); {
+	case err == nil:
+		return text, nil
+	case code == "NoSuchKey" && p.of.Key != "", code == "NoSuchVersion", code == "NoSuchBucket":
+	case Status(err) == http.StatusNotFound, code == "NoSuchObjectLockConfiguration", code == "InvalidBucketObjectLockConfiguration",
+		code == "InvalidRequest" && p.of.Key != "": // the bucket has no object lock
+		return nil, nil
+	case unsupported(err), p.of.Key == "" && (code == "InvalidArgument" || code == "InvalidRequest" || code == "InvalidURI"):
+		err = ErrUnsupported
+	}
+	return nil, err
+}
+
+// unsupported reports whether an error says that the server does not have an operation.
+func unsupported(err error) bool {
+	switch Code(err) {
+	case "NotImplemented", "XNotImplemented", "NotSupported", "UnsupportedOperation", "UnsupportedArgument":
+		return true
+	}
+	return Status(err) == http.StatusNotImplemented || Status(err) == http.StatusMethodNotAllowed
+}
+
+// Decode is Read for a subresource in XML whose root AWS calls root. It leaves into as it is if the
+// subresource is not set.
+func (p Properties) Decode(ctx context.Context, name, root string, into any) error {
+	text, err := p.Read(ctx, name)
+	if err != nil || len(bytes.TrimSpace(text)) == 0 {
+		return err
+	}
+	if found := rootOf(text); found != root && !otherRoot.MatchString(found) || xml.Unmarshal(text, into) != nil {
+		return p.bucket.Client.Garbled("a "+root+" document", text)
+	}
+	return nil
+}
+
+func (p Properties) write(ctx context.Context, name, root string, document any, h http.Header) error {
+	var body bytes.Buffer
+	start := xml.StartElement{Name: xml.Name{Space: "http://s3.amazonaws.com/doc/2006-03-01/", Local: root}}
+	if err := xml.NewEncoder(&body).EncodeElement(document, start); err != nil {
+		return err
+	}
+	_, err := p.bucket.Change(ctx, Request{
+		Method: http.MethodPut, Key: p.of.Key, Query: VersionQuery(name, p.of.Version), Header: merged(p.header, h), Body: body.String(),
+	})
+	return err
+}
+
+// Tag is a tag of an object.
+type Tag struct{ Key, Value string }
+
+type tagging struct {
+	Tags []Tag `xml:"TagSet>Tag"`
+}
+
+// Tags reads the tags.
+func (p Properties) Tags(ctx context.Context) ([]Tag, error) {
+	var doc tagging
+	err := p.Decode(ctx, "tagging", "Tagging", &doc)
+	return doc.Tags, err
+}
+
+// SetTags replaces the tags.
+func (p Properties) SetTags(ctx context.Context, tags []Tag) error {
+	if len(tags) > 0 {
+		return p.write(ctx, "tagging", "Tagging", tagging{tags}, nil)
+	}
+	_, err := p.bucket.Change(ctx, Request{Method: http.MethodDelete, Key: p.of.Key, Query: VersionQuery("tagging", p.of.Version), Header: p.header})
+	return err
+}
+
+// Retention is the retention period of a version. The zero value: it has none.
+type Retention struct {
+	Mode  string // GOVERNANCE or COMPLIANCE
+	Until time.Time
+}
+
+type retention struct {
+	Mode            string `xml:",omitempty"`
+	RetainUntilDate string `xml:",omitempty"`
+}
+
+// Retention reads the retention period.
+func (p Properties) Retention(ctx context.Context) (Retention, error) {
+	var doc retention
+	if err := p.Decode(ctx, "retention", "Retention", &doc); err != nil || doc.Mode == "" {
+		return Retention{}, err
+	}
+	until, err := smithytime.ParseDateTime(doc.RetainUntilDate)
+	if err != nil || doc.Mode != "GOVERNANCE" && doc.Mode != "COMPLIANCE" {
+		return Retention{}, p.bucket.Client.Garbled("a retention period", fmt.Append(nil, doc))
+	}
+	return Retention{doc.Mode, until}, nil
+}
+
+// SetRetention replaces the retention period. Only bypass lets it weaken one in GOVERNANCE mode.
+func (p Properties) SetRetention(ctx context.Context, r Retention, bypass bool) error {
+	doc, h := retention{Mode: r.Mode}, http.Header{}
+	if r.Mode != "" {
+		doc.RetainUntilDate = smithytime.FormatDateTime(r.Until)
+	}
+	if bypass {
+		h.Set("X-Amz-Bypass-Governance-Retention", "true")
+	}
+	return p.write(ctx, "retention", "Retention", doc, h)
+}
+
+type legalHold struct{ Status string }
+
+// LegalHold reports whether the version has a legal hold.
+func (p Properties) LegalHold(ctx context.Context) (bool, error) {
+	var doc legalHold
+	err := p.Decode(ctx, "legal-hold", "LegalHold", &doc)
+	return doc.Status == "ON", err
+}
+
+// SetLegalHold places or lifts the legal hold.
+func (p Properties) SetLegalHold(ctx context.Context, on bool) error {
+	return p.write(ctx, "legal-hold", "LegalHold", legalHold{map[bool]string{true: "ON", false: "OFF"}[on]}, nil)
+}

@@ -1,0 +1,241 @@
+package s3client
+
+import (
+	"bytes"
+	"context"
+	"encoding/xml"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Upload is an object to be written, in one request or in its parts.
+type Upload struct {
+	Key       string
+	Header    http.Header // describes the object, in PutObject or CreateMultipartUpload
+	Common    http.Header // goes with every request
+	Condition Condition
+	Size      int64
+	// Digests has Content-MD5 and the checksum of the object. With Parts, it can only have a checksum
+	// of the type FULL_OBJECT.
+	Digests http.Header
+	// Data calls send with a range of the object. It is called again for each attempt.
+	Data  func(ctx context.Context, offset, size int64, send func(io.Reader) error) error
+	Tries int // for each request with data, after temporary errors; at least one is made
+
+	Parts                           []Part // none: one request
+	ChecksumAlgorithm, ChecksumType string // of an upload in parts; may be empty
+	// ID, if set, is the result of Begin. The caller then aborts the upload or keeps it after an
+	// error.
+	ID string
+	// Check, if set, can refuse the ETags of the parts before anybody sees the object.
+	Check func(etags []string) error
+}
+
+// Part is a part of an Upload. Its number is its position, from 1.
+type Part struct {
+	Offset, Size int64
+	Digests      http.Header // Content-MD5 and the checksum
+	ETag         string      // if set, the server has the part already
+}
+
+// Uploaded is what the server says about a new object.
+type Uploaded struct {
+	ETag      string // without quotes
+	Version   string // "" if the bucket has no versioning
+	Encrypted bool
+}
+
+const (
+	partsAtOnce = 4 // of one object
+	// expectAbove is the size above which a request first asks whether its data is welcome. A refusal
+	// then costs no bandwidth, and is not lost in a reset of the connection.
+	expectAbove = 64 << 10
+	abortWait   = 10 * time.Second
+)
+
+// Upload writes an object.
+func (b *Bucket) Upload(ctx context.Context, u *Upload) (done Uploaded, err error) {
+	if len(u.Parts) > 0 {
+		return b.uploadParts(ctx, u)
+	}
+	err = b.conditionally(ctx, u.Key, u.Condition, merged(u.Common, u.Header, u.Digests), func(h http.Header) (err error) {
+		done, err = b.sendData(ctx, u, nil, h, Part{Size: u.Size})
+		return err
+	})
+	return done, err
+}
+
+// sendData sends PutObject or UploadPart.
+func (b *Bucket) sendData(ctx context.Context, u *Upload, query url.Values, h http.Header, p Part) (Uploaded, error) {
+	if p.Size > expectAbove {
+		h = merged(h, http.Header{"Expect": {"100-continue"}})
+	}
+	for try := 1; ; try++ {
+		var answer http.Header
+		err := u.Data(ctx, p.Offset, p.Size, func(data io.Reader) (err error) {
+			if _, inMemory := data.(*bytes.Reader); !inMemory {
+				lent := &lentReader{source: data}
+				defer lent.takeBack()
+				data = lent
+			}
+			answer, err = b.Change(ctx, Request{Method: http.MethodPut, Key: u.Key, Query: query, Header: h, Stream: data, Size: p.Size})
+			return err
+		})
+		done := uploadedOf(answer)
+		if err == nil && done.ETag == "" {
+			err = b.Client.Garbled("a response to PUT: it has no ETag", nil)
+		}
+		if err == nil || try >= u.Tries || !Temporary(err) || !Pause(ctx, try) {
+			return done, err
+		}
+	}
+}
+
+func uploadedOf(h http.Header) Uploaded {
+	return Uploaded{PlainETag(h.Get("Etag")), h.Get("X-Amz-Version-Id"), h.Get("X-Amz-Server-Side-Encryption") != ""}
+}
+
+// lentReader keeps the HTTP client from reading a body after its response has arrived, when the
+// caller closes the source.
+type lentReader struct {
+	mu     sync.Mutex
+	source io.Reader // nil: it was taken back
+}
+
+func (r *lentReader) Read(p []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.source == nil {
+		return 0, io.ErrClosedPipe
+	}
+	return r.source.Read(p)
+}
+
+func (r *lentReader) takeBack() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.source = nil
+}
+
+var (
+	beginRoot    = regexp.MustCompile(`^(Initiate|Create)MultipartUpload`)
+	completeRoot = regexp.MustCompile(`^CompleteMultipartUpload`)
+)
+
+// Begin creates a multipart upload, and returns its ID.
+func (b *Bucket) Begin(ctx context.Context, u *Upload) (string, error) {
+	h := merged(u.Common, u.Header)
+	if u.ChecksumAlgorithm != "" {
+		h.Set("X-Amz-Checksum-Algorithm", u.ChecksumAlgorithm)
+		h.Set("X-Amz-Checksum-Type", u.ChecksumType)
+	}
+	const what = "a new multipart upload"
+	var result struct{ UploadId string }
+	err := b.document(ctx, Request{Method: http.MethodPost, Key: u.Key, Query: url.Values{"uploads": {""}}, Header: h}, beginRoot, what, &result)
+	if err == nil && result.UploadId == "" {
+		err = b.Client.Garbled(what, nil)
+	}
+	return result.UploadId, err
+}
+
+// Abort gives up a multipart upload, also if ctx has ended.
+func (b *Bucket) Abort(ctx context.Context, u *Upload, id string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortWait)
+	defer cancel()
+	_, err := b.Change(ctx, Request{Method: http.MethodDelete, Key: u.Key, Query: url.Values{"uploadId": {id}}, Header: u.Common})
+	return err
+}
+
+// SendPart sends the part with an index to a multipart upload.
+func (b *Bucket) SendPart(ctx context.Context, u *Upload, id string, i int) (Uploaded, error) {
+	query := url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(i + 1)}}
+	return b.sendData(ctx, u, query, merged(u.Common, u.Parts[i].Digests), u.Parts[i])
+}
+
+func (b *Bucket) uploadParts(ctx context.Context, u *Upload) (done Uploaded, err error) {
+	id := u.ID
+	if id == "" {
+		if id, err = b.Begin(ctx, u); err != nil {
+			return done, err
+		}
+		defer func() {
+			if err != nil {
+				_ = b.Abort(ctx, u, id) // the first error is the one to report
+			}
+		}()
+	}
+	sent := make([]Uploaded, len(u.Parts))
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(partsAtOnce)
+	for i, p := range u.Parts {
+		if sent[i].ETag = p.ETag; p.ETag == "" {
+			group.Go(func() (err error) {
+				if err = running.Err(); err == nil {
+					sent[i], err = b.SendPart(running, u, id, i)
+				}
+				return err
+			})
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return done, err
+	}
+	etags := make([]string, len(sent))
+	for i := range sent {
+		etags[i] = sent[i].ETag
+	}
+	if u.Check != nil {
+		if err := u.Check(etags); err != nil {
+			return done, err
+		}
+	}
+	done, err = b.complete(ctx, u, id, etags)
+	done.Encrypted = done.Encrypted || sent[0].Encrypted
+	return done, err
+}
+
+func (b *Bucket) complete(ctx context.Context, u *Upload, id string, etags []string) (done Uploaded, err error) {
+	var body strings.Builder
+	element := func(name, text string) {
+		body.WriteString("<" + name + ">")
+		_ = xml.EscapeText(&body, []byte(text)) // a Builder never fails
+		body.WriteString("</" + name + ">")
+	}
+	body.WriteString(`<CompleteMultipartUpload xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`)
+	for i, etag := range etags {
+		body.WriteString("<Part>")
+		element("PartNumber", strconv.Itoa(i+1))
+		element("ETag", `"`+etag+`"`)
+		if sum := u.Parts[i].Digests.Get("X-Amz-Checksum-" + u.ChecksumAlgorithm); sum != "" {
+			element("Checksum"+u.ChecksumAlgorithm, sum)
+		}
+		body.WriteString("</Part>")
+	}
+	body.WriteString("</CompleteMultipartUpload>")
+	h := merged(u.Common, u.Digests)
+	if len(u.Digests) > 0 {
+		h.Set("X-Amz-Checksum-Type", u.ChecksumType)
+	}
+	err = b.conditionally(ctx, u.Key, u.Condition, h, func(h http.Header) error {
+		q := Request{Method: http.MethodPost, Key: u.Key, Query: url.Values{"uploadId": {id}}, Header: h, Body: body.String()}
+		return b.exchange(ctx, q, func(resp *http.Response) error {
+			var result struct{ ETag string }
+			text, err := readBody(resp)
+			if err == nil && (!completeRoot.MatchString(rootOf(text)) || xml.Unmarshal(text, &result) != nil) {
+				err = b.Client.Garbled("a completed upload", text)
+			}
+			done = uploadedOf(resp.Header)
+			done.ETag = PlainETag(result.ETag)
+			return err
+		})
+	})
+	return done, err
+}
