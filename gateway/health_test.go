@@ -49,7 +49,8 @@ func TestLegacyHealth(t *testing.T) {
 	down.Store(false)
 
 	require.Equal(t, 501, status("GET", "/minio/health/cluster?maintenance=true", f.addr))
-	for _, other := range []string{"/minio/health", "/minio/health/", "/minio/health/live/", "/minio/health/other", "/minio//health/live", "/minio/prometheus/metrics", "/other/health/live"} {
+	require.Equal(t, 501, status("GET", "/minio/prometheus/metrics", f.addr))
+	for _, other := range []string{"/minio/health", "/minio/health/", "/minio/health/live/", "/minio/health/other", "/minio//health/live", "/other/health/live"} {
 		require.Contains(t, []int{403, 404}, status("GET", other, f.addr), other)
 	}
 	require.Equal(t, 404, status("GET", "/minio/health/live", "minio.s3.test"), "a key of a bucket that the host names")

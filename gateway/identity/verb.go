@@ -153,6 +153,9 @@ func (x *Directory) run(ctx context.Context, v Verb, action string, ask Ask) (an
 		d := &Draft{x: x, ctx: ctx, ask: &ask, rules: ask.Who.Rules(), action: action,
 			rule: rule{denies: adminActions(iam.Action(action))}, change: metapb.ChangeIdentity{Account: ask.Who.CanonicalID}}
 		answer, err := v.do(d, ask.Decode)
+		if err == nil && !waited && len(x.turn) > 0 && d.changes() {
+			continue // queue up: a stream of first attempts would starve the verb that has the turn
+		}
 		if err == nil {
 			err = d.commit()
 		}
@@ -311,8 +314,7 @@ func (d *Draft) PutKey(row *metapb.AccessKeyRow) {
 func (d *Draft) DeleteKey(key string) { d.change.DeleteKeys = append(d.change.DeleteKeys, key) }
 
 func (d *Draft) commit() error {
-	c := &d.change
-	if len(c.Put)+len(c.Delete)+len(c.PutKeys)+len(c.DeleteKeys) == 0 {
+	if !d.changes() {
 		return nil
 	}
 	if r := d.ask.Who.Rights(); r != nil && len(r.Limits) > 0 { // what it makes could do more than it may
@@ -326,6 +328,12 @@ func (d *Draft) commit() error {
 	if err := metadata.RaiseLevel(d.ctx, d.x.meta, object.LevelIdentity); err != nil {
 		return errs.Wrap("identity", err)
 	}
-	_, err := d.x.meta.Do(d.ctx, &metapb.Command{Caller: d.rules.Ref(), Op: &metapb.Command_ChangeIdentity{ChangeIdentity: c}})
+	_, err := d.x.meta.Do(d.ctx, &metapb.Command{Caller: d.rules.Ref(), Op: &metapb.Command_ChangeIdentity{ChangeIdentity: &d.change}})
 	return errs.Wrap("identity", err)
+}
+
+// changes reports whether the verb has anything to commit.
+func (d *Draft) changes() bool {
+	c := &d.change
+	return len(c.Put)+len(c.Delete)+len(c.PutKeys)+len(c.DeleteKeys) > 0
 }

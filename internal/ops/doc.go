@@ -8,6 +8,8 @@
 //	cmd/minikv/operate/TOPIC.go    X.Handle(func(ctx, *XRequest, Progress) (*XAnswer, error)), listed in New beside it
 //	cmd/minikv/command/TOPIC.go    the command: callOp(ctx, client, ops.X, &request, progress)
 //
+// It also needs a row in e2e/iam/access_control_rows_test.go, or TestAccessControl fails.
+//
 // On the wire it is POST /admin/v1/topic/x with the request as JSON (GET as well, when it is an Ask
 // without a request). An Ask or a Do answers one JSON value; a Job answers lines of JSON, {"event":
 // ...} as it goes and at last {"result": ...} or {"error": ...}; Bytes answers the bytes
