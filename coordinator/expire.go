@@ -8,6 +8,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/lifecycle"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -29,6 +30,9 @@ func (c *Coordinator) expire() []upkeep.Duty {
 	next := pause
 	return []upkeep.Duty{
 		{Name: "expire objects by rules", Next: func(time.Time) time.Duration { return next }, Step: func(ctx context.Context, _ time.Time) error {
+			if c.node.Cluster().GetLevel() >= object.LevelSoftDelete {
+				w.By = object.LifecycleActor
+			}
 			more, err := w.Step(ctx, c.expiryTime())
 			if next = idle; more && err == nil {
 				next = pause

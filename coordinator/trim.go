@@ -88,7 +88,7 @@ func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 			return err
 		}
 	}
-	if c.Counts().GetKeptRows() == 0 {
+	if n := c.Counts(); n.GetKeptRows() == 0 && n.GetKeptMetadataBytes() == 0 {
 		t.percent = 0
 		clear(t.owed)
 		return nil
@@ -350,7 +350,7 @@ func (t *trimmer) dropOldest(ctx context.Context, histories []*metapb.BucketHist
 					return freed, err
 				}
 				freed = freed.Plus(meta.Space{Volumes: r.Bytes, Metadata: r.MetadataBytes})
-				left, more, rows = want.Minus(freed), r.More, rows+r.Rows
+				left, more, rows = want.Minus(freed), r.More, rows+r.Rows+r.Settings
 				if !more || left == (meta.Space{}) {
 					t.refresh(b)
 				}

@@ -27,6 +27,7 @@ const (
 type Walker struct {
 	Metadata upkeep.Metadata
 	Day      lifecycle.Day
+	By       string // the actor of its commands; empty below object.LevelSoftDelete
 
 	walk    *metapb.Walk // nil: not read yet
 	unsaved int          // pages
@@ -156,7 +157,7 @@ func (w *Walker) after(ctx context.Context, now time.Time) (*metapb.Walk, error)
 // again.
 func (w *Walker) save(ctx context.Context, e *metapb.Expire) error {
 	if w.unsaved++; len(e.Items) > 0 || w.unsaved >= savePages || e.Walk.Bucket != w.walk.Bucket {
-		_, err := upkeep.Propose(ctx, w.Metadata, "expiry.Step", &metapb.Command{Op: &metapb.Command_Expire{Expire: e}})
+		_, err := upkeep.Propose(ctx, w.Metadata, "expiry.Step", &metapb.Command{By: w.By, Op: &metapb.Command_Expire{Expire: e}})
 		if errs.Is(err, errs.StaleIAM) || errs.Is(err, errs.StaleBucket) || errs.Is(err, errs.NoSuchBucket) {
 			w.older = older{}
 			return nil

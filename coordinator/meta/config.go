@@ -27,13 +27,22 @@ func (t *txn) setConfig(op *metapb.SetBucketConfig, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
+	b, err := t.changeDocument(old, op)
+	res.Value = &metapb.Result_Bucket{Bucket: b}
+	return err
+}
+
+// changeDocument is setConfig for a bucket that was read already. It returns the new row.
+func (t *txn) changeDocument(old *metapb.BucketRow, op *metapb.SetBucketConfig) (*metapb.BucketRow, error) {
 	if err := checkReplication(old, op); err != nil {
-		return err
+		return nil, err
 	}
-	res.Value = &metapb.Result_Bucket{Bucket: old}
+	if err := t.keepDocument(old, op); err != nil {
+		return nil, err
+	}
 	if len(op.Document) == 0 {
 		if _, found, err := t.Get(nil, configKey(old.Id, op.Name)); err != nil || !found {
-			return err
+			return old, err
 		}
 		t.remove(configKey(old.Id, op.Name))
 	} else {
@@ -44,13 +53,13 @@ func (t *txn) setConfig(op *metapb.SetBucketConfig, res *metapb.Result) error {
 			}
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if err := checkDocuments(all); err != nil {
-			return err
+			return nil, err
 		}
 		if err := t.storeDocument(old.Id, all[0]); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	b := proto.CloneOf(old)
@@ -61,25 +70,23 @@ func (t *txn) setConfig(op *metapb.SetBucketConfig, res *metapb.Result) error {
 	}
 	if op.Origin || old.Origin != 0 && op.Name == object.OriginDocument {
 		if err := t.setOrigin(b, op.Origin); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if w := op.Workers; w != nil {
 		if _, err := t.setWorkers(b, w.Kind, w.Names); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if err := t.noteReplication(b, op); err != nil {
-		return err
+		return nil, err
 	}
 	if b.Feed { // its workers and watchers read the documents again
 		if err := t.wakeWorkers(b.Id); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	res.Value = &metapb.Result_Bucket{Bucket: b}
-	t.buckets = append(t.buckets, b.Name)
-	return t.store(bucketKey(b.Name), b)
+	return b, t.storeBucket(b)
 }
 
 // noteShared records that a bucket has had a document that can let other accounts write to it. In
@@ -150,6 +157,9 @@ func scanConfig(r kv.Reader, bucket []byte, f func(name string, row *metapb.Conf
 // config reads documents of a bucket.
 func (v *view) config(q *metapb.GetConfigQuery) (*metapb.GetConfigAnswer, error) {
 	b, err := v.bucketOrAlias(q.Bucket)
+	if err == nil && q.Past && b.Alias != "" {
+		return v.pastConfig(b)
+	}
 	if err != nil || b.Revision == 0 {
 		return &metapb.GetConfigAnswer{Bucket: b}, err
 	}

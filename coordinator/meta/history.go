@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -16,6 +17,7 @@ import (
 const (
 	pastCurrent = 0 // the current object of the key until the stamp
 	pastVersion = 1 // a version or delete marker that was removed by its id
+	pastSetting = 2 // only in the order of trimming: a PastSettingRow
 )
 
 // commandLen is the part of a stamp that the operations of one command share.
@@ -35,6 +37,11 @@ func pastKey(bucket []byte, key string, kind byte, stamp []byte) []byte {
 func orderKey(bucket, stamp []byte, kind byte, key string) []byte {
 	k := make([]byte, 0, 2+len(bucket)+len(stamp)+len(key))
 	return append(append(append(append(append(k, tablePastOrder), bucket...), stamp...), kind), key...)
+}
+
+// cutPlace splits what follows the bucket in an orderKey.
+func cutPlace(place []byte) (stamp []byte, kind byte, key string) {
+	return place[:versionLen], place[versionLen], string(place[versionLen+1:])
 }
 
 func historyKey(bucket []byte) []byte            { return tableKey(tableHistories, bucket) }
@@ -83,7 +90,10 @@ func (t *txn) arrives(b *metapb.BucketRow, row *metapb.ObjectRow) {
 
 // pushesOut reports whether what the command writes could push something out of a history.
 // Restores take no new room.
-func (t *txn) pushesOut() bool { return t.m.stats.KeptRows > 0 && t.c.GetPutBack() == nil }
+func (t *txn) pushesOut() bool {
+	kept := t.m.stats.KeptRows > 0 || t.m.cluster.Level >= object.LevelSettings && t.m.stats.KeptMetadataBytes > 0
+	return kept && t.c.GetPutBack() == nil && t.c.GetStartRestore() == nil
+}
 
 // wrote adds to the stored sums of what clients have written. Leaders of release 599c349 trim by
 // them.

@@ -278,6 +278,9 @@ func (p history) moment(q *metapb.MomentQuery) (*metapb.MomentAnswer, error) {
 	if a.Complete && before(i.at.Stamp, createdAt(i.b)) {
 		a.At = &metapb.Moment{Stamp: createdAt(i.b), TimeMs: i.at.TimeMs}
 	}
+	if a.SettingsKnown, err = p.settingsKnown(i.b, a.At); err != nil {
+		return nil, err
+	}
 	return a, scanConfig(p.r, i.b.Id, func(name string, row *metapb.ConfigRow) {
 		a.Documents = append(a.Documents, &metapb.Document{Name: name, Document: row.Document})
 	})

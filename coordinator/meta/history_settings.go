@@ -47,7 +47,7 @@ func (t *txn) setSoftDelete(op *metapb.SetSoftDelete) error {
 	}
 	b := proto.CloneOf(old)
 	b.KeepS = op.KeepS
-	return t.changeKeeping(old, b)
+	return cmpErr(t.changeKeeping(old, b), t.storeSetting(old, b, object.SettingSoftDelete))
 }
 
 // changeKeeping stores a bucket whose period or snapshots have changed.
@@ -61,9 +61,12 @@ func (t *txn) changeKeeping(old, b *metapb.BucketRow) error {
 }
 
 // purgeHistory makes all earlier moments unreadable at once, except for snapshots.
-func (t *txn) purgeHistory(op *metapb.PurgeHistory) error {
+func (t *txn) purgeHistory(op *metapb.PurgeHistory, res *metapb.Result) error {
 	if err := t.announceLevel(); err != nil {
 		return err
+	}
+	if op.Prefix != "" {
+		return t.purgeKeys(op, res)
 	}
 	if len(op.BucketId) == 0 {
 		c := t.clusterNow()

@@ -2,7 +2,10 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"minikv/proto/metapb"
 )
@@ -16,6 +19,10 @@ const conflictsAnswered = 1 << 20
 
 // describe answers what buckets keep.
 func (p history) describe(q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error) {
+	if q.Older != nil {
+		older, err := p.older(q.Older)
+		return &metapb.HistoryAnswer{Older: older}, err
+	}
 	all, next, err := p.selected(q)
 	if err != nil {
 		return nil, err
@@ -111,12 +118,48 @@ func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHisto
 	d.Kept.SnapshotBytes = u.SnapshotBytes
 	table := tableKey(tablePastOrder, i.b.Id)
 	return d, scan(p.r, slices.Concat(table, i.h.Swept), prefixEnd(table), func(k, _ []byte) (bool, error) {
-		place, row := k[len(table):], new(metapb.PastRow)
-		_, err := load(p.r, pastKey(i.b.Id, string(place[versionLen+1:]), place[versionLen], place[:versionLen]), row)
-		if d.Due = before(place[:versionLen], end); err == nil {
-			d.OldestMs, err = p.changeTime(place[:versionLen], row.TimeMs)
+		at, kind, key := cutPlace(k[len(table):])
+		var row interface {
+			proto.Message
+			GetTimeMs() int64
+		} = new(metapb.PastRow)
+		rowKey := pastKey(i.b.Id, key, kind, at)
+		if kind == pastSetting {
+			row, rowKey = new(metapb.PastSettingRow), pastSettingKey(i.b.Id, key, at)
+		}
+		_, err := load(p.r, rowKey, row)
+		if d.Due = before(at, end); err == nil {
+			d.OldestMs, err = p.changeTime(at, row.GetTimeMs())
 		}
 		return false, err
+	})
+}
+
+// older counts a page of the objects that trimming up to a time would drop.
+func (p history) older(q *metapb.OlderQuery) (*metapb.OlderAnswer, error) {
+	a, h, table := new(metapb.OlderAnswer), new(metapb.HistoryRow), tableKey(tablePastOrder, q.BucketId)
+	_, err := load(p.r, historyKey(q.BucketId), h)
+	end, badTime := stampAt(p.r, q.BeforeMs, p.now)
+	snapshots, badSnapshots := snapshotsOf(p.r, q.BucketId)
+	if err = cmp.Or(err, badTime, badSnapshots); err != nil {
+		return nil, err
+	}
+	from, n := slices.MaxFunc([][]byte{h.Swept, q.After}, bytes.Compare), 0
+	return a, scan(p.r, slices.Concat(table, from), prefixEnd(table), func(k, _ []byte) (bool, error) {
+		at, kind, key := cutPlace(k[len(table):])
+		if !before(at, end) {
+			return false, nil
+		}
+		if n++; n > walkKeysMax {
+			a.Next = bytes.Clone(k[len(table):])
+			return false, nil
+		}
+		row := new(metapb.PastRow)
+		found, err := load(p.r, pastKey(q.BucketId, key, kind, at), row)
+		if found && err == nil && !inSnapshot(snapshots, row, kind, at) {
+			a.Objects, a.Bytes = a.Objects+1, a.Bytes+row.Was.Size
+		}
+		return true, err
 	})
 }
 

@@ -63,23 +63,27 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 			ended = false
 			return false, nil
 		}
-		if out.More = out.Rows == limit || read > trimBytesMax || t.slicesLeft == 0; out.More {
+		if out.More = out.Rows+out.Settings == limit || read > trimBytesMax || t.slicesLeft == 0; out.More {
 			ended = false
 			return false, nil
 		}
-		row, size, err := t.trimRow(b, bytes.Clone(k), snapshots)
+		trim, count := t.trimRow, &out.Rows
+		if place[versionLen] == pastSetting {
+			trim, count = t.trimSetting, &out.Settings
+		}
+		timeMs, size, err := trim(b, bytes.Clone(k), snapshots)
 		if err != nil {
 			return false, err
 		}
 		if !before(at, floor) {
-			h.Floor = latest(h.Floor, momentAfter(at, row.TimeMs))
+			h.Floor = latest(h.Floor, momentAfter(at, timeMs))
 			if forSpace && periodOf(past.c, b) > 0 {
 				h.CutMs = t.now()
 				t.stats.pushedOut++
 			}
 		}
 		h.Swept, read = append(bytes.Clone(place), 0), read+size
-		out.Rows++
+		*count++
 		t.noteFreed(out)
 		return true, nil
 	})
@@ -123,29 +127,29 @@ func (p history) trimEnd(b *metapb.BucketRow, h *metapb.HistoryRow, beforeMs int
 	return latest(&metapb.Moment{Stamp: end}, floorOf(p.c, b, h)).Stamp, err
 }
 
-// trimRow drops or spares the PastRow at a place in the order. It returns the row and its size.
-func (t *txn) trimRow(b *metapb.BucketRow, order []byte, snapshots []*metapb.SnapshotRow) (*metapb.PastRow, int, error) {
-	place := order[1+bucketIDLen:]
-	at, kind, key := place[:versionLen], place[versionLen], string(place[versionLen+1:])
+// trimRow drops or spares the PastRow at a place in the order. It returns the time of the change
+// and the size of the row.
+func (t *txn) trimRow(b *metapb.BucketRow, order []byte, snapshots []*metapb.SnapshotRow) (int64, int, error) {
+	at, kind, key := cutPlace(order[1+bucketIDLen:])
 	row, rowKey := new(metapb.PastRow), pastKey(b.Id, key, kind, at)
 	value, found, err := t.peek(rowKey)
 	if err != nil || !found {
-		return nil, 0, cmpErr(err, broken("the history of %q lacks its row of %x", key, at))
+		return 0, 0, cmpErr(err, broken("the history of %q lacks its row of %x", key, at))
 	}
 	size := len(value)
 	if err := decodeRow(value, row); err != nil {
-		return nil, 0, err
+		return 0, 0, err
 	}
 	if err := t.countPast(b, key, row, size, -1); err != nil {
-		return nil, 0, err
+		return 0, 0, err
 	}
 	from := pastRef(b.Id, row)
 	if row.Spared = inSnapshot(snapshots, row, kind, at); row.Spared {
-		return row, size, t.putPast(b, key, rowKey, row, from)
+		return row.TimeMs, size, t.putPast(b, key, rowKey, row, from)
 	}
 	t.remove(rowKey)
 	t.remove(order)
-	return row, size, t.changeReference(row.Was, from, noRef)
+	return row.TimeMs, size, t.changeReference(row.Was, from, noRef)
 }
 
 // inSnapshot reports whether one of the snapshots, which are sorted, shows a PastRow of a kind that

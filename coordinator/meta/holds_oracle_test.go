@@ -46,6 +46,22 @@ func (o *historyOracle) dataOf(row *metapb.ObjectRow) *datum {
 	return &datum{kept: map[string]bool{}, spared: map[string]bool{}}
 }
 
+// setting counts a PastSettingRow.
+func (o *historyOracle) setting(t require.TestingT, h *harness, k, v []byte) {
+	row, id := new(metapb.PastSettingRow), string(k[1:objectKeyAt])
+	require.NoError(t, decodeRow(v, row))
+	name, at, _ := cutEscaped(k[objectKeyAt:])
+	if _, found, _ := h.db.Get(nil, orderKey([]byte(id), at, pastSetting, name)); found {
+		o.ordered++
+	}
+	if o.kept[id] == nil {
+		o.kept[id] = new(metapb.UsageRow)
+	}
+	if !row.Spared {
+		o.kept[id].KeptMetadataBytes += uint64(pastRowBytes + 2*len(name) + len(v))
+	}
+}
+
 // past counts a PastRow. One without a hold counts its own size.
 func (o *historyOracle) past(t require.TestingT, h *harness, k, v []byte) {
 	row, id := new(metapb.PastRow), string(k[1:objectKeyAt])
@@ -124,7 +140,8 @@ func auditHistory(t require.TestingT, h *harness) {
 	}
 	each(tablePast, func(k, v []byte) { o.past(t, h, k, v) })
 	each(tableParts, func(k, v []byte) { o.part(t, h, k, v) })
-	require.Equal(t, []int{o.ordered, o.ordered}, []int{h.rows(tablePast), h.rows(tablePastOrder)})
+	each(tablePastSettings, func(k, v []byte) { o.setting(t, h, k, v) })
+	require.Equal(t, []int{o.ordered, o.ordered}, []int{h.rows(tablePast) + h.rows(tablePastSettings), h.rows(tablePastOrder)})
 
 	// Data in several histories may count for any of them.
 	var once Space

@@ -52,7 +52,8 @@ import (
 //
 //	soft delete
 //	 h | bucket id (8) | key, escaped | kind (1) | stamp (12)  PastRow  what was replaced or removed
-//	 O | bucket id (8) | stamp (12) | kind (1) | key -             the same, in the order of trimming
+//	 Z | bucket id (8) | name, escaped | stamp (12)  PastSettingRow  configuration that was replaced
+//	 O | bucket id (8) | stamp (12) | kind (1) | key -             both, in the order of trimming
 //	 H | bucket id (8)                               HistoryRow
 //	 U | 'h' | bucket id (8)                         UsageRow      the sums of its PastRows
 //	 N | bucket id (8) | name                        SnapshotRow
@@ -123,6 +124,7 @@ const (
 	tableMoved         = 'f'
 	tablePast          = 'h'
 	tablePastOrder     = 'O'
+	tablePastSettings  = 'Z'
 	tableHistories     = 'H'
 	tableSnapshots     = 'N'
 	tableDeleted       = 'D'

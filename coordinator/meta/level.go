@@ -22,7 +22,8 @@ import (
 //	13 the change feed, bucket notifications, bucket replication
 //	14 erasure-coded pools, compression
 //	15 recovery from lost disks; histories count shared bytes once
-const Level = object.LevelRecovery
+//	16 histories include the configuration of buckets; purges of single keys
+const Level = object.LevelSettings
 
 // LevelOf is the level that a command needs: the highest that proto/meta.proto says of a field that
 // is set in it. Who proposes one above the cluster's level makes sure before that every coordinator
@@ -48,6 +49,9 @@ func (t *txn) announceLevel() error {
 func (t *txn) raiseLevel(c *metapb.ClusterRow) {
 	if c.Level < object.LevelRecovery && t.c.Level >= object.LevelRecovery {
 		t.startRecount()
+	}
+	if c.Level < object.LevelSettings && t.c.Level >= object.LevelSettings {
+		c.SettingsSince = t.present()
 	}
 	c.Level = max(c.Level, t.c.Level)
 	t.startClock(c)

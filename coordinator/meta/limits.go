@@ -83,11 +83,11 @@ func Weight(c *metapb.Command) int {
 		return len(op.PutBack.GetItems())
 	case *metapb.Command_SaveVersions:
 		return len(op.SaveVersions.GetVersions())
-	case *metapb.Command_TrimHistory:
+	case *metapb.Command_TrimHistory, *metapb.Command_PurgeHistory:
 		return trimRowsMax
 	case *metapb.Command_CompleteUpload, *metapb.Command_TrimFeed, *metapb.Command_CreatePool, *metapb.Command_DropPool:
 		return 128
-	case *metapb.Command_PutPart, *metapb.Command_CopyPart, *metapb.Command_SetBucketConfig:
+	case *metapb.Command_PutPart, *metapb.Command_CopyPart, *metapb.Command_SetBucketConfig, *metapb.Command_StartRestore:
 		return 16
 	}
 	return 1

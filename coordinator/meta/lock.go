@@ -115,8 +115,7 @@ func (t *txn) setBucketLock(op *metapb.SetBucketLock, res *metapb.Result) error 
 	b := proto.CloneOf(old)
 	b.ObjectLock, b.Lock, b.Revision = true, op.Default, t.index
 	res.Value = &metapb.Result_Bucket{Bucket: b}
-	t.buckets = append(t.buckets, b.Name)
-	return t.store(bucketKey(b.Name), b)
+	return t.storeSetting(old, b, object.SettingObjectLock)
 }
 
 // beginLocks comes before a bucket may have locks.

@@ -330,7 +330,7 @@ func (m *Machine) run(t *txn, res *metapb.Result) error {
 	case *metapb.Command_TrimHistory:
 		return t.trimHistory(op.TrimHistory, res)
 	case *metapb.Command_PurgeHistory:
-		return t.purgeHistory(op.PurgeHistory)
+		return t.purgeHistory(op.PurgeHistory, res)
 	case *metapb.Command_SetSnapshot:
 		return t.setSnapshot(op.SetSnapshot, res)
 	case *metapb.Command_StartRestore:

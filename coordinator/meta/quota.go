@@ -47,24 +47,34 @@ func (t *txn) setQuota(op *metapb.SetQuota, res *metapb.Result) error {
 	if err := t.announceLevel(); err != nil {
 		return err
 	}
-	key := accountUsageKey(op.Account)
 	if op.Bucket != nil {
 		b, err := t.bucket(op.Bucket)
 		if err != nil {
 			return err
 		}
-		key = bucketUsageKey(b.Id)
-		if _, err := t.startCount(b); err != nil {
-			return err
-		}
-	} else if op.Account == "" {
+		u, err := t.changeQuota(b, op.Bytes, op.Objects)
+		res.Value = &metapb.Result_Usage{Usage: u}
+		return err
+	}
+	if op.Account == "" {
 		return refuse(errs.Invalid, "a quota is that of a bucket or an account")
 	}
-	u, err := t.usage(key, true)
+	u, err := t.usage(accountUsageKey(op.Account), true)
 	if err != nil {
 		return err
 	}
 	u.QuotaBytes, u.QuotaObjects = op.Bytes, op.Objects
 	res.Value = &metapb.Result_Usage{Usage: u}
 	return nil
+}
+
+// changeQuota sets the quota of a bucket, and returns its sums.
+func (t *txn) changeQuota(b *metapb.BucketRow, bytes, objects uint64) (*metapb.UsageRow, error) {
+	u, err := t.startCount(b)
+	if err != nil {
+		return nil, err
+	}
+	was := quotaSetting(u)
+	u.QuotaBytes, u.QuotaObjects = bytes, objects
+	return u, t.keepSetting(b, &metapb.PastSettingRow{Was: was}, quotaSetting(u))
 }

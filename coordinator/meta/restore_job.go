@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"cmp"
 
+	"google.golang.org/protobuf/proto"
+
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -57,8 +60,17 @@ func (t *txn) startRestore(op *metapb.StartRestore, res *metapb.Result) error {
 	if err := t.makeRoomForRestore(); err != nil {
 		return err
 	}
+	if len(op.Settings) > 0 && op.Revision != b.Revision {
+		return refuse(errs.Conflict, "the configuration of bucket %q has just changed: check the plan, and try again", b.Name)
+	}
 	if h.Deleted != nil {
 		if err := t.revive(h); err != nil {
+			return err
+		}
+	}
+	t.by = RestoreActor(past.now)
+	for _, ref := range op.Settings {
+		if b, err = t.putBackSetting(b, ref); err != nil {
 			return err
 		}
 	}
@@ -248,13 +260,31 @@ func (t *txn) putBackKey(b *metapb.BucketRow, job *metapb.RestoreRow, item *meta
 	if !sameObject(was, want) {
 		countPutBack(job.Counts, was, want)
 	}
-	switch {
-	case sameObject(cur, want):
+	if sameObject(cur, want) {
 		return nil
-	case want == nil:
+	}
+	if b, err = t.sparingNull(b, item.Key, cur != was && cur.GetNullVersion()); err != nil {
+		return err
+	}
+	if want == nil {
 		return t.unpublish(b, item.Key, cur)
 	}
 	return t.republish(b, item.Key, want, cur)
+}
+
+// sparingNull returns the bucket under whose versioning a restore changes a key. While that is
+// suspended, the new version would be the null version and discard the one that the key has. It
+// gets an id of its own instead, if that one is noncurrent or has just returned.
+func (t *txn) sparingNull(b *metapb.BucketRow, key string, returned bool) (*metapb.BucketRow, error) {
+	if b.Versioning != metapb.Versioning_SUSPENDED || t.m.cluster.Level < object.LevelSettings {
+		return b, nil
+	}
+	s, err := stackOf(t, b.Id, key)
+	if err == nil && (returned || len(s.Null) > 0) {
+		b = proto.CloneOf(b)
+		b.Versioning = metapb.Versioning_ENABLED
+	}
+	return b, err
 }
 
 // republish makes an object of the history a new version of now, without its lock.

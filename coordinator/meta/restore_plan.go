@@ -22,7 +22,7 @@ var putBackRowsMax = 1000 // items, and removed versions
 const putBackBytesMax = 4 << 20 // of the rows and inline bytes that a step writes, beyond its last item
 
 // RestoreActor is the access key that the history records for the changes of a restore job.
-func RestoreActor(job []byte) string { return "restore-" + hex.EncodeToString(job) }
+func RestoreActor(job []byte) string { return object.RestoreActorPrefix + hex.EncodeToString(job) }
 
 // planner finds what a restore does with the keys of a bucket.
 type planner struct {
@@ -56,6 +56,9 @@ func (p history) plan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, er
 	l.b, step.After, step.Cursor = b, job.Cursor, job.Cursor
 	if l.spec, l.a.Impossible, err = p.reachable(b, h, job.Spec); err != nil || l.a.Impossible != "" {
 		return l.a, err
+	}
+	if q.Settings {
+		return l.a, l.settings(h)
 	}
 	step.Incomplete = !bytes.Equal(l.spec.To, job.Spec.To)
 	return l.a, walkKeys(p.r, b.Id, l.spec.Prefix, job.Cursor+"\x00", l.walk)
@@ -111,6 +114,22 @@ func (l *planner) meant(at []byte, by string) bool {
 	return !before(at, l.spec.To) && before(at, l.spec.Until) && object.IsActor(by, l.spec.AccessKey, l.spec.User)
 }
 
+// actorsMax bounds the actors that a page of a plan names.
+const actorsMax = 100
+
+// noteActor counts a change for a plan, so that it can say whom a restore could have meant.
+func (l *planner) noteActor(at []byte, by string) {
+	if l.job != "" || before(at, l.spec.To) || !before(at, l.spec.Until) {
+		return
+	}
+	if l.a.Matched = l.a.Matched || l.meant(at, by); l.a.Actors == nil {
+		l.a.Actors = map[string]uint64{}
+	}
+	if len(l.a.Actors) < actorsMax || l.a.Actors[by] > 0 {
+		l.a.Actors[by]++
+	}
+}
+
 // run follows the changes of a key's current object, oldest first.
 type run struct {
 	some   bool              // a change was meant
@@ -126,6 +145,9 @@ type run struct {
 func (l *planner) change(r *run, at []byte, by string, timeMs int64, was *metapb.ObjectRow) {
 	if before(at, l.spec.To) || bytes.Equal(at, r.last) {
 		return
+	}
+	if !l.spec.Undelete {
+		l.noteActor(at, by)
 	}
 	meant := l.meant(at, by)
 	if meant && (!r.open || l.spec.Undelete) {
@@ -155,12 +177,19 @@ func (l *planner) key(w *keyWalk) error {
 	if cur != nil {
 		l.change(&r, sinceOf(cur), cur.By, cur.ModifiedMs, nil)
 	}
+	if l.spec.Undelete && cur == nil { // only the deletion counts
+		l.noteActor(r.last, r.by)
+	}
+	displaces, err := l.displacesNull(w.key, &r)
+	if err != nil {
+		return err
+	}
 	item, want := &metapb.PutBackItem{Key: w.key}, cur
 	switch {
 	case l.job != "" && r.by == l.job: // an earlier step has left some versions
 	case l.spec.Undelete && (cur != nil || !r.open):
 		return nil
-	case r.some && !r.open:
+	case r.some && !r.open, displaces && !sameObject(cur, r.want):
 		l.a.Step.Conflicts = append(l.a.Step.Conflicts, w.key)
 		l.a.Counts.Conflicts++
 		l.show(&metapb.Change{Key: w.key, Kind: object.ChangeConflict, Size: cur.GetSize()}, &r)
@@ -194,6 +223,16 @@ func (l *planner) key(w *keyWalk) error {
 	return nil
 }
 
+// displacesNull reports whether reverting a key would discard its noncurrent null version. From
+// object.LevelSettings on, putBackKey avoids that.
+func (l *planner) displacesNull(key string, r *run) (bool, error) {
+	if !r.open || l.b.Versioning != metapb.Versioning_SUSPENDED || l.c.Level >= object.LevelSettings {
+		return false, nil
+	}
+	stack, err := stackOf(l.r, l.b.Id, key)
+	return len(stack.GetNull()) > 0, err
+}
+
 func (l *planner) show(c *metapb.Change, r *run) {
 	if c.By, c.TimeMs = r.by, r.timeMs; l.job == "" {
 		l.a.Changes = append(l.a.Changes, c)
@@ -211,6 +250,9 @@ func (l *planner) versions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.Obj
 	var all []removed
 	err := w.each(pastVersion, l.spec.To, func(at []byte, row *metapb.PastRow) bool {
 		was := row.Was
+		if !l.spec.Undelete {
+			l.noteActor(at, row.By)
+		}
 		if l.meant(at, row.By) && (l.spec.Undelete && !was.DeleteMarker || !l.spec.Undelete && !l.meantCreation(was)) {
 			all = append(all, removed{at, was.Version, was.NullVersion, proto.Size(was)})
 		}

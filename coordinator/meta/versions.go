@@ -304,24 +304,29 @@ func (t *txn) setVersioning(op *metapb.SetVersioning, res *metapb.Result) error 
 	if err != nil {
 		return err
 	}
-	if op.To != metapb.Versioning_ENABLED && op.To != metapb.Versioning_SUSPENDED {
-		return refuse(errs.Invalid, "versions are enabled or suspended")
+	b, err := t.changeVersioning(old, op.To)
+	res.Value = &metapb.Result_Bucket{Bucket: b}
+	return err
+}
+
+// changeVersioning is setVersioning for a bucket that was read already. It returns the new row.
+func (t *txn) changeVersioning(old *metapb.BucketRow, to metapb.Versioning) (*metapb.BucketRow, error) {
+	if to != metapb.Versioning_ENABLED && to != metapb.Versioning_SUSPENDED {
+		return nil, refuse(errs.Invalid, "versions are enabled or suspended")
 	}
-	if old.ObjectLock && op.To != metapb.Versioning_ENABLED {
-		return refuse(errs.InvalidBucketState, "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.")
+	if old.ObjectLock && to != metapb.Versioning_ENABLED {
+		return nil, refuse(errs.InvalidBucketState, "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.")
 	}
-	if err := notPaired(old, "suspend versioning"); err != nil && op.To != metapb.Versioning_ENABLED {
-		return err
+	if err := notPaired(old, "suspend versioning"); err != nil && to != metapb.Versioning_ENABLED {
+		return nil, err
 	}
 	if err := t.announceLevel(); err != nil {
-		return err
+		return nil, err
 	}
 	if _, err := t.startCount(old); err != nil {
-		return err
+		return nil, err
 	}
 	b := proto.CloneOf(old)
-	b.Versioning, b.Revision = op.To, t.index
-	res.Value = &metapb.Result_Bucket{Bucket: b}
-	t.buckets = append(t.buckets, b.Name)
-	return t.store(bucketKey(b.Name), b)
+	b.Versioning, b.Revision = to, t.index
+	return b, t.storeSetting(old, b, object.SettingVersioning)
 }

@@ -156,7 +156,9 @@ func (d *Draft) setQuota(cmd *metapb.SetQuota) error {
 	if err := metadata.RaiseLevel(d.ctx, d.x.meta, object.LevelIdentity); err != nil {
 		return errs.Wrap("identity", err)
 	}
-	_, err := d.x.meta.Do(d.ctx, &metapb.Command{Caller: d.rules.Ref(), Op: &metapb.Command_SetQuota{SetQuota: cmd}})
+	_, err := d.x.meta.Do(d.ctx, &metapb.Command{
+		Caller: d.rules.Ref(), By: metadata.SettingActor(d.ctx, d.x.meta), Op: &metapb.Command_SetQuota{SetQuota: cmd},
+	})
 	return errs.Wrap("identity", err)
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -36,4 +37,13 @@ func RaiseLevel(ctx context.Context, s Store, to uint32) error {
 		err = errs.WrapKind("metadata.RaiseLevel", errs.Outdated, err)
 	}
 	return err
+}
+
+// SettingActor returns the By of a command that changes a bucket's configuration. It is empty below
+// the format level that records it, which the field would otherwise raise.
+func SettingActor(ctx context.Context, s Store) string {
+	if s.Layout().GetCluster().GetLevel() < object.LevelSettings {
+		return ""
+	}
+	return object.ActorOf(ctx)
 }

@@ -1,10 +1,12 @@
 package objects
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"time"
 
+	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -20,6 +22,37 @@ func nameOf(row *metapb.BucketRow) string { return cmp.Or(row.GetAlias(), row.Ge
 // aliasActions are all that can be done with an alias.
 var aliasActions = map[iam.Action]bool{
 	iam.GetObject: true, iam.GetObjectAttributes: true, iam.GetObjectTagging: true, iam.ListBucket: true, "s3:GetBucketLocation": true,
+
+	iam.GetBucketACL: true, iam.GetBucketCORS: true, iam.GetBucketPolicy: true, iam.GetBucketWebsite: true,
+	"s3:GetAccelerateConfiguration": true, "s3:GetBucketLogging": true, "s3:GetBucketNotification": true,
+	"s3:GetBucketObjectLockConfiguration": true, "s3:GetBucketOwnershipControls": true, "s3:GetBucketPolicyStatus": true,
+	"s3:GetBucketPublicAccessBlock": true, "s3:GetBucketRequestPayment": true, "s3:GetBucketTagging": true,
+	"s3:GetBucketVersioning": true, "s3:GetEncryptionConfiguration": true, "s3:GetLifecycleConfiguration": true,
+	"s3:GetReplicationConfiguration": true,
+}
+
+// PastConfig reads the configuration of an alias as of its moment: the documents, and the
+// versioning and object lock of the row. errs.NoSuchBucket if that is not kept; *Denied.
+func (o *Objects) PastConfig(ctx context.Context, ask Ask) (*metapb.BucketRow, documents.Set, error) {
+	const op = "objects.PastConfig"
+	allowed, err := o.Bucket(ctx, ask)
+	if err != nil {
+		return nil, nil, err
+	}
+	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_GetConfig{GetConfig: &metapb.GetConfigQuery{Bucket: nameOf(allowed), Past: true}}})
+	if err != nil {
+		return nil, nil, errs.Wrap(op, err)
+	}
+	row, set := a.GetGetConfig().GetBucket(), documents.Set{}
+	if !bytes.Equal(row.GetId(), allowed.Id) || !a.GetGetConfig().Past {
+		return nil, nil, errs.E(op, errs.NoSuchBucket, "the configuration of bucket %q at that moment is not kept", allowed.Name)
+	}
+	for _, d := range a.GetGetConfig().GetDocuments() {
+		if err := set.Stored(d.Name, d.Document); err != nil {
+			return nil, nil, errs.Wrap(op, err)
+		}
+	}
+	return row, set, nil
 }
 
 // mayReadPast is the further check of a request to an alias: only the bucket's own account may read

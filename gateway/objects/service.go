@@ -153,11 +153,11 @@ func (o *Objects) decide(ctx context.Context, op string, build func() *metapb.Co
 		if cmd == nil {
 			return nil, true, nil
 		}
+		if (len(permits) > 0 || cmd.GetSetStorage() != nil) && o.HasLevel(object.LevelSoftDelete) {
+			cmd.By = object.ActorOf(ctx)
+		}
 		if len(permits) > 0 {
 			cmd.Caller = permits[0].rules.Ref()
-			if o.HasLevel(object.LevelSoftDelete) {
-				cmd.By = object.ActorOf(ctx)
-			}
 			cmd.Client = clientOf(ctx, permits)
 		}
 		res, err = o.meta.Do(ctx, cmd)

@@ -107,7 +107,7 @@ func describeChange(c *metapb.ChangeRow, feed [16]byte, bucket string) *changest
 		Time: time.UnixMilli(c.TimeMs).UTC(), Bucket: bucket, Key: c.Key, OtherKey: c.OtherKey, Latest: c.Latest, DeleteMarker: c.DeleteMarker,
 		ContentType: c.Attributes.GetContentType(), Address: c.Client.GetAddress(), RequestID: c.Client.GetRequestId(),
 	}
-	out.AccessKey, out.User, _ = strings.Cut(c.By, " ")
+	out.AccessKey, out.User = object.CutActor(c.By)
 	if pairs := c.Attributes.GetUserMetadata(); len(pairs) > 0 {
 		out.Metadata = object.Names(pairs)
 	}

@@ -20,3 +20,7 @@ const LevelPools = 14
 // LevelRecovery is the format level of recovery from lost disks, and of histories that count shared
 // bytes once.
 const LevelRecovery = 15
+
+// LevelSettings is the format level at which the history of a bucket includes its configuration,
+// and at which single keys can be purged from it.
+const LevelSettings = 16

@@ -98,10 +98,32 @@ func Actor(accessKey, user, accountID string) string {
 	return accessKey + " " + user + ":" + accountID
 }
 
+// Actors that are not callers.
+const (
+	// LifecycleUser selects the changes of lifecycle rules. No user has an empty name.
+	LifecycleUser = ":lifecycle"
+	// LifecycleActor is the Actor of those changes.
+	LifecycleActor = " " + LifecycleUser
+	// RestoreActorPrefix is followed by the id of a restore job.
+	RestoreActorPrefix = "restore-"
+)
+
+// CutActor returns the access key and the user, as NAME:ACCOUNT, of an Actor. A lifecycle rule has
+// neither.
+func CutActor(actor string) (accessKey, user string) {
+	if actor != LifecycleActor {
+		accessKey, user, _ = strings.Cut(actor, " ")
+	}
+	return accessKey, user
+}
+
 // IsActor reports whether an Actor has the access key and the user; an empty one matches all. The
-// user is NAME, in any account, or NAME:ACCOUNT.
+// user is NAME, in any account, or NAME:ACCOUNT. "root" matches the keys that belong to no user.
 func IsActor(actor, accessKey, user string) bool {
 	key, qualified, _ := strings.Cut(actor, " ")
+	if key != "" && qualified == "" && !strings.HasPrefix(key, RestoreActorPrefix) {
+		qualified = "root"
+	}
 	name, _, _ := strings.Cut(qualified, ":")
 	return (accessKey == "" || key == accessKey) && (user == "" || strings.EqualFold(user, name) || strings.EqualFold(user, qualified))
 }

@@ -42,6 +42,15 @@ type UndoStatusAnswer struct {
 	DefaultSeconds uint32        `json:"default_seconds"` // the store's soft delete period; 0 is off
 	Buckets        []BucketState `json:"buckets"`         // the buckets, deleted ones included; never null
 	Next           string        `json:"next,omitempty"`  // after of the next page; absent after the last
+
+	Erased *UndoErased `json:"erased,omitempty"` // of undo/set: what a shorter period erases; absent if no period gets shorter
+}
+
+// UndoErased is what a shorter period erases at once.
+type UndoErased struct {
+	Buckets int    `json:"buckets"` // number of buckets whose period gets shorter
+	Objects uint64 `json:"objects"` // number of kept objects that are older than the new period
+	Bytes   uint64 `json:"bytes"`   // sum of their sizes
 }
 
 // BucketState is what soft delete keeps of a bucket.
@@ -101,6 +110,7 @@ type DeletedObject struct {
 	DeletedMs int64  `json:"deleted_ms"`           // when it was deleted
 	AccessKey string `json:"access_key,omitempty"` // access key that deleted it; absent for lifecycle rules and anonymous requests
 	User      string `json:"user,omitempty"`       // user or role that deleted it, as NAME:ACCOUNT
+	Lifecycle bool   `json:"lifecycle,omitempty"`  // whether a lifecycle rule deleted it
 	Alias     string `json:"alias"`                // name of a read-only bucket that has the object
 }
 
@@ -115,18 +125,25 @@ type SnapshotRequest struct {
 type UndoSetRequest struct {
 	Bucket string `json:"bucket,omitempty"` // name of the bucket; absent for the store's default, which only root may set
 	Period string `json:"period"`           // a duration such as 24h, off, or default for a bucket
+
+	DryRun bool `json:"dry_run,omitempty"` // only report what the period would erase
 }
 
 // UndoPurgeRequest erases what soft delete keeps.
 type UndoPurgeRequest struct {
 	Bucket string `json:"bucket,omitempty"` // name of the bucket, which may be deleted
 	All    bool   `json:"all,omitempty"`    // instead: all buckets of the store, which only root may purge
+	Prefix string `json:"prefix,omitempty"` // only keys with this prefix
+	Exact  bool   `json:"exact,omitempty"`  // only the key that equals the prefix
 }
 
 // Check refuses a request that names no bucket by mistake.
 func (q *UndoPurgeRequest) Check() error {
 	if q.All == (q.Bucket != "") {
 		return errs.E(UndoPurge.Name, errs.Invalid, "name either a bucket or all")
+	}
+	if q.All && q.Prefix != "" || q.Exact && q.Prefix == "" {
+		return errs.E(UndoPurge.Name, errs.Invalid, "a prefix needs a bucket, and exact needs a key: name BUCKET/KEY")
 	}
 	return nil
 }
@@ -136,6 +153,8 @@ type UndoPurgeAnswer struct {
 	Objects   uint64 `json:"objects"`   // number of objects that were kept
 	Bytes     uint64 `json:"bytes"`     // their size on volumes
 	Snapshots uint32 `json:"snapshots"` // number of snapshots, which still hold their objects
+
+	Notes []string `json:"notes,omitempty"` // where the objects may still be
 }
 
 // RestoreRequest selects the changes that a restore reverts.
@@ -150,6 +169,7 @@ type RestoreRequest struct {
 	Undelete  bool   `json:"undelete,omitempty"`   // only give keys without an object the last one that they had
 	Partial   bool   `json:"partial,omitempty"`    // if the moment is no longer kept, restore the oldest one and delete nothing
 
+	Lifecycle   bool `json:"lifecycle,omitempty"`    // only changes made by lifecycle rules
 	AllAccounts bool `json:"all_accounts,omitempty"` // lets the store's root restore the buckets of other accounts
 }
 
@@ -162,8 +182,40 @@ func (q *RestoreRequest) Check() error {
 		return errs.E(UndoRestore.Name, errs.Invalid, "a prefix needs a bucket")
 	case q.Exact && q.Prefix == "":
 		return errs.E(UndoRestore.Name, errs.Invalid, "exact needs a key: name BUCKET/KEY")
+	case q.Lifecycle && (q.AccessKey != "" || q.User != ""):
+		return errs.E(UndoRestore.Name, errs.Invalid, "lifecycle rules have no access key and no user: select one or the other")
 	}
 	return nil
+}
+
+// Filtered reports whether the restore selects changes by who has made them.
+func (q *RestoreRequest) Filtered() bool { return q.AccessKey != "" || q.User != "" || q.Lifecycle }
+
+// RestoreReport is what a plan or a restore says besides its buckets or jobs.
+type RestoreReport struct {
+	Skipped   []SkippedBucket  `json:"skipped,omitempty"`   // buckets that can't be restored
+	Notes     []string         `json:"notes,omitempty"`     // what else the caller should know
+	Settings  []SettingChange  `json:"settings,omitempty"`  // changes of bucket configuration that the request selects
+	Unmatched bool             `json:"unmatched,omitempty"` // whether the access key, user or lifecycle filter selects no change
+	Callers   []ChangingCaller `json:"callers,omitempty"`   // with unmatched: the 20 callers who made the most changes
+}
+
+// SettingChange is a part of a bucket's configuration that differs from what it was.
+type SettingChange struct {
+	Bucket    string `json:"bucket"`               // name of the bucket
+	Setting   string `json:"setting"`              // such as policy, lifecycle, versioning, object-lock or quota
+	TimeMs    int64  `json:"time_ms,omitempty"`    // when it was changed last; absent if that is not recorded
+	AccessKey string `json:"access_key,omitempty"` // access key that changed it last
+	User      string `json:"user,omitempty"`       // user or role that changed it last, as NAME:ACCOUNT
+	Remains   string `json:"remains,omitempty"`    // why the change is not reverted, or not in full; absent if it is
+}
+
+// ChangingCaller is somebody who has changed a bucket.
+type ChangingCaller struct {
+	AccessKey string `json:"access_key,omitempty"` // absent for lifecycle rules, TTLs and anonymous requests
+	User      string `json:"user,omitempty"`       // as NAME:ACCOUNT
+	Lifecycle bool   `json:"lifecycle,omitempty"`  // whether it stands for the lifecycle rules
+	Changes   uint64 `json:"changes"`              // number of changes
 }
 
 // RestoreCounts counts what a restore does.
@@ -186,13 +238,13 @@ type Change struct {
 	TimeMs    int64  `json:"time_ms,omitempty"`    // when the key was changed
 	AccessKey string `json:"access_key,omitempty"` // access key that changed it; absent for lifecycle rules and anonymous requests
 	User      string `json:"user,omitempty"`       // user or role that changed it, as NAME:ACCOUNT
+	Lifecycle bool   `json:"lifecycle,omitempty"`  // whether a lifecycle rule changed it
 }
 
 // RestorePlan is what a restore would do.
 type RestorePlan struct {
-	Buckets []BucketPlan    `json:"buckets"`           // one plan for each bucket that may change; never null
-	Skipped []SkippedBucket `json:"skipped,omitempty"` // buckets that can't be restored
-	Notes   []string        `json:"notes,omitempty"`   // what else the caller should know
+	Buckets []BucketPlan `json:"buckets"` // one plan for each bucket that may change; never null
+	RestoreReport
 }
 
 // BucketPlan is what a restore would do with a bucket.
@@ -219,9 +271,8 @@ type RestoreJobsRequest struct {
 
 // RestoreJobs are restore jobs.
 type RestoreJobs struct {
-	Jobs    []RestoreJob    `json:"jobs"`              // the jobs, oldest first; never null
-	Skipped []SkippedBucket `json:"skipped,omitempty"` // buckets for which no job could be started
-	Notes   []string        `json:"notes,omitempty"`   // what else the caller should know
+	Jobs []RestoreJob `json:"jobs"` // the jobs, oldest first; never null
+	RestoreReport
 }
 
 // RestoreJob is the restore of one bucket.

@@ -4359,13 +4359,14 @@ type ClusterRow struct {
 	SureMs int64 `protobuf:"varint,13,opt,name=sure_ms,json=sureMs,proto3" json:"sure_ms,omitempty"`
 	// Since a restore, until the operator ends it: no volume drops bytes that no row names.
 	Keep          bool           `protobuf:"varint,14,opt,name=keep,proto3" json:"keep,omitempty"`
-	AcceptedMs    int64          `protobuf:"varint,20,opt,name=accepted_ms,json=acceptedMs,proto3" json:"accepted_ms,omitempty"`       // the time of the last AcceptClock; 0: there was none
-	Storage       []*StorageRule `protobuf:"bytes,310,rep,name=storage,proto3" json:"storage,omitempty"`                               // the store's; its default pool is not among them
-	CreatedLevel  uint32         `protobuf:"varint,21,opt,name=created_level,json=createdLevel,proto3" json:"created_level,omitempty"` // the level at which the store was created, if that was 11 or higher
-	KeepS         uint32         `protobuf:"varint,30,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"`                      // the default soft delete period; 0: off
-	KeepSince     *Moment        `protobuf:"bytes,31,opt,name=keep_since,json=keepSince,proto3" json:"keep_since,omitempty"`           // when the default was last turned on
-	HistoryFloor  *Moment        `protobuf:"bytes,32,opt,name=history_floor,json=historyFloor,proto3" json:"history_floor,omitempty"`  // no bucket has a history before it
-	DefaultPool   uint32         `protobuf:"varint,280,opt,name=default_pool,json=defaultPool,proto3" json:"default_pool,omitempty"`   // for large blobs of buckets that name no pool; 0: replicas
+	AcceptedMs    int64          `protobuf:"varint,20,opt,name=accepted_ms,json=acceptedMs,proto3" json:"accepted_ms,omitempty"`         // the time of the last AcceptClock; 0: there was none
+	Storage       []*StorageRule `protobuf:"bytes,310,rep,name=storage,proto3" json:"storage,omitempty"`                                 // the store's; its default pool is not among them
+	CreatedLevel  uint32         `protobuf:"varint,21,opt,name=created_level,json=createdLevel,proto3" json:"created_level,omitempty"`   // the level at which the store was created, if that was 11 or higher
+	KeepS         uint32         `protobuf:"varint,30,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"`                        // the default soft delete period; 0: off
+	KeepSince     *Moment        `protobuf:"bytes,31,opt,name=keep_since,json=keepSince,proto3" json:"keep_since,omitempty"`             // when the default was last turned on
+	HistoryFloor  *Moment        `protobuf:"bytes,32,opt,name=history_floor,json=historyFloor,proto3" json:"history_floor,omitempty"`    // no bucket has a history before it
+	SettingsSince *Moment        `protobuf:"bytes,33,opt,name=settings_since,json=settingsSince,proto3" json:"settings_since,omitempty"` // when an older store was raised to level 16
+	DefaultPool   uint32         `protobuf:"varint,280,opt,name=default_pool,json=defaultPool,proto3" json:"default_pool,omitempty"`     // for large blobs of buckets that name no pool; 0: replicas
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4536,6 +4537,13 @@ func (x *ClusterRow) GetKeepSince() *Moment {
 func (x *ClusterRow) GetHistoryFloor() *Moment {
 	if x != nil {
 		return x.HistoryFloor
+	}
+	return nil
+}
+
+func (x *ClusterRow) GetSettingsSince() *Moment {
+	if x != nil {
+		return x.SettingsSince
 	}
 	return nil
 }
@@ -13108,9 +13116,12 @@ func (x *GetBucketQuery) GetName() string {
 
 // GetConfigQuery reads documents of a bucket.
 type GetConfigQuery struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"` // none: all
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Names  []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"` // none: all
+	// For an alias: the documents, and the versioning and lock of the row, as of its moment. Without
+	// it, they are today's.
+	Past          bool `protobuf:"varint,3,opt,name=past,proto3" json:"past,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13159,11 +13170,19 @@ func (x *GetConfigQuery) GetNames() []string {
 	return nil
 }
 
+func (x *GetConfigQuery) GetPast() bool {
+	if x != nil {
+		return x.Past
+	}
+	return false
+}
+
 // GetConfigAnswer is of one state: the documents are those of the row's revision.
 type GetConfigAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        *BucketRow             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Documents     []*Document            `protobuf:"bytes,2,rep,name=documents,proto3" json:"documents,omitempty"` // that there are, by name
+	Past          bool                   `protobuf:"varint,3,opt,name=past,proto3" json:"past,omitempty"`          // they are those of an alias's moment; an older coordinator ignores that request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13210,6 +13229,13 @@ func (x *GetConfigAnswer) GetDocuments() []*Document {
 		return x.Documents
 	}
 	return nil
+}
+
+func (x *GetConfigAnswer) GetPast() bool {
+	if x != nil {
+		return x.Past
+	}
+	return false
 }
 
 // CallerQuery reads all that decides what a caller may do.
@@ -17628,6 +17654,209 @@ func (x *PastRow) GetHeld() bool {
 	return false
 }
 
+// Setting is one part of a bucket's configuration: a document, or one of object.SettingVersioning
+// and so on. Only the fields of that part are set.
+type Setting struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Document      []byte                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"` // empty: the bucket has none. Of a document with secrets, its SHA-256.
+	Bound         []*Pair                `protobuf:"bytes,3,rep,name=bound,proto3" json:"bound,omitempty"`
+	Expires       bool                   `protobuf:"varint,4,opt,name=expires,proto3" json:"expires,omitempty"`
+	Versioning    Versioning             `protobuf:"varint,5,opt,name=versioning,proto3,enum=minikv.meta.v1.Versioning" json:"versioning,omitempty"`
+	ObjectLock    bool                   `protobuf:"varint,6,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
+	Lock          *LockDefault           `protobuf:"bytes,7,opt,name=lock,proto3" json:"lock,omitempty"`
+	QuotaBytes    uint64                 `protobuf:"varint,8,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
+	QuotaObjects  uint64                 `protobuf:"varint,9,opt,name=quota_objects,json=quotaObjects,proto3" json:"quota_objects,omitempty"`
+	Storage       []*StorageRule         `protobuf:"bytes,10,rep,name=storage,proto3" json:"storage,omitempty"`
+	KeepS         *uint32                `protobuf:"varint,11,opt,name=keep_s,json=keepS,proto3,oneof" json:"keep_s,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Setting) Reset() {
+	*x = Setting{}
+	mi := &file_meta_proto_msgTypes[201]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Setting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Setting) ProtoMessage() {}
+
+func (x *Setting) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[201]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Setting.ProtoReflect.Descriptor instead.
+func (*Setting) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{201}
+}
+
+func (x *Setting) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Setting) GetDocument() []byte {
+	if x != nil {
+		return x.Document
+	}
+	return nil
+}
+
+func (x *Setting) GetBound() []*Pair {
+	if x != nil {
+		return x.Bound
+	}
+	return nil
+}
+
+func (x *Setting) GetExpires() bool {
+	if x != nil {
+		return x.Expires
+	}
+	return false
+}
+
+func (x *Setting) GetVersioning() Versioning {
+	if x != nil {
+		return x.Versioning
+	}
+	return Versioning_UNVERSIONED
+}
+
+func (x *Setting) GetObjectLock() bool {
+	if x != nil {
+		return x.ObjectLock
+	}
+	return false
+}
+
+func (x *Setting) GetLock() *LockDefault {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
+func (x *Setting) GetQuotaBytes() uint64 {
+	if x != nil {
+		return x.QuotaBytes
+	}
+	return 0
+}
+
+func (x *Setting) GetQuotaObjects() uint64 {
+	if x != nil {
+		return x.QuotaObjects
+	}
+	return 0
+}
+
+func (x *Setting) GetStorage() []*StorageRule {
+	if x != nil {
+		return x.Storage
+	}
+	return nil
+}
+
+func (x *Setting) GetKeepS() uint32 {
+	if x != nil && x.KeepS != nil {
+		return *x.KeepS
+	}
+	return 0
+}
+
+// PastSettingRow is a setting that was replaced; level 16.
+type PastSettingRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Was           *Setting               `protobuf:"bytes,1,opt,name=was,proto3" json:"was,omitempty"`
+	Workers       *WorkerSet             `protobuf:"bytes,2,opt,name=workers,proto3" json:"workers,omitempty"` // that the document had; unset: it needs none
+	By            string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`           // who replaced it
+	TimeMs        int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Spared        bool                   `protobuf:"varint,5,opt,name=spared,proto3" json:"spared,omitempty"` // its period is over, and a snapshot holds it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PastSettingRow) Reset() {
+	*x = PastSettingRow{}
+	mi := &file_meta_proto_msgTypes[202]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PastSettingRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PastSettingRow) ProtoMessage() {}
+
+func (x *PastSettingRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[202]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PastSettingRow.ProtoReflect.Descriptor instead.
+func (*PastSettingRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{202}
+}
+
+func (x *PastSettingRow) GetWas() *Setting {
+	if x != nil {
+		return x.Was
+	}
+	return nil
+}
+
+func (x *PastSettingRow) GetWorkers() *WorkerSet {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+func (x *PastSettingRow) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *PastSettingRow) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *PastSettingRow) GetSpared() bool {
+	if x != nil {
+		return x.Spared
+	}
+	return false
+}
+
 // SharedRow counts the references to an InlineRow beyond the first.
 type SharedRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -17639,7 +17868,7 @@ type SharedRow struct {
 
 func (x *SharedRow) Reset() {
 	*x = SharedRow{}
-	mi := &file_meta_proto_msgTypes[201]
+	mi := &file_meta_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17651,7 +17880,7 @@ func (x *SharedRow) String() string {
 func (*SharedRow) ProtoMessage() {}
 
 func (x *SharedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[201]
+	mi := &file_meta_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17664,7 +17893,7 @@ func (x *SharedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedRow.ProtoReflect.Descriptor instead.
 func (*SharedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{201}
+	return file_meta_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *SharedRow) GetReferences() uint64 {
@@ -17694,7 +17923,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_meta_proto_msgTypes[202]
+	mi := &file_meta_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17706,7 +17935,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[202]
+	mi := &file_meta_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17719,7 +17948,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{202}
+	return file_meta_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *Hold) GetKind() uint32 {
@@ -17760,7 +17989,7 @@ type HistoryRow struct {
 
 func (x *HistoryRow) Reset() {
 	*x = HistoryRow{}
-	mi := &file_meta_proto_msgTypes[203]
+	mi := &file_meta_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17772,7 +18001,7 @@ func (x *HistoryRow) String() string {
 func (*HistoryRow) ProtoMessage() {}
 
 func (x *HistoryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[203]
+	mi := &file_meta_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17785,7 +18014,7 @@ func (x *HistoryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRow.ProtoReflect.Descriptor instead.
 func (*HistoryRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{203}
+	return file_meta_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *HistoryRow) GetName() string {
@@ -17854,7 +18083,7 @@ type SnapshotRow struct {
 
 func (x *SnapshotRow) Reset() {
 	*x = SnapshotRow{}
-	mi := &file_meta_proto_msgTypes[204]
+	mi := &file_meta_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17866,7 +18095,7 @@ func (x *SnapshotRow) String() string {
 func (*SnapshotRow) ProtoMessage() {}
 
 func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[204]
+	mi := &file_meta_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17879,7 +18108,7 @@ func (x *SnapshotRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRow.ProtoReflect.Descriptor instead.
 func (*SnapshotRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{204}
+	return file_meta_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *SnapshotRow) GetName() string {
@@ -17914,7 +18143,7 @@ type RestoreSpec struct {
 
 func (x *RestoreSpec) Reset() {
 	*x = RestoreSpec{}
-	mi := &file_meta_proto_msgTypes[205]
+	mi := &file_meta_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17926,7 +18155,7 @@ func (x *RestoreSpec) String() string {
 func (*RestoreSpec) ProtoMessage() {}
 
 func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[205]
+	mi := &file_meta_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17939,7 +18168,7 @@ func (x *RestoreSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSpec.ProtoReflect.Descriptor instead.
 func (*RestoreSpec) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{205}
+	return file_meta_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *RestoreSpec) GetPrefix() string {
@@ -18022,7 +18251,7 @@ type RestoreCounts struct {
 
 func (x *RestoreCounts) Reset() {
 	*x = RestoreCounts{}
-	mi := &file_meta_proto_msgTypes[206]
+	mi := &file_meta_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18034,7 +18263,7 @@ func (x *RestoreCounts) String() string {
 func (*RestoreCounts) ProtoMessage() {}
 
 func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[206]
+	mi := &file_meta_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18047,7 +18276,7 @@ func (x *RestoreCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCounts.ProtoReflect.Descriptor instead.
 func (*RestoreCounts) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{206}
+	return file_meta_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *RestoreCounts) GetExamined() uint64 {
@@ -18127,7 +18356,7 @@ type RestoreRow struct {
 
 func (x *RestoreRow) Reset() {
 	*x = RestoreRow{}
-	mi := &file_meta_proto_msgTypes[207]
+	mi := &file_meta_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18139,7 +18368,7 @@ func (x *RestoreRow) String() string {
 func (*RestoreRow) ProtoMessage() {}
 
 func (x *RestoreRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[207]
+	mi := &file_meta_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18152,7 +18381,7 @@ func (x *RestoreRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRow.ProtoReflect.Descriptor instead.
 func (*RestoreRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{207}
+	return file_meta_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *RestoreRow) GetId() []byte {
@@ -18250,7 +18479,7 @@ type SetSoftDelete struct {
 
 func (x *SetSoftDelete) Reset() {
 	*x = SetSoftDelete{}
-	mi := &file_meta_proto_msgTypes[208]
+	mi := &file_meta_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18262,7 +18491,7 @@ func (x *SetSoftDelete) String() string {
 func (*SetSoftDelete) ProtoMessage() {}
 
 func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[208]
+	mi := &file_meta_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18275,7 +18504,7 @@ func (x *SetSoftDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSoftDelete.ProtoReflect.Descriptor instead.
 func (*SetSoftDelete) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{208}
+	return file_meta_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *SetSoftDelete) GetBucket() string {
@@ -18308,7 +18537,7 @@ type TrimHistory struct {
 
 func (x *TrimHistory) Reset() {
 	*x = TrimHistory{}
-	mi := &file_meta_proto_msgTypes[209]
+	mi := &file_meta_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18320,7 +18549,7 @@ func (x *TrimHistory) String() string {
 func (*TrimHistory) ProtoMessage() {}
 
 func (x *TrimHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[209]
+	mi := &file_meta_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18333,7 +18562,7 @@ func (x *TrimHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimHistory.ProtoReflect.Descriptor instead.
 func (*TrimHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{209}
+	return file_meta_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *TrimHistory) GetBucketId() []byte {
@@ -18376,14 +18605,19 @@ type TrimResult struct {
 	Rows          uint64                 `protobuf:"varint,1,opt,name=rows,proto3" json:"rows,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	MetadataBytes uint64                 `protobuf:"varint,3,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"`
-	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"` // it has ended at its limit of rows
+	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`         // it has ended at its limit of rows
+	Settings      uint64                 `protobuf:"varint,5,opt,name=settings,proto3" json:"settings,omitempty"` // PastSettingRows; rows counts only PastRows
+	// Of a PurgeHistory with a prefix:
+	Next          []byte `protobuf:"bytes,6,opt,name=next,proto3" json:"next,omitempty"`                                   // with more: the after of the next command
+	InSnapshots   uint64 `protobuf:"varint,7,opt,name=in_snapshots,json=inSnapshots,proto3" json:"in_snapshots,omitempty"` // rows that stay because a snapshot shows them
+	OfExisting    uint64 `protobuf:"varint,8,opt,name=of_existing,json=ofExisting,proto3" json:"of_existing,omitempty"`    // rows that stay because their version still exists
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TrimResult) Reset() {
 	*x = TrimResult{}
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18395,7 +18629,7 @@ func (x *TrimResult) String() string {
 func (*TrimResult) ProtoMessage() {}
 
 func (x *TrimResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[210]
+	mi := &file_meta_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18408,7 +18642,7 @@ func (x *TrimResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimResult.ProtoReflect.Descriptor instead.
 func (*TrimResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{210}
+	return file_meta_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *TrimResult) GetRows() uint64 {
@@ -18439,18 +18673,50 @@ func (x *TrimResult) GetMore() bool {
 	return false
 }
 
-// PurgeHistory ends the history before this command. TrimHistory then drops its rows.
+func (x *TrimResult) GetSettings() uint64 {
+	if x != nil {
+		return x.Settings
+	}
+	return 0
+}
+
+func (x *TrimResult) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *TrimResult) GetInSnapshots() uint64 {
+	if x != nil {
+		return x.InSnapshots
+	}
+	return 0
+}
+
+func (x *TrimResult) GetOfExisting() uint64 {
+	if x != nil {
+		return x.OfExisting
+	}
+	return 0
+}
+
+// PurgeHistory ends the history before this command. TrimHistory then drops its rows. With a
+// prefix, it drops some PastRows of those keys instead, and gives a TrimResult.
 type PurgeHistory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"` // empty: of all buckets
 	Bucket        string                 `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Exact         bool                   `protobuf:"varint,4,opt,name=exact,proto3" json:"exact,omitempty"` // the prefix is a whole key
+	After         []byte                 `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18462,7 +18728,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[211]
+	mi := &file_meta_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18475,7 +18741,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{211}
+	return file_meta_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *PurgeHistory) GetBucketId() []byte {
@@ -18492,6 +18758,27 @@ func (x *PurgeHistory) GetBucket() string {
 	return ""
 }
 
+func (x *PurgeHistory) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *PurgeHistory) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
+}
+
+func (x *PurgeHistory) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
 // SetSnapshot creates or removes a snapshot.
 type SetSnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -18505,7 +18792,7 @@ type SetSnapshot struct {
 
 func (x *SetSnapshot) Reset() {
 	*x = SetSnapshot{}
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18517,7 +18804,7 @@ func (x *SetSnapshot) String() string {
 func (*SetSnapshot) ProtoMessage() {}
 
 func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[212]
+	mi := &file_meta_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18530,7 +18817,7 @@ func (x *SetSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSnapshot.ProtoReflect.Descriptor instead.
 func (*SetSnapshot) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{212}
+	return file_meta_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *SetSnapshot) GetBucket() string {
@@ -18563,17 +18850,20 @@ func (x *SetSnapshot) GetRemove() bool {
 
 // StartRestore creates a restore job. It recreates the bucket if that was deleted.
 type StartRestore struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	BucketId      []byte                 `protobuf:"bytes,2,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
-	Spec          *RestoreSpec           `protobuf:"bytes,3,opt,name=spec,proto3" json:"spec,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Bucket   string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	BucketId []byte                 `protobuf:"bytes,2,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Spec     *RestoreSpec           `protobuf:"bytes,3,opt,name=spec,proto3" json:"spec,omitempty"`
+	// They return in the same command, so a deleted bucket is never visible without them.
+	Settings      []*PastSettingRef `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty"`
+	Revision      uint64            `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"` // with settings: of the bucket as it was authorized
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StartRestore) Reset() {
 	*x = StartRestore{}
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18585,7 +18875,7 @@ func (x *StartRestore) String() string {
 func (*StartRestore) ProtoMessage() {}
 
 func (x *StartRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[213]
+	mi := &file_meta_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18598,7 +18888,7 @@ func (x *StartRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRestore.ProtoReflect.Descriptor instead.
 func (*StartRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{213}
+	return file_meta_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *StartRestore) GetBucket() string {
@@ -18622,6 +18912,73 @@ func (x *StartRestore) GetSpec() *RestoreSpec {
 	return nil
 }
 
+func (x *StartRestore) GetSettings() []*PastSettingRef {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *StartRestore) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+// PastSettingRef names a PastSettingRow of a bucket.
+type PastSettingRef struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	At            []byte                 `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PastSettingRef) Reset() {
+	*x = PastSettingRef{}
+	mi := &file_meta_proto_msgTypes[216]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PastSettingRef) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PastSettingRef) ProtoMessage() {}
+
+func (x *PastSettingRef) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[216]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PastSettingRef.ProtoReflect.Descriptor instead.
+func (*PastSettingRef) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{216}
+}
+
+func (x *PastSettingRef) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PastSettingRef) GetAt() []byte {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
 // PutBack is one atomic step of a restore job.
 type PutBack struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -18641,7 +18998,7 @@ type PutBack struct {
 
 func (x *PutBack) Reset() {
 	*x = PutBack{}
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18653,7 +19010,7 @@ func (x *PutBack) String() string {
 func (*PutBack) ProtoMessage() {}
 
 func (x *PutBack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[214]
+	mi := &file_meta_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18666,7 +19023,7 @@ func (x *PutBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBack.ProtoReflect.Descriptor instead.
 func (*PutBack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{214}
+	return file_meta_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *PutBack) GetJob() []byte {
@@ -18752,7 +19109,7 @@ type PutBackItem struct {
 
 func (x *PutBackItem) Reset() {
 	*x = PutBackItem{}
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18764,7 +19121,7 @@ func (x *PutBackItem) String() string {
 func (*PutBackItem) ProtoMessage() {}
 
 func (x *PutBackItem) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[215]
+	mi := &file_meta_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18777,7 +19134,7 @@ func (x *PutBackItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBackItem.ProtoReflect.Descriptor instead.
 func (*PutBackItem) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{215}
+	return file_meta_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *PutBackItem) GetKey() string {
@@ -18820,7 +19177,7 @@ type InterruptRestore struct {
 
 func (x *InterruptRestore) Reset() {
 	*x = InterruptRestore{}
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18832,7 +19189,7 @@ func (x *InterruptRestore) String() string {
 func (*InterruptRestore) ProtoMessage() {}
 
 func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[216]
+	mi := &file_meta_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18845,7 +19202,7 @@ func (x *InterruptRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterruptRestore.ProtoReflect.Descriptor instead.
 func (*InterruptRestore) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{216}
+	return file_meta_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *InterruptRestore) GetJob() []byte {
@@ -18876,13 +19233,14 @@ type HistoryQuery struct {
 	KeptOnly      bool                   `protobuf:"varint,2,opt,name=kept_only,json=keptOnly,proto3" json:"kept_only,omitempty"` // only those with a HistoryRow
 	NowMs         int64                  `protobuf:"varint,3,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`          // by which periods end
 	After         []byte                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`                        // next of the previous page: a name, or with kept_only an id
+	Older         *OlderQuery            `protobuf:"bytes,5,opt,name=older,proto3" json:"older,omitempty"`                        // instead of all that
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HistoryQuery) Reset() {
 	*x = HistoryQuery{}
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18894,7 +19252,7 @@ func (x *HistoryQuery) String() string {
 func (*HistoryQuery) ProtoMessage() {}
 
 func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[217]
+	mi := &file_meta_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18907,7 +19265,7 @@ func (x *HistoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryQuery.ProtoReflect.Descriptor instead.
 func (*HistoryQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{217}
+	return file_meta_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *HistoryQuery) GetBucket() string {
@@ -18938,18 +19296,147 @@ func (x *HistoryQuery) GetAfter() []byte {
 	return nil
 }
 
+func (x *HistoryQuery) GetOlder() *OlderQuery {
+	if x != nil {
+		return x.Older
+	}
+	return nil
+}
+
+// OlderQuery counts a page of the PastRows that a shorter period would drop.
+type OlderQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	BeforeMs      int64                  `protobuf:"varint,2,opt,name=before_ms,json=beforeMs,proto3" json:"before_ms,omitempty"`
+	After         []byte                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"` // next of the previous page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OlderQuery) Reset() {
+	*x = OlderQuery{}
+	mi := &file_meta_proto_msgTypes[221]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OlderQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OlderQuery) ProtoMessage() {}
+
+func (x *OlderQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[221]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OlderQuery.ProtoReflect.Descriptor instead.
+func (*OlderQuery) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{221}
+}
+
+func (x *OlderQuery) GetBucketId() []byte {
+	if x != nil {
+		return x.BucketId
+	}
+	return nil
+}
+
+func (x *OlderQuery) GetBeforeMs() int64 {
+	if x != nil {
+		return x.BeforeMs
+	}
+	return 0
+}
+
+func (x *OlderQuery) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+type OlderAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Objects       uint64                 `protobuf:"varint,1,opt,name=objects,proto3" json:"objects,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"` // their sizes, whether or not other objects share the data
+	Next          []byte                 `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`    // empty: this is the last page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OlderAnswer) Reset() {
+	*x = OlderAnswer{}
+	mi := &file_meta_proto_msgTypes[222]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OlderAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OlderAnswer) ProtoMessage() {}
+
+func (x *OlderAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[222]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OlderAnswer.ProtoReflect.Descriptor instead.
+func (*OlderAnswer) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{222}
+}
+
+func (x *OlderAnswer) GetObjects() uint64 {
+	if x != nil {
+		return x.Objects
+	}
+	return 0
+}
+
+func (x *OlderAnswer) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *OlderAnswer) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
 type HistoryAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	KeepS         uint32                 `protobuf:"varint,1,opt,name=keep_s,json=keepS,proto3" json:"keep_s,omitempty"` // the default
 	Buckets       []*BucketHistory       `protobuf:"bytes,2,rep,name=buckets,proto3" json:"buckets,omitempty"`
 	Next          []byte                 `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"` // empty: this is the last page
+	Older         *OlderAnswer           `protobuf:"bytes,4,opt,name=older,proto3" json:"older,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HistoryAnswer) Reset() {
 	*x = HistoryAnswer{}
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18961,7 +19448,7 @@ func (x *HistoryAnswer) String() string {
 func (*HistoryAnswer) ProtoMessage() {}
 
 func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[218]
+	mi := &file_meta_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18974,7 +19461,7 @@ func (x *HistoryAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryAnswer.ProtoReflect.Descriptor instead.
 func (*HistoryAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{218}
+	return file_meta_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *HistoryAnswer) GetKeepS() uint32 {
@@ -18998,6 +19485,13 @@ func (x *HistoryAnswer) GetNext() []byte {
 	return nil
 }
 
+func (x *HistoryAnswer) GetOlder() *OlderAnswer {
+	if x != nil {
+		return x.Older
+	}
+	return nil
+}
+
 type BucketHistory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        *BucketRow             `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -19015,7 +19509,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19027,7 +19521,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[219]
+	mi := &file_meta_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19040,7 +19534,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{219}
+	return file_meta_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *BucketHistory) GetBucket() *BucketRow {
@@ -19117,7 +19611,7 @@ type MomentQuery struct {
 
 func (x *MomentQuery) Reset() {
 	*x = MomentQuery{}
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19129,7 +19623,7 @@ func (x *MomentQuery) String() string {
 func (*MomentQuery) ProtoMessage() {}
 
 func (x *MomentQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[220]
+	mi := &file_meta_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19142,7 +19636,7 @@ func (x *MomentQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentQuery.ProtoReflect.Descriptor instead.
 func (*MomentQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{220}
+	return file_meta_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *MomentQuery) GetBucket() string {
@@ -19169,13 +19663,14 @@ type MomentAnswer struct {
 	Snapshot      bool                   `protobuf:"varint,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	Off           bool                   `protobuf:"varint,7,opt,name=off,proto3" json:"off,omitempty"` // soft delete is off for the bucket
 	Documents     []*Document            `protobuf:"bytes,8,rep,name=documents,proto3" json:"documents,omitempty"`
+	SettingsKnown bool                   `protobuf:"varint,9,opt,name=settings_known,json=settingsKnown,proto3" json:"settings_known,omitempty"` // the history has all changes of the configuration since the moment
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MomentAnswer) Reset() {
 	*x = MomentAnswer{}
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19187,7 +19682,7 @@ func (x *MomentAnswer) String() string {
 func (*MomentAnswer) ProtoMessage() {}
 
 func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[221]
+	mi := &file_meta_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19200,7 +19695,7 @@ func (x *MomentAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentAnswer.ProtoReflect.Descriptor instead.
 func (*MomentAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{221}
+	return file_meta_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *MomentAnswer) GetBucket() *BucketRow {
@@ -19259,6 +19754,13 @@ func (x *MomentAnswer) GetDocuments() []*Document {
 	return nil
 }
 
+func (x *MomentAnswer) GetSettingsKnown() bool {
+	if x != nil {
+		return x.SettingsKnown
+	}
+	return false
+}
+
 // RestorePlanQuery reads the next step of a job, or a page of what a job would do.
 type RestorePlanQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -19268,13 +19770,14 @@ type RestorePlanQuery struct {
 	BucketId      []byte       `protobuf:"bytes,3,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
 	Spec          *RestoreSpec `protobuf:"bytes,4,opt,name=spec,proto3" json:"spec,omitempty"`
 	After         string       `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	Settings      bool         `protobuf:"varint,6,opt,name=settings,proto3" json:"settings,omitempty"` // instead of the keys: the changes of the bucket's configuration
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestorePlanQuery) Reset() {
 	*x = RestorePlanQuery{}
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19286,7 +19789,7 @@ func (x *RestorePlanQuery) String() string {
 func (*RestorePlanQuery) ProtoMessage() {}
 
 func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[222]
+	mi := &file_meta_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19299,7 +19802,7 @@ func (x *RestorePlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanQuery.ProtoReflect.Descriptor instead.
 func (*RestorePlanQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{222}
+	return file_meta_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *RestorePlanQuery) GetJob() []byte {
@@ -19337,19 +19840,31 @@ func (x *RestorePlanQuery) GetAfter() string {
 	return ""
 }
 
+func (x *RestorePlanQuery) GetSettings() bool {
+	if x != nil {
+		return x.Settings
+	}
+	return false
+}
+
 type RestorePlanAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Step          *PutBack               `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
-	Counts        *RestoreCounts         `protobuf:"bytes,2,opt,name=counts,proto3" json:"counts,omitempty"`
-	Changes       []*Change              `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`       // without a job: one for each key that is changed or left alone
-	Impossible    string                 `protobuf:"bytes,4,opt,name=impossible,proto3" json:"impossible,omitempty"` // instead: why the restore cannot go on
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Step       *PutBack               `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	Counts     *RestoreCounts         `protobuf:"bytes,2,opt,name=counts,proto3" json:"counts,omitempty"`
+	Changes    []*Change              `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`       // without a job: one for each key that is changed or left alone
+	Impossible string                 `protobuf:"bytes,4,opt,name=impossible,proto3" json:"impossible,omitempty"` // instead: why the restore cannot go on
+	// Without a job: who has made the changes between the moments of the restore, for the first
+	// hundred actors, and whether the restore means any change.
+	Actors        map[string]uint64 `protobuf:"bytes,5,rep,name=actors,proto3" json:"actors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Matched       bool              `protobuf:"varint,6,opt,name=matched,proto3" json:"matched,omitempty"`
+	Settings      []*SettingChange  `protobuf:"bytes,7,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestorePlanAnswer) Reset() {
 	*x = RestorePlanAnswer{}
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19361,7 +19876,7 @@ func (x *RestorePlanAnswer) String() string {
 func (*RestorePlanAnswer) ProtoMessage() {}
 
 func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[223]
+	mi := &file_meta_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19374,7 +19889,7 @@ func (x *RestorePlanAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorePlanAnswer.ProtoReflect.Descriptor instead.
 func (*RestorePlanAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{223}
+	return file_meta_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *RestorePlanAnswer) GetStep() *PutBack {
@@ -19405,6 +19920,112 @@ func (x *RestorePlanAnswer) GetImpossible() string {
 	return ""
 }
 
+func (x *RestorePlanAnswer) GetActors() map[string]uint64 {
+	if x != nil {
+		return x.Actors
+	}
+	return nil
+}
+
+func (x *RestorePlanAnswer) GetMatched() bool {
+	if x != nil {
+		return x.Matched
+	}
+	return false
+}
+
+func (x *RestorePlanAnswer) GetSettings() []*SettingChange {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+// SettingChange is a setting that differs from what it was before the changes that a restore means.
+type SettingChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Was           *Setting               `protobuf:"bytes,1,opt,name=was,proto3" json:"was,omitempty"`
+	At            []byte                 `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"` // of the PastSettingRow that has it
+	By            string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"` // who changed it last
+	TimeMs        int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Conflict      bool                   `protobuf:"varint,5,opt,name=conflict,proto3" json:"conflict,omitempty"` // the last change is not meant
+	Same          bool                   `protobuf:"varint,6,opt,name=same,proto3" json:"same,omitempty"`         // only of lifecycle rules, which may have had their effect: they do not differ
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingChange) Reset() {
+	*x = SettingChange{}
+	mi := &file_meta_proto_msgTypes[229]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingChange) ProtoMessage() {}
+
+func (x *SettingChange) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[229]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
+func (*SettingChange) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{229}
+}
+
+func (x *SettingChange) GetWas() *Setting {
+	if x != nil {
+		return x.Was
+	}
+	return nil
+}
+
+func (x *SettingChange) GetAt() []byte {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *SettingChange) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *SettingChange) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *SettingChange) GetConflict() bool {
+	if x != nil {
+		return x.Conflict
+	}
+	return false
+}
+
+func (x *SettingChange) GetSame() bool {
+	if x != nil {
+		return x.Same
+	}
+	return false
+}
+
 // Change is how a key differs between two states.
 type Change struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -19420,7 +20041,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19432,7 +20053,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[224]
+	mi := &file_meta_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19445,7 +20066,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{224}
+	return file_meta_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *Change) GetKey() string {
@@ -19499,7 +20120,7 @@ type RestoresQuery struct {
 
 func (x *RestoresQuery) Reset() {
 	*x = RestoresQuery{}
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19511,7 +20132,7 @@ func (x *RestoresQuery) String() string {
 func (*RestoresQuery) ProtoMessage() {}
 
 func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[225]
+	mi := &file_meta_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19524,7 +20145,7 @@ func (x *RestoresQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresQuery.ProtoReflect.Descriptor instead.
 func (*RestoresQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{225}
+	return file_meta_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *RestoresQuery) GetIds() [][]byte {
@@ -19549,7 +20170,7 @@ type DeletedQuery struct {
 
 func (x *DeletedQuery) Reset() {
 	*x = DeletedQuery{}
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19561,7 +20182,7 @@ func (x *DeletedQuery) String() string {
 func (*DeletedQuery) ProtoMessage() {}
 
 func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[226]
+	mi := &file_meta_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19574,7 +20195,7 @@ func (x *DeletedQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedQuery.ProtoReflect.Descriptor instead.
 func (*DeletedQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{226}
+	return file_meta_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *DeletedQuery) GetBucket() string {
@@ -19628,7 +20249,7 @@ type RestoresAnswer struct {
 
 func (x *RestoresAnswer) Reset() {
 	*x = RestoresAnswer{}
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19640,7 +20261,7 @@ func (x *RestoresAnswer) String() string {
 func (*RestoresAnswer) ProtoMessage() {}
 
 func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[227]
+	mi := &file_meta_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19653,7 +20274,7 @@ func (x *RestoresAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoresAnswer.ProtoReflect.Descriptor instead.
 func (*RestoresAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{227}
+	return file_meta_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *RestoresAnswer) GetJobs() []*RestoreRow {
@@ -19677,7 +20298,7 @@ type DiffQuery struct {
 
 func (x *DiffQuery) Reset() {
 	*x = DiffQuery{}
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19689,7 +20310,7 @@ func (x *DiffQuery) String() string {
 func (*DiffQuery) ProtoMessage() {}
 
 func (x *DiffQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[228]
+	mi := &file_meta_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19702,7 +20323,7 @@ func (x *DiffQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffQuery.ProtoReflect.Descriptor instead.
 func (*DiffQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{228}
+	return file_meta_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *DiffQuery) GetBucket() string {
@@ -19751,7 +20372,7 @@ type DiffAnswer struct {
 
 func (x *DiffAnswer) Reset() {
 	*x = DiffAnswer{}
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19763,7 +20384,7 @@ func (x *DiffAnswer) String() string {
 func (*DiffAnswer) ProtoMessage() {}
 
 func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[229]
+	mi := &file_meta_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19776,7 +20397,7 @@ func (x *DiffAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffAnswer.ProtoReflect.Descriptor instead.
 func (*DiffAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{229}
+	return file_meta_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *DiffAnswer) GetChanges() []*Change {
@@ -19819,7 +20440,7 @@ type FeedRow struct {
 
 func (x *FeedRow) Reset() {
 	*x = FeedRow{}
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19831,7 +20452,7 @@ func (x *FeedRow) String() string {
 func (*FeedRow) ProtoMessage() {}
 
 func (x *FeedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[230]
+	mi := &file_meta_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19844,7 +20465,7 @@ func (x *FeedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRow.ProtoReflect.Descriptor instead.
 func (*FeedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{230}
+	return file_meta_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *FeedRow) GetBucket() string {
@@ -19951,7 +20572,7 @@ type ChangeRow struct {
 
 func (x *ChangeRow) Reset() {
 	*x = ChangeRow{}
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19963,7 +20584,7 @@ func (x *ChangeRow) String() string {
 func (*ChangeRow) ProtoMessage() {}
 
 func (x *ChangeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[231]
+	mi := &file_meta_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19976,7 +20597,7 @@ func (x *ChangeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRow.ProtoReflect.Descriptor instead.
 func (*ChangeRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{231}
+	return file_meta_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ChangeRow) GetNumber() uint64 {
@@ -20153,7 +20774,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20165,7 +20786,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[232]
+	mi := &file_meta_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20178,7 +20799,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{232}
+	return file_meta_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *Client) GetAddress() string {
@@ -20220,7 +20841,7 @@ type WorkerSet struct {
 
 func (x *WorkerSet) Reset() {
 	*x = WorkerSet{}
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20232,7 +20853,7 @@ func (x *WorkerSet) String() string {
 func (*WorkerSet) ProtoMessage() {}
 
 func (x *WorkerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[233]
+	mi := &file_meta_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20245,7 +20866,7 @@ func (x *WorkerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerSet.ProtoReflect.Descriptor instead.
 func (*WorkerSet) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{233}
+	return file_meta_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *WorkerSet) GetKind() string {
@@ -20272,7 +20893,7 @@ type OpenFeed struct {
 
 func (x *OpenFeed) Reset() {
 	*x = OpenFeed{}
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20284,7 +20905,7 @@ func (x *OpenFeed) String() string {
 func (*OpenFeed) ProtoMessage() {}
 
 func (x *OpenFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[234]
+	mi := &file_meta_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20297,7 +20918,7 @@ func (x *OpenFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenFeed.ProtoReflect.Descriptor instead.
 func (*OpenFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{234}
+	return file_meta_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *OpenFeed) GetBucket() *BucketRef {
@@ -20322,7 +20943,7 @@ type TrimFeed struct {
 
 func (x *TrimFeed) Reset() {
 	*x = TrimFeed{}
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20334,7 +20955,7 @@ func (x *TrimFeed) String() string {
 func (*TrimFeed) ProtoMessage() {}
 
 func (x *TrimFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[235]
+	mi := &file_meta_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20347,7 +20968,7 @@ func (x *TrimFeed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimFeed.ProtoReflect.Descriptor instead.
 func (*TrimFeed) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{235}
+	return file_meta_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *TrimFeed) GetBucketId() []byte {
@@ -20407,7 +21028,7 @@ type UpdateWorker struct {
 
 func (x *UpdateWorker) Reset() {
 	*x = UpdateWorker{}
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20419,7 +21040,7 @@ func (x *UpdateWorker) String() string {
 func (*UpdateWorker) ProtoMessage() {}
 
 func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[236]
+	mi := &file_meta_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20432,7 +21053,7 @@ func (x *UpdateWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorker.ProtoReflect.Descriptor instead.
 func (*UpdateWorker) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{236}
+	return file_meta_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *UpdateWorker) GetBucketId() []byte {
@@ -20491,7 +21112,7 @@ type ChangesQuery struct {
 
 func (x *ChangesQuery) Reset() {
 	*x = ChangesQuery{}
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20503,7 +21124,7 @@ func (x *ChangesQuery) String() string {
 func (*ChangesQuery) ProtoMessage() {}
 
 func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[237]
+	mi := &file_meta_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20516,7 +21137,7 @@ func (x *ChangesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesQuery.ProtoReflect.Descriptor instead.
 func (*ChangesQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{237}
+	return file_meta_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *ChangesQuery) GetBucketId() []byte {
@@ -20568,7 +21189,7 @@ type ChangesAnswer struct {
 
 func (x *ChangesAnswer) Reset() {
 	*x = ChangesAnswer{}
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20580,7 +21201,7 @@ func (x *ChangesAnswer) String() string {
 func (*ChangesAnswer) ProtoMessage() {}
 
 func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[238]
+	mi := &file_meta_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20593,7 +21214,7 @@ func (x *ChangesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesAnswer.ProtoReflect.Descriptor instead.
 func (*ChangesAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{238}
+	return file_meta_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ChangesAnswer) GetFeed() *FeedRow {
@@ -20649,7 +21270,7 @@ type FeedsQuery struct {
 
 func (x *FeedsQuery) Reset() {
 	*x = FeedsQuery{}
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20661,7 +21282,7 @@ func (x *FeedsQuery) String() string {
 func (*FeedsQuery) ProtoMessage() {}
 
 func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[239]
+	mi := &file_meta_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20674,7 +21295,7 @@ func (x *FeedsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsQuery.ProtoReflect.Descriptor instead.
 func (*FeedsQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{239}
+	return file_meta_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *FeedsQuery) GetChangedAfter() uint64 {
@@ -20700,7 +21321,7 @@ type FeedsAnswer struct {
 
 func (x *FeedsAnswer) Reset() {
 	*x = FeedsAnswer{}
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20712,7 +21333,7 @@ func (x *FeedsAnswer) String() string {
 func (*FeedsAnswer) ProtoMessage() {}
 
 func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[240]
+	mi := &file_meta_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20725,7 +21346,7 @@ func (x *FeedsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedsAnswer.ProtoReflect.Descriptor instead.
 func (*FeedsAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{240}
+	return file_meta_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *FeedsAnswer) GetFeeds() []*FeedState {
@@ -20749,7 +21370,7 @@ type FeedState struct {
 
 func (x *FeedState) Reset() {
 	*x = FeedState{}
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20761,7 +21382,7 @@ func (x *FeedState) String() string {
 func (*FeedState) ProtoMessage() {}
 
 func (x *FeedState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[241]
+	mi := &file_meta_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20774,7 +21395,7 @@ func (x *FeedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedState.ProtoReflect.Descriptor instead.
 func (*FeedState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{241}
+	return file_meta_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *FeedState) GetBucketId() []byte {
@@ -20840,7 +21461,7 @@ type ReplicationState struct {
 
 func (x *ReplicationState) Reset() {
 	*x = ReplicationState{}
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20852,7 +21473,7 @@ func (x *ReplicationState) String() string {
 func (*ReplicationState) ProtoMessage() {}
 
 func (x *ReplicationState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[242]
+	mi := &file_meta_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20865,7 +21486,7 @@ func (x *ReplicationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationState.ProtoReflect.Descriptor instead.
 func (*ReplicationState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{242}
+	return file_meta_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *ReplicationState) GetRules() []*RuleStart {
@@ -20956,7 +21577,7 @@ type RuleStart struct {
 
 func (x *RuleStart) Reset() {
 	*x = RuleStart{}
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20968,7 +21589,7 @@ func (x *RuleStart) String() string {
 func (*RuleStart) ProtoMessage() {}
 
 func (x *RuleStart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[243]
+	mi := &file_meta_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20981,7 +21602,7 @@ func (x *RuleStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleStart.ProtoReflect.Descriptor instead.
 func (*RuleStart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{243}
+	return file_meta_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *RuleStart) GetSelector() uint64 {
@@ -21014,7 +21635,7 @@ type ReplicationWalk struct {
 
 func (x *ReplicationWalk) Reset() {
 	*x = ReplicationWalk{}
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21026,7 +21647,7 @@ func (x *ReplicationWalk) String() string {
 func (*ReplicationWalk) ProtoMessage() {}
 
 func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[244]
+	mi := &file_meta_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21039,7 +21660,7 @@ func (x *ReplicationWalk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationWalk.ProtoReflect.Descriptor instead.
 func (*ReplicationWalk) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{244}
+	return file_meta_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *ReplicationWalk) GetId() uint64 {
@@ -21108,7 +21729,7 @@ type ParkedRow struct {
 
 func (x *ParkedRow) Reset() {
 	*x = ParkedRow{}
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21120,7 +21741,7 @@ func (x *ParkedRow) String() string {
 func (*ParkedRow) ProtoMessage() {}
 
 func (x *ParkedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[245]
+	mi := &file_meta_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21133,7 +21754,7 @@ func (x *ParkedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkedRow.ProtoReflect.Descriptor instead.
 func (*ParkedRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{245}
+	return file_meta_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *ParkedRow) GetKey() string {
@@ -21202,7 +21823,7 @@ type ReplicationRules struct {
 
 func (x *ReplicationRules) Reset() {
 	*x = ReplicationRules{}
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21214,7 +21835,7 @@ func (x *ReplicationRules) String() string {
 func (*ReplicationRules) ProtoMessage() {}
 
 func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[246]
+	mi := &file_meta_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21227,7 +21848,7 @@ func (x *ReplicationRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationRules.ProtoReflect.Descriptor instead.
 func (*ReplicationRules) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{246}
+	return file_meta_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *ReplicationRules) GetRules() []*RuleSelector {
@@ -21248,7 +21869,7 @@ type RuleSelector struct {
 
 func (x *RuleSelector) Reset() {
 	*x = RuleSelector{}
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21260,7 +21881,7 @@ func (x *RuleSelector) String() string {
 func (*RuleSelector) ProtoMessage() {}
 
 func (x *RuleSelector) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[247]
+	mi := &file_meta_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21273,7 +21894,7 @@ func (x *RuleSelector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSelector.ProtoReflect.Descriptor instead.
 func (*RuleSelector) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{247}
+	return file_meta_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *RuleSelector) GetRemote() string {
@@ -21315,7 +21936,7 @@ type ReplicationProgress struct {
 
 func (x *ReplicationProgress) Reset() {
 	*x = ReplicationProgress{}
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21327,7 +21948,7 @@ func (x *ReplicationProgress) String() string {
 func (*ReplicationProgress) ProtoMessage() {}
 
 func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[248]
+	mi := &file_meta_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21340,7 +21961,7 @@ func (x *ReplicationProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationProgress.ProtoReflect.Descriptor instead.
 func (*ReplicationProgress) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{248}
+	return file_meta_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *ReplicationProgress) GetSentObjects() uint64 {
@@ -21421,7 +22042,7 @@ type ParkChange struct {
 
 func (x *ParkChange) Reset() {
 	*x = ParkChange{}
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21433,7 +22054,7 @@ func (x *ParkChange) String() string {
 func (*ParkChange) ProtoMessage() {}
 
 func (x *ParkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[249]
+	mi := &file_meta_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21446,7 +22067,7 @@ func (x *ParkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParkChange.ProtoReflect.Descriptor instead.
 func (*ParkChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{249}
+	return file_meta_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *ParkChange) GetBucketId() []byte {
@@ -21507,7 +22128,7 @@ type UpdateReplication struct {
 
 func (x *UpdateReplication) Reset() {
 	*x = UpdateReplication{}
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21519,7 +22140,7 @@ func (x *UpdateReplication) String() string {
 func (*UpdateReplication) ProtoMessage() {}
 
 func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[250]
+	mi := &file_meta_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21532,7 +22153,7 @@ func (x *UpdateReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReplication.ProtoReflect.Descriptor instead.
 func (*UpdateReplication) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{250}
+	return file_meta_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *UpdateReplication) GetBucketId() []byte {
@@ -21598,7 +22219,7 @@ type ReplicationQuery struct {
 
 func (x *ReplicationQuery) Reset() {
 	*x = ReplicationQuery{}
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21610,7 +22231,7 @@ func (x *ReplicationQuery) String() string {
 func (*ReplicationQuery) ProtoMessage() {}
 
 func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[251]
+	mi := &file_meta_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21623,7 +22244,7 @@ func (x *ReplicationQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationQuery.ProtoReflect.Descriptor instead.
 func (*ReplicationQuery) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{251}
+	return file_meta_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ReplicationQuery) GetBucketId() []byte {
@@ -21672,7 +22293,7 @@ type ReplicationAnswer struct {
 
 func (x *ReplicationAnswer) Reset() {
 	*x = ReplicationAnswer{}
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21684,7 +22305,7 @@ func (x *ReplicationAnswer) String() string {
 func (*ReplicationAnswer) ProtoMessage() {}
 
 func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[252]
+	mi := &file_meta_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21697,7 +22318,7 @@ func (x *ReplicationAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationAnswer.ProtoReflect.Descriptor instead.
 func (*ReplicationAnswer) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{252}
+	return file_meta_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *ReplicationAnswer) GetWorkers() []*WorkerRow {
@@ -21738,7 +22359,7 @@ type PairState struct {
 
 func (x *PairState) Reset() {
 	*x = PairState{}
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21750,7 +22371,7 @@ func (x *PairState) String() string {
 func (*PairState) ProtoMessage() {}
 
 func (x *PairState) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[253]
+	mi := &file_meta_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21763,7 +22384,7 @@ func (x *PairState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PairState.ProtoReflect.Descriptor instead.
 func (*PairState) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{253}
+	return file_meta_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *PairState) GetId() []byte {
@@ -21838,7 +22459,7 @@ type StandbyPair struct {
 
 func (x *StandbyPair) Reset() {
 	*x = StandbyPair{}
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21850,7 +22471,7 @@ func (x *StandbyPair) String() string {
 func (*StandbyPair) ProtoMessage() {}
 
 func (x *StandbyPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[254]
+	mi := &file_meta_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21863,7 +22484,7 @@ func (x *StandbyPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyPair.ProtoReflect.Descriptor instead.
 func (*StandbyPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{254}
+	return file_meta_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *StandbyPair) GetState() *PairState {
@@ -21927,7 +22548,7 @@ type LaneRow struct {
 
 func (x *LaneRow) Reset() {
 	*x = LaneRow{}
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21939,7 +22560,7 @@ func (x *LaneRow) String() string {
 func (*LaneRow) ProtoMessage() {}
 
 func (x *LaneRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[255]
+	mi := &file_meta_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21952,7 +22573,7 @@ func (x *LaneRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneRow.ProtoReflect.Descriptor instead.
 func (*LaneRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{255}
+	return file_meta_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *LaneRow) GetTerm() uint32 {
@@ -21992,7 +22613,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22004,7 +22625,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[256]
+	mi := &file_meta_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22017,7 +22638,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{256}
+	return file_meta_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *Replica) GetPair() []byte {
@@ -22091,7 +22712,7 @@ type ReplicaVersion struct {
 
 func (x *ReplicaVersion) Reset() {
 	*x = ReplicaVersion{}
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22103,7 +22724,7 @@ func (x *ReplicaVersion) String() string {
 func (*ReplicaVersion) ProtoMessage() {}
 
 func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[257]
+	mi := &file_meta_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22116,7 +22737,7 @@ func (x *ReplicaVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVersion.ProtoReflect.Descriptor instead.
 func (*ReplicaVersion) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{257}
+	return file_meta_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *ReplicaVersion) GetVersion() []byte {
@@ -22225,7 +22846,7 @@ type AmendReplica struct {
 
 func (x *AmendReplica) Reset() {
 	*x = AmendReplica{}
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22237,7 +22858,7 @@ func (x *AmendReplica) String() string {
 func (*AmendReplica) ProtoMessage() {}
 
 func (x *AmendReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[258]
+	mi := &file_meta_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22250,7 +22871,7 @@ func (x *AmendReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AmendReplica.ProtoReflect.Descriptor instead.
 func (*AmendReplica) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{258}
+	return file_meta_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *AmendReplica) GetBucket() *BucketRef {
@@ -22303,7 +22924,7 @@ type SetPair struct {
 
 func (x *SetPair) Reset() {
 	*x = SetPair{}
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22315,7 +22936,7 @@ func (x *SetPair) String() string {
 func (*SetPair) ProtoMessage() {}
 
 func (x *SetPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[259]
+	mi := &file_meta_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22328,7 +22949,7 @@ func (x *SetPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPair.ProtoReflect.Descriptor instead.
 func (*SetPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{259}
+	return file_meta_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *SetPair) GetBucket() *BucketRef {
@@ -22386,7 +23007,7 @@ type SaveVersions struct {
 
 func (x *SaveVersions) Reset() {
 	*x = SaveVersions{}
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22398,7 +23019,7 @@ func (x *SaveVersions) String() string {
 func (*SaveVersions) ProtoMessage() {}
 
 func (x *SaveVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[260]
+	mi := &file_meta_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22411,7 +23032,7 @@ func (x *SaveVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveVersions.ProtoReflect.Descriptor instead.
 func (*SaveVersions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{260}
+	return file_meta_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *SaveVersions) GetFrom() *BucketRef {
@@ -22445,7 +23066,7 @@ type VersionRef struct {
 
 func (x *VersionRef) Reset() {
 	*x = VersionRef{}
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22457,7 +23078,7 @@ func (x *VersionRef) String() string {
 func (*VersionRef) ProtoMessage() {}
 
 func (x *VersionRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[261]
+	mi := &file_meta_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22470,7 +23091,7 @@ func (x *VersionRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRef.ProtoReflect.Descriptor instead.
 func (*VersionRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{261}
+	return file_meta_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *VersionRef) GetKey() string {
@@ -22499,7 +23120,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22511,7 +23132,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[262]
+	mi := &file_meta_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22524,7 +23145,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{262}
+	return file_meta_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -22559,7 +23180,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22571,7 +23192,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[263]
+	mi := &file_meta_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22584,7 +23205,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{263}
+	return file_meta_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -22606,7 +23227,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22618,7 +23239,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[264]
+	mi := &file_meta_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22631,7 +23252,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{264}
+	return file_meta_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -22667,7 +23288,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22679,7 +23300,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22692,7 +23313,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{265}
+	return file_meta_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -22721,7 +23342,7 @@ type StorageRule struct {
 
 func (x *StorageRule) Reset() {
 	*x = StorageRule{}
-	mi := &file_meta_proto_msgTypes[266]
+	mi := &file_meta_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22733,7 +23354,7 @@ func (x *StorageRule) String() string {
 func (*StorageRule) ProtoMessage() {}
 
 func (x *StorageRule) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[266]
+	mi := &file_meta_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22746,7 +23367,7 @@ func (x *StorageRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
 func (*StorageRule) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{266}
+	return file_meta_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *StorageRule) GetStorageClass() string {
@@ -22784,7 +23405,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_meta_proto_msgTypes[267]
+	mi := &file_meta_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22796,7 +23417,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[267]
+	mi := &file_meta_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22809,7 +23430,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{267}
+	return file_meta_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *SetStorage) GetBucket() string {
@@ -23276,7 +23897,7 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"started_ms\x18\x04 \x01(\x03R\tstartedMs\"'\n" +
 	"\x0fMissingCountRow\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\x04R\x05count\"\xcb\x05\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\"\x8a\x06\n" +
 	"\n" +
 	"ClusterRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1d\n" +
@@ -23303,7 +23924,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x06keep_s\x18\x1e \x01(\rR\x05keepS\x125\n" +
 	"\n" +
 	"keep_since\x18\x1f \x01(\v2\x16.minikv.meta.v1.MomentR\tkeepSince\x12;\n" +
-	"\rhistory_floor\x18  \x01(\v2\x16.minikv.meta.v1.MomentR\fhistoryFloor\x12\"\n" +
+	"\rhistory_floor\x18  \x01(\v2\x16.minikv.meta.v1.MomentR\fhistoryFloor\x12=\n" +
+	"\x0esettings_since\x18! \x01(\v2\x16.minikv.meta.v1.MomentR\rsettingsSince\x12\"\n" +
 	"\fdefault_pool\x18\x98\x02 \x01(\rR\vdefaultPool\"l\n" +
 	"\n" +
 	"SessionRow\x12#\n" +
@@ -24006,13 +24628,15 @@ const file_meta_proto_rawDesc = "" +
 	"\x05stale\x18d \x01(\bR\x05staleB\x03\n" +
 	"\x01a\"$\n" +
 	"\x0eGetBucketQuery\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\">\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"R\n" +
 	"\x0eGetConfigQuery\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x14\n" +
-	"\x05names\x18\x02 \x03(\tR\x05names\"|\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12\x12\n" +
+	"\x04past\x18\x03 \x01(\bR\x04past\"\x90\x01\n" +
 	"\x0fGetConfigAnswer\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x126\n" +
-	"\tdocuments\x18\x02 \x03(\v2\x18.minikv.meta.v1.DocumentR\tdocuments\"<\n" +
+	"\tdocuments\x18\x02 \x03(\v2\x18.minikv.meta.v1.DocumentR\tdocuments\x12\x12\n" +
+	"\x04past\x18\x03 \x01(\bR\x04past\"<\n" +
 	"\vCallerQuery\x12\x1d\n" +
 	"\n" +
 	"access_key\x18\x01 \x01(\tR\taccessKey\x12\x0e\n" +
@@ -24353,7 +24977,31 @@ const file_meta_proto_rawDesc = "" +
 	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x16\n" +
 	"\x06spared\x18\x05 \x01(\bR\x06spared\x12\x12\n" +
-	"\x04held\x18\x06 \x01(\bR\x04held\"W\n" +
+	"\x04held\x18\x06 \x01(\bR\x04held\"\xb1\x03\n" +
+	"\aSetting\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\bdocument\x18\x02 \x01(\fR\bdocument\x12*\n" +
+	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\x12\x18\n" +
+	"\aexpires\x18\x04 \x01(\bR\aexpires\x12:\n" +
+	"\n" +
+	"versioning\x18\x05 \x01(\x0e2\x1a.minikv.meta.v1.VersioningR\n" +
+	"versioning\x12\x1f\n" +
+	"\vobject_lock\x18\x06 \x01(\bR\n" +
+	"objectLock\x12/\n" +
+	"\x04lock\x18\a \x01(\v2\x1b.minikv.meta.v1.LockDefaultR\x04lock\x12\x1f\n" +
+	"\vquota_bytes\x18\b \x01(\x04R\n" +
+	"quotaBytes\x12#\n" +
+	"\rquota_objects\x18\t \x01(\x04R\fquotaObjects\x125\n" +
+	"\astorage\x18\n" +
+	" \x03(\v2\x1b.minikv.meta.v1.StorageRuleR\astorage\x12\x1a\n" +
+	"\x06keep_s\x18\v \x01(\rH\x00R\x05keepS\x88\x01\x01B\t\n" +
+	"\a_keep_s\"\xb1\x01\n" +
+	"\x0ePastSettingRow\x12)\n" +
+	"\x03was\x18\x01 \x01(\v2\x17.minikv.meta.v1.SettingR\x03was\x123\n" +
+	"\aworkers\x18\x02 \x01(\v2\x19.minikv.meta.v1.WorkerSetR\aworkers\x12\x0e\n" +
+	"\x02by\x18\x03 \x01(\tR\x02by\x12\x17\n" +
+	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\x12\x16\n" +
+	"\x06spared\x18\x05 \x01(\bR\x06spared\"W\n" +
 	"\tSharedRow\x12\x1e\n" +
 	"\n" +
 	"references\x18\x01 \x01(\x04R\n" +
@@ -24424,25 +25072,38 @@ const file_meta_proto_rawDesc = "" +
 	"\tbefore_ms\x18\x02 \x01(\x03B\x04\x88\xb5\x18\fR\bbeforeMs\x12\x1a\n" +
 	"\x05limit\x18\x03 \x01(\rB\x04\x88\xb5\x18\fR\x05limit\x12\x1a\n" +
 	"\x05bytes\x18\x04 \x01(\x04B\x04\x88\xb5\x18\fR\x05bytes\x12+\n" +
-	"\x0emetadata_bytes\x18\x05 \x01(\x04B\x04\x88\xb5\x18\fR\rmetadataBytes\"q\n" +
+	"\x0emetadata_bytes\x18\x05 \x01(\x04B\x04\x88\xb5\x18\fR\rmetadataBytes\"\xe5\x01\n" +
 	"\n" +
 	"TrimResult\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12%\n" +
 	"\x0emetadata_bytes\x18\x03 \x01(\x04R\rmetadataBytes\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"O\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\x12\x1a\n" +
+	"\bsettings\x18\x05 \x01(\x04R\bsettings\x12\x12\n" +
+	"\x04next\x18\x06 \x01(\fR\x04next\x12!\n" +
+	"\fin_snapshots\x18\a \x01(\x04R\vinSnapshots\x12\x1f\n" +
+	"\vof_existing\x18\b \x01(\x04R\n" +
+	"ofExisting\"\xa5\x01\n" +
 	"\fPurgeHistory\x12!\n" +
 	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\fR\bbucketId\x12\x1c\n" +
-	"\x06bucket\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\x06bucket\"\x81\x01\n" +
+	"\x06bucket\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\x06bucket\x12\x1c\n" +
+	"\x06prefix\x18\x03 \x01(\tB\x04\x88\xb5\x18\x10R\x06prefix\x12\x1a\n" +
+	"\x05exact\x18\x04 \x01(\bB\x04\x88\xb5\x18\x10R\x05exact\x12\x1a\n" +
+	"\x05after\x18\x05 \x01(\fB\x04\x88\xb5\x18\x10R\x05after\"\x81\x01\n" +
 	"\vSetSnapshot\x12\x1c\n" +
 	"\x06bucket\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06bucket\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\x04name\x12\x1c\n" +
 	"\x06moment\x18\x03 \x01(\tB\x04\x88\xb5\x18\fR\x06moment\x12\x1c\n" +
-	"\x06remove\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\x06remove\"\x86\x01\n" +
+	"\x06remove\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\x06remove\"\xea\x01\n" +
 	"\fStartRestore\x12\x1c\n" +
 	"\x06bucket\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06bucket\x12!\n" +
 	"\tbucket_id\x18\x02 \x01(\fB\x04\x88\xb5\x18\fR\bbucketId\x125\n" +
-	"\x04spec\x18\x03 \x01(\v2\x1b.minikv.meta.v1.RestoreSpecB\x04\x88\xb5\x18\fR\x04spec\"\xda\x02\n" +
+	"\x04spec\x18\x03 \x01(\v2\x1b.minikv.meta.v1.RestoreSpecB\x04\x88\xb5\x18\fR\x04spec\x12@\n" +
+	"\bsettings\x18\x04 \x03(\v2\x1e.minikv.meta.v1.PastSettingRefB\x04\x88\xb5\x18\x10R\bsettings\x12 \n" +
+	"\brevision\x18\x05 \x01(\x04B\x04\x88\xb5\x18\x10R\brevision\"@\n" +
+	"\x0ePastSettingRef\x12\x18\n" +
+	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\x10R\x04name\x12\x14\n" +
+	"\x02at\x18\x02 \x01(\fB\x04\x88\xb5\x18\x10R\x02at\"\xda\x02\n" +
 	"\aPutBack\x12\x16\n" +
 	"\x03job\x18\x01 \x01(\fB\x04\x88\xb5\x18\fR\x03job\x12\x1a\n" +
 	"\x05after\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\x05after\x12\x18\n" +
@@ -24467,16 +25128,27 @@ const file_meta_proto_rawDesc = "" +
 	"\x10InterruptRestore\x12\x16\n" +
 	"\x03job\x18\x01 \x01(\fB\x04\x88\xb5\x18\fR\x03job\x12\x1a\n" +
 	"\x05error\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\x05error\x12\x16\n" +
-	"\x03end\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\x03end\"p\n" +
+	"\x03end\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\x03end\"\xa2\x01\n" +
 	"\fHistoryQuery\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x1b\n" +
 	"\tkept_only\x18\x02 \x01(\bR\bkeptOnly\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x12\x14\n" +
-	"\x05after\x18\x04 \x01(\fR\x05after\"s\n" +
+	"\x05after\x18\x04 \x01(\fR\x05after\x120\n" +
+	"\x05older\x18\x05 \x01(\v2\x1a.minikv.meta.v1.OlderQueryR\x05older\"\\\n" +
+	"\n" +
+	"OlderQuery\x12\x1b\n" +
+	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x1b\n" +
+	"\tbefore_ms\x18\x02 \x01(\x03R\bbeforeMs\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\fR\x05after\"Q\n" +
+	"\vOlderAnswer\x12\x18\n" +
+	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\fR\x04next\"\xa6\x01\n" +
 	"\rHistoryAnswer\x12\x15\n" +
 	"\x06keep_s\x18\x01 \x01(\rR\x05keepS\x127\n" +
 	"\abuckets\x18\x02 \x03(\v2\x1d.minikv.meta.v1.BucketHistoryR\abuckets\x12\x12\n" +
-	"\x04next\x18\x03 \x01(\fR\x04next\"\xd5\x02\n" +
+	"\x04next\x18\x03 \x01(\fR\x04next\x121\n" +
+	"\x05older\x18\x04 \x01(\v2\x1b.minikv.meta.v1.OlderAnswerR\x05older\"\xd5\x02\n" +
 	"\rBucketHistory\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x12\x15\n" +
 	"\x06keep_s\x18\x02 \x01(\rR\x05keepS\x12,\n" +
@@ -24490,7 +25162,7 @@ const file_meta_proto_rawDesc = "" +
 	"\tsnapshots\x18\t \x03(\v2\x1b.minikv.meta.v1.SnapshotRowR\tsnapshots\"=\n" +
 	"\vMomentQuery\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
-	"\x06moment\x18\x02 \x01(\tR\x06moment\"\xa0\x02\n" +
+	"\x06moment\x18\x02 \x01(\tR\x06moment\"\xc7\x02\n" +
 	"\fMomentAnswer\x121\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRowR\x06bucket\x12&\n" +
 	"\x02at\x18\x02 \x01(\v2\x16.minikv.meta.v1.MomentR\x02at\x12\x19\n" +
@@ -24499,20 +25171,35 @@ const file_meta_proto_rawDesc = "" +
 	"\adeleted\x18\x05 \x01(\bR\adeleted\x12\x1a\n" +
 	"\bsnapshot\x18\x06 \x01(\bR\bsnapshot\x12\x10\n" +
 	"\x03off\x18\a \x01(\bR\x03off\x126\n" +
-	"\tdocuments\x18\b \x03(\v2\x18.minikv.meta.v1.DocumentR\tdocuments\"\xa0\x01\n" +
+	"\tdocuments\x18\b \x03(\v2\x18.minikv.meta.v1.DocumentR\tdocuments\x12%\n" +
+	"\x0esettings_known\x18\t \x01(\bR\rsettingsKnown\"\xbc\x01\n" +
 	"\x10RestorePlanQuery\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x1b\n" +
 	"\tbucket_id\x18\x03 \x01(\fR\bbucketId\x12/\n" +
 	"\x04spec\x18\x04 \x01(\v2\x1b.minikv.meta.v1.RestoreSpecR\x04spec\x12\x14\n" +
-	"\x05after\x18\x05 \x01(\tR\x05after\"\xc9\x01\n" +
+	"\x05after\x18\x05 \x01(\tR\x05after\x12\x1a\n" +
+	"\bsettings\x18\x06 \x01(\bR\bsettings\"\xa0\x03\n" +
 	"\x11RestorePlanAnswer\x12+\n" +
 	"\x04step\x18\x01 \x01(\v2\x17.minikv.meta.v1.PutBackR\x04step\x125\n" +
 	"\x06counts\x18\x02 \x01(\v2\x1d.minikv.meta.v1.RestoreCountsR\x06counts\x120\n" +
 	"\achanges\x18\x03 \x03(\v2\x16.minikv.meta.v1.ChangeR\achanges\x12\x1e\n" +
 	"\n" +
 	"impossible\x18\x04 \x01(\tR\n" +
-	"impossible\"\x83\x01\n" +
+	"impossible\x12E\n" +
+	"\x06actors\x18\x05 \x03(\v2-.minikv.meta.v1.RestorePlanAnswer.ActorsEntryR\x06actors\x12\x18\n" +
+	"\amatched\x18\x06 \x01(\bR\amatched\x129\n" +
+	"\bsettings\x18\a \x03(\v2\x1d.minikv.meta.v1.SettingChangeR\bsettings\x1a9\n" +
+	"\vActorsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa3\x01\n" +
+	"\rSettingChange\x12)\n" +
+	"\x03was\x18\x01 \x01(\v2\x17.minikv.meta.v1.SettingR\x03was\x12\x0e\n" +
+	"\x02at\x18\x02 \x01(\fR\x02at\x12\x0e\n" +
+	"\x02by\x18\x03 \x01(\tR\x02by\x12\x17\n" +
+	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\x12\x1a\n" +
+	"\bconflict\x18\x05 \x01(\bR\bconflict\x12\x12\n" +
+	"\x04same\x18\x06 \x01(\bR\x04same\"\x83\x01\n" +
 	"\x06Change\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x12\n" +
@@ -24878,7 +25565,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 268)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 275)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -25085,79 +25772,86 @@ var file_meta_proto_goTypes = []any{
 	(*WholeSum)(nil),                  // 202: minikv.meta.v1.WholeSum
 	(*Moment)(nil),                    // 203: minikv.meta.v1.Moment
 	(*PastRow)(nil),                   // 204: minikv.meta.v1.PastRow
-	(*SharedRow)(nil),                 // 205: minikv.meta.v1.SharedRow
-	(*Hold)(nil),                      // 206: minikv.meta.v1.Hold
-	(*HistoryRow)(nil),                // 207: minikv.meta.v1.HistoryRow
-	(*SnapshotRow)(nil),               // 208: minikv.meta.v1.SnapshotRow
-	(*RestoreSpec)(nil),               // 209: minikv.meta.v1.RestoreSpec
-	(*RestoreCounts)(nil),             // 210: minikv.meta.v1.RestoreCounts
-	(*RestoreRow)(nil),                // 211: minikv.meta.v1.RestoreRow
-	(*SetSoftDelete)(nil),             // 212: minikv.meta.v1.SetSoftDelete
-	(*TrimHistory)(nil),               // 213: minikv.meta.v1.TrimHistory
-	(*TrimResult)(nil),                // 214: minikv.meta.v1.TrimResult
-	(*PurgeHistory)(nil),              // 215: minikv.meta.v1.PurgeHistory
-	(*SetSnapshot)(nil),               // 216: minikv.meta.v1.SetSnapshot
-	(*StartRestore)(nil),              // 217: minikv.meta.v1.StartRestore
-	(*PutBack)(nil),                   // 218: minikv.meta.v1.PutBack
-	(*PutBackItem)(nil),               // 219: minikv.meta.v1.PutBackItem
-	(*InterruptRestore)(nil),          // 220: minikv.meta.v1.InterruptRestore
-	(*HistoryQuery)(nil),              // 221: minikv.meta.v1.HistoryQuery
-	(*HistoryAnswer)(nil),             // 222: minikv.meta.v1.HistoryAnswer
-	(*BucketHistory)(nil),             // 223: minikv.meta.v1.BucketHistory
-	(*MomentQuery)(nil),               // 224: minikv.meta.v1.MomentQuery
-	(*MomentAnswer)(nil),              // 225: minikv.meta.v1.MomentAnswer
-	(*RestorePlanQuery)(nil),          // 226: minikv.meta.v1.RestorePlanQuery
-	(*RestorePlanAnswer)(nil),         // 227: minikv.meta.v1.RestorePlanAnswer
-	(*Change)(nil),                    // 228: minikv.meta.v1.Change
-	(*RestoresQuery)(nil),             // 229: minikv.meta.v1.RestoresQuery
-	(*DeletedQuery)(nil),              // 230: minikv.meta.v1.DeletedQuery
-	(*RestoresAnswer)(nil),            // 231: minikv.meta.v1.RestoresAnswer
-	(*DiffQuery)(nil),                 // 232: minikv.meta.v1.DiffQuery
-	(*DiffAnswer)(nil),                // 233: minikv.meta.v1.DiffAnswer
-	(*FeedRow)(nil),                   // 234: minikv.meta.v1.FeedRow
-	(*ChangeRow)(nil),                 // 235: minikv.meta.v1.ChangeRow
-	(*Client)(nil),                    // 236: minikv.meta.v1.Client
-	(*WorkerSet)(nil),                 // 237: minikv.meta.v1.WorkerSet
-	(*OpenFeed)(nil),                  // 238: minikv.meta.v1.OpenFeed
-	(*TrimFeed)(nil),                  // 239: minikv.meta.v1.TrimFeed
-	(*UpdateWorker)(nil),              // 240: minikv.meta.v1.UpdateWorker
-	(*ChangesQuery)(nil),              // 241: minikv.meta.v1.ChangesQuery
-	(*ChangesAnswer)(nil),             // 242: minikv.meta.v1.ChangesAnswer
-	(*FeedsQuery)(nil),                // 243: minikv.meta.v1.FeedsQuery
-	(*FeedsAnswer)(nil),               // 244: minikv.meta.v1.FeedsAnswer
-	(*FeedState)(nil),                 // 245: minikv.meta.v1.FeedState
-	(*ReplicationState)(nil),          // 246: minikv.meta.v1.ReplicationState
-	(*RuleStart)(nil),                 // 247: minikv.meta.v1.RuleStart
-	(*ReplicationWalk)(nil),           // 248: minikv.meta.v1.ReplicationWalk
-	(*ParkedRow)(nil),                 // 249: minikv.meta.v1.ParkedRow
-	(*ReplicationRules)(nil),          // 250: minikv.meta.v1.ReplicationRules
-	(*RuleSelector)(nil),              // 251: minikv.meta.v1.RuleSelector
-	(*ReplicationProgress)(nil),       // 252: minikv.meta.v1.ReplicationProgress
-	(*ParkChange)(nil),                // 253: minikv.meta.v1.ParkChange
-	(*UpdateReplication)(nil),         // 254: minikv.meta.v1.UpdateReplication
-	(*ReplicationQuery)(nil),          // 255: minikv.meta.v1.ReplicationQuery
-	(*ReplicationAnswer)(nil),         // 256: minikv.meta.v1.ReplicationAnswer
-	(*PairState)(nil),                 // 257: minikv.meta.v1.PairState
-	(*StandbyPair)(nil),               // 258: minikv.meta.v1.StandbyPair
-	(*LaneRow)(nil),                   // 259: minikv.meta.v1.LaneRow
-	(*Replica)(nil),                   // 260: minikv.meta.v1.Replica
-	(*ReplicaVersion)(nil),            // 261: minikv.meta.v1.ReplicaVersion
-	(*AmendReplica)(nil),              // 262: minikv.meta.v1.AmendReplica
-	(*SetPair)(nil),                   // 263: minikv.meta.v1.SetPair
-	(*SaveVersions)(nil),              // 264: minikv.meta.v1.SaveVersions
-	(*VersionRef)(nil),                // 265: minikv.meta.v1.VersionRef
-	(*CreatePool)(nil),                // 266: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 267: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 268: minikv.meta.v1.PoolStats
-	(*Frames)(nil),                    // 269: minikv.meta.v1.Frames
-	(*StorageRule)(nil),               // 270: minikv.meta.v1.StorageRule
-	(*SetStorage)(nil),                // 271: minikv.meta.v1.SetStorage
-	(*descriptorpb.FieldOptions)(nil), // 272: google.protobuf.FieldOptions
+	(*Setting)(nil),                   // 205: minikv.meta.v1.Setting
+	(*PastSettingRow)(nil),            // 206: minikv.meta.v1.PastSettingRow
+	(*SharedRow)(nil),                 // 207: minikv.meta.v1.SharedRow
+	(*Hold)(nil),                      // 208: minikv.meta.v1.Hold
+	(*HistoryRow)(nil),                // 209: minikv.meta.v1.HistoryRow
+	(*SnapshotRow)(nil),               // 210: minikv.meta.v1.SnapshotRow
+	(*RestoreSpec)(nil),               // 211: minikv.meta.v1.RestoreSpec
+	(*RestoreCounts)(nil),             // 212: minikv.meta.v1.RestoreCounts
+	(*RestoreRow)(nil),                // 213: minikv.meta.v1.RestoreRow
+	(*SetSoftDelete)(nil),             // 214: minikv.meta.v1.SetSoftDelete
+	(*TrimHistory)(nil),               // 215: minikv.meta.v1.TrimHistory
+	(*TrimResult)(nil),                // 216: minikv.meta.v1.TrimResult
+	(*PurgeHistory)(nil),              // 217: minikv.meta.v1.PurgeHistory
+	(*SetSnapshot)(nil),               // 218: minikv.meta.v1.SetSnapshot
+	(*StartRestore)(nil),              // 219: minikv.meta.v1.StartRestore
+	(*PastSettingRef)(nil),            // 220: minikv.meta.v1.PastSettingRef
+	(*PutBack)(nil),                   // 221: minikv.meta.v1.PutBack
+	(*PutBackItem)(nil),               // 222: minikv.meta.v1.PutBackItem
+	(*InterruptRestore)(nil),          // 223: minikv.meta.v1.InterruptRestore
+	(*HistoryQuery)(nil),              // 224: minikv.meta.v1.HistoryQuery
+	(*OlderQuery)(nil),                // 225: minikv.meta.v1.OlderQuery
+	(*OlderAnswer)(nil),               // 226: minikv.meta.v1.OlderAnswer
+	(*HistoryAnswer)(nil),             // 227: minikv.meta.v1.HistoryAnswer
+	(*BucketHistory)(nil),             // 228: minikv.meta.v1.BucketHistory
+	(*MomentQuery)(nil),               // 229: minikv.meta.v1.MomentQuery
+	(*MomentAnswer)(nil),              // 230: minikv.meta.v1.MomentAnswer
+	(*RestorePlanQuery)(nil),          // 231: minikv.meta.v1.RestorePlanQuery
+	(*RestorePlanAnswer)(nil),         // 232: minikv.meta.v1.RestorePlanAnswer
+	(*SettingChange)(nil),             // 233: minikv.meta.v1.SettingChange
+	(*Change)(nil),                    // 234: minikv.meta.v1.Change
+	(*RestoresQuery)(nil),             // 235: minikv.meta.v1.RestoresQuery
+	(*DeletedQuery)(nil),              // 236: minikv.meta.v1.DeletedQuery
+	(*RestoresAnswer)(nil),            // 237: minikv.meta.v1.RestoresAnswer
+	(*DiffQuery)(nil),                 // 238: minikv.meta.v1.DiffQuery
+	(*DiffAnswer)(nil),                // 239: minikv.meta.v1.DiffAnswer
+	(*FeedRow)(nil),                   // 240: minikv.meta.v1.FeedRow
+	(*ChangeRow)(nil),                 // 241: minikv.meta.v1.ChangeRow
+	(*Client)(nil),                    // 242: minikv.meta.v1.Client
+	(*WorkerSet)(nil),                 // 243: minikv.meta.v1.WorkerSet
+	(*OpenFeed)(nil),                  // 244: minikv.meta.v1.OpenFeed
+	(*TrimFeed)(nil),                  // 245: minikv.meta.v1.TrimFeed
+	(*UpdateWorker)(nil),              // 246: minikv.meta.v1.UpdateWorker
+	(*ChangesQuery)(nil),              // 247: minikv.meta.v1.ChangesQuery
+	(*ChangesAnswer)(nil),             // 248: minikv.meta.v1.ChangesAnswer
+	(*FeedsQuery)(nil),                // 249: minikv.meta.v1.FeedsQuery
+	(*FeedsAnswer)(nil),               // 250: minikv.meta.v1.FeedsAnswer
+	(*FeedState)(nil),                 // 251: minikv.meta.v1.FeedState
+	(*ReplicationState)(nil),          // 252: minikv.meta.v1.ReplicationState
+	(*RuleStart)(nil),                 // 253: minikv.meta.v1.RuleStart
+	(*ReplicationWalk)(nil),           // 254: minikv.meta.v1.ReplicationWalk
+	(*ParkedRow)(nil),                 // 255: minikv.meta.v1.ParkedRow
+	(*ReplicationRules)(nil),          // 256: minikv.meta.v1.ReplicationRules
+	(*RuleSelector)(nil),              // 257: minikv.meta.v1.RuleSelector
+	(*ReplicationProgress)(nil),       // 258: minikv.meta.v1.ReplicationProgress
+	(*ParkChange)(nil),                // 259: minikv.meta.v1.ParkChange
+	(*UpdateReplication)(nil),         // 260: minikv.meta.v1.UpdateReplication
+	(*ReplicationQuery)(nil),          // 261: minikv.meta.v1.ReplicationQuery
+	(*ReplicationAnswer)(nil),         // 262: minikv.meta.v1.ReplicationAnswer
+	(*PairState)(nil),                 // 263: minikv.meta.v1.PairState
+	(*StandbyPair)(nil),               // 264: minikv.meta.v1.StandbyPair
+	(*LaneRow)(nil),                   // 265: minikv.meta.v1.LaneRow
+	(*Replica)(nil),                   // 266: minikv.meta.v1.Replica
+	(*ReplicaVersion)(nil),            // 267: minikv.meta.v1.ReplicaVersion
+	(*AmendReplica)(nil),              // 268: minikv.meta.v1.AmendReplica
+	(*SetPair)(nil),                   // 269: minikv.meta.v1.SetPair
+	(*SaveVersions)(nil),              // 270: minikv.meta.v1.SaveVersions
+	(*VersionRef)(nil),                // 271: minikv.meta.v1.VersionRef
+	(*CreatePool)(nil),                // 272: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 273: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 274: minikv.meta.v1.PoolStats
+	(*Frames)(nil),                    // 275: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 276: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 277: minikv.meta.v1.SetStorage
+	nil,                               // 278: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	(*descriptorpb.FieldOptions)(nil), // 279: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	4,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	6,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	269, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	275, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
 	5,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
 	5,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
 	9,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
@@ -25165,8 +25859,8 @@ var file_meta_proto_depIdxs = []int32{
 	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
 	15,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
 	203, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	270, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
-	258, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	276, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	264, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
 	9,   // 12: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
 	10,  // 13: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
 	11,  // 14: minikv.meta.v1.ObjectRow.attributes:type_name -> minikv.meta.v1.Attributes
@@ -25182,11 +25876,11 @@ var file_meta_proto_depIdxs = []int32{
 	18,  // 24: minikv.meta.v1.StackRow.marker:type_name -> minikv.meta.v1.ObjectRow
 	6,   // 25: minikv.meta.v1.InlineRow.cipher:type_name -> minikv.meta.v1.Cipher
 	5,   // 26: minikv.meta.v1.MovedRow.runs:type_name -> minikv.meta.v1.Run
-	246, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
-	258, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
-	206, // 29: minikv.meta.v1.BodyRow.holds:type_name -> minikv.meta.v1.Hold
-	206, // 30: minikv.meta.v1.BodyRow.parts_hold:type_name -> minikv.meta.v1.Hold
-	206, // 31: minikv.meta.v1.BodyRow.parts_next:type_name -> minikv.meta.v1.Hold
+	252, // 27: minikv.meta.v1.WorkerRow.replication:type_name -> minikv.meta.v1.ReplicationState
+	264, // 28: minikv.meta.v1.WorkerRow.pair:type_name -> minikv.meta.v1.StandbyPair
+	208, // 29: minikv.meta.v1.BodyRow.holds:type_name -> minikv.meta.v1.Hold
+	208, // 30: minikv.meta.v1.BodyRow.parts_hold:type_name -> minikv.meta.v1.Hold
+	208, // 31: minikv.meta.v1.BodyRow.parts_next:type_name -> minikv.meta.v1.Hold
 	11,  // 32: minikv.meta.v1.UploadRow.attributes:type_name -> minikv.meta.v1.Attributes
 	9,   // 33: minikv.meta.v1.UploadRow.tags:type_name -> minikv.meta.v1.Pair
 	12,  // 34: minikv.meta.v1.UploadRow.acl:type_name -> minikv.meta.v1.Acl
@@ -25202,427 +25896,440 @@ var file_meta_proto_depIdxs = []int32{
 	9,   // 44: minikv.meta.v1.IdentityRow.bound:type_name -> minikv.meta.v1.Pair
 	39,  // 45: minikv.meta.v1.RingRow.slots:type_name -> minikv.meta.v1.RingSlot
 	5,   // 46: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
-	206, // 47: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
+	208, // 47: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
 	5,   // 48: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	270, // 49: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	276, // 49: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
 	203, // 50: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
 	203, // 51: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
-	52,  // 52: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
-	53,  // 53: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
-	236, // 54: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
-	260, // 55: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
-	74,  // 56: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
-	75,  // 57: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
-	76,  // 58: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
-	77,  // 59: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
-	79,  // 60: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
-	82,  // 61: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
-	84,  // 62: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
-	86,  // 63: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
-	89,  // 64: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
-	92,  // 65: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
-	94,  // 66: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
-	96,  // 67: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
-	97,  // 68: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
-	99,  // 69: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
-	100, // 70: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
-	101, // 71: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
-	104, // 72: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
-	105, // 73: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
-	106, // 74: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
-	108, // 75: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
-	81,  // 76: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
-	91,  // 77: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
-	93,  // 78: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
-	54,  // 79: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
-	59,  // 80: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
-	60,  // 81: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
-	61,  // 82: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
-	62,  // 83: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
-	55,  // 84: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
-	63,  // 85: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
-	65,  // 86: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
-	66,  // 87: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
-	67,  // 88: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
-	68,  // 89: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
-	57,  // 90: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
-	109, // 91: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
-	110, // 92: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
-	111, // 93: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
-	112, // 94: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
-	113, // 95: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
-	114, // 96: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
-	116, // 97: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
-	117, // 98: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
-	118, // 99: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
-	115, // 100: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	266, // 101: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	267, // 102: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
-	119, // 103: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
-	107, // 104: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	271, // 105: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
-	78,  // 106: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
-	120, // 107: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
-	121, // 108: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
-	122, // 109: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
-	238, // 110: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
-	239, // 111: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
-	240, // 112: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
-	212, // 113: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
-	213, // 114: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
-	215, // 115: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
-	216, // 116: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
-	217, // 117: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
-	218, // 118: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
-	220, // 119: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
-	253, // 120: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
-	254, // 121: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
-	263, // 122: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
-	262, // 123: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
-	264, // 124: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
-	33,  // 125: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
-	35,  // 126: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
-	58,  // 127: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
-	56,  // 128: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
-	39,  // 129: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
-	69,  // 130: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
-	69,  // 131: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
-	0,   // 132: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
-	69,  // 133: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
-	64,  // 134: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
-	21,  // 135: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
-	69,  // 136: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	15,  // 137: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
-	69,  // 138: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
-	14,  // 139: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
-	5,   // 140: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
-	71,  // 141: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
-	24,  // 142: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
-	72,  // 143: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
-	45,  // 144: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
-	46,  // 145: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
-	43,  // 146: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	266, // 147: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
-	80,  // 148: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
-	9,   // 149: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
-	69,  // 150: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 151: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
-	237, // 152: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
-	250, // 153: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
-	69,  // 154: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
-	10,  // 155: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
-	11,  // 156: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 157: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 158: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 159: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 160: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
-	69,  // 161: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 162: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
-	83,  // 163: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
-	70,  // 164: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
-	85,  // 165: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
-	69,  // 166: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
-	87,  // 167: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
-	73,  // 168: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
-	69,  // 169: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 170: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
-	88,  // 171: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
-	69,  // 172: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 173: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
-	11,  // 174: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 175: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
-	10,  // 176: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
-	12,  // 177: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 178: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 179: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
-	70,  // 180: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
-	73,  // 181: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
-	69,  // 182: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
-	73,  // 183: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
-	90,  // 184: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
-	69,  // 185: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
-	9,   // 186: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
-	69,  // 187: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
-	12,  // 188: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
-	12,  // 189: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
-	69,  // 190: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
-	11,  // 191: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
-	9,   // 192: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
-	12,  // 193: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
-	14,  // 194: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
-	8,   // 195: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
-	30,  // 196: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
-	69,  // 197: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
-	95,  // 198: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
-	10,  // 199: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
-	70,  // 200: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
-	95,  // 201: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
-	88,  // 202: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
-	10,  // 203: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
-	70,  // 204: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
-	10,  // 205: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
-	95,  // 206: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	98,  // 207: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
-	73,  // 208: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
-	10,  // 209: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
-	85,  // 210: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
-	95,  // 211: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
-	69,  // 212: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
-	102, // 213: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
-	73,  // 214: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
-	103, // 215: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
-	90,  // 216: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
-	83,  // 217: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
-	70,  // 218: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
-	44,  // 219: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	44,  // 220: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
-	252, // 221: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
-	121, // 222: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
-	123, // 223: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
-	70,  // 224: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
-	16,  // 225: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
-	126, // 226: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
-	128, // 227: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
-	29,  // 228: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
-	130, // 229: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
-	131, // 230: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
-	36,  // 231: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
-	38,  // 232: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
-	37,  // 233: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
-	49,  // 234: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
-	46,  // 235: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
-	43,  // 236: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
-	47,  // 237: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	45,  // 238: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
-	27,  // 239: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
-	125, // 240: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
-	214, // 241: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
-	208, // 242: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
-	211, // 243: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
-	10,  // 244: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
-	0,   // 245: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
-	8,   // 246: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
-	127, // 247: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
-	0,   // 248: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
-	18,  // 249: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
-	126, // 250: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
-	129, // 251: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
-	135, // 252: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
-	149, // 253: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
-	151, // 254: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
-	164, // 255: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
-	171, // 256: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
-	173, // 257: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
-	175, // 258: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
-	178, // 259: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
-	180, // 260: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
-	183, // 261: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
-	185, // 262: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
-	188, // 263: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
-	192, // 264: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
-	196, // 265: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
-	194, // 266: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
-	199, // 267: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
-	153, // 268: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
-	136, // 269: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
-	138, // 270: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
-	140, // 271: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
-	145, // 272: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
-	142, // 273: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
-	168, // 274: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
-	147, // 275: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
-	159, // 276: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
-	241, // 277: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
-	243, // 278: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
-	161, // 279: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
-	154, // 280: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
-	101, // 281: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
-	221, // 282: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
-	224, // 283: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
-	226, // 284: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
-	229, // 285: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
-	232, // 286: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
-	255, // 287: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
-	230, // 288: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
-	133, // 289: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
-	53,  // 290: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
-	16,  // 291: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
-	150, // 292: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
-	152, // 293: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
-	165, // 294: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
-	172, // 295: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
-	174, // 296: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
-	176, // 297: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
-	179, // 298: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
-	182, // 299: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
-	184, // 300: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
-	187, // 301: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
-	191, // 302: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
-	193, // 303: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
-	198, // 304: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
-	195, // 305: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
-	200, // 306: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
-	24,  // 307: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
-	137, // 308: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
-	139, // 309: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
-	141, // 310: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
-	146, // 311: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
-	143, // 312: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
-	169, // 313: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
-	148, // 314: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
-	160, // 315: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
-	242, // 316: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
-	244, // 317: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
-	162, // 318: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
-	155, // 319: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
-	157, // 320: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
-	222, // 321: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
-	225, // 322: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
-	227, // 323: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
-	231, // 324: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
-	233, // 325: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
-	256, // 326: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
-	16,  // 327: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	80,  // 328: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
-	35,  // 329: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
-	33,  // 330: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 331: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 332: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 333: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
-	33,  // 334: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
-	35,  // 335: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
-	144, // 336: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
-	37,  // 337: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
-	16,  // 338: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
-	37,  // 339: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
-	38,  // 340: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
-	35,  // 341: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
-	40,  // 342: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
-	16,  // 343: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
-	16,  // 344: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	18,  // 345: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
-	31,  // 346: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	24,  // 347: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
-	156, // 348: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
-	24,  // 349: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
-	5,   // 350: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
-	16,  // 351: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	158, // 352: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
-	124, // 353: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
-	18,  // 354: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
-	24,  // 355: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
-	27,  // 356: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	163, // 357: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
-	24,  // 358: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 359: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	167, // 360: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
-	166, // 361: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	24,  // 362: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
-	16,  // 363: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	170, // 364: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
-	166, // 365: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
-	18,  // 366: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
-	16,  // 367: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 368: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	32,  // 369: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
-	16,  // 370: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	29,  // 371: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
-	31,  // 372: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	16,  // 373: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	177, // 374: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
-	29,  // 375: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
-	28,  // 376: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
-	31,  // 377: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
-	4,   // 378: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
-	181, // 379: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
-	49,  // 380: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
-	45,  // 381: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
-	43,  // 382: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
-	46,  // 383: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
-	47,  // 384: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
-	43,  // 385: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
-	42,  // 386: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
-	186, // 387: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
-	190, // 388: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
-	20,  // 389: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
-	27,  // 390: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
-	27,  // 391: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	268, // 392: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
-	189, // 393: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
-	44,  // 394: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	44,  // 395: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	44,  // 396: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	5,   // 397: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	197, // 398: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	201, // 399: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	202, // 400: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	5,   // 401: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	10,  // 402: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	18,  // 403: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	206, // 404: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
-	203, // 405: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	16,  // 406: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	203, // 407: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	37,  // 408: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	203, // 409: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	209, // 410: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	210, // 411: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	209, // 412: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	219, // 413: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	223, // 414: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	16,  // 415: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	203, // 416: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	37,  // 417: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	208, // 418: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	16,  // 419: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	203, // 420: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	80,  // 421: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	209, // 422: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	218, // 423: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	210, // 424: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	228, // 425: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	211, // 426: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	228, // 427: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	16,  // 428: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 429: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	11,  // 430: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	236, // 431: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	69,  // 432: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	234, // 433: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	16,  // 434: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	235, // 435: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	27,  // 436: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	80,  // 437: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	245, // 438: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	234, // 439: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	247, // 440: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	248, // 441: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	251, // 442: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	249, // 443: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	249, // 444: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	27,  // 445: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	249, // 446: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	2,   // 447: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
-	257, // 448: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
-	261, // 449: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
-	10,  // 450: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 451: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
-	14,  // 452: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
-	69,  // 453: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
-	69,  // 454: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
-	3,   // 455: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
-	257, // 456: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
-	69,  // 457: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
-	69,  // 458: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
-	265, // 459: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
-	270, // 460: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	272, // 461: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	272, // 462: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	463, // [463:463] is the sub-list for method output_type
-	463, // [463:463] is the sub-list for method input_type
-	463, // [463:463] is the sub-list for extension type_name
-	461, // [461:463] is the sub-list for extension extendee
-	0,   // [0:461] is the sub-list for field type_name
+	203, // 52: minikv.meta.v1.ClusterRow.settings_since:type_name -> minikv.meta.v1.Moment
+	52,  // 53: minikv.meta.v1.Entry.commands:type_name -> minikv.meta.v1.Command
+	53,  // 54: minikv.meta.v1.Command.caller:type_name -> minikv.meta.v1.CallerRef
+	242, // 55: minikv.meta.v1.Command.client:type_name -> minikv.meta.v1.Client
+	266, // 56: minikv.meta.v1.Command.replica:type_name -> minikv.meta.v1.Replica
+	74,  // 57: minikv.meta.v1.Command.open_session:type_name -> minikv.meta.v1.OpenSession
+	75,  // 58: minikv.meta.v1.Command.renew_session:type_name -> minikv.meta.v1.RenewSession
+	76,  // 59: minikv.meta.v1.Command.create_cluster:type_name -> minikv.meta.v1.CreateCluster
+	77,  // 60: minikv.meta.v1.Command.tick_epoch:type_name -> minikv.meta.v1.TickEpoch
+	79,  // 61: minikv.meta.v1.Command.create_bucket:type_name -> minikv.meta.v1.CreateBucket
+	82,  // 62: minikv.meta.v1.Command.delete_bucket:type_name -> minikv.meta.v1.DeleteBucket
+	84,  // 63: minikv.meta.v1.Command.put_object:type_name -> minikv.meta.v1.PutObject
+	86,  // 64: minikv.meta.v1.Command.delete_objects:type_name -> minikv.meta.v1.DeleteObjects
+	89,  // 65: minikv.meta.v1.Command.copy_object:type_name -> minikv.meta.v1.CopyObject
+	92,  // 66: minikv.meta.v1.Command.put_tags:type_name -> minikv.meta.v1.PutTags
+	94,  // 67: minikv.meta.v1.Command.create_upload:type_name -> minikv.meta.v1.CreateUpload
+	96,  // 68: minikv.meta.v1.Command.put_part:type_name -> minikv.meta.v1.PutPart
+	97,  // 69: minikv.meta.v1.Command.copy_part:type_name -> minikv.meta.v1.CopyPart
+	99,  // 70: minikv.meta.v1.Command.complete_upload:type_name -> minikv.meta.v1.CompleteUpload
+	100, // 71: minikv.meta.v1.Command.abort_upload:type_name -> minikv.meta.v1.AbortUpload
+	101, // 72: minikv.meta.v1.Command.batch:type_name -> minikv.meta.v1.Batch
+	104, // 73: minikv.meta.v1.Command.release_parts:type_name -> minikv.meta.v1.ReleaseParts
+	105, // 74: minikv.meta.v1.Command.collect_runs:type_name -> minikv.meta.v1.CollectRuns
+	106, // 75: minikv.meta.v1.Command.clear_missing:type_name -> minikv.meta.v1.ClearMissing
+	108, // 76: minikv.meta.v1.Command.prune_completed:type_name -> minikv.meta.v1.PruneCompleted
+	81,  // 77: minikv.meta.v1.Command.set_bucket_config:type_name -> minikv.meta.v1.SetBucketConfig
+	91,  // 78: minikv.meta.v1.Command.rename_object:type_name -> minikv.meta.v1.RenameObject
+	93,  // 79: minikv.meta.v1.Command.put_acl:type_name -> minikv.meta.v1.PutAcl
+	54,  // 80: minikv.meta.v1.Command.change_identity:type_name -> minikv.meta.v1.ChangeIdentity
+	59,  // 81: minikv.meta.v1.Command.set_ring:type_name -> minikv.meta.v1.SetRing
+	60,  // 82: minikv.meta.v1.Command.count_usage:type_name -> minikv.meta.v1.CountUsage
+	61,  // 83: minikv.meta.v1.Command.set_quota:type_name -> minikv.meta.v1.SetQuota
+	62,  // 84: minikv.meta.v1.Command.set_versioning:type_name -> minikv.meta.v1.SetVersioning
+	55,  // 85: minikv.meta.v1.Command.reseal:type_name -> minikv.meta.v1.Reseal
+	63,  // 86: minikv.meta.v1.Command.expire:type_name -> minikv.meta.v1.Expire
+	65,  // 87: minikv.meta.v1.Command.expire_due:type_name -> minikv.meta.v1.ExpireDue
+	66,  // 88: minikv.meta.v1.Command.set_bucket_lock:type_name -> minikv.meta.v1.SetBucketLock
+	67,  // 89: minikv.meta.v1.Command.set_lock:type_name -> minikv.meta.v1.SetLock
+	68,  // 90: minikv.meta.v1.Command.drop_unnamed:type_name -> minikv.meta.v1.DropUnnamed
+	57,  // 91: minikv.meta.v1.Command.put_data_key:type_name -> minikv.meta.v1.PutDataKey
+	109, // 92: minikv.meta.v1.Command.register_volume:type_name -> minikv.meta.v1.RegisterVolume
+	110, // 93: minikv.meta.v1.Command.set_volume_state:type_name -> minikv.meta.v1.SetVolumeState
+	111, // 94: minikv.meta.v1.Command.join_shard:type_name -> minikv.meta.v1.JoinShard
+	112, // 95: minikv.meta.v1.Command.flip_shard:type_name -> minikv.meta.v1.FlipShard
+	113, // 96: minikv.meta.v1.Command.cancel_join:type_name -> minikv.meta.v1.CancelJoin
+	114, // 97: minikv.meta.v1.Command.release_shard:type_name -> minikv.meta.v1.ReleaseShard
+	116, // 98: minikv.meta.v1.Command.set_rebalance:type_name -> minikv.meta.v1.SetRebalance
+	117, // 99: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
+	118, // 100: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
+	115, // 101: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
+	272, // 102: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	273, // 103: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	119, // 104: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
+	107, // 105: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
+	277, // 106: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	78,  // 107: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
+	120, // 108: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
+	121, // 109: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
+	122, // 110: minikv.meta.v1.Command.move_staged:type_name -> minikv.meta.v1.MoveStaged
+	244, // 111: minikv.meta.v1.Command.open_feed:type_name -> minikv.meta.v1.OpenFeed
+	245, // 112: minikv.meta.v1.Command.trim_feed:type_name -> minikv.meta.v1.TrimFeed
+	246, // 113: minikv.meta.v1.Command.update_worker:type_name -> minikv.meta.v1.UpdateWorker
+	214, // 114: minikv.meta.v1.Command.set_soft_delete:type_name -> minikv.meta.v1.SetSoftDelete
+	215, // 115: minikv.meta.v1.Command.trim_history:type_name -> minikv.meta.v1.TrimHistory
+	217, // 116: minikv.meta.v1.Command.purge_history:type_name -> minikv.meta.v1.PurgeHistory
+	218, // 117: minikv.meta.v1.Command.set_snapshot:type_name -> minikv.meta.v1.SetSnapshot
+	219, // 118: minikv.meta.v1.Command.start_restore:type_name -> minikv.meta.v1.StartRestore
+	221, // 119: minikv.meta.v1.Command.put_back:type_name -> minikv.meta.v1.PutBack
+	223, // 120: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
+	259, // 121: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
+	260, // 122: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
+	269, // 123: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
+	268, // 124: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
+	270, // 125: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
+	33,  // 126: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
+	35,  // 127: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
+	58,  // 128: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
+	56,  // 129: minikv.meta.v1.Reseal.data_keys:type_name -> minikv.meta.v1.ResealedDataKey
+	39,  // 130: minikv.meta.v1.SetRing.slots:type_name -> minikv.meta.v1.RingSlot
+	69,  // 131: minikv.meta.v1.SetQuota.bucket:type_name -> minikv.meta.v1.BucketRef
+	69,  // 132: minikv.meta.v1.SetVersioning.bucket:type_name -> minikv.meta.v1.BucketRef
+	0,   // 133: minikv.meta.v1.SetVersioning.to:type_name -> minikv.meta.v1.Versioning
+	69,  // 134: minikv.meta.v1.Expire.bucket:type_name -> minikv.meta.v1.BucketRef
+	64,  // 135: minikv.meta.v1.Expire.items:type_name -> minikv.meta.v1.ExpireItem
+	21,  // 136: minikv.meta.v1.Expire.walk:type_name -> minikv.meta.v1.Walk
+	69,  // 137: minikv.meta.v1.SetBucketLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	15,  // 138: minikv.meta.v1.SetBucketLock.default:type_name -> minikv.meta.v1.LockDefault
+	69,  // 139: minikv.meta.v1.SetLock.bucket:type_name -> minikv.meta.v1.BucketRef
+	14,  // 140: minikv.meta.v1.SetLock.lock:type_name -> minikv.meta.v1.Lock
+	5,   // 141: minikv.meta.v1.Written.run:type_name -> minikv.meta.v1.Run
+	71,  // 142: minikv.meta.v1.Written.shards:type_name -> minikv.meta.v1.ShardWrite
+	24,  // 143: minikv.meta.v1.Written.inline:type_name -> minikv.meta.v1.InlineRow
+	72,  // 144: minikv.meta.v1.ShardWrite.confirmations:type_name -> minikv.meta.v1.Confirmation
+	45,  // 145: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
+	46,  // 146: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
+	43,  // 147: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
+	272, // 148: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	80,  // 149: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
+	9,   // 150: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
+	69,  // 151: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 152: minikv.meta.v1.SetBucketConfig.bound:type_name -> minikv.meta.v1.Pair
+	243, // 153: minikv.meta.v1.SetBucketConfig.workers:type_name -> minikv.meta.v1.WorkerSet
+	256, // 154: minikv.meta.v1.SetBucketConfig.replication:type_name -> minikv.meta.v1.ReplicationRules
+	69,  // 155: minikv.meta.v1.DeleteBucket.bucket:type_name -> minikv.meta.v1.BucketRef
+	10,  // 156: minikv.meta.v1.NewObject.checksum:type_name -> minikv.meta.v1.Checksum
+	11,  // 157: minikv.meta.v1.NewObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 158: minikv.meta.v1.NewObject.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 159: minikv.meta.v1.NewObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 160: minikv.meta.v1.NewObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 161: minikv.meta.v1.NewObject.seal:type_name -> minikv.meta.v1.Seal
+	69,  // 162: minikv.meta.v1.PutObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 163: minikv.meta.v1.PutObject.conditions:type_name -> minikv.meta.v1.Conditions
+	83,  // 164: minikv.meta.v1.PutObject.object:type_name -> minikv.meta.v1.NewObject
+	70,  // 165: minikv.meta.v1.PutObject.written:type_name -> minikv.meta.v1.Written
+	85,  // 166: minikv.meta.v1.PutObject.brought:type_name -> minikv.meta.v1.Brought
+	69,  // 167: minikv.meta.v1.DeleteObjects.bucket:type_name -> minikv.meta.v1.BucketRef
+	87,  // 168: minikv.meta.v1.DeleteObjects.keys:type_name -> minikv.meta.v1.DeleteKey
+	73,  // 169: minikv.meta.v1.DeleteKey.conditions:type_name -> minikv.meta.v1.Conditions
+	69,  // 170: minikv.meta.v1.Source.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 171: minikv.meta.v1.Source.conditions:type_name -> minikv.meta.v1.Conditions
+	88,  // 172: minikv.meta.v1.CopyObject.source:type_name -> minikv.meta.v1.Source
+	69,  // 173: minikv.meta.v1.CopyObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 174: minikv.meta.v1.CopyObject.conditions:type_name -> minikv.meta.v1.Conditions
+	11,  // 175: minikv.meta.v1.CopyObject.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 176: minikv.meta.v1.CopyObject.tags:type_name -> minikv.meta.v1.Pair
+	10,  // 177: minikv.meta.v1.CopyObject.checksum:type_name -> minikv.meta.v1.Checksum
+	12,  // 178: minikv.meta.v1.CopyObject.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 179: minikv.meta.v1.CopyObject.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 180: minikv.meta.v1.CopyObject.seal:type_name -> minikv.meta.v1.Seal
+	70,  // 181: minikv.meta.v1.CopyObject.written:type_name -> minikv.meta.v1.Written
+	73,  // 182: minikv.meta.v1.Move.conditions:type_name -> minikv.meta.v1.Conditions
+	69,  // 183: minikv.meta.v1.RenameObject.bucket:type_name -> minikv.meta.v1.BucketRef
+	73,  // 184: minikv.meta.v1.RenameObject.conditions:type_name -> minikv.meta.v1.Conditions
+	90,  // 185: minikv.meta.v1.RenameObject.move:type_name -> minikv.meta.v1.Move
+	69,  // 186: minikv.meta.v1.PutTags.bucket:type_name -> minikv.meta.v1.BucketRef
+	9,   // 187: minikv.meta.v1.PutTags.tags:type_name -> minikv.meta.v1.Pair
+	69,  // 188: minikv.meta.v1.PutAcl.bucket:type_name -> minikv.meta.v1.BucketRef
+	12,  // 189: minikv.meta.v1.PutAcl.acl:type_name -> minikv.meta.v1.Acl
+	12,  // 190: minikv.meta.v1.PutAcl.by:type_name -> minikv.meta.v1.Acl
+	69,  // 191: minikv.meta.v1.CreateUpload.bucket:type_name -> minikv.meta.v1.BucketRef
+	11,  // 192: minikv.meta.v1.CreateUpload.attributes:type_name -> minikv.meta.v1.Attributes
+	9,   // 193: minikv.meta.v1.CreateUpload.tags:type_name -> minikv.meta.v1.Pair
+	12,  // 194: minikv.meta.v1.CreateUpload.acl:type_name -> minikv.meta.v1.Acl
+	14,  // 195: minikv.meta.v1.CreateUpload.lock:type_name -> minikv.meta.v1.Lock
+	8,   // 196: minikv.meta.v1.CreateUpload.seal:type_name -> minikv.meta.v1.Seal
+	30,  // 197: minikv.meta.v1.CreateUpload.started_by:type_name -> minikv.meta.v1.Principal
+	69,  // 198: minikv.meta.v1.UploadRef.bucket:type_name -> minikv.meta.v1.BucketRef
+	95,  // 199: minikv.meta.v1.PutPart.upload:type_name -> minikv.meta.v1.UploadRef
+	10,  // 200: minikv.meta.v1.PutPart.checksums:type_name -> minikv.meta.v1.Checksum
+	70,  // 201: minikv.meta.v1.PutPart.written:type_name -> minikv.meta.v1.Written
+	95,  // 202: minikv.meta.v1.CopyPart.upload:type_name -> minikv.meta.v1.UploadRef
+	88,  // 203: minikv.meta.v1.CopyPart.source:type_name -> minikv.meta.v1.Source
+	10,  // 204: minikv.meta.v1.CopyPart.checksums:type_name -> minikv.meta.v1.Checksum
+	70,  // 205: minikv.meta.v1.CopyPart.written:type_name -> minikv.meta.v1.Written
+	10,  // 206: minikv.meta.v1.CompletePart.checksum:type_name -> minikv.meta.v1.Checksum
+	95,  // 207: minikv.meta.v1.CompleteUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	98,  // 208: minikv.meta.v1.CompleteUpload.parts:type_name -> minikv.meta.v1.CompletePart
+	73,  // 209: minikv.meta.v1.CompleteUpload.conditions:type_name -> minikv.meta.v1.Conditions
+	10,  // 210: minikv.meta.v1.CompleteUpload.checksum:type_name -> minikv.meta.v1.Checksum
+	85,  // 211: minikv.meta.v1.CompleteUpload.brought:type_name -> minikv.meta.v1.Brought
+	95,  // 212: minikv.meta.v1.AbortUpload.upload:type_name -> minikv.meta.v1.UploadRef
+	69,  // 213: minikv.meta.v1.Batch.bucket:type_name -> minikv.meta.v1.BucketRef
+	102, // 214: minikv.meta.v1.Batch.ops:type_name -> minikv.meta.v1.BatchOp
+	73,  // 215: minikv.meta.v1.BatchOp.conditions:type_name -> minikv.meta.v1.Conditions
+	103, // 216: minikv.meta.v1.BatchOp.put:type_name -> minikv.meta.v1.BatchPut
+	90,  // 217: minikv.meta.v1.BatchOp.move:type_name -> minikv.meta.v1.Move
+	83,  // 218: minikv.meta.v1.BatchPut.object:type_name -> minikv.meta.v1.NewObject
+	70,  // 219: minikv.meta.v1.BatchPut.written:type_name -> minikv.meta.v1.Written
+	44,  // 220: minikv.meta.v1.ClearMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	44,  // 221: minikv.meta.v1.ReportMissing.rows:type_name -> minikv.meta.v1.MissingRow
+	258, // 222: minikv.meta.v1.AdvanceWorker.replication:type_name -> minikv.meta.v1.ReplicationProgress
+	121, // 223: minikv.meta.v1.MoveStaged.advance:type_name -> minikv.meta.v1.AdvanceWorker
+	123, // 224: minikv.meta.v1.MoveStaged.items:type_name -> minikv.meta.v1.MoveItem
+	70,  // 225: minikv.meta.v1.MoveItem.written:type_name -> minikv.meta.v1.Written
+	16,  // 226: minikv.meta.v1.Result.bucket:type_name -> minikv.meta.v1.BucketRow
+	126, // 227: minikv.meta.v1.Result.put:type_name -> minikv.meta.v1.PutResult
+	128, // 228: minikv.meta.v1.Result.deletes:type_name -> minikv.meta.v1.DeleteResults
+	29,  // 229: minikv.meta.v1.Result.upload:type_name -> minikv.meta.v1.UploadRow
+	130, // 230: minikv.meta.v1.Result.batch:type_name -> minikv.meta.v1.BatchResult
+	131, // 231: minikv.meta.v1.Result.released:type_name -> minikv.meta.v1.ReleaseResult
+	36,  // 232: minikv.meta.v1.Result.changed:type_name -> minikv.meta.v1.ChangedRow
+	38,  // 233: minikv.meta.v1.Result.ring:type_name -> minikv.meta.v1.RingRow
+	37,  // 234: minikv.meta.v1.Result.usage:type_name -> minikv.meta.v1.UsageRow
+	49,  // 235: minikv.meta.v1.Result.cluster:type_name -> minikv.meta.v1.ClusterRow
+	46,  // 236: minikv.meta.v1.Result.volume:type_name -> minikv.meta.v1.VolumeRow
+	43,  // 237: minikv.meta.v1.Result.shard:type_name -> minikv.meta.v1.ShardRow
+	47,  // 238: minikv.meta.v1.Result.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	45,  // 239: minikv.meta.v1.Result.pool:type_name -> minikv.meta.v1.PoolRow
+	27,  // 240: minikv.meta.v1.Result.worker:type_name -> minikv.meta.v1.WorkerRow
+	125, // 241: minikv.meta.v1.Result.moved:type_name -> minikv.meta.v1.MoveResult
+	216, // 242: minikv.meta.v1.Result.trimmed:type_name -> minikv.meta.v1.TrimResult
+	210, // 243: minikv.meta.v1.Result.snapshot:type_name -> minikv.meta.v1.SnapshotRow
+	213, // 244: minikv.meta.v1.Result.restore:type_name -> minikv.meta.v1.RestoreRow
+	10,  // 245: minikv.meta.v1.PutResult.checksum:type_name -> minikv.meta.v1.Checksum
+	0,   // 246: minikv.meta.v1.PutResult.versioning:type_name -> minikv.meta.v1.Versioning
+	8,   // 247: minikv.meta.v1.PutResult.seal:type_name -> minikv.meta.v1.Seal
+	127, // 248: minikv.meta.v1.DeleteResults.results:type_name -> minikv.meta.v1.DeleteResult
+	0,   // 249: minikv.meta.v1.DeleteResults.versioning:type_name -> minikv.meta.v1.Versioning
+	18,  // 250: minikv.meta.v1.BatchOpResult.row:type_name -> minikv.meta.v1.ObjectRow
+	126, // 251: minikv.meta.v1.BatchOpResult.put:type_name -> minikv.meta.v1.PutResult
+	129, // 252: minikv.meta.v1.BatchResult.results:type_name -> minikv.meta.v1.BatchOpResult
+	135, // 253: minikv.meta.v1.Query.get_bucket:type_name -> minikv.meta.v1.GetBucketQuery
+	149, // 254: minikv.meta.v1.Query.list_buckets:type_name -> minikv.meta.v1.ListBucketsQuery
+	151, // 255: minikv.meta.v1.Query.get_object:type_name -> minikv.meta.v1.GetObjectQuery
+	164, // 256: minikv.meta.v1.Query.list_objects:type_name -> minikv.meta.v1.ListObjectsQuery
+	171, // 257: minikv.meta.v1.Query.get_upload:type_name -> minikv.meta.v1.GetUploadQuery
+	173, // 258: minikv.meta.v1.Query.list_parts:type_name -> minikv.meta.v1.ListPartsQuery
+	175, // 259: minikv.meta.v1.Query.list_uploads:type_name -> minikv.meta.v1.ListUploadsQuery
+	178, // 260: minikv.meta.v1.Query.body_parts:type_name -> minikv.meta.v1.BodyPartsQuery
+	180, // 261: minikv.meta.v1.Query.run_states:type_name -> minikv.meta.v1.RunStatesQuery
+	183, // 262: minikv.meta.v1.Query.layout:type_name -> minikv.meta.v1.LayoutQuery
+	185, // 263: minikv.meta.v1.Query.queue:type_name -> minikv.meta.v1.QueueQuery
+	188, // 264: minikv.meta.v1.Query.stats:type_name -> minikv.meta.v1.StatsQuery
+	192, // 265: minikv.meta.v1.Query.missing:type_name -> minikv.meta.v1.MissingQuery
+	196, // 266: minikv.meta.v1.Query.missing_counts:type_name -> minikv.meta.v1.MissingCountsQuery
+	194, // 267: minikv.meta.v1.Query.runs:type_name -> minikv.meta.v1.RunsQuery
+	199, // 268: minikv.meta.v1.Query.audit:type_name -> minikv.meta.v1.AuditQuery
+	153, // 269: minikv.meta.v1.Query.inline:type_name -> minikv.meta.v1.InlineQuery
+	136, // 270: minikv.meta.v1.Query.get_config:type_name -> minikv.meta.v1.GetConfigQuery
+	138, // 271: minikv.meta.v1.Query.caller:type_name -> minikv.meta.v1.CallerQuery
+	140, // 272: minikv.meta.v1.Query.identities:type_name -> minikv.meta.v1.IdentitiesQuery
+	145, // 273: minikv.meta.v1.Query.ring:type_name -> minikv.meta.v1.RingQuery
+	142, // 274: minikv.meta.v1.Query.usage:type_name -> minikv.meta.v1.UsageQuery
+	168, // 275: minikv.meta.v1.Query.list_versions:type_name -> minikv.meta.v1.ListVersionsQuery
+	147, // 276: minikv.meta.v1.Query.data_keys:type_name -> minikv.meta.v1.DataKeysQuery
+	159, // 277: minikv.meta.v1.Query.workers:type_name -> minikv.meta.v1.WorkersQuery
+	247, // 278: minikv.meta.v1.Query.changes:type_name -> minikv.meta.v1.ChangesQuery
+	249, // 279: minikv.meta.v1.Query.feeds:type_name -> minikv.meta.v1.FeedsQuery
+	161, // 280: minikv.meta.v1.Query.staged:type_name -> minikv.meta.v1.StagedQuery
+	154, // 281: minikv.meta.v1.Query.inlines:type_name -> minikv.meta.v1.InlinesQuery
+	101, // 282: minikv.meta.v1.Query.get_objects:type_name -> minikv.meta.v1.Batch
+	224, // 283: minikv.meta.v1.Query.history:type_name -> minikv.meta.v1.HistoryQuery
+	229, // 284: minikv.meta.v1.Query.moment:type_name -> minikv.meta.v1.MomentQuery
+	231, // 285: minikv.meta.v1.Query.restore_plan:type_name -> minikv.meta.v1.RestorePlanQuery
+	235, // 286: minikv.meta.v1.Query.restores:type_name -> minikv.meta.v1.RestoresQuery
+	238, // 287: minikv.meta.v1.Query.diff:type_name -> minikv.meta.v1.DiffQuery
+	261, // 288: minikv.meta.v1.Query.replication:type_name -> minikv.meta.v1.ReplicationQuery
+	236, // 289: minikv.meta.v1.Query.deleted:type_name -> minikv.meta.v1.DeletedQuery
+	133, // 290: minikv.meta.v1.Query.asker:type_name -> minikv.meta.v1.Asker
+	53,  // 291: minikv.meta.v1.Asker.caller:type_name -> minikv.meta.v1.CallerRef
+	16,  // 292: minikv.meta.v1.Answer.bucket:type_name -> minikv.meta.v1.BucketRow
+	150, // 293: minikv.meta.v1.Answer.list_buckets:type_name -> minikv.meta.v1.ListBucketsAnswer
+	152, // 294: minikv.meta.v1.Answer.get_object:type_name -> minikv.meta.v1.GetObjectAnswer
+	165, // 295: minikv.meta.v1.Answer.list_objects:type_name -> minikv.meta.v1.ListObjectsAnswer
+	172, // 296: minikv.meta.v1.Answer.get_upload:type_name -> minikv.meta.v1.GetUploadAnswer
+	174, // 297: minikv.meta.v1.Answer.list_parts:type_name -> minikv.meta.v1.ListPartsAnswer
+	176, // 298: minikv.meta.v1.Answer.list_uploads:type_name -> minikv.meta.v1.ListUploadsAnswer
+	179, // 299: minikv.meta.v1.Answer.body_parts:type_name -> minikv.meta.v1.BodyPartsAnswer
+	182, // 300: minikv.meta.v1.Answer.run_states:type_name -> minikv.meta.v1.RunStatesAnswer
+	184, // 301: minikv.meta.v1.Answer.layout:type_name -> minikv.meta.v1.Layout
+	187, // 302: minikv.meta.v1.Answer.queue:type_name -> minikv.meta.v1.QueueAnswer
+	191, // 303: minikv.meta.v1.Answer.stats:type_name -> minikv.meta.v1.StatsAnswer
+	193, // 304: minikv.meta.v1.Answer.missing:type_name -> minikv.meta.v1.MissingAnswer
+	198, // 305: minikv.meta.v1.Answer.missing_counts:type_name -> minikv.meta.v1.MissingCountsAnswer
+	195, // 306: minikv.meta.v1.Answer.runs:type_name -> minikv.meta.v1.RunsAnswer
+	200, // 307: minikv.meta.v1.Answer.audit:type_name -> minikv.meta.v1.AuditAnswer
+	24,  // 308: minikv.meta.v1.Answer.inline:type_name -> minikv.meta.v1.InlineRow
+	137, // 309: minikv.meta.v1.Answer.get_config:type_name -> minikv.meta.v1.GetConfigAnswer
+	139, // 310: minikv.meta.v1.Answer.caller:type_name -> minikv.meta.v1.CallerAnswer
+	141, // 311: minikv.meta.v1.Answer.identities:type_name -> minikv.meta.v1.IdentitiesAnswer
+	146, // 312: minikv.meta.v1.Answer.ring:type_name -> minikv.meta.v1.RingAnswer
+	143, // 313: minikv.meta.v1.Answer.usage:type_name -> minikv.meta.v1.UsageAnswer
+	169, // 314: minikv.meta.v1.Answer.list_versions:type_name -> minikv.meta.v1.ListVersionsAnswer
+	148, // 315: minikv.meta.v1.Answer.data_keys:type_name -> minikv.meta.v1.DataKeysAnswer
+	160, // 316: minikv.meta.v1.Answer.workers:type_name -> minikv.meta.v1.WorkersAnswer
+	248, // 317: minikv.meta.v1.Answer.changes:type_name -> minikv.meta.v1.ChangesAnswer
+	250, // 318: minikv.meta.v1.Answer.feeds:type_name -> minikv.meta.v1.FeedsAnswer
+	162, // 319: minikv.meta.v1.Answer.staged:type_name -> minikv.meta.v1.StagedAnswer
+	155, // 320: minikv.meta.v1.Answer.inlines:type_name -> minikv.meta.v1.InlinesAnswer
+	157, // 321: minikv.meta.v1.Answer.get_objects:type_name -> minikv.meta.v1.GetObjectsAnswer
+	227, // 322: minikv.meta.v1.Answer.history:type_name -> minikv.meta.v1.HistoryAnswer
+	230, // 323: minikv.meta.v1.Answer.moment:type_name -> minikv.meta.v1.MomentAnswer
+	232, // 324: minikv.meta.v1.Answer.restore_plan:type_name -> minikv.meta.v1.RestorePlanAnswer
+	237, // 325: minikv.meta.v1.Answer.restores:type_name -> minikv.meta.v1.RestoresAnswer
+	239, // 326: minikv.meta.v1.Answer.diff:type_name -> minikv.meta.v1.DiffAnswer
+	262, // 327: minikv.meta.v1.Answer.replication:type_name -> minikv.meta.v1.ReplicationAnswer
+	16,  // 328: minikv.meta.v1.GetConfigAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	80,  // 329: minikv.meta.v1.GetConfigAnswer.documents:type_name -> minikv.meta.v1.Document
+	35,  // 330: minikv.meta.v1.CallerAnswer.key:type_name -> minikv.meta.v1.AccessKeyRow
+	33,  // 331: minikv.meta.v1.CallerAnswer.caller:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 332: minikv.meta.v1.CallerAnswer.account:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 333: minikv.meta.v1.CallerAnswer.groups:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 334: minikv.meta.v1.CallerAnswer.policies:type_name -> minikv.meta.v1.IdentityRow
+	33,  // 335: minikv.meta.v1.IdentitiesAnswer.rows:type_name -> minikv.meta.v1.IdentityRow
+	35,  // 336: minikv.meta.v1.IdentitiesAnswer.keys:type_name -> minikv.meta.v1.AccessKeyRow
+	144, // 337: minikv.meta.v1.UsageAnswer.buckets:type_name -> minikv.meta.v1.BucketUsage
+	37,  // 338: minikv.meta.v1.UsageAnswer.account:type_name -> minikv.meta.v1.UsageRow
+	16,  // 339: minikv.meta.v1.BucketUsage.bucket:type_name -> minikv.meta.v1.BucketRow
+	37,  // 340: minikv.meta.v1.BucketUsage.usage:type_name -> minikv.meta.v1.UsageRow
+	38,  // 341: minikv.meta.v1.RingAnswer.keys:type_name -> minikv.meta.v1.RingRow
+	35,  // 342: minikv.meta.v1.RingAnswer.sealed:type_name -> minikv.meta.v1.AccessKeyRow
+	40,  // 343: minikv.meta.v1.DataKeysAnswer.keys:type_name -> minikv.meta.v1.DataKeyRow
+	16,  // 344: minikv.meta.v1.ListBucketsAnswer.buckets:type_name -> minikv.meta.v1.BucketRow
+	16,  // 345: minikv.meta.v1.GetObjectAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	18,  // 346: minikv.meta.v1.GetObjectAnswer.row:type_name -> minikv.meta.v1.ObjectRow
+	31,  // 347: minikv.meta.v1.GetObjectAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	24,  // 348: minikv.meta.v1.GetObjectAnswer.inline:type_name -> minikv.meta.v1.InlineRow
+	156, // 349: minikv.meta.v1.InlinesAnswer.found:type_name -> minikv.meta.v1.InlineBytes
+	24,  // 350: minikv.meta.v1.InlineBytes.row:type_name -> minikv.meta.v1.InlineRow
+	5,   // 351: minikv.meta.v1.InlineBytes.moved:type_name -> minikv.meta.v1.Run
+	16,  // 352: minikv.meta.v1.GetObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	158, // 353: minikv.meta.v1.GetObjectsAnswer.objects:type_name -> minikv.meta.v1.FoundObject
+	124, // 354: minikv.meta.v1.GetObjectsAnswer.refused:type_name -> minikv.meta.v1.Result
+	18,  // 355: minikv.meta.v1.FoundObject.row:type_name -> minikv.meta.v1.ObjectRow
+	24,  // 356: minikv.meta.v1.FoundObject.inline:type_name -> minikv.meta.v1.InlineRow
+	27,  // 357: minikv.meta.v1.WorkersAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	163, // 358: minikv.meta.v1.StagedAnswer.objects:type_name -> minikv.meta.v1.StagedObject
+	24,  // 359: minikv.meta.v1.StagedObject.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 360: minikv.meta.v1.ListObjectsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	167, // 361: minikv.meta.v1.ListObjectsAnswer.entries:type_name -> minikv.meta.v1.ListEntry
+	166, // 362: minikv.meta.v1.ListObjectsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	24,  // 363: minikv.meta.v1.ListEntry.inline:type_name -> minikv.meta.v1.InlineRow
+	16,  // 364: minikv.meta.v1.ListVersionsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	170, // 365: minikv.meta.v1.ListVersionsAnswer.entries:type_name -> minikv.meta.v1.VersionEntry
+	166, // 366: minikv.meta.v1.ListVersionsAnswer.gone:type_name -> minikv.meta.v1.Gone
+	18,  // 367: minikv.meta.v1.VersionEntry.row:type_name -> minikv.meta.v1.ObjectRow
+	16,  // 368: minikv.meta.v1.GetUploadAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 369: minikv.meta.v1.GetUploadAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	32,  // 370: minikv.meta.v1.GetUploadAnswer.completed:type_name -> minikv.meta.v1.CompletedRow
+	16,  // 371: minikv.meta.v1.ListPartsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	29,  // 372: minikv.meta.v1.ListPartsAnswer.upload:type_name -> minikv.meta.v1.UploadRow
+	31,  // 373: minikv.meta.v1.ListPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	16,  // 374: minikv.meta.v1.ListUploadsAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	177, // 375: minikv.meta.v1.ListUploadsAnswer.entries:type_name -> minikv.meta.v1.UploadEntry
+	29,  // 376: minikv.meta.v1.UploadEntry.upload:type_name -> minikv.meta.v1.UploadRow
+	28,  // 377: minikv.meta.v1.BodyPartsAnswer.body:type_name -> minikv.meta.v1.BodyRow
+	31,  // 378: minikv.meta.v1.BodyPartsAnswer.parts:type_name -> minikv.meta.v1.PartRow
+	4,   // 379: minikv.meta.v1.RunState.ranges:type_name -> minikv.meta.v1.CounterRange
+	181, // 380: minikv.meta.v1.RunStatesAnswer.states:type_name -> minikv.meta.v1.RunState
+	49,  // 381: minikv.meta.v1.Layout.cluster:type_name -> minikv.meta.v1.ClusterRow
+	45,  // 382: minikv.meta.v1.Layout.pools:type_name -> minikv.meta.v1.PoolRow
+	43,  // 383: minikv.meta.v1.Layout.shards:type_name -> minikv.meta.v1.ShardRow
+	46,  // 384: minikv.meta.v1.Layout.volumes:type_name -> minikv.meta.v1.VolumeRow
+	47,  // 385: minikv.meta.v1.Layout.rebalance:type_name -> minikv.meta.v1.RebalanceRow
+	43,  // 386: minikv.meta.v1.Layout.slots:type_name -> minikv.meta.v1.ShardRow
+	42,  // 387: minikv.meta.v1.QueueEntry.row:type_name -> minikv.meta.v1.QueueRow
+	186, // 388: minikv.meta.v1.QueueAnswer.entries:type_name -> minikv.meta.v1.QueueEntry
+	190, // 389: minikv.meta.v1.Damage.pools:type_name -> minikv.meta.v1.PoolDamage
+	20,  // 390: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
+	27,  // 391: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
+	27,  // 392: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
+	274, // 393: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	189, // 394: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
+	44,  // 395: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	44,  // 396: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	44,  // 397: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	5,   // 398: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	197, // 399: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	201, // 400: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	202, // 401: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	5,   // 402: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	10,  // 403: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	18,  // 404: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	9,   // 405: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
+	0,   // 406: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 407: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
+	276, // 408: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
+	205, // 409: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
+	243, // 410: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
+	208, // 411: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
+	203, // 412: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	16,  // 413: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	203, // 414: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	37,  // 415: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	203, // 416: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	211, // 417: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	212, // 418: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	211, // 419: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	220, // 420: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
+	222, // 421: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	225, // 422: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
+	228, // 423: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	226, // 424: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
+	16,  // 425: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	203, // 426: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	37,  // 427: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	210, // 428: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	16,  // 429: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	203, // 430: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	80,  // 431: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	211, // 432: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	221, // 433: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	212, // 434: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	234, // 435: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	278, // 436: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	233, // 437: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
+	205, // 438: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
+	213, // 439: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	234, // 440: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	16,  // 441: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 442: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	11,  // 443: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	242, // 444: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	69,  // 445: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	240, // 446: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	16,  // 447: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	241, // 448: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	27,  // 449: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	80,  // 450: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	251, // 451: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	240, // 452: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	253, // 453: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	254, // 454: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	257, // 455: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	255, // 456: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	255, // 457: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	27,  // 458: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	255, // 459: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	2,   // 460: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
+	263, // 461: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
+	267, // 462: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	10,  // 463: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 464: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	14,  // 465: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	69,  // 466: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	69,  // 467: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	3,   // 468: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	263, // 469: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	69,  // 470: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	69,  // 471: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	271, // 472: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	276, // 473: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	279, // 474: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	279, // 475: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	476, // [476:476] is the sub-list for method output_type
+	476, // [476:476] is the sub-list for method input_type
+	476, // [476:476] is the sub-list for extension type_name
+	474, // [474:476] is the sub-list for extension extendee
+	0,   // [0:474] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -25814,16 +26521,17 @@ func file_meta_proto_init() {
 		(*Answer_Replication)(nil),
 	}
 	file_meta_proto_msgTypes[136].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[208].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[237].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[266].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[201].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[210].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[243].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[272].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   268,
+			NumMessages:   275,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -1237,6 +1237,15 @@ func (s *Survey) inPurgeHistory(x *PurgeHistory) {
 	if len(x.Bucket) > 0 {
 		s.needs(12)
 	}
+	if len(x.Prefix) > 0 {
+		s.needs(16)
+	}
+	if x.Exact {
+		s.needs(16)
+	}
+	if len(x.After) > 0 {
+		s.needs(16)
+	}
 }
 
 func (s *Survey) inSetSnapshot(x *SetSnapshot) {
@@ -1272,6 +1281,15 @@ func (s *Survey) inStartRestore(x *StartRestore) {
 	if x.Spec != nil {
 		s.needs(12)
 		s.inRestoreSpec(x.Spec)
+	}
+	if len(x.Settings) > 0 {
+		s.needs(16)
+		for _, e := range x.Settings {
+			s.inPastSettingRef(e)
+		}
+	}
+	if x.Revision != 0 {
+		s.needs(16)
 	}
 }
 
@@ -2190,6 +2208,19 @@ func (s *Survey) inRestoreSpec(x *RestoreSpec) {
 	}
 	if x.Exact {
 		s.needs(12)
+	}
+}
+
+func (s *Survey) inPastSettingRef(x *PastSettingRef) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Name) > 0 {
+		s.needs(16)
+	}
+	if len(x.At) > 0 {
+		s.needs(16)
 	}
 }
 

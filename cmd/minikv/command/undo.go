@@ -125,7 +125,7 @@ func newUndoList(e *env) *cobra.Command {
 				return err
 			}
 			for _, o := range a.Objects {
-				by := actorText(ops.Change{AccessKey: o.AccessKey, User: o.User})
+				by := actorText(ops.Change{AccessKey: o.AccessKey, User: o.User, Lifecycle: o.Lifecycle})
 				if err := printLine(e, o, "%s\t%d\t%s\t%s\n", printable(o.Key), o.Size, utcText(o.DeletedMs), by); err != nil {
 					return err
 				}
@@ -147,13 +147,13 @@ func printLine(e *env, item any, format string, args ...any) error {
 }
 
 func newUndoSet(e *env) *cobra.Command {
-	var byDefault bool
+	var byDefault, yes bool
 	c := &cobra.Command{
 		Use: "set [BUCKET] PERIOD", Short: "Set how long deleted and overwritten objects are kept",
 		Long: "Set the soft delete period of a bucket, or with --default the store's default. PERIOD is a duration from 1s " +
 			"to 365d, off, or default for a bucket that follows the default again.\n\n" +
-			"A shorter period erases the older objects within seconds, and off erases all. Turning soft " +
-			"delete on in an upgraded store raises its format level, so older versions of minikv can no " +
+			"A shorter period erases the older objects within seconds, and off erases all. On a terminal, the command " +
+			"says how many and asks first. Turning soft delete on in an upgraded store raises its format level, so older versions of minikv can no " +
 			"longer open it.",
 		Example: "  minikv undo set --default 24h\n  minikv undo set photos 7d\n  minikv undo set scratch off",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -164,41 +164,74 @@ func newUndoSet(e *env) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&byDefault, "default", false, "set the period of all buckets that have none of their own")
+	c.Flags().BoolVar(&yes, "yes", false, "shorten a period without asking")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoStatusAnswer, error) {
 		q := &ops.UndoSetRequest{Period: args[len(args)-1]}
 		if !byDefault {
 			q.Bucket = bucketArg(args[0])
 		}
+		if !yes && e.interactive() {
+			if err := confirmPeriod(ctx, e, cl, *q); err != nil {
+				return nil, err
+			}
+		}
 		return ops.Call(ctx, cl, ops.UndoSet, q, nil)
-	}, func(a *ops.UndoStatusAnswer) error { return printUndoStatus(e, a) })
+	}, func(a *ops.UndoStatusAnswer) error {
+		if a.Erased != nil {
+			fmt.Fprintf(e.out, "the shorter period erases %d kept objects (%s)\n", a.Erased.Objects, bytesText(a.Erased.Bytes))
+		}
+		return printUndoStatus(e, a)
+	})
 	return c
 }
 
+// confirmPeriod asks the user before a period gets shorter.
+func confirmPeriod(ctx context.Context, e *env, cl *client.Client, q ops.UndoSetRequest) error {
+	q.DryRun = true
+	a, err := ops.Call(ctx, cl, ops.UndoSet, &q, nil)
+	if err != nil || a.Erased == nil {
+		return err
+	}
+	return e.confirm(ctx, fmt.Sprintf("This shortens the soft delete period of %d buckets, and permanently erases %d kept objects (%s) now.",
+		a.Erased.Buckets, a.Erased.Objects, bytesText(a.Erased.Bytes)))
+}
+
 func newUndoPurge(e *env) *cobra.Command {
-	var all, yes bool
+	var yes bool
+	q := new(ops.UndoPurgeRequest)
 	c := &cobra.Command{
-		Use: "purge [BUCKET] --yes", Short: "Permanently erase deleted and overwritten objects",
-		Long: "Erase what soft delete keeps of a bucket, which may be deleted, or with --all of all buckets. This cannot " +
-			"be undone. Snapshots keep their objects until they are removed. The data leaves the disks " +
-			"after queue.delay.",
+		Use: "purge [BUCKET[/PREFIX]] --yes", Short: "Permanently erase deleted and overwritten objects",
+		Long: "Erase what soft delete keeps of a key, a prefix or a bucket, which may be deleted, or with --all of all " +
+			"buckets. This cannot be undone. Objects that exist stay, and snapshots keep theirs until they are removed.\n\n" +
+			"No request can read the objects afterwards. Their bytes stay in the store's files until that space is " +
+			"compacted or reused, and in backups.",
+		Example: "  minikv undo purge photos --yes\n  minikv undo purge crm/people/4711.json --exact --yes",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if all {
+			if q.All {
 				return argsOf(0, 0)(cmd, args)
 			}
 			return argsOf(1, 1)(cmd, args)
 		},
 	}
-	c.Flags().BoolVar(&all, "all", false, "purge all buckets of the store")
+	c.Flags().BoolVar(&q.All, "all", false, "purge all buckets of the store")
+	c.Flags().BoolVar(&q.Exact, "exact", false, "only the key that equals PREFIX")
 	c.Flags().BoolVar(&yes, "yes", false, "confirm that the objects are permanently erased")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoPurgeAnswer, error) {
 		if !yes {
 			return nil, usagef("a purge cannot be undone: see what is kept with minikv undo status, and confirm with --yes")
 		}
-		return ops.Call(ctx, cl, ops.UndoPurge, &ops.UndoPurgeRequest{Bucket: bucketArg(argAt(args, 0)), All: all}, nil)
+		var err error
+		if q.Bucket, q.Prefix, err = cutBucket(argAt(args, 0)); err != nil {
+			return nil, err
+		}
+		return ops.Call(ctx, cl, ops.UndoPurge, q, nil)
 	}, func(a *ops.UndoPurgeAnswer) error {
 		_, err := fmt.Fprintf(e.out, "purged %d objects (%s on volumes)\n", a.Objects, bytesText(a.Bytes))
-		if a.Snapshots > 0 {
+		if a.Snapshots > 0 && q.Prefix == "" {
 			_, err = fmt.Fprintf(e.out, "%d snapshots still hold their objects: remove them with minikv snapshot rm\n", a.Snapshots)
+		}
+		for _, note := range a.Notes {
+			_, err = fmt.Fprintf(e.out, "note: %s\n", note)
 		}
 		return err
 	})

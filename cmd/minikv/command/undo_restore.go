@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -21,7 +22,8 @@ const (
 )
 
 const restoreHelp = "Without --yes, the command prints a plan and changes nothing. With it, the store runs a job " +
-	"that survives crashes, and the command waits for it. The exit code is 8 if keys or buckets were left out."
+	"that survives crashes, and the command waits for it. The exit code is 8 if keys, settings or buckets were " +
+	"left out, or if --key, --user or --lifecycle selects no change."
 
 // leftOutError says that a restore has not done all that was asked.
 type leftOutError struct{ what string }
@@ -54,8 +56,8 @@ func newUndoRestore(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "restore [BUCKET[/PREFIX]] --to MOMENT", Short: "Return a prefix, a bucket or all buckets to a past moment", Args: argsOf(0, 1),
 		Long: "Revert the changes since a moment: deleted and overwritten objects return, and newer ones are " +
-			"deleted. With --key or --user, only the changes of that caller are reverted. A key that " +
-			"somebody else has changed later stays as it is, and is reported.\n\n" + restoreHelp + "\n\n" + momentHelp,
+			"deleted. With --key or --user, only the changes of that caller are reverted, including those of " +
+			"the bucket's configuration. A key or setting that somebody else has changed later stays as it is, and is reported.\n\n" + restoreHelp + "\n\n" + momentHelp,
 		Example: "  minikv undo restore photos --to 2026-12-25T18:30:00Z\n  minikv undo restore --to 3h --key AKIAEXAMPLE --yes",
 	}
 	c.Flags().StringVar(&q.To, "to", "", "the `moment` to return to")
@@ -71,7 +73,8 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 	var yes, detach bool
 	conn.add(c, e)
 	c.Flags().StringVar(&q.AccessKey, "key", "", "only changes made with this `access-key`")
-	c.Flags().StringVar(&q.User, "user", "", "only changes made by the user or role of this `name`")
+	c.Flags().StringVar(&q.User, "user", "", "only changes made by the user or role of this `name`, or by root")
+	c.Flags().BoolVar(&q.Lifecycle, "lifecycle", false, "only changes made by lifecycle rules")
 	c.Flags().BoolVar(&q.Exact, "exact", false, "only the key that equals PREFIX")
 	c.Flags().BoolVar(&q.AllAccounts, "all-accounts", false, "as the store's root, also restore buckets of other accounts")
 	c.Flags().BoolVar(&yes, "yes", false, "carry out the plan")
@@ -97,7 +100,7 @@ func runRestore(e *env, c *cobra.Command, q *ops.RestoreRequest) {
 			if err != nil {
 				return err
 			}
-			return printRestorePlan(e, plan)
+			return cmp.Or(printRestorePlan(e, plan), unmatchedError(plan.RestoreReport))
 		}
 		a, err := ops.Call(cmd.Context(), cl, ops.UndoRestore, q, nil)
 		if err == nil && !detach {
@@ -147,7 +150,7 @@ func printRestorePlan(e *env, plan *ops.RestorePlan) error {
 		note(p.Retention && returns > 0, "note: up to %d objects get the bucket's default retention", returns)
 		note(p.Lifecycle && returns > 0, "note: the bucket's lifecycle rules may expire up to %d objects again", returns)
 	}
-	printSkipped(e, plan.Skipped, plan.Notes)
+	printRestoreReport(e, plan.RestoreReport, "revert")
 	if len(plan.Buckets) == 0 {
 		_, err := fmt.Fprintln(e.out, "there is nothing to restore")
 		return err
@@ -157,19 +160,61 @@ func printRestorePlan(e *env, plan *ops.RestorePlan) error {
 }
 
 func actorText(c ops.Change) string {
+	if c.Lifecycle {
+		return "lifecycle"
+	}
 	if c.User != "" {
 		return printable(c.AccessKey + " of " + c.User)
 	}
 	return printable(orDash(c.AccessKey))
 }
 
-func printSkipped(e *env, skipped []ops.SkippedBucket, notes []string) {
-	for _, note := range notes {
+// printRestoreReport prints what a plan or a restore says besides its objects. verb is for the
+// settings that it reverts.
+func printRestoreReport(e *env, r ops.RestoreReport, verb string) {
+	for _, s := range r.Settings {
+		what := fmt.Sprintf("the setting %s of %s", printable(s.Setting), s.Bucket)
+		if s.TimeMs != 0 {
+			what += fmt.Sprintf(" (changed %s by %s)", utcText(s.TimeMs), actorText(ops.Change{AccessKey: s.AccessKey, User: s.User}))
+		}
+		if s.Remains != "" {
+			fmt.Fprintf(e.out, "not reverted: %s: %s\n", what, s.Remains)
+		} else {
+			fmt.Fprintf(e.out, "%s %s\n", verb, what)
+		}
+	}
+	for _, note := range r.Notes {
 		fmt.Fprintf(e.out, "note: %s\n", note)
 	}
-	for _, s := range skipped {
+	for _, s := range r.Skipped {
 		fmt.Fprintf(e.out, "skipped %s: %s\n", s.Bucket, s.Reason)
 	}
+	if len(r.Callers) > 0 {
+		fmt.Fprintln(e.out, "No change matches. These callers made changes in that time:")
+	}
+	for _, c := range r.Callers {
+		fmt.Fprintf(e.out, "  %8d  %s\n", c.Changes, selectorText(c))
+	}
+}
+
+// selectorText shows a caller as the flags that select it.
+func selectorText(c ops.ChangingCaller) string {
+	switch {
+	case c.Lifecycle:
+		return "--lifecycle"
+	case c.AccessKey == "":
+		return "no caller is recorded: anonymous requests, TTLs, or lifecycle rules under an older version"
+	case c.User == "":
+		return printable("--key " + c.AccessKey)
+	}
+	return printable("--key " + c.AccessKey + ", or --user " + c.User)
+}
+
+func unmatchedError(r ops.RestoreReport) error {
+	if r.Unmatched {
+		return leftOutError{"no change in that time matches --key, --user or --lifecycle"}
+	}
+	return nil
 }
 
 // awaitRestore updates the jobs until none of them is running.
@@ -204,7 +249,7 @@ func awaitRestore(ctx context.Context, e *env, cl *client.Client, a *ops.Restore
 func reportRestore(e *env, a *ops.RestoreJobs) error {
 	whole := len(a.Skipped) == 0 && !slices.ContainsFunc(a.Jobs, func(j ops.RestoreJob) bool {
 		return j.State != "done" && j.State != "running" || j.Incomplete || j.Counts.Conflicts > 0
-	})
+	}) && !slices.ContainsFunc(a.Settings, func(s ops.SettingChange) bool { return s.Remains != "" })
 	if e.json {
 		if err := printJSON(e.out, a); err != nil {
 			return err
@@ -213,15 +258,15 @@ func reportRestore(e *env, a *ops.RestoreJobs) error {
 		for _, job := range a.Jobs {
 			printRestoreJob(e, job)
 		}
-		printSkipped(e, a.Skipped, a.Notes)
+		printRestoreReport(e, a.RestoreReport, "reverted")
 		if len(a.Jobs) == 0 {
 			fmt.Fprintln(e.out, "there is nothing to restore")
 		}
 	}
 	if !whole {
-		return leftOutError{"the restore has left out some keys or buckets"}
+		return leftOutError{"the restore has left out some keys, settings or buckets"}
 	}
-	return nil
+	return unmatchedError(a.RestoreReport)
 }
 
 func printRestoreJob(e *env, job ops.RestoreJob) {

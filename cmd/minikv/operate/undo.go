@@ -12,7 +12,6 @@ import (
 
 	"minikv/gateway/iam"
 	"minikv/gateway/metadata"
-	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
@@ -209,77 +208,6 @@ func snapshotOf(bucket string, row *metapb.SnapshotRow) *ops.Snapshot {
 	return &ops.Snapshot{Name: row.Name, Alias: object.Alias(bucket, row.Name), TimeMs: row.At.GetTimeMs()}
 }
 
-func (u undo) set(q *ops.UndoSetRequest) (*ops.UndoStatusAnswer, error) {
-	op := &metapb.SetSoftDelete{Bucket: q.Bucket}
-	if q.Period != "default" || q.Bucket == "" {
-		d, err := config.ParseSoftDelete(q.Period)
-		if err != nil {
-			return nil, u.fail(errs.Invalid, "%q is not a soft delete period: give off, or a duration from 1s to 365d", q.Period)
-		}
-		op.KeepS = new(uint32(d / time.Second))
-	}
-	err := u.rootOnly()
-	if q.Bucket != "" {
-		var b *metapb.BucketHistory
-		if b, err = u.existing(q.Bucket); err == nil {
-			err = cmp.Or(u.authorizeErasure(b.Bucket), u.mayRaise())
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	inUse, err := u.inUse()
-	if err == nil && (inUse || op.GetKeepS() > 0 || q.Bucket != "" && op.KeepS != nil) {
-		if _, err = u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_SetSoftDelete{SetSoftDelete: op}}); err == nil {
-			err = u.meta.RefreshLayout(u.ctx)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	return u.status(&ops.UndoStatusRequest{Bucket: q.Bucket})
-}
-
-// purge ends the history at once, and then drops its rows.
-func (u undo) purge(q *ops.UndoPurgeRequest) (*ops.UndoPurgeAnswer, error) {
-	if err := u.rootOnly(); q.All && err != nil {
-		return nil, err
-	}
-	h, err := u.history(q.Bucket)
-	if err != nil {
-		return nil, err
-	}
-	for _, b := range h.Buckets {
-		if err := u.authorizeErasure(b.Bucket); err != nil {
-			return nil, err
-		}
-	}
-	a := new(ops.UndoPurgeAnswer)
-	if inUse, err := u.inUse(); err != nil || !inUse {
-		return a, err
-	}
-	purge := func(op *metapb.PurgeHistory) error {
-		_, err := u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_PurgeHistory{PurgeHistory: op}})
-		return err
-	}
-	if q.All {
-		err = purge(new(metapb.PurgeHistory))
-	}
-	for _, b := range h.Buckets {
-		if !q.All && err == nil {
-			err = purge(&metapb.PurgeHistory{BucketId: b.Bucket.Id, Bucket: b.Bucket.Name})
-		}
-		for more := true; more && err == nil; {
-			var r *metapb.Result
-			r, err = u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_TrimHistory{TrimHistory: &metapb.TrimHistory{BucketId: b.Bucket.Id}}})
-			more = r.GetTrimmed().GetMore()
-			a.Objects, a.Bytes = a.Objects+r.GetTrimmed().GetRows(), a.Bytes+r.GetTrimmed().GetBytes()
-		}
-		a.Snapshots += b.Bucket.Snapshots
-	}
-	return a, err
-}
-
 func (u undo) addSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
 	at, err := u.moment(q.At)
 	if err != nil {
@@ -376,9 +304,10 @@ func (u undo) deleted(q *ops.DeletedRequest) (*ops.DeletedAnswer, error) {
 			a.Prefixes = append(a.Prefixes, c.Key)
 			continue
 		}
-		key, user, _ := strings.Cut(c.By, " ")
+		key, user := object.CutActor(c.By)
 		a.Objects = append(a.Objects, ops.DeletedObject{
-			Key: c.Key, Size: c.Size, DeletedMs: c.TimeMs, AccessKey: key, User: user, Alias: object.Alias(q.Bucket, hex.EncodeToString(c.Before)),
+			Key: c.Key, Size: c.Size, DeletedMs: c.TimeMs, AccessKey: key, User: user, Lifecycle: c.By == object.LifecycleActor,
+			Alias: object.Alias(q.Bucket, hex.EncodeToString(c.Before)),
 		})
 	}
 	return a, nil
@@ -395,8 +324,10 @@ var changeKinds = map[uint32]string{
 
 func appendChanges(dst []ops.Change, changes []*metapb.Change) []ops.Change {
 	for _, c := range changes {
-		key, user, _ := strings.Cut(c.By, " ")
-		dst = append(dst, ops.Change{Key: c.Key, Kind: changeKinds[c.Kind], Size: c.Size, TimeMs: c.TimeMs, AccessKey: key, User: user})
+		key, user := object.CutActor(c.By)
+		dst = append(dst, ops.Change{
+			Key: c.Key, Kind: changeKinds[c.Kind], Size: c.Size, TimeMs: c.TimeMs, AccessKey: key, User: user, Lifecycle: c.By == object.LifecycleActor,
+		})
 	}
 	return dst
 }

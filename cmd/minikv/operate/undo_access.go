@@ -1,6 +1,8 @@
 package operate
 
 import (
+	"cmp"
+
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
 	"minikv/internal/errs"
@@ -40,14 +42,18 @@ func (u undo) rootOnly() error {
 	return nil
 }
 
-func bucketWithRules(m *metapb.MomentAnswer) (*iam.Bucket, error) {
+func documentsOf(m *metapb.MomentAnswer) (documents.Set, error) {
 	set := documents.Set{}
 	for _, d := range m.Documents {
 		if err := set.Stored(d.Name, d.Document); err != nil {
 			return nil, err
 		}
 	}
-	return &iam.Bucket{Name: m.Bucket.Name, Owner: m.Bucket.Owner, Rules: documents.RulesOf(set)}, nil
+	return set, nil
+}
+
+func withRules(b *metapb.BucketRow, set documents.Set) *iam.Bucket {
+	return &iam.Bucket{Name: b.Name, Owner: b.Owner, Rules: documents.RulesOf(set)}
 }
 
 // findToList is find for a request that names the keys below a prefix.
@@ -57,11 +63,11 @@ func (u undo) findToList(bucket, prefix, moment string) (*metapb.MomentAnswer, e
 	if err != nil {
 		return nil, err
 	}
-	b, err := bucketWithRules(m)
+	set, err := documentsOf(m)
 	if err != nil {
 		return nil, err
 	}
-	return m, u.authorizeListing(u.binding(b, m.Deleted))
+	return m, u.authorizeListing(u.binding(withRules(m.Bucket, set), m.Deleted))
 }
 
 // binding returns a bucket with the rules that bind the caller. The root of an account can remove
@@ -97,14 +103,50 @@ func (u undo) authorizeRestore(t target, q *ops.RestoreRequest) error {
 	return caller.Authorize(iam.Work{Bucket: u.binding(b, t.Deleted), Keys: *u.keys, Effects: effects, OtherAccounts: q.AllAccounts})
 }
 
-// authorizeErasure refuses a change that can erase the history of a whole bucket, if a policy
-// denies the operation's right on any of its keys. Root manages the space of all accounts.
+// authorizeErasure refuses a change that can erase the history of a bucket or of the request's
+// keys, if a policy denies the operation's right on any of them. Root manages the space of all
+// accounts.
 func (u undo) authorizeErasure(b *metapb.BucketRow) error {
-	return u.caller().Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, OtherAccounts: true})
+	keys := cmp.Or(u.keys, new(iam.Keys))
+	return u.caller().Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, Keys: *keys, OtherAccounts: true})
 }
 
 // mayUseJob reports whether a restore job is on keys of the caller. b is nil if the bucket is gone.
 func (u undo) mayUseJob(b *metapb.BucketRow, spec *metapb.RestoreSpec) bool {
 	u.keys = &iam.Keys{Prefix: spec.GetPrefix(), Exact: spec.GetExact()}
 	return b != nil && u.may(b) && u.caller().Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, Keys: *u.keys}) == nil
+}
+
+// mayConfigure reports whether the caller may change a bucket's configuration by a restore: it
+// needs the right to restore the whole bucket, and the action of the change itself. The store's
+// root has no actions in other accounts, and needs none with allAccounts.
+func (u undo) mayConfigure(b *iam.Bucket, action iam.Action, allAccounts bool) bool {
+	if u.caller() == nil {
+		return true
+	}
+	caller := *u.caller()
+	caller.Right = ops.RightUndoRestore
+	work := iam.Work{Bucket: b, OtherAccounts: allAccounts}
+	if caller.Who.CanonicalID == b.Owner {
+		work.Needs = []iam.Action{action}
+	} else {
+		work.Effects = []iam.Action{action}
+	}
+	return caller.MayUse(b.Name, b.Owner) && caller.Authorize(work) == nil
+}
+
+// maySetQuota is mayConfigure for the quota, for which either of two actions is enough.
+func (u undo) maySetQuota(b *iam.Bucket, allAccounts bool) (allowed bool) {
+	if u.caller() == nil {
+		return true
+	}
+	caller := *u.caller()
+	for _, caller.Right = range []iam.Action{"usage:PutQuota", "admin:SetBucketQuota"} {
+		if caller.Authorize(iam.Work{Bucket: b, OtherAccounts: allAccounts}) != nil {
+			return false
+		}
+		allowed = allowed || caller.MayUse(b.Name, b.Owner)
+	}
+	caller.Right = ops.RightUndoRestore
+	return allowed && caller.MayUse(b.Name, b.Owner)
 }

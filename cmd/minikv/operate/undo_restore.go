@@ -25,19 +25,21 @@ const (
 // target is the restore of one bucket.
 type target struct {
 	*metapb.MomentAnswer
-	spec   *metapb.RestoreSpec
-	bucket *iam.Bucket // with today's rules
+	spec     *metapb.RestoreSpec
+	settings settings
+	bucket   *iam.Bucket // with the rules of those settings
+	actors   *actors     // whom the pages of its plan have named so far
 }
 
-// leftOut is what the answer to a restore says besides its plans or jobs.
-type leftOut struct {
-	skipped []ops.SkippedBucket
-	notes   []string
+// restoreReport is what the answer to a restore says besides its plans or jobs.
+type restoreReport struct {
+	ops.RestoreReport
+	actors actors
 }
 
 // eachTarget calls f for the bucket of a request, or for all buckets. In that case it returns the
 // buckets that can't be restored, instead of failing.
-func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out leftOut, err error) {
+func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out restoreReport, err error) {
 	to, err := u.moment(q.To)
 	until, badUntil := u.moment(q.Until)
 	if err = cmp.Or(err, badUntil); err == nil && to == "" && q.To != "" {
@@ -48,10 +50,13 @@ func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out leftO
 	}
 	for _, text := range []string{q.To, q.Until} {
 		if t, err := time.Parse(time.RFC3339, text); err == nil && t.Nanosecond() > 0 {
-			out.notes = append(out.notes, fmt.Sprintf("%s means the beginning of its second, %s", text, t.Format(time.RFC3339)))
+			out.Notes = append(out.Notes, fmt.Sprintf("%s means the beginning of its second, %s", text, t.Format(time.RFC3339)))
 		}
 	}
 	h, err := u.history(q.Bucket)
+	if err == nil {
+		err = u.meta.RefreshLayout(u.ctx) // for the format level
+	}
 	if err != nil {
 		return out, err
 	}
@@ -62,18 +67,21 @@ func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out leftO
 		}
 		err := u.restoreName(q, rest[:n], to, until, &out, f)
 		if q.Bucket == "" && slices.Contains([]errs.Kind{errs.Conflict, errs.NoSuchBucket, errs.AccessDenied, errs.LimitExceeded}, errs.KindOf(err)) {
-			out.skipped = append(out.skipped, ops.SkippedBucket{Bucket: name, Reason: errs.Message(err)})
+			out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: errs.Message(err)})
 		} else if err != nil {
 			return out, err
 		}
 		rest = rest[n:]
+	}
+	if out.Unmatched = q.Filtered() && !out.actors.matched; out.Unmatched {
+		out.Callers = out.actors.callers()
 	}
 	return out, nil
 }
 
 // restoreName calls f for one of the buckets that have had a name, and reports what that leaves
 // out.
-func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, until string, out *leftOut, f func(target) error) error {
+func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, until string, out *restoreReport, f func(target) error) error {
 	name := named[0].Bucket.Name
 	t, err := u.target(q, named, to, until)
 	if err != nil {
@@ -82,8 +90,8 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 	for _, b := range named {
 		switch order, oldest := bytes.Compare(b.Bucket.Id, t.Bucket.Id), hex.EncodeToString(b.Floor.GetStamp()); {
 		case order == 0 && q.Undelete && to == "" && shortened(b, u.now):
-			out.notes = append(out.notes, fmt.Sprintf("lack of space has pushed out what was deleted in %s before %s", name, timeText(b.Floor.TimeMs)))
-		case order < 0 && b.DeletedMs > t.At.TimeMs && b.Kept.GetKeptRows() > 0 && (q.Undelete || q.AccessKey != "" || q.User != ""):
+			out.Notes = append(out.Notes, fmt.Sprintf("lack of space has pushed out what was deleted in %s before %s", name, timeText(b.Floor.TimeMs)))
+		case order < 0 && b.DeletedMs > t.At.TimeMs && b.Kept.GetKeptRows() > 0 && (q.Undelete || q.Filtered()):
 			earlier := *q
 			earlier.Bucket = "" // so that it has no spec without objects that return
 			e, err := u.target(&earlier, named, oldest, until)
@@ -91,13 +99,24 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 				return err
 			}
 			if e.spec != nil {
-				out.skipped = append(out.skipped, ops.SkippedBucket{Bucket: name, Reason: fmt.Sprintf("an earlier bucket of this name was deleted "+
+				out.actors.matched = true
+				out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: fmt.Sprintf("an earlier bucket of this name was deleted "+
 					"at %s; while the name is free, minikv undelete %s --since %s brings it back", timeText(b.DeletedMs), name, oldest)})
 			}
 		}
 	}
+	if t.settings.expired {
+		out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: "that caller has changed the lifecycle rules, and rules have " +
+			"deleted objects: repeat the command with --lifecycle instead of the caller to bring them back"})
+	}
+	if t.actors != nil {
+		out.actors.merge(t.actors, u.authorizeListing(u.binding(t.bucket, t.Deleted)) == nil)
+	}
 	switch {
 	case t.spec == nil:
+		if !t.Deleted { // no object changes, but a setting may remain
+			out.Settings = append(out.Settings, t.settings.changes...)
+		}
 		return nil
 	case t.Deleted && named[len(named)-1].DeletedMs == 0:
 		return u.fail(errs.Conflict, "bucket %q was deleted, and another bucket has its name by now: delete that one, or copy the objects "+
@@ -109,7 +128,17 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 	if err := u.authorizeRestore(t, q); err != nil {
 		return err
 	}
-	return conflictOfState(f(t))
+	if err := f(t); err != nil {
+		return conflictOfState(err)
+	}
+	out.Settings = append(out.Settings, t.settings.changes...)
+	if t.Deleted && t.bucket.Rules.Public() {
+		out.Notes = append(out.Notes, fmt.Sprintf("%s returns with a public policy or ACL", name))
+	}
+	if q.Lifecycle && t.settings.expires {
+		out.Notes = append(out.Notes, fmt.Sprintf("%s still has lifecycle rules, which may expire the objects again", name))
+	}
+	return nil
 }
 
 // checkOwner refuses to bring back a deleted bucket whose account was removed: nobody could use it.
@@ -134,7 +163,10 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 		return t, err
 	}
 	spec := &metapb.RestoreSpec{Prefix: q.Prefix, To: t.At.Stamp, AccessKey: q.AccessKey, User: q.User, Undelete: q.Undelete, Exact: q.Exact}
-	filtered, gone := q.AccessKey != "" || q.User != "", t.Deleted && t.NotKept != "" && deletedBefore(named, t)
+	if q.Lifecycle {
+		spec.User = object.LifecycleUser
+	}
+	filtered, gone := q.Filtered(), t.Deleted && t.NotKept != "" && deletedBefore(named, t)
 	switch {
 	case t.Snapshot && (filtered || q.Undelete || until != ""):
 		return t, u.fail(errs.Invalid, "a snapshot is restored as a whole, for all keys and users and up to now: give a time instead")
@@ -159,13 +191,24 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 			return t, u.fail(errs.Invalid, "the end %s is before the moment %s", q.Until, q.To)
 		}
 	}
-	if t.bucket, err = bucketWithRules(t.MomentAnswer); err != nil {
+	t.spec, t.actors = spec, new(actors)
+	if t.settings, err = u.planSettings(q, t); err != nil {
 		return t, err
 	}
-	if rules := t.bucket.Rules; rules != nil {
-		spec.BlockPublic = rules.NotPublicACL
+	if t.bucket = withRules(t.Bucket, t.settings.documents); t.bucket.Rules != nil {
+		spec.BlockPublic = t.bucket.Rules.NotPublicACL
 	}
-	if t.spec = spec; q.Bucket == "" && (!t.Deleted || q.Undelete || t.NotKept != "") || t.Deleted && filtered {
+	if filtered && !t.actors.matched {
+		err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
+			t.actors.add(page)
+			return !t.actors.matched
+		})
+		if err != nil {
+			return t, err
+		}
+	}
+	needsJob := !t.Deleted && len(t.settings.reverted) > 0
+	if q.Bucket == "" && !needsJob && (!t.Deleted || q.Undelete || t.NotKept != "") || t.Deleted && filtered {
 		if idle, err := u.idle(t); err != nil || idle {
 			t.spec = nil
 			return t, err
@@ -196,11 +239,7 @@ func (u undo) idle(t target) (idle bool, err error) {
 func (u undo) eachPage(t target, f func(*metapb.RestorePlanAnswer) bool) error {
 	q := &metapb.RestorePlanQuery{Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: t.spec}
 	for {
-		a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_RestorePlan{RestorePlan: q}})
-		page := a.GetRestorePlan()
-		if err == nil && page.Impossible != "" {
-			err = u.fail(errs.Conflict, "%s", page.Impossible)
-		}
+		page, err := u.readPlan(q)
 		if err != nil || !f(page) || page.Step.Done {
 			return err
 		}
@@ -208,10 +247,21 @@ func (u undo) eachPage(t target, f func(*metapb.RestorePlanAnswer) bool) error {
 	}
 }
 
+func (u undo) readPlan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, error) {
+	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_RestorePlan{RestorePlan: q}})
+	page := a.GetRestorePlan()
+	if err == nil && page.Impossible != "" {
+		err = u.fail(errs.Conflict, "%s", page.Impossible)
+	}
+	return page, err
+}
+
 // planOf goes through all that the restore of a bucket would do, and names the first changes.
 func (u undo) planOf(t target, changes int) (*ops.BucketPlan, error) {
-	b := t.Bucket
-	p := &ops.BucketPlan{Bucket: b.Name, Recreate: t.Deleted, Partial: t.spec.Partial, Retention: b.Lock != nil, Lifecycle: b.Expires, Changes: []ops.Change{}}
+	p := &ops.BucketPlan{
+		Bucket: t.Bucket.Name, Recreate: t.Deleted, Partial: t.spec.Partial, Retention: t.settings.lock != nil, Lifecycle: t.settings.expires,
+		Changes: []ops.Change{},
+	}
 	return p, u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
 		addCounts(&p.Counts, page.Counts)
 		p.Changes = appendChanges(p.Changes, page.Changes[:min(len(page.Changes), changes-len(p.Changes))])
@@ -244,22 +294,24 @@ func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
 		}
 		return err
 	})
-	a.Skipped, a.Notes = out.skipped, out.notes
+	a.RestoreReport = out.RestoreReport
 	return a, err
 }
 
 func (u undo) restore(q *ops.RestoreRequest) (a *ops.RestoreJobs, err error) {
 	a, u.keys = &ops.RestoreJobs{Jobs: []ops.RestoreJob{}}, &iam.Keys{Prefix: q.Prefix, Exact: q.Exact}
 	out, err := u.eachTarget(q, func(t target) error {
-		r, err := u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_StartRestore{StartRestore: &metapb.StartRestore{
-			Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: t.spec,
-		}}})
+		op := &metapb.StartRestore{Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: t.spec, Settings: t.settings.reverted}
+		if len(op.Settings) > 0 {
+			op.Revision = t.Bucket.Revision
+		}
+		r, err := u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_StartRestore{StartRestore: op}})
 		if err == nil {
 			a.Jobs = append(a.Jobs, jobOf(r.GetRestore()))
 		}
 		return err
 	})
-	a.Skipped, a.Notes = out.skipped, out.notes
+	a.RestoreReport = out.RestoreReport
 	return a, err
 }
 

@@ -234,7 +234,7 @@ func (s *Service) storeDocument(ctx context.Context, c *config, op *metapb.SetBu
 		return err
 	}
 	op.Bucket = &metapb.BucketRef{Name: c.bucket.Name, Id: c.bucket.Id, Revision: c.bucket.Revision}
-	res, err := s.propose(ctx, &metapb.Command{Op: &metapb.Command_SetBucketConfig{SetBucketConfig: op}})
+	res, err := s.propose(ctx, &metapb.Command{By: metadata.SettingActor(ctx, s.meta), Op: &metapb.Command_SetBucketConfig{SetBucketConfig: op}})
 	if err == nil {
 		c.bucket = res.GetBucket()
 	}

@@ -9,6 +9,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/internal/sites"
 	"minikv/gateway/internal/sites/standbypb"
+	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -165,6 +166,7 @@ func (s *Service) pairWith(ctx context.Context, q *ops.RemoteAddRequest, action 
 // enable turns on versioning, and object lock if that is asked for.
 func (s *Service) enable(ctx context.Context, c *config, lock bool) error {
 	do := func(cmd *metapb.Command) error {
+		cmd.By = metadata.SettingActor(ctx, s.meta)
 		res, err := s.propose(ctx, cmd)
 		if err == nil {
 			c.bucket = res.GetBucket()

@@ -80,6 +80,18 @@ func (c *call) putBucketACL() error {
 }
 
 func (c *call) getBucketACL() error {
+	if isAlias(string(c.bucket)) {
+		row, set, err := c.s.objects.PastConfig(c.HTTP.Context(), c.ask())
+		if err != nil {
+			return err
+		}
+		var acl *iam.ACL
+		if rules := documents.RulesOf(set); rules != nil {
+			acl = rules.Counting(rules.ACL)
+		}
+		c.sendACL(acl, row.Owner)
+		return nil
+	}
 	permit, err := c.allow()
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ func (c *call) document() error {
 }
 
 func (c *call) getDocument(t *documents.Type) error {
-	set, err := c.s.objects.Documents(c.HTTP.Context(), c.ask())
+	set, err := c.shownDocuments()
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (c *call) setDocument(t *documents.Type, read func() (documents.Document, e
 
 // getPolicyStatus tells whether the bucket's policy or ACL opens it to everybody.
 func (c *call) getPolicyStatus() error {
-	set, err := c.s.objects.Documents(c.HTTP.Context(), c.ask())
+	set, err := c.shownDocuments()
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func lockOf(l *metapb.Lock) s3.ObjectLock {
 }
 
 func (c *call) getBucketLock() error {
-	row, err := c.bucketRow()
+	row, err := c.shownRow()
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (c *call) wrote(res *metapb.PutResult) {
 }
 
 func (c *call) getVersioning() error {
-	row, err := c.bucketRow()
+	row, err := c.shownRow()
 	if err != nil {
 		return err
 	}

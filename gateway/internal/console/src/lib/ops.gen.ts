@@ -138,6 +138,14 @@ export type Change = {
   time_ms?: number;
   access_key?: string;
   user?: string;
+  lifecycle?: boolean;
+};
+
+export type ChangingCaller = {
+  access_key?: string;
+  user?: string;
+  lifecycle?: boolean;
+  changes: number;
 };
 
 export type ClockAcceptRequest = {
@@ -202,6 +210,7 @@ export type DeletedObject = {
   deleted_ms: number;
   access_key?: string;
   user?: string;
+  lifecycle?: boolean;
   alias: string;
 };
 
@@ -1052,6 +1061,9 @@ export type RestoreJobs = {
   jobs: Array<RestoreJob>;
   skipped?: Array<SkippedBucket>;
   notes?: Array<string>;
+  settings?: Array<SettingChange>;
+  unmatched?: boolean;
+  callers?: Array<ChangingCaller>;
 };
 
 export type RestoreJobsRequest = {
@@ -1062,6 +1074,9 @@ export type RestorePlan = {
   buckets: Array<BucketPlan>;
   skipped?: Array<SkippedBucket>;
   notes?: Array<string>;
+  settings?: Array<SettingChange>;
+  unmatched?: boolean;
+  callers?: Array<ChangingCaller>;
 };
 
 export type RestoreRequest = {
@@ -1074,6 +1089,7 @@ export type RestoreRequest = {
   user?: string;
   undelete?: boolean;
   partial?: boolean;
+  lifecycle?: boolean;
   all_accounts?: boolean;
 };
 
@@ -1083,6 +1099,15 @@ export type ResumeAnswer = {
 
 export type ResumeRequest = {
   keep_unreferenced?: boolean;
+};
+
+export type SettingChange = {
+  bucket: string;
+  setting: string;
+  time_ms?: number;
+  access_key?: string;
+  user?: string;
+  remains?: string;
 };
 
 export type SettingInfo = {
@@ -1497,26 +1522,37 @@ export type TracedRequest = {
   recent?: boolean;
 };
 
+export type UndoErased = {
+  buckets: number;
+  objects: number;
+  bytes: number;
+};
+
 export type UndoPurgeAnswer = {
   objects: number;
   bytes: number;
   snapshots: number;
+  notes?: Array<string>;
 };
 
 export type UndoPurgeRequest = {
   bucket?: string;
   all?: boolean;
+  prefix?: string;
+  exact?: boolean;
 };
 
 export type UndoSetRequest = {
   bucket?: string;
   period: string;
+  dry_run?: boolean;
 };
 
 export type UndoStatusAnswer = {
   default_seconds: number;
   buckets: Array<BucketState>;
   next?: string;
+  erased?: UndoErased;
 };
 
 export type UndoStatusRequest = {

@@ -3,7 +3,14 @@ import { useEffect, useState } from "preact/hooks";
 import { op } from "../../lib/admin";
 import { minikv } from "../../lib/command";
 import { count, plural, visible } from "../../lib/format";
-import type { BucketPlan, RestoreCounts, RestoreJob, RestoreRequest } from "../../lib/ops.gen";
+import type {
+  BucketPlan,
+  ChangingCaller,
+  RestoreCounts,
+  RestoreJob,
+  RestorePlan,
+  RestoreRequest,
+} from "../../lib/ops.gen";
 import { reloadAll, useQuery } from "../../lib/query";
 import { Button } from "../../ui/Button";
 import { ShowCommand } from "../../ui/Command";
@@ -154,19 +161,58 @@ function Preview({ plan }: { plan: BucketPlan }) {
   );
 }
 
-function commandOf({ bucket, prefix, exact, to, access_key: key, user, partial, undelete }: Request): string {
+function callerText({ access_key: key, user, lifecycle }: ChangingCaller): string {
+  if (lifecycle) return "Lifecycle rules";
+  if (!key) return "Anonymous or not recorded";
+  return visible(user ? `${key} of ${user}` : key);
+}
+
+/** Shows what becomes of the bucket's configuration, and who made changes if the filter matches none. */
+function Report({ plan }: { plan: RestorePlan }) {
+  return (
+    <>
+      {plan.settings?.map(({ setting, remains }) => (
+        <Notice tone={remains ? "warn" : "info"} key={setting}>
+          {remains ? `The setting ${setting} is not reverted: ${remains}.` : `The setting ${setting} is reverted.`}
+        </Notice>
+      ))}
+      {plan.unmatched && (
+        <Notice tone="warn" title="No change in that time matches">
+          {plan.callers?.map((caller) => (
+            <p key={callerText(caller)}>
+              {callerText(caller)}: {plural(caller.changes, "change")}
+            </p>
+          ))}
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function commandOf({
+  bucket,
+  prefix,
+  exact,
+  to,
+  access_key: key,
+  user,
+  lifecycle,
+  partial,
+  undelete,
+}: Request): string {
   const target = targetOf(bucket, prefix);
   if (undelete) return minikv(["undelete", target], { since: to, exact, yes: true });
-  return minikv(["undo", "restore", target], { to, key, user, exact, partial, yes: true });
+  return minikv(["undo", "restore", target], { to, key, user, lifecycle, exact, partial, yes: true });
 }
 
 function Restore({ title, base }: { title: string; base: Request }) {
-  const [by, setBy] = useState<"" | "access_key" | "user">("");
+  const [by, setBy] = useState<"" | "access_key" | "user" | "lifecycle">("");
   const [who, setWho] = useState("");
   const [partial, setPartial] = useState(false);
-  const request: Request = { ...base, ...(by && { [by]: who.trim() }), ...(partial && { partial }) };
+  const named = by === "access_key" || by === "user";
+  const request: Request = { ...base, ...(by && { [by]: named ? who.trim() : true }), ...(partial && { partial }) };
   // A plan reads every changed key, so it waits until the user has stopped typing.
-  const wanted = by && !who.trim() ? "" : JSON.stringify(request);
+  const wanted = named && !who.trim() ? "" : JSON.stringify(request);
   const planned = useDebounced(wanted);
   const query = useQuery(
     async (signal) => (planned ? op("undo/plan", JSON.parse(planned) as Request, signal) : undefined),
@@ -179,6 +225,8 @@ function Restore({ title, base }: { title: string; base: Request }) {
   const final = replaces && !!state && !isOn(state);
   const start = async () => {
     if (!query.data || planned !== wanted) throw new Error("The preview is not ready. Check it, and submit again.");
+    if (query.data.unmatched)
+      throw new Error("No change in that time matches. Choose one of the callers in the preview.");
     const { jobs, skipped } = await op("undo/restore", request);
     if (!jobs[0]) throw new Error(sentence(skipped?.[0]?.reason ?? "There is nothing to restore"));
     openDialog(<Progress id={jobs[0].id} total={plan && changesOf(plan.counts)} />);
@@ -218,10 +266,11 @@ function Restore({ title, base }: { title: string; base: Request }) {
                   ["", "Everybody"],
                   ["access_key", "One access key"],
                   ["user", "One user or role"],
+                  ["lifecycle", "Lifecycle rules"],
                 ]}
               />
             </Field>
-            {by && (
+            {named && (
               <Field label={by === "user" ? "User or role" : "Access key"}>
                 <Input value={who} onChange={setWho} mono required />
               </Field>
@@ -243,6 +292,7 @@ function Restore({ title, base }: { title: string; base: Request }) {
               {[...(answer.notes ?? []), ...(answer.skipped ?? []).map((s) => s.reason)].map((note) => (
                 <Notice key={note}>{sentence(note)}</Notice>
               ))}
+              <Report plan={answer} />
               {plan ? <Preview plan={plan} /> : <h3>Preview: No changes</h3>}
             </>
           )

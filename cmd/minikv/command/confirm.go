@@ -1,0 +1,42 @@
+package command
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+)
+
+// interactive reports whether a person can answer a question. A script that captures the output is
+// not asked, even if it runs on a terminal.
+func (e *env) interactive() bool {
+	for _, stream := range []any{e.in, e.out, e.err} {
+		if f, ok := stream.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
+			return false
+		}
+	}
+	return true
+}
+
+// confirm says what is about to happen, and returns an error unless the user agrees.
+func (e *env) confirm(ctx context.Context, what string) error {
+	fmt.Fprintf(e.err, "%s Continue? [y/N] ", what)
+	answer := make(chan string, 1)
+	go func() { // a read of the terminal cannot be canceled
+		line, _ := bufio.NewReader(e.in).ReadString('\n')
+		answer <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case line := <-answer:
+		if line != "y" && line != "yes" {
+			return errors.New("nothing was changed")
+		}
+		return nil
+	}
+}

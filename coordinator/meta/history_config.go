@@ -1,0 +1,246 @@
+package meta
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// From object.LevelSettings on, the history of a bucket includes its configuration. A setting that
+// is replaced becomes a PastSettingRow, so a setting as of a moment is its first such row from that
+// moment on, or else today's. These rows are trimmed together with the PastRows, and count as
+// metadata that the bucket keeps, but not as objects.
+
+func pastSettingKey(bucket []byte, name string, stamp []byte) []byte {
+	return append(appendEscaped(tableKey(tablePastSettings, bucket), name), stamp...)
+}
+
+func pastSettingBytes(name string, valueBytes int) int64 {
+	return int64(pastRowBytes + 2*len(name) + valueBytes)
+}
+
+// rowSetting returns a setting that is part of a bucket's row, or nil for any other name.
+func rowSetting(b *metapb.BucketRow, name string) *metapb.Setting {
+	switch name {
+	case object.SettingVersioning:
+		return &metapb.Setting{Name: name, Versioning: b.Versioning}
+	case object.SettingObjectLock:
+		return &metapb.Setting{Name: name, ObjectLock: b.ObjectLock, Lock: b.Lock}
+	case object.SettingStorage:
+		return &metapb.Setting{Name: name, Storage: b.Storage}
+	case object.SettingSoftDelete:
+		return &metapb.Setting{Name: name, KeepS: b.KeepS}
+	}
+	return nil
+}
+
+func quotaSetting(u *metapb.UsageRow) *metapb.Setting {
+	return &metapb.Setting{Name: object.SettingQuota, QuotaBytes: u.GetQuotaBytes(), QuotaObjects: u.GetQuotaObjects()}
+}
+
+// hasSecrets reports whether a document has the credentials of another store. The history keeps
+// only a digest of it, because a rotation of the key ring would not reach a copy.
+func hasSecrets(name string) bool {
+	return name == object.RemotesDocument || name == object.OriginDocument
+}
+
+func documentSetting(name string, document []byte, bound []*metapb.Pair, expires bool) *metapb.Setting {
+	if hasSecrets(name) && len(document) > 0 {
+		sum := sha256.Sum256(document)
+		document = sum[:]
+	}
+	return &metapb.Setting{Name: name, Document: document, Bound: bound, Expires: expires && name == ExpiresName}
+}
+
+func storedDocument(r getter, b *metapb.BucketRow, name string) (*metapb.Setting, error) {
+	row := new(metapb.ConfigRow)
+	_, err := load(r, configKey(b.Id, name), row)
+	return documentSetting(name, row.Document, row.Bound, b.Expires), err
+}
+
+func (t *txn) keepsSettings(b *metapb.BucketRow) bool {
+	return t.m.cluster.Level >= object.LevelSettings && t.keeps(b)
+}
+
+// keepSetting gives a setting to the history, unless the one that replaces it is the same.
+func (t *txn) keepSetting(b *metapb.BucketRow, row *metapb.PastSettingRow, now *metapb.Setting) error {
+	if !t.keepsSettings(b) || proto.Equal(row.Was, now) {
+		return nil
+	}
+	u, err := t.usage(keptUsageKey(b.Id), true)
+	if err = cmpErr(err, t.changeHistory(b, func(*metapb.HistoryRow) {})); err != nil {
+		return err
+	}
+	at := t.present().Stamp
+	row.By, row.TimeMs, t.recorded = t.by, t.now(), true
+	t.put(orderKey(b.Id, at, pastSetting, now.Name), []byte{})
+	t.writesTo(b)
+	used := len(t.arena)
+	err = t.store(pastSettingKey(b.Id, now.Name, at), row)
+	t.sumKept(u, 0, 0, pastSettingBytes(now.Name, len(t.arena)-used))
+	return err
+}
+
+// storeSetting stores the row of a bucket in which one setting has changed.
+func (t *txn) storeSetting(old, b *metapb.BucketRow, name string) error {
+	return cmpErr(t.keepSetting(old, &metapb.PastSettingRow{Was: rowSetting(old, name)}, rowSetting(b, name)), t.storeBucket(b))
+}
+
+// keepDocument is keepSetting for the document that op is about to replace.
+func (t *txn) keepDocument(b *metapb.BucketRow, op *metapb.SetBucketConfig) (err error) {
+	if !t.keepsSettings(b) {
+		return nil
+	}
+	row := new(metapb.PastSettingRow)
+	if row.Was, err = storedDocument(t, b, op.Name); err != nil {
+		return err
+	}
+	if op.Workers != nil {
+		all, err := workersOf(t.b, b.Id)
+		if err != nil {
+			return err
+		}
+		row.Workers = &metapb.WorkerSet{Kind: op.Workers.Kind}
+		for _, w := range all {
+			if name, ok := strings.CutPrefix(w.Name, op.Workers.Kind+"/"); ok {
+				row.Workers.Names = append(row.Workers.Names, name)
+			}
+		}
+	}
+	return t.keepSetting(b, row, documentSetting(op.Name, op.Document, op.Bound, op.Expires))
+}
+
+// trimSetting is trimRow for a PastSettingRow.
+func (t *txn) trimSetting(b *metapb.BucketRow, order []byte, snapshots []*metapb.SnapshotRow) (int64, int, error) {
+	at, _, name := cutPlace(order[1+bucketIDLen:])
+	row, rowKey := new(metapb.PastSettingRow), pastSettingKey(b.Id, name, at)
+	value, found, err := t.peek(rowKey)
+	if err != nil || !found {
+		return 0, 0, cmpErr(err, broken("the history of the setting %q lacks its row of %x", name, at))
+	}
+	size := len(value)
+	if err := decodeRow(value, row); err != nil {
+		return 0, 0, err
+	}
+	if !row.Spared {
+		u, err := t.usage(keptUsageKey(b.Id), true)
+		if err != nil {
+			return 0, 0, err
+		}
+		t.sumKept(u, 0, 0, -pastSettingBytes(name, size))
+	}
+	if row.Spared, err = t.settingInSnapshot(b, name, at, snapshots); err != nil || row.Spared {
+		return row.TimeMs, size, cmpErr(err, t.store(rowKey, row))
+	}
+	t.remove(rowKey)
+	t.remove(order)
+	return row.TimeMs, size, nil
+}
+
+// settingInSnapshot reports whether one of the snapshots, which are sorted, shows the setting that
+// was replaced at a stamp: whether that was its first change after the last snapshot before it.
+func (t *txn) settingInSnapshot(b *metapb.BucketRow, name string, at []byte, snapshots []*metapb.SnapshotRow) (first bool, err error) {
+	for _, s := range slices.Backward(snapshots) {
+		if before(at, s.At.Stamp) {
+			continue
+		}
+		err = scan(t.b, pastSettingKey(b.Id, name, s.At.Stamp), prefixEnd(pastSettingKey(b.Id, name, nil)), func(k, _ []byte) (bool, error) {
+			first = bytes.HasSuffix(k, at)
+			return false, nil
+		})
+		break
+	}
+	return first, err
+}
+
+// eachPastSetting calls f with the name of each setting that has rows from a stamp on, and with an
+// iterator at the first of them. Those rows have the prefix.
+func eachPastSetting(r kv.Reader, bucket, from []byte, f func(name string, it *kv.Iter, prefix []byte) error) (err error) {
+	table := tableKey(tablePastSettings, bucket)
+	it, err := r.Iter(table, prefixEnd(table))
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmpErr(err, cmpErr(it.Err(), it.Close())) }()
+	for next := table; it.SeekGE(next); {
+		name, _, err := cutEscaped(it.Key()[len(table):])
+		if err != nil {
+			return err
+		}
+		prefix := pastSettingKey(bucket, name, nil)
+		if it.SeekGE(slices.Concat(prefix, from)) && bytes.HasPrefix(it.Key(), prefix) {
+			if err := f(name, it, prefix); err != nil {
+				return err
+			}
+		}
+		next = prefixEnd(prefix)
+	}
+	return nil
+}
+
+func pastSettingAt(it *kv.Iter) (*metapb.PastSettingRow, error) {
+	row := new(metapb.PastSettingRow)
+	value, err := it.Value()
+	return row, cmpErr(err, decodeRow(value, row))
+}
+
+// settingsKnown reports whether the history has all changes of a bucket's configuration since a
+// moment: either the format level has recorded them, or its revision shows that there were none.
+func (p history) settingsKnown(b *metapb.BucketRow, at *metapb.Moment) (known bool, err error) {
+	since, from := p.c.SettingsSince, at.Stamp
+	recorded := before(since.GetStamp(), from)
+	if at.TimeMs != 0 {
+		// The stamp of a time is that of the next recorded change, and so too late for the others.
+		recorded = since.GetTimeMs() < at.TimeMs
+		_, from, err = timeBefore(p.r, timeKey(at.TimeMs))
+	}
+	if p.c.Level >= object.LevelSettings && (recorded || before(since.GetStamp(), createdAt(b))) {
+		return true, err
+	}
+	revised := stamp(b.Revision, 0, 0)
+	return !before(createdAt(b), revised) || before(revised, from), err
+}
+
+// pastConfig reads the configuration of an alias as of its moment.
+func (v *view) pastConfig(b *metapb.BucketRow) (*metapb.GetConfigAnswer, error) {
+	p, err := v.history()
+	if err != nil || b.NotKept != "" {
+		return nil, cmpErr(err, refuse(errs.NoSuchBucket, "%s", b.NotKept))
+	}
+	if known, err := p.settingsKnown(b, b.At); err != nil || !known {
+		return nil, cmpErr(err, refuse(errs.NoSuchBucket, "the configuration of bucket %q may have changed since that moment, "+
+			"and is only kept from format level %d on", b.Name, object.LevelSettings))
+	}
+	documents := map[string]*metapb.Document{}
+	err = scanConfig(v.s, b.Id, func(name string, row *metapb.ConfigRow) {
+		documents[name] = &metapb.Document{Name: name, Document: row.Document, Bound: row.Bound}
+	})
+	err = cmpErr(err, eachPastSetting(v.s, b.Id, b.At.Stamp, func(name string, it *kv.Iter, _ []byte) error {
+		row, err := pastSettingAt(it)
+		switch was := row.GetWas(); name {
+		case object.SettingVersioning:
+			b.Versioning = was.GetVersioning()
+		case object.SettingObjectLock:
+			b.ObjectLock, b.Lock = was.GetObjectLock(), was.GetLock()
+		default:
+			documents[name] = &metapb.Document{Name: name, Document: was.GetDocument(), Bound: was.GetBound()}
+		}
+		return err
+	}))
+	a := &metapb.GetConfigAnswer{Bucket: b, Past: true}
+	for _, name := range slices.Sorted(maps.Keys(documents)) {
+		if d := documents[name]; len(d.Document) > 0 && !hasSecrets(name) {
+			a.Documents = append(a.Documents, d)
+		}
+	}
+	return a, err
+}

@@ -1,0 +1,72 @@
+package meta
+
+import (
+	"bytes"
+	"slices"
+
+	"minikv/proto/metapb"
+)
+
+// purgeKeys drops a page of the PastRows of some keys, and leaves the floor of the history where it
+// is: earlier moments then show the bucket as if those objects had never existed. A row stays if a
+// snapshot shows it, or if its version still exists, which would otherwise seem to be newer than it
+// is.
+func (t *txn) purgeKeys(op *metapb.PurgeHistory, res *metapb.Result) error {
+	b, _, err := t.history().bucketByID(op.BucketId, op.Bucket)
+	if err != nil {
+		return err
+	}
+	snapshots, err := snapshotsOf(t.b, b.Id)
+	if err != nil {
+		return err
+	}
+	out, table := new(metapb.TrimResult), tableKey(tablePast, b.Id)
+	res.Value, t.slicesLeft = &metapb.Result_Trimmed{Trimmed: out}, countSlicesTrim
+	keys := appendEscapedOpen(bytes.Clone(table), op.Prefix)
+	if op.Exact {
+		keys = pastPrefix(b.Id, op.Prefix)
+	}
+	from, rows, read := slices.MaxFunc([][]byte{keys, slices.Concat(table, op.After)}, bytes.Compare), 0, 0
+	if !before(from, prefixEnd(keys)) {
+		return nil
+	}
+	err = scan(t.b, from, prefixEnd(keys), func(k, value []byte) (bool, error) {
+		if out.More = rows == trimRowsMax || read > trimBytesMax || t.slicesLeft == 0; out.More {
+			out.Next = bytes.Clone(k[len(table):])
+			return false, nil
+		}
+		rows, read = rows+1, read+len(value)
+		key, rest, err := cutEscaped(k[len(table):])
+		row := new(metapb.PastRow)
+		if err = cmpErr(err, decodeRow(value, row)); err != nil {
+			return false, err
+		}
+		kind, at := rest[0], rest[1:]
+		exists, err := t.versionExists(b, key, row.Was.Version)
+		switch {
+		case err != nil:
+		case exists:
+			out.OfExisting++
+		case inSnapshot(snapshots, row, kind, at):
+			out.InSnapshots++
+		default:
+			out.Rows++
+			_, _, err = t.trimRow(b, orderKey(b.Id, at, kind, key), nil)
+		}
+		return true, err
+	})
+	t.noteFreed(out)
+	return err
+}
+
+func (t *txn) versionExists(b *metapb.BucketRow, key string, version []byte) (bool, error) {
+	cur, err := t.current(b.Id, key)
+	if err != nil {
+		return false, err
+	}
+	s, err := stackOf(t, b.Id, key)
+	if err != nil {
+		return false, err
+	}
+	return hasVersion(t, b.Id, key, version, cur, s)
+}

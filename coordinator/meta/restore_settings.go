@@ -1,0 +1,89 @@
+package meta
+
+import (
+	"bytes"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// A restore treats a setting like a key: it can get back its state before the unbroken run of meant
+// changes at the end of its history. The gateway decides which of them do.
+
+// settings plans the configuration of a bucket.
+func (l *planner) settings(h *metapb.HistoryRow) error {
+	return eachPastSetting(l.r, l.b.Id, l.spec.To, func(name string, it *kv.Iter, prefix []byte) error {
+		var c *metapb.SettingChange
+		for ok := true; ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
+			row, err := pastSettingAt(it)
+			if err != nil {
+				return err
+			}
+			at := bytes.Clone(it.Key()[len(prefix):])
+			l.noteActor(at, row.By)
+			meant := l.meant(at, row.By)
+			if meant && (c == nil || c.Conflict) {
+				c = &metapb.SettingChange{Was: row.Was, At: at}
+			}
+			if c != nil {
+				c.By, c.TimeMs, c.Conflict = row.By, row.TimeMs, !meant
+			}
+		}
+		now, err := l.setting(h, name)
+		if err != nil || c == nil {
+			return err
+		}
+		if c.Same = proto.Equal(c.Was, now); !c.Same || name == ExpiresName {
+			l.a.Settings = append(l.a.Settings, c)
+		}
+		return nil
+	})
+}
+
+// setting returns the present state of a setting.
+func (l *planner) setting(h *metapb.HistoryRow, name string) (*metapb.Setting, error) {
+	switch s := rowSetting(l.b, name); {
+	case s != nil:
+		return s, nil
+	case name != object.SettingQuota:
+		return storedDocument(l.r, l.b, name)
+	case h.Deleted != nil:
+		return quotaSetting(h.Quota), nil
+	}
+	u := new(metapb.UsageRow)
+	_, err := load(l.r, []byte(bucketUsageKey(l.b.Id)), u)
+	return quotaSetting(u), err
+}
+
+// putBackSetting brings back a setting from the history, and returns the bucket's new row. Object
+// lock stays on: only the default retention returns.
+func (t *txn) putBackSetting(old *metapb.BucketRow, ref *metapb.PastSettingRef) (*metapb.BucketRow, error) {
+	row := new(metapb.PastSettingRow)
+	if found, err := t.load(pastSettingKey(old.Id, ref.Name, ref.At), row); err != nil || !found {
+		return nil, cmpErr(err, refuse(errs.Conflict, "the history of bucket %q was trimmed since the restore was planned", old.Name))
+	}
+	if _, twice, err := t.peek(pastSettingKey(old.Id, ref.Name, t.present().Stamp)); err != nil || twice {
+		return nil, cmpErr(err, refuse(errs.Invalid, "the restore names the setting %q twice", ref.Name))
+	}
+	switch was := row.Was; {
+	case ref.Name == object.SettingVersioning:
+		return t.changeVersioning(old, was.Versioning)
+	case ref.Name == object.SettingObjectLock:
+		b := proto.CloneOf(old)
+		b.Lock, b.Revision = was.Lock, t.index
+		return b, t.storeSetting(old, b, ref.Name)
+	case ref.Name == object.SettingQuota:
+		_, err := t.changeQuota(old, was.QuotaBytes, was.QuotaObjects)
+		return old, err
+	case rowSetting(old, ref.Name) != nil || hasSecrets(ref.Name) || ref.Name == object.ReplicationDocument:
+		return nil, refuse(errs.Invalid, "a restore cannot bring back the setting %q", ref.Name)
+	default:
+		return t.changeDocument(old, &metapb.SetBucketConfig{
+			Name: ref.Name, Document: was.Document, Bound: was.Bound, Expires: was.Expires, Workers: row.Workers,
+		})
+	}
+}

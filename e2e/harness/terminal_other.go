@@ -1,0 +1,14 @@
+//go:build !linux
+
+package harness
+
+import (
+	"os"
+	"testing"
+)
+
+// OpenTerminal skips the test: pseudo-terminals are only opened on Linux.
+func OpenTerminal(t testing.TB) (screen, terminal *os.File) {
+	t.Skip("the test needs a pseudo-terminal of Linux")
+	return nil, nil
+}

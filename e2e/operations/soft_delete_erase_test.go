@@ -1,0 +1,97 @@
+package operations
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+)
+
+// A purge of a key or a prefix leaves the rest of the history, and names what holds the objects.
+func TestPurgeOfAKeyOrPrefix(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{})
+	c := n.AWS()
+	makeBucket(t, c, "crm", map[string]string{"people/1": "ann"})
+	undoCLI(t, n, 0, "snapshot", "add", "crm", "monthly")
+	putAll(t, c, "crm", map[string]string{"people/2": string(harness.ForVolumes("bob")), "people/22": "cy", "hr/1": "dee", "orders/1": "pen"})
+	then := object.Alias("crm", nextSecond(t))
+	deleteAll(t, c, "crm", harness.ListKeys(t, c, "crm")...)
+
+	require.Contains(t, undoCLI(t, n, 0, "undo", "purge", "crm/people/2", "--exact", "--yes"), "purged 1 objects")
+	require.Equal(t, []string{"hr/1", "orders/1", "people/1", "people/22"}, harness.ListKeys(t, c, then))
+
+	undoCLI(t, n, 0, "policy", "add", "privacy", harness.WriteConfig(t,
+		`{"Statement":{"Effect":"Allow","Action":"undo:Configure","Resource":"arn:aws:s3:::crm/people/*"}}`))
+	key, secret := addUser(t, n, "officer", "privacy")
+	officer := map[string]string{"MINIKV_ENDPOINT": n.REST, "MINIKV_ACCESS_KEY": key, "MINIKV_SECRET_KEY": secret}
+	for _, other := range []string{"crm", "crm/hr/", "crm/p"} {
+		require.Equal(t, 6, harness.Command(t, officer, "undo", "purge", other, "--yes").Code, other)
+	}
+	require.Contains(t, harness.Command(t, officer, "undo", "purge", "crm/people/", "--yes").Out, "1 objects stay, because they are in one of the snapshots monthly")
+	undoCLI(t, n, 0, "snapshot", "rm", "crm", "monthly")
+	undoCLI(t, n, 0, "undo", "purge", "s3://crm/people/", "--yes")
+	n.Restart()
+	undoCLI(t, n, 0, "undelete", "crm", "--yes")
+	require.Equal(t, map[string]string{"hr/1": "dee", "orders/1": "pen"}, bodiesOf(t, c, "crm"))
+	requireSound(t, n)
+}
+
+// onTerminal runs a command on a pseudo-terminal, and answers its question. It returns the text up
+// to the question, and the exit code.
+func onTerminal(t *testing.T, n *harness.Node, answer string, args ...string) (string, int) {
+	t.Helper()
+	screen, terminal := harness.OpenTerminal(t)
+	cmd := exec.CommandContext(t.Context(), harness.Binary(t), args...)
+	cmd.Env = []string{"HOME=" + t.TempDir(), "MINIKV_ENDPOINT=" + n.REST, "MINIKV_ACCESS_KEY=" + harness.RootUser, "MINIKV_SECRET_KEY=" + harness.RootPassword}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = terminal, terminal, terminal
+	require.NoError(t, cmd.Start())
+	require.NoError(t, terminal.Close())
+	require.NoError(t, screen.SetDeadline(time.Now().Add(time.Minute)))
+	text, err := bufio.NewReader(screen).ReadString(']') // without a question, until the command ends
+	if err == nil {
+		_, err = fmt.Fprintln(screen, answer)
+		require.NoError(t, err)
+	}
+	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
+	_ = cmd.Wait() // the exit code is the result
+	return text, cmd.ProcessState.ExitCode()
+}
+
+// A shorter period says what it erases, and on a terminal asks first.
+func TestAShorterPeriodAsksOnATerminal(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{})
+	c := n.AWS()
+	for _, bucket := range []string{"logs", "other", "own"} {
+		makeBucket(t, c, bucket, map[string]string{"a": "1234", "b": "1234"})
+		deleteAll(t, c, bucket, "a", "b")
+	}
+	text, code := onTerminal(t, n, "", "undo", "set", "own", "7d")
+	require.Zero(t, code, text)
+	require.NotContains(t, text, "Continue?")
+
+	text, code = onTerminal(t, n, "", "undo", "set", "--default", "off")
+	require.Contains(t, text, "erases 4 kept objects (16 B)")
+	require.Equal(t, 1, code)
+	text, code = onTerminal(t, n, "Y", "undo", "set", "logs", "1h")
+	require.Contains(t, text, "erases 0 kept objects")
+	require.Zero(t, code)
+	status := undoJSON[ops.UndoStatusAnswer](t, n, "undo", "status", "logs")
+	require.Equal(t, []uint32{86400, 3600, 2}, []uint32{status.DefaultSeconds, status.Buckets[0].Seconds, uint32(status.Buckets[0].Objects)})
+
+	nextSecond(t)
+	nextSecond(t)
+	require.Contains(t, undoCLI(t, n, 0, "undo", "set", "logs", "1s"), "erases 2 kept objects (8 B)")
+	require.Equal(t, &ops.UndoErased{Buckets: 1, Objects: 2, Bytes: 8}, undoJSON[ops.UndoStatusAnswer](t, n, "undo", "set", "other", "off").Erased)
+	text, code = onTerminal(t, n, "", "undo", "set", "own", "default", "--yes")
+	require.Zero(t, code, text)
+}

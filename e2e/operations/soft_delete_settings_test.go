@@ -1,0 +1,267 @@
+package operations
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/testenv"
+)
+
+func putPolicyFor(t *testing.T, c *s3.Client, bucket, effect, action string) {
+	t.Helper()
+	_, err := c.PutBucketPolicy(t.Context(), &s3.PutBucketPolicyInput{Bucket: &bucket, Policy: new(fmt.Sprintf(
+		`{"Statement":{"Effect":%q,"Principal":"*","Action":%q,"Resource":["arn:aws:s3:::%s","arn:aws:s3:::%[3]s/*"]}}`, effect, action, bucket))})
+	require.NoError(t, err)
+}
+
+func putExpiry(t *testing.T, c *s3.Client, bucket string, days int32) {
+	t.Helper()
+	_, err := c.PutBucketLifecycleConfiguration(t.Context(), &s3.PutBucketLifecycleConfigurationInput{
+		Bucket: &bucket, LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
+			Status: types.ExpirationStatusEnabled, Filter: &types.LifecycleRuleFilter{}, Expiration: &types.LifecycleExpiration{Days: &days},
+		}}},
+	})
+	require.NoError(t, err)
+}
+
+func putVersioningStatus(t *testing.T, c *s3.Client, bucket string, status types.BucketVersioningStatus) {
+	t.Helper()
+	_, err := c.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{Bucket: &bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: status}})
+	require.NoError(t, err)
+}
+
+// configOf describes the policy, the days of the lifecycle rule and the versioning of a bucket.
+func configOf(t *testing.T, c *s3.Client, bucket string) string {
+	t.Helper()
+	var parts []string
+	if p, err := c.GetBucketPolicy(t.Context(), &s3.GetBucketPolicyInput{Bucket: &bucket}); err == nil {
+		parts = append(parts, map[bool]string{true: "deny", false: "allow"}[strings.Contains(*p.Policy, "Deny")])
+	} else {
+		harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucketPolicy")
+	}
+	if l, err := c.GetBucketLifecycleConfiguration(t.Context(), &s3.GetBucketLifecycleConfigurationInput{Bucket: &bucket}); err == nil {
+		parts = append(parts, fmt.Sprint(*l.Rules[0].Expiration.Days, "d"))
+	} else {
+		harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchLifecycleConfiguration")
+	}
+	v, err := c.GetBucketVersioning(t.Context(), &s3.GetBucketVersioningInput{Bucket: &bucket})
+	require.NoError(t, err)
+	return strings.TrimSpace(strings.Join(append(parts, string(v.Status)), " "))
+}
+
+// A leaked key changes the configuration of several buckets. One restore reverts that with the
+// objects, and names what it cannot revert.
+func TestRestoreRevertsTheConfigurationOfAKey(t *testing.T) {
+	t.Parallel()
+	hook, hookServer := startWebhook(t)
+	n := harness.Start(t, harness.Options{Args: []string{"--config", harness.WriteConfig(t, fmt.Sprintf(
+		"reach.allow: 127.0.0.1\nnotify:\n  targets:\n    - {name: hook, type: webhook, url: %q, token: %s}\n", hookServer.URL, hookToken))}})
+	ctx, c, good := t.Context(), n.AWS(), map[string]string{"a": "a"}
+	key, secret := addUser(t, n, "app", "AdministratorAccess")
+	leaked := n.AWSAs(key, secret)
+	for _, bucket := range []string{"gone", "denied", "quiet", "locked", "fixed"} {
+		makeBucket(t, c, bucket, good)
+	}
+	putExpiry(t, c, "quiet", 900)
+	putVersioningStatus(t, c, "quiet", types.BucketVersioningStatusEnabled)
+	require.NoError(t, putRules(t, c, "quiet", true, queueRule(queueARN("hook"), "s3:ObjectCreated:*", "")))
+	then := nextSecond(t)
+
+	putPolicyFor(t, leaked, "gone", "Allow", "s3:*")
+	putExpiry(t, leaked, "gone", 1)
+	removeBucket(t, leaked, "gone")
+	deleteAll(t, leaked, "denied", "a")
+	quota := harness.Command(t, map[string]string{"MINIKV_ENDPOINT": n.REST, "MINIKV_ACCESS_KEY": key, "MINIKV_SECRET_KEY": secret},
+		"quota", "set", "denied", "--objects", "1")
+	require.Zero(t, quota.Code, quota.Err)
+	putPolicyFor(t, leaked, "denied", "Deny", "s3:*")
+	putExpiry(t, leaked, "quiet", 1)
+	putVersioningStatus(t, leaked, "quiet", types.BucketVersioningStatusSuspended)
+	require.NoError(t, putRules(t, leaked, "quiet", true))
+	deleteAll(t, leaked, "locked", "a")
+	putVersioningStatus(t, leaked, "locked", types.BucketVersioningStatusEnabled)
+	_, err := leaked.PutObjectLockConfiguration(ctx, &s3.PutObjectLockConfigurationInput{Bucket: new("locked"), ObjectLockConfiguration: &types.ObjectLockConfiguration{
+		ObjectLockEnabled: types.ObjectLockEnabledEnabled,
+		Rule:              &types.ObjectLockRule{DefaultRetention: &types.DefaultRetention{Mode: types.ObjectLockRetentionModeCompliance, Years: new(int32(100))}},
+	}})
+	require.NoError(t, err)
+	putAll(t, leaked, "locked", map[string]string{"ransom": "pay"})
+	putExpiry(t, leaked, "fixed", 1)
+	putExpiry(t, c, "fixed", 30)
+	damaged := nextSecond(t)
+	n.Restart()
+
+	require.Equal(t, "900d Enabled", configOf(t, c, object.Alias("quiet", then)))
+	require.Equal(t, "1d Suspended", configOf(t, c, object.Alias("quiet", damaged)))
+	require.Empty(t, configOf(t, c, object.Alias("gone", then)))
+	resp, body := unsigned(t, n, http.MethodGet, "/"+object.Alias("gone", then)+"?policy")
+	require.Equal(t, http.StatusForbidden, resp.StatusCode, body)
+
+	// Without a caller, a restore leaves the configuration of a bucket that exists.
+	undoCLI(t, n, 0, "undo", "restore", "quiet", "--to", then, "--yes")
+	require.Equal(t, "1d Suspended", configOf(t, c, "quiet"))
+
+	var got []string
+	for _, s := range undoJSON[ops.RestorePlan](t, n, "undo", "restore", "--to", then, "--user", "app").Settings {
+		got = append(got, strings.TrimSpace(s.Bucket+" "+s.Setting+" "+strings.Join(strings.Fields(s.Remains + " . .")[:2], " ")))
+	}
+	require.Equal(t, []string{
+		"denied policy . .", "denied quota . .", "fixed lifecycle somebody else", "gone policy . .", "gone lifecycle . .",
+		"locked object-lock object lock", "locked versioning versioning cannot", "quiet lifecycle . .", "quiet notification . .", "quiet versioning . .",
+	}, got)
+	out := undoCLI(t, n, 8, "undo", "restore", "--to", then, "--key", key, "--yes")
+	require.Contains(t, out, "not reverted: the setting lifecycle of fixed")
+	for bucket, want := range map[string]string{"gone": "", "denied": "", "quiet": "900d Enabled", "locked": "Enabled", "fixed": "30d"} {
+		require.Equal(t, want, configOf(t, c, bucket), bucket)
+		require.Equal(t, good, bodiesOf(t, c, bucket), bucket)
+	}
+	putAll(t, c, "denied", map[string]string{"b": "beyond the quota"})
+	putAll(t, c, "quiet", map[string]string{"b": "b"})
+	harness.Eventually(t, time.Minute, "events arrive again", func() error {
+		if len(hook.messages()) == 0 {
+			return fmt.Errorf("none has")
+		}
+		return nil
+	})
+
+	// The restored object has no lock, and the lock that was there is as long as before.
+	head, err := c.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new("locked"), Key: new("a")})
+	require.NoError(t, err)
+	require.Nil(t, head.ObjectLockRetainUntilDate)
+	versions, err := c.ListObjectVersions(ctx, &s3.ListObjectVersionsInput{Bucket: new("locked"), Prefix: new("ransom")})
+	require.NoError(t, err)
+	head, err = c.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new("locked"), Key: new("ransom"), VersionId: versions.Versions[0].VersionId})
+	require.NoError(t, err)
+	require.Greater(t, head.ObjectLockRetainUntilDate.Year(), time.Now().Year()+98)
+
+	// The restore of the configuration can be undone, too.
+	for _, job := range undoJSON[ops.RestoreJobs](t, n, "undo", "jobs").Jobs[1:] {
+		if job.Bucket == "quiet" {
+			undoCLI(t, n, 0, "undo", "restore", "quiet", "--to", job.ID, "--key", "restore-"+job.ID, "--yes")
+		}
+	}
+	require.Equal(t, "1d Suspended", configOf(t, c, "quiet"))
+	requireSound(t, n)
+}
+
+// A restore changes only the configuration that its caller may change. A deleted bucket returns
+// with that of the moment.
+func TestRestoreOfTheConfigurationNeedsItsActions(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{})
+	c := n.AWS()
+	key, secret := addUser(t, n, "app", "readwrite")
+	undoCLI(t, n, 0, "policy", "add", "helpdesk", harness.WriteConfig(t,
+		`{"Statement":{"Effect":"Allow","Action":["undo:*","s3:ListBucket","s3:PutLifecycleConfiguration"],"Resource":"*"}}`))
+	helpKey, helpSecret := addUser(t, n, "helen", "helpdesk")
+	makeBucket(t, c, "photos", map[string]string{"a": "a"})
+	then := nextSecond(t)
+	putPolicyFor(t, n.AWSAs(key, secret), "photos", "Allow", "s3:GetObject")
+	putExpiry(t, n.AWSAs(key, secret), "photos", 1)
+
+	r := harness.Command(t, map[string]string{"MINIKV_ENDPOINT": n.REST, "MINIKV_ACCESS_KEY": helpKey, "MINIKV_SECRET_KEY": helpSecret},
+		"undo", "restore", "photos", "--to", then, "--key", key, "--yes")
+	require.Equal(t, 8, r.Code, r.Err)
+	require.Contains(t, r.Out, "reverting it needs s3:DeleteBucketPolicy")
+	require.Equal(t, "allow", configOf(t, c, "photos"))
+	_, err := n.AWSAs(helpKey, helpSecret).GetBucketPolicy(t.Context(), &s3.GetBucketPolicyInput{Bucket: new(object.Alias("photos", then))})
+	harness.RequireStatus(t, err, http.StatusForbidden, "AccessDenied")
+	_, err = n.AWSAs(key, secret).GetBucketPolicy(t.Context(), &s3.GetBucketPolicyInput{Bucket: new(object.Alias("photos", then))})
+	harness.RequireStatus(t, err, http.StatusForbidden, "AccessDenied")
+
+	removeBucket(t, c, "photos")
+	require.Contains(t, undoCLI(t, n, 0, "undelete", "photos"), "photos returns with a public policy")
+	require.NotContains(t, undoCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--yes"), "public")
+	require.Empty(t, configOf(t, c, "photos"))
+}
+
+// A filter that selects nothing says who did make changes.
+func TestRestoreThatMatchesNoChange(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--lifecycle.day", "1s"}})
+	c := n.AWS()
+	key, secret := addUser(t, n, "app", "readwrite")
+	makeBucket(t, c, "photos", map[string]string{"by-app": "", "by-root": "", "by-rule": ""})
+	then := nextSecond(t)
+	deleteAll(t, n.AWSAs(key, secret), "photos", "by-app")
+	deleteAll(t, c, "photos", "by-root")
+	putExpiry(t, n.AWSAs(key, secret), "photos", 1)
+	harness.Eventually(t, time.Minute, "the rule empties the bucket", func() error {
+		if left := harness.ListKeys(t, c, "photos"); len(left) > 0 {
+			return fmt.Errorf("it has %q", left)
+		}
+		return nil
+	})
+	require.Regexp(t, "by-rule\t.*\tlifecycle\n", undoCLI(t, n, 0, "undo", "ls", "photos"))
+	require.Contains(t, undoCLI(t, n, 0, "undelete", "photos", "--lifecycle"), "still has lifecycle rules")
+	_, err := n.AWSAs(key, secret).DeleteBucketLifecycle(t.Context(), &s3.DeleteBucketLifecycleInput{Bucket: new("photos")})
+	require.NoError(t, err)
+
+	for _, args := range []string{
+		"undo restore photos --user nosuch --yes --to " + then, "undo restore --key app --yes --to " + then,
+		"undo restore photos --key app --to " + then, "undelete photos --user ap --yes",
+	} {
+		out := undoCLI(t, n, 8, strings.Fields(args)...)
+		for _, caller := range []string{"--key " + key + ", or --user app:", "--key " + harness.RootUser + "\n", "  --lifecycle\n"} {
+			require.Contains(t, out, caller, args)
+		}
+	}
+	var jobs ops.RestoreJobs
+	require.NoError(t, json.Unmarshal([]byte(n.Ask(t, "undo", "restore", "photos/by-app", "--to", then, "--lifecycle", "--yes", "--json").Out), &jobs))
+	require.True(t, jobs.Unmatched)
+	require.Len(t, jobs.Callers, 1)
+	require.Empty(t, harness.ListKeys(t, c, "photos"))
+	undoCLI(t, n, 1, "undelete", "photos", "--lifecycle", "--user", "app")
+
+	// The key has removed its rule again, but what the rule deleted is not forgotten.
+	require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "repeat the command with --lifecycle")
+	undoCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--lifecycle", "--yes")
+	require.Equal(t, []string{"by-app", "by-rule"}, harness.ListKeys(t, c, "photos"))
+	undoCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--user", "root", "--yes")
+	require.Equal(t, []string{"by-app", "by-root", "by-rule"}, harness.ListKeys(t, c, "photos"))
+}
+
+// A store of the last release has not recorded who changed its configuration, and says so.
+func TestUndoOfTheConfigurationInAnUpgradedStore(t *testing.T) {
+	testenv.Part(t, "undo")
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Release: true})
+	c := n.AWS(harness.Retries)
+	key, secret := addUser(t, n, "app", "readwrite")
+	leaked := n.AWSAs(key, secret, harness.Retries)
+	makeBucket(t, c, "photos", map[string]string{"a": "a"})
+	makeBucket(t, c, "plain", map[string]string{"a": "a"})
+	then := nextSecond(t)
+	putExpiry(t, leaked, "photos", 1)
+	deleteAll(t, leaked, "photos", "a")
+	deleteAll(t, leaked, "plain", "a")
+	require.NoError(t, n.Stop())
+	n.SetRelease(false)
+	n.Run()
+
+	require.Contains(t, n.Ask(t, "undo", "purge", "photos/a", "--yes").Err, "format raise")
+	undoCLI(t, n, 0, "undo", "restore", "plain", "--to", then, "--key", key, "--yes")
+	require.Empty(t, configOf(t, c, object.Alias("plain", then)))
+	for range 2 { // also after the raise, for a moment before it
+		require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "not reverted: the setting configuration")
+		_, err := c.GetBucketLifecycleConfiguration(t.Context(), &s3.GetBucketLifecycleConfigurationInput{Bucket: new(object.Alias("photos", then))})
+		harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucket")
+		undoCLI(t, n, 0, "format", "raise")
+	}
+	then = nextSecond(t)
+	putExpiry(t, leaked, "photos", 2)
+	undoCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--key", key, "--yes")
+	require.Equal(t, "1d", configOf(t, c, "photos"))
+	requireSound(t, n)
+}
