@@ -82,7 +82,7 @@ func (t *txn) arrives(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	if !t.keeps(b) {
 		return
 	}
-	t.recorded, row.By, row.Since = true, t.by, nil
+	t.recorded, row.By, row.Since, row.AfterPurge = true, t.by, nil, false
 	if now := t.version(); !bytes.Equal(row.Version, now) {
 		row.Since = now
 	}

@@ -225,6 +225,8 @@ func (m *historyModel) restore(then bucketCopy) {
 	for _, key := range modelKeys {
 		switch want, got := then.objects[key].content, m.now[then.bucket].objects[key].content; {
 		case racing || !shown || spec.AccessKey != "":
+		case h.m.cluster.Level < object.LevelSettings && slices.Contains(job.Conflicts, key): // for its null version
+			require.Equal(t, metapb.Versioning_SUSPENDED, h.bucketRow(then.bucket).Versioning)
 		case spec.Undelete:
 			require.True(t, want == "" || got != "", "%s is still deleted", key)
 		default:
@@ -296,6 +298,7 @@ func checkHistoryModel(tb *testing.T) {
 					}
 				}
 			case 20:
+				h.time++ // times cannot tell the start of a history from a write in the same millisecond
 				m.do(setSoftDelete(rapid.SampledFrom([]string{"", then.bucket}).Draw(t, "of"), rapid.SampledFrom([]uint32{60, 60, 0}).Draw(t, "period")))
 			case 21:
 				m.do(&metapb.Command{Op: &metapb.Command_PurgeHistory{PurgeHistory: &metapb.PurgeHistory{BucketId: then.id, Bucket: then.bucket}}})

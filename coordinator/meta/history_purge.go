@@ -51,7 +51,9 @@ func (t *txn) purgeKeys(op *metapb.PurgeHistory, res *metapb.Result) error {
 			out.InSnapshots++
 		default:
 			out.Rows++
-			_, _, err = t.trimRow(b, orderKey(b.Id, at, kind, key), nil)
+			if _, _, err = t.trimRow(b, orderKey(b.Id, at, kind, key), nil); err == nil && kind == pastCurrent {
+				err = t.markAfterPurge(b, key)
+			}
 		}
 		return true, err
 	})
@@ -69,4 +71,15 @@ func (t *txn) versionExists(b *metapb.BucketRow, key string, version []byte) (bo
 		return false, err
 	}
 	return hasVersion(t, b.Id, key, version, cur, s)
+}
+
+// markAfterPurge notes in the current object of a key that it may have replaced a purged one, so
+// that no restore takes the key for a new one and deletes it.
+func (t *txn) markAfterPurge(b *metapb.BucketRow, key string) error {
+	cur, err := t.current(b.Id, key)
+	if err != nil || cur == nil || cur.AfterPurge {
+		return err
+	}
+	cur.AfterPurge = true
+	return t.store(objectKey(b.Id, key), cur)
 }

@@ -139,6 +139,7 @@ type run struct {
 	last   []byte            // stamp of the last change
 	by     string
 	timeMs int64
+	purged bool // what the key had earlier may have been purged
 }
 
 // change notes that the object was replaced at a stamp. was is nil if the key had none.
@@ -165,10 +166,11 @@ func (l *planner) key(w *keyWalk) error {
 	if err != nil {
 		return err
 	}
-	var r run
+	r := run{purged: cur.GetAfterPurge()}
 	err = w.each(pastCurrent, l.spec.To, func(at []byte, row *metapb.PastRow) bool {
 		l.change(&r, sinceOf(row.Was), row.Was.By, row.Was.ModifiedMs, nil)
 		l.change(&r, at, row.By, row.TimeMs, row.Was)
+		r.purged = r.purged || row.Was.AfterPurge
 		return true
 	})
 	if err != nil {
@@ -189,7 +191,7 @@ func (l *planner) key(w *keyWalk) error {
 	case l.job != "" && r.by == l.job: // an earlier step has left some versions
 	case l.spec.Undelete && (cur != nil || !r.open):
 		return nil
-	case r.some && !r.open, displaces && !sameObject(cur, r.want):
+	case r.some && !r.open, (displaces || r.open && r.purged && r.want == nil) && !sameObject(cur, r.want):
 		l.a.Step.Conflicts = append(l.a.Step.Conflicts, w.key)
 		l.a.Counts.Conflicts++
 		l.show(&metapb.Change{Key: w.key, Kind: object.ChangeConflict, Size: cur.GetSize()}, &r)

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 
 	"google.golang.org/protobuf/proto"
 
@@ -17,7 +18,7 @@ import (
 // settings plans the configuration of a bucket.
 func (l *planner) settings(h *metapb.HistoryRow) error {
 	return eachPastSetting(l.r, l.b.Id, l.spec.To, func(name string, it *kv.Iter, prefix []byte) error {
-		var c *metapb.SettingChange
+		var first, c *metapb.SettingChange // of the first and the last run of meant changes
 		for ok := true; ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
 			row, err := pastSettingAt(it)
 			if err != nil {
@@ -27,7 +28,8 @@ func (l *planner) settings(h *metapb.HistoryRow) error {
 			l.noteActor(at, row.By)
 			meant := l.meant(at, row.By)
 			if meant && (c == nil || c.Conflict) {
-				c = &metapb.SettingChange{Was: row.Was, At: at}
+				c = &metapb.SettingChange{Was: row.Was, At: at, Buried: c != nil}
+				first = cmp.Or(first, c)
 			}
 			if c != nil {
 				c.By, c.TimeMs, c.Conflict = row.By, row.TimeMs, !meant
@@ -37,7 +39,7 @@ func (l *planner) settings(h *metapb.HistoryRow) error {
 		if err != nil || c == nil {
 			return err
 		}
-		if c.Same = proto.Equal(c.Was, now); !c.Same || name == ExpiresName {
+		if c.Same = proto.Equal(first.Was, now); !c.Same || name == ExpiresName {
 			l.a.Settings = append(l.a.Settings, c)
 		}
 		return nil

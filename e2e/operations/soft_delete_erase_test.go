@@ -36,12 +36,24 @@ func TestPurgeOfAKeyOrPrefix(t *testing.T) {
 	for _, other := range []string{"crm", "crm/hr/", "crm/p"} {
 		require.Equal(t, 6, harness.Command(t, officer, "undo", "purge", other, "--yes").Code, other)
 	}
-	require.Contains(t, harness.Command(t, officer, "undo", "purge", "crm/people/", "--yes").Out, "1 objects stay, because they are in one of the snapshots monthly")
+	partly := harness.Command(t, officer, "undo", "purge", "crm/people/", "--yes")
+	require.Contains(t, partly.Out, "1 objects stay, because they are in one of the snapshots monthly")
+	require.Equal(t, 8, partly.Code)
 	undoCLI(t, n, 0, "snapshot", "rm", "crm", "monthly")
 	undoCLI(t, n, 0, "undo", "purge", "s3://crm/people/", "--yes")
 	n.Restart()
 	undoCLI(t, n, 0, "undelete", "crm", "--yes")
 	require.Equal(t, map[string]string{"hr/1": "dee", "orders/1": "pen"}, bodiesOf(t, c, "crm"))
+
+	// A restore does not take the successor of a purged object for a new key, also after an overwrite.
+	moment := nextSecond(t)
+	putAll(t, c, "crm", map[string]string{"hr/1": "redacted", "new": ""})
+	undoCLI(t, n, 0, "undo", "purge", "crm/hr/", "--yes")
+	for _, body := range []string{"redacted", "later"} {
+		require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "crm", "--to", moment, "--yes"), "left alone: hr/1")
+		require.Equal(t, map[string]string{"hr/1": body, "orders/1": "pen"}, bodiesOf(t, c, "crm"))
+		putAll(t, c, "crm", map[string]string{"hr/1": "later"})
+	}
 	requireSound(t, n)
 }
 

@@ -186,6 +186,51 @@ func TestRestoreOfTheConfigurationNeedsItsActions(t *testing.T) {
 	require.Empty(t, configOf(t, c, "photos"))
 }
 
+// A restore by caller never ends with exit code 0 while a bucket is public by that caller's doing.
+func TestRestoreNamesWhatStaysPublic(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--lifecycle.day", "1s"}})
+	c := n.AWS()
+	key, secret := addUser(t, n, "app", "readwrite")
+	leaked := n.AWSAs(key, secret)
+	for _, bucket := range []string{"removed", "edited", "expired"} {
+		makeBucket(t, c, bucket, map[string]string{"a": "a"})
+	}
+	then := nextSecond(t)
+	restore := func(code int, bucket string) string {
+		return undoCLI(t, n, code, "undo", "restore", bucket, "--to", then, "--key", key, "--yes")
+	}
+	for _, bucket := range []string{"removed", "edited"} { // root builds on the key's policy
+		putPolicyFor(t, leaked, bucket, "Allow", "s3:GetObject")
+		putPolicyFor(t, c, bucket, "Allow", "s3:Get*")
+	}
+	_, err := leaked.DeleteBucketPolicy(t.Context(), &s3.DeleteBucketPolicyInput{Bucket: new("removed")})
+	require.NoError(t, err)
+	restore(0, "removed")
+	require.Empty(t, configOf(t, c, "removed"))
+	putPolicyFor(t, leaked, "edited", "Deny", "s3:PutObjectTagging")
+	require.Contains(t, restore(8, "edited"), "left it public")
+	require.Equal(t, "deny", configOf(t, c, "edited"))
+
+	_, err = leaked.CreateBucket(t.Context(), &s3.CreateBucketInput{
+		Bucket: new("created"), ACL: types.BucketCannedACLPublicReadWrite, ObjectOwnership: types.ObjectOwnershipObjectWriter,
+	})
+	require.NoError(t, err)
+	putAll(t, leaked, "created", map[string]string{"a": "a"})
+	require.Contains(t, restore(8, "created"), "stays public")
+
+	putPolicyFor(t, leaked, "expired", "Allow", "s3:GetObject")
+	putExpiry(t, leaked, "expired", 1)
+	harness.Eventually(t, time.Minute, "the rule empties the bucket", func() error {
+		_, err := leaked.DeleteBucket(t.Context(), &s3.DeleteBucketInput{Bucket: new("expired")})
+		return err
+	})
+	require.Contains(t, undoCLI(t, n, 8, "undelete", "expired", "--key", key, "--yes"), "--lifecycle")
+	undoCLI(t, n, 0, "undelete", "expired", "--lifecycle", "--yes")
+	require.Empty(t, configOf(t, c, "expired"))
+	require.Equal(t, []string{"a"}, harness.ListKeys(t, c, "expired"))
+}
+
 // A filter that selects nothing says who did make changes.
 func TestRestoreThatMatchesNoChange(t *testing.T) {
 	t.Parallel()
@@ -213,7 +258,7 @@ func TestRestoreThatMatchesNoChange(t *testing.T) {
 		"undo restore photos --key app --to " + then, "undelete photos --user ap --yes",
 	} {
 		out := undoCLI(t, n, 8, strings.Fields(args)...)
-		for _, caller := range []string{"--key " + key + ", or --user app:", "--key " + harness.RootUser + "\n", "  --lifecycle\n"} {
+		for _, caller := range []string{"--key " + key + ", or --user app:", "--key " + harness.RootUser + ", or --user root\n", "  --lifecycle\n"} {
 			require.Contains(t, out, caller, args)
 		}
 	}

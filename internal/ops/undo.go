@@ -154,6 +154,7 @@ type UndoPurgeAnswer struct {
 	Bytes     uint64 `json:"bytes"`     // their size on volumes
 	Snapshots uint32 `json:"snapshots"` // number of snapshots, which still hold their objects
 
+	Left  uint64   `json:"left,omitempty"`  // with a prefix: number of kept objects that stay
 	Notes []string `json:"notes,omitempty"` // where the objects may still be
 }
 

@@ -1455,8 +1455,9 @@ type ObjectRow struct {
 	LockAheadMs int64 `protobuf:"varint,31,opt,name=lock_ahead_ms,json=lockAheadMs,proto3" json:"lock_ahead_ms,omitempty"`
 	Staged      bool  `protobuf:"varint,19,opt,name=staged,proto3" json:"staged,omitempty"` // with inline: the bytes wait to be moved to volumes, see StagedRow; level 11
 	// Only in buckets that keep a history; level 12.
-	Since []byte `protobuf:"bytes,24,opt,name=since,proto3" json:"since,omitempty"` // stamp from which on it was the current object in this form; unset: its version
-	By    string `protobuf:"bytes,25,opt,name=by,proto3" json:"by,omitempty"`       // who made that change; see Command
+	Since      []byte `protobuf:"bytes,24,opt,name=since,proto3" json:"since,omitempty"`                              // stamp from which on it was the current object in this form; unset: its version
+	By         string `protobuf:"bytes,25,opt,name=by,proto3" json:"by,omitempty"`                                    // who made that change; see Command
+	AfterPurge bool   `protobuf:"varint,26,opt,name=after_purge,json=afterPurge,proto3" json:"after_purge,omitempty"` // earlier objects of the key were purged from the history; level 16
 	// Only in buckets that are or were a primary or a standby; level 13.
 	Stored        []byte `protobuf:"bytes,250,opt,name=stored,proto3" json:"stored,omitempty"`   // stamp at which this store got the version, if that is not its id
 	Amended       []byte `protobuf:"bytes,251,opt,name=amended,proto3" json:"amended,omitempty"` // like a version: when its tags or lock last changed, or it was put back
@@ -1681,6 +1682,13 @@ func (x *ObjectRow) GetBy() string {
 		return x.By
 	}
 	return ""
+}
+
+func (x *ObjectRow) GetAfterPurge() bool {
+	if x != nil {
+		return x.AfterPurge
+	}
+	return false
 }
 
 func (x *ObjectRow) GetStored() []byte {
@@ -19950,6 +19958,7 @@ type SettingChange struct {
 	TimeMs        int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	Conflict      bool                   `protobuf:"varint,5,opt,name=conflict,proto3" json:"conflict,omitempty"` // the last change is not meant
 	Same          bool                   `protobuf:"varint,6,opt,name=same,proto3" json:"same,omitempty"`         // only of lifecycle rules, which may have had their effect: they do not differ
+	Buried        bool                   `protobuf:"varint,7,opt,name=buried,proto3" json:"buried,omitempty"`     // was follows a meant change, which somebody else has built on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20022,6 +20031,13 @@ func (x *SettingChange) GetConflict() bool {
 func (x *SettingChange) GetSame() bool {
 	if x != nil {
 		return x.Same
+	}
+	return false
+}
+
+func (x *SettingChange) GetBuried() bool {
+	if x != nil {
+		return x.Buried
 	}
 	return false
 }
@@ -23600,7 +23616,7 @@ const file_meta_proto_rawDesc = "" +
 	"\tConfigRow\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12*\n" +
-	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\"\xb4\a\n" +
+	"\x05bound\x18\x03 \x03(\v2\x14.minikv.meta.v1.PairR\x05bound\"\xd5\a\n" +
 	"\tObjectRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\fR\aversion\x12!\n" +
 	"\fnull_version\x18\x02 \x01(\bR\vnullVersion\x12#\n" +
@@ -23635,7 +23651,9 @@ const file_meta_proto_rawDesc = "" +
 	"\rlock_ahead_ms\x18\x1f \x01(\x03R\vlockAheadMs\x12\x16\n" +
 	"\x06staged\x18\x13 \x01(\bR\x06staged\x12\x14\n" +
 	"\x05since\x18\x18 \x01(\fR\x05since\x12\x0e\n" +
-	"\x02by\x18\x19 \x01(\tR\x02by\x12\x17\n" +
+	"\x02by\x18\x19 \x01(\tR\x02by\x12\x1f\n" +
+	"\vafter_purge\x18\x1a \x01(\bR\n" +
+	"afterPurge\x12\x17\n" +
 	"\x06stored\x18\xfa\x01 \x01(\fR\x06stored\x12\x19\n" +
 	"\aamended\x18\xfb\x01 \x01(\fR\aamended\"O\n" +
 	"\x06DueRow\x12\x16\n" +
@@ -25192,14 +25210,15 @@ const file_meta_proto_rawDesc = "" +
 	"\bsettings\x18\a \x03(\v2\x1d.minikv.meta.v1.SettingChangeR\bsettings\x1a9\n" +
 	"\vActorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa3\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xbb\x01\n" +
 	"\rSettingChange\x12)\n" +
 	"\x03was\x18\x01 \x01(\v2\x17.minikv.meta.v1.SettingR\x03was\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\fR\x02at\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\tR\x02by\x12\x17\n" +
 	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\x12\x1a\n" +
 	"\bconflict\x18\x05 \x01(\bR\bconflict\x12\x12\n" +
-	"\x04same\x18\x06 \x01(\bR\x04same\"\x83\x01\n" +
+	"\x04same\x18\x06 \x01(\bR\x04same\x12\x16\n" +
+	"\x06buried\x18\a \x01(\bR\x06buried\"\x83\x01\n" +
 	"\x06Change\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x12\n" +

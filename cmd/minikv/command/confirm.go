@@ -11,10 +11,9 @@ import (
 	"golang.org/x/term"
 )
 
-// interactive reports whether a person can answer a question. A script that captures the output is
-// not asked, even if it runs on a terminal.
+// interactive reports whether a person can answer a question.
 func (e *env) interactive() bool {
-	for _, stream := range []any{e.in, e.out, e.err} {
+	for _, stream := range []any{e.in, e.err} {
 		if f, ok := stream.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
 			return false
 		}

@@ -197,12 +197,13 @@ func confirmPeriod(ctx context.Context, e *env, cl *client.Client, q ops.UndoSet
 }
 
 func newUndoPurge(e *env) *cobra.Command {
-	var yes bool
+	var yes, partly bool
 	q := new(ops.UndoPurgeRequest)
 	c := &cobra.Command{
 		Use: "purge [BUCKET[/PREFIX]] --yes", Short: "Permanently erase deleted and overwritten objects",
 		Long: "Erase what soft delete keeps of a key, a prefix or a bucket, which may be deleted, or with --all of all " +
-			"buckets. This cannot be undone. Objects that exist stay, and snapshots keep theirs until they are removed.\n\n" +
+			"buckets. This cannot be undone. Objects that exist stay, and snapshots keep theirs until they are removed. " +
+			"For a key or a prefix, the exit code is then 8.\n\n" +
 			"No request can read the objects afterwards. Their bytes stay in the store's files until that space is " +
 			"compacted or reused, and in backups.",
 		Example: "  minikv undo purge photos --yes\n  minikv undo purge crm/people/4711.json --exact --yes",
@@ -224,7 +225,9 @@ func newUndoPurge(e *env) *cobra.Command {
 		if q.Bucket, q.Prefix, err = cutBucket(argAt(args, 0)); err != nil {
 			return nil, err
 		}
-		return ops.Call(ctx, cl, ops.UndoPurge, q, nil)
+		a, err := ops.Call(ctx, cl, ops.UndoPurge, q, nil)
+		partly = err == nil && a.Left > 0
+		return a, err
 	}, func(a *ops.UndoPurgeAnswer) error {
 		_, err := fmt.Fprintf(e.out, "purged %d objects (%s on volumes)\n", a.Objects, bytesText(a.Bytes))
 		if a.Snapshots > 0 && q.Prefix == "" {
@@ -235,6 +238,12 @@ func newUndoPurge(e *env) *cobra.Command {
 		}
 		return err
 	})
+	c.PostRunE = func(*cobra.Command, []string) error {
+		if partly {
+			return leftOutError{"some of the objects are still kept"}
+		}
+		return nil
+	}
 	return c
 }
 

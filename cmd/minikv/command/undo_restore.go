@@ -12,6 +12,7 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/progress"
+	"minikv/internal/object"
 	"minikv/internal/ops"
 	"minikv/internal/pace"
 )
@@ -25,7 +26,7 @@ const restoreHelp = "Without --yes, the command prints a plan and changes nothin
 	"that survives crashes, and the command waits for it. The exit code is 8 if keys, settings or buckets were " +
 	"left out, or if --key, --user or --lifecycle selects no change."
 
-// leftOutError says that a restore has not done all that was asked.
+// leftOutError says that a restore or a purge has not done all that was asked.
 type leftOutError struct{ what string }
 
 func (e leftOutError) Error() string { return e.what }
@@ -191,6 +192,8 @@ func printRestoreReport(e *env, r ops.RestoreReport, verb string) {
 	}
 	if len(r.Callers) > 0 {
 		fmt.Fprintln(e.out, "No change matches. These callers made changes in that time:")
+	} else if r.Unmatched {
+		fmt.Fprintln(e.out, "No change matches, and no other caller is known to have made one there in that time.")
 	}
 	for _, c := range r.Callers {
 		fmt.Fprintf(e.out, "  %8d  %s\n", c.Changes, selectorText(c))
@@ -204,6 +207,8 @@ func selectorText(c ops.ChangingCaller) string {
 		return "--lifecycle"
 	case c.AccessKey == "":
 		return "no caller is recorded: anonymous requests, TTLs, or lifecycle rules under an older version"
+	case c.User == "" && object.IsActor(c.AccessKey, "", "root"):
+		c.User = "root"
 	case c.User == "":
 		return printable("--key " + c.AccessKey)
 	}

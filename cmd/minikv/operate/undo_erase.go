@@ -161,7 +161,7 @@ func (u undo) purgeKeys(q *ops.UndoPurgeRequest, buckets []*metapb.BucketHistory
 			a.Objects, a.Bytes = a.Objects+n.Rows, a.Bytes+n.Bytes
 			inSnapshots, ofExisting = inSnapshots+n.InSnapshots, ofExisting+n.OfExisting
 		}
-		if inSnapshots > 0 {
+		if a.Left += inSnapshots + ofExisting; inSnapshots > 0 {
 			var names []string
 			for _, s := range b.Snapshots {
 				names = append(names, s.Name)

@@ -109,6 +109,14 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 		out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: "that caller has changed the lifecycle rules, and rules have " +
 			"deleted objects: repeat the command with --lifecycle instead of the caller to bring them back"})
 	}
+	if t.actors != nil && q.Filtered() && q.To != "" && t.Complete && t.NotKept != "" && !t.Deleted && t.bucket.Rules.Public() {
+		// The history does not say who has created a bucket, and with which ACL.
+		if what := "was created after the moment, and stays public"; t.actors.matched {
+			out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: "it " + what})
+		} else {
+			out.Notes = append(out.Notes, name+" "+what)
+		}
+	}
 	if t.actors != nil {
 		out.actors.merge(t.actors, u.authorizeListing(u.binding(t.bucket, t.Deleted)) == nil)
 	}
@@ -207,8 +215,11 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 			return t, err
 		}
 	}
-	needsJob := !t.Deleted && len(t.settings.reverted) > 0
-	if q.Bucket == "" && !needsJob && (!t.Deleted || q.Undelete || t.NotKept != "") || t.Deleted && filtered {
+	// A deleted bucket that a caller's rules have emptied returns without them, for the next restore.
+	if t.Deleted && t.settings.expired || !t.Deleted && len(t.settings.reverted) > 0 {
+		return t, nil
+	}
+	if q.Bucket == "" && (!t.Deleted || q.Undelete || t.NotKept != "") || t.Deleted && filtered {
 		if idle, err := u.idle(t); err != nil || idle {
 			t.spec = nil
 			return t, err

@@ -155,6 +155,9 @@ func (u undo) whyNotAllowed(q *ops.RestoreRequest, t target, set documents.Set, 
 
 // revert adds a change to those that the restore reverts, and returns what remains of it.
 func (s *settings) revert(b *metapb.BucketRow, c *metapb.SettingChange, all []*metapb.SettingChange) (remains string, err error) {
+	if c.Buried {
+		remains = "only the last changes are reverted: somebody else has changed it after an earlier one"
+	}
 	switch was := c.Was; {
 	case was.Name == object.SettingObjectLock:
 		if !was.ObjectLock {
@@ -168,6 +171,9 @@ func (s *settings) revert(b *metapb.BucketRow, c *metapb.SettingChange, all []*m
 		old := documents.Set{}
 		if err := old.Stored(was.Name, was.Document); err != nil {
 			return "", err
+		}
+		if c.Buried && documents.RulesOf(old).Public() {
+			return "somebody else has changed it after an earlier change, and left it public", nil
 		}
 		// A block of public access binds the earlier document, unless it is reverted too.
 		blockGoes := slices.ContainsFunc(all, func(c *metapb.SettingChange) bool { return c.Was.Name == "publicAccessBlock" && !c.Conflict })

@@ -283,6 +283,8 @@ func (d *Decoder) decodeObjectRow(b []byte) *metapb.ObjectRow {
 			x.Since = r.bytes()
 		case 202:
 			x.By = r.string()
+		case 208:
+			x.AfterPurge = r.varint() != 0
 		case 2002:
 			x.Stored = r.bytes()
 		case 2010:
@@ -406,6 +408,10 @@ func (e *encoder) encodeObjectRow(x *metapb.ObjectRow) {
 	if len(x.By) > 0 {
 		e.varint(202)
 		e.string(x.By)
+	}
+	if x.AfterPurge {
+		e.varint(208)
+		e.bool(x.AfterPurge)
 	}
 	if x.LockClockMs != 0 {
 		e.varint(240)

@@ -1532,6 +1532,7 @@ export type UndoPurgeAnswer = {
   objects: number;
   bytes: number;
   snapshots: number;
+  left?: number;
   notes?: Array<string>;
 };
 
