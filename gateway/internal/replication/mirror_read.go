@@ -46,7 +46,8 @@ func (m *mirror) checkName(ctx context.Context, key string, size int64) error {
 	if !uncleanPath(key) || size == 0 && !uncleanPath(strings.TrimSuffix(key, "/")) {
 		return nil
 	}
-	entries, err := m.there.List(s3client.ListOptions{Prefix: key, PageSize: 1}).Next(ctx)
+	// With a page of one key, MinIO looks the prefix up as an object and repeats it as the key.
+	entries, err := m.there.List(s3client.ListOptions{Prefix: key, PageSize: 2}).Next(ctx)
 	switch {
 	case err != nil:
 		return err
