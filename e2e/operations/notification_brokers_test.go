@@ -455,7 +455,8 @@ func TestBrokersWithAndWithoutTLS(t *testing.T) {
 		{sqs + `url: "https://${queue-tls}` + sqsPath + `"` + trust, ""},
 		{sqs + `url: "https://${queue-tls}` + sqsPath + `"`, unknown},
 		{nats + `servers: "${nats}"`, ""},
-		{nats + `servers: "${nats}"` + trust, ""},
+		{nats + `servers: "${nats}"` + trust, "the server does not offer it"}, // ca_file implies tls
+		{nats + `servers: "${nats}", tls: false` + trust, ""},
 		{nats + `servers: ["${nats}", "${nobody}"]`, ""},
 		{nats + `servers: "${nats}", tls: true`, "the server does not offer it"},
 		{nats + `servers: "tls://${nats}"`, "the server does not offer it"},
