@@ -1,7 +1,7 @@
 // Users, groups, roles, policies, keys and accounts, and the commands that their forms show.
 import type { Locator, Page } from "@playwright/test";
 import type { Credentials, Store } from "./harness/store";
-import { expect, fullTest, shownCommand, signIn, test } from "./harness/test";
+import { expect, fullTest, replaceText, shownCommand, signIn, test } from "./harness/test";
 
 const button = (within: Page | Locator, name: string) => within.getByRole("button", { name, exact: true }).first();
 
@@ -113,16 +113,16 @@ test("a policy is built, edited, tested and restored", async ({ page, store }) =
   form = await openForm(page, "Edit policy");
   await button(form, "JSON").click();
   const editor = form.getByRole("textbox", { name: "Policy document" });
-  await editor.fill('{"Statement": {\n"Effect": "Alow"}}');
+  await replaceText(editor, '{"Statement": {\n"Effect": "Alow"}}');
   await expect(form.getByText("Error in line 2: Invalid effect: Alow")).toBeVisible();
   await expect(form.locator(".cm-lintRange-error")).toHaveText('"Alow"');
-  await editor.fill('{"Statement": {"Action": ""}}');
+  await replaceText(editor, '{"Statement": {"Action": ""}}');
   for (let i = 0; i < 3; i++) await editor.press("ArrowLeft");
   await editor.pressSequentially("s3:GetObjectRet");
   await form.getByRole("option", { name: "s3:GetObjectRetention" }).click();
   await expect(editor).toContainText('"s3:GetObjectRetention"');
 
-  await editor.fill(edited);
+  await replaceText(editor, edited);
   await form.getByText("Test before saving").click();
   const tester = form.getByRole("group", { name: "Policy tester" });
   await tester.getByLabel("Resource").fill("reports/drafts/q3.pdf");
@@ -245,7 +245,7 @@ for (const by of ["form", "command"]) {
     const trust = {
       Statement: { Sid: "Partner", Effect: "Allow", Principal: { AWS: "123456789012" }, Action: "sts:AssumeRole" },
     };
-    await form.getByRole("textbox", { name: "Policy document" }).fill(JSON.stringify(trust));
+    await replaceText(form.getByRole("textbox", { name: "Policy document" }), JSON.stringify(trust));
     await finish(form);
     await expect(row("Partner")).toContainText("123456789012");
     await go("roles");

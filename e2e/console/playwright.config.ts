@@ -7,7 +7,7 @@ export default defineConfig({
   outputDir: "../../bin/console-results",
   // The default run has time for the main user tasks, the guards and the views.
   testIgnore: process.env.MINIKV_TEST_FULL ? [] : /(environments|keys|limits|live|objects|signin|uploads)\.spec\.ts$/,
-  reporter: "list",
+  reporter: [["list"], ["./harness/failures.ts"]],
   workers: 1,
   forbidOnly: !!process.env.CI,
   timeout: 180_000,

@@ -71,3 +71,13 @@ export async function shownCommand(form: Locator): Promise<string> {
   if ((await details.getAttribute("open")) === null) await details.getByText("Show command").click();
   return (await details.locator("pre").textContent()) ?? "";
 }
+
+/**
+ * Replaces the text of a CodeMirror editor with the keyboard. Locator.fill is unreliable there: it
+ * selects through the DOM, and an editor that has just got the focus may restore its own selection.
+ */
+export async function replaceText(editor: Locator, text: string): Promise<void> {
+  await editor.click();
+  await editor.press("ControlOrMeta+a");
+  await editor.page().keyboard.insertText(text);
+}

@@ -1,5 +1,6 @@
 import type { Page } from "@playwright/test";
 import type { Credentials, Store } from "../harness/store";
+import { replaceText } from "../harness/test";
 import type { View, Views } from "./view";
 
 const policy = (...Statement: object[]) => JSON.stringify({ Version: "2012-10-17", Statement });
@@ -164,7 +165,8 @@ export const access: Views = {
       open: async (page) => {
         await click(page, "Edit policy");
         const editor = page.getByRole("textbox", { name: "Policy document" });
-        await editor.fill(JSON.stringify(JSON.parse(policy(allow("Read", ["s3:GetObjetc"], "backups/*"))), null, 2));
+        const misspelled = policy(allow("Read", ["s3:GetObjetc"], "backups/*"));
+        await replaceText(editor, JSON.stringify(JSON.parse(misspelled), null, 2));
         await page.getByText("did you mean s3:GetObject?").waitFor();
       },
     },
