@@ -80,6 +80,8 @@ import (
 //	 s | session id (16)                             SessionRow
 //	 R | session id (16) | sequence (8)              Result
 //	 t |                                             StatsAnswer   counters
+//	 0 |                                             TimelineRow   the current one
+//	 0 | id (8)                                      TimelineRow   those that have ended
 //
 // Byte 0 is kv.LocalByte: rows of the replica's own.
 const (
@@ -136,6 +138,7 @@ const (
 	tableChanges       = 'E'
 	tableParked        = 'F'
 	tableLanes         = 'z'
+	tableTimelines     = '0'
 )
 
 // Lengths of ids in keys, in bytes.

@@ -22,7 +22,7 @@ import (
 //	13 the change feed, bucket notifications, bucket replication
 //	14 erasure-coded pools, compression
 //	15 recovery from lost disks; histories count shared bytes once
-//	16 histories include the configuration of buckets; purges of single keys
+//	16 histories include the configuration of buckets; purges of single keys; timelines
 const Level = object.LevelSettings
 
 // LevelOf is the level that a command needs: the highest that proto/meta.proto says of a field that

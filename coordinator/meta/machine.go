@@ -48,6 +48,8 @@ type Machine struct {
 	counted   bool   // stats changed
 	queued    uint32 // queue rows of the entry so far
 	noted     int64  // the last second of table T, if noteTime has written it
+	raftTerm  uint64
+	timeline  metapb.TimelineRow // the current one
 }
 
 // New makes the state machine over the rows of db. After a restore, make a new one.
@@ -72,6 +74,9 @@ func New(db *kv.DB) (*Machine, error) {
 	}
 	m.feedsChanged.Store(applied)
 	if _, err := load(db, statsKey, &m.stats); err != nil {
+		return nil, err
+	}
+	if _, err := load(db, timelineKey, &m.timeline); err != nil {
 		return nil, err
 	}
 	c := new(metapb.ClusterRow)
@@ -114,6 +119,9 @@ func (m *Machine) apply(b *kv.Batch, index uint64, e *metapb.Entry) ([]*metapb.R
 	if err := CheckEntry(e); err != nil {
 		return nil, err
 	}
+	if err := m.extendTimeline(b, index, e); err != nil {
+		return nil, err
+	}
 	m.queued = 0
 	results := make([]*metapb.Result, len(e.Commands))
 	for i, c := range e.Commands {
@@ -124,7 +132,8 @@ func (m *Machine) apply(b *kv.Batch, index uint64, e *metapb.Entry) ([]*metapb.R
 		}
 		results[i] = r
 	}
-	return results, m.endEntry(b)
+	// An entry that raises the format level begins the first timeline.
+	return results, cmpErr(m.extendTimeline(b, index, e), m.endEntry(b))
 }
 
 // endEntry writes the rows that many commands of an entry change.

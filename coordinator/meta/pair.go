@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -36,6 +37,9 @@ func (t *txn) setPair(op *metapb.SetPair, res *metapb.Result) error {
 		err = t.endPair(b)
 	default:
 		err = t.changeRole(b, op)
+	}
+	if err == nil && t.m.cluster.Level >= object.LevelTimelines && object.TakesOver(old, b) {
+		err = t.walkRules(b)
 	}
 	res.Value = &metapb.Result_Bucket{Bucket: b}
 	if err != nil || proto.Equal(b, old) {
@@ -75,7 +79,7 @@ func (t *txn) beginPair(b *metapb.BucketRow, op *metapb.SetPair) error {
 			return err
 		}
 	}
-	return t.startPairWorker(b)
+	return t.startPairWorker(b, nil)
 }
 
 func (t *txn) checkNewStandby(b *metapb.BucketRow) error {
@@ -92,13 +96,13 @@ func (t *txn) checkNewStandby(b *metapb.BucketRow) error {
 
 // startPairWorker gives a bucket a new worker for the other site, at the head of its feed, and
 // forgets what that site has sent.
-func (t *txn) startPairWorker(b *metapb.BucketRow) error {
+func (t *txn) startPairWorker(b *metapb.BucketRow, held []*metapb.LogPosition) error {
 	name := object.ReplicatorOf(b.Pair.Remote)
 	if err := cmpErr(t.startFeed(b), t.removeWorker(b.Id, name)); err != nil {
 		return err
 	}
 	t.clearLanes(b)
-	return t.storeAtHead(&metapb.WorkerRow{BucketId: b.Id, Name: name, Replication: &metapb.ReplicationState{Created: t.index}})
+	return t.storeAtHead(&metapb.WorkerRow{BucketId: b.Id, Name: name, Replication: &metapb.ReplicationState{Created: t.index, Held: held}})
 }
 
 // endPair makes a bucket an ordinary one. Its new versions must sort above those that it has got.
@@ -120,21 +124,20 @@ func (t *txn) changeRole(b *metapb.BucketRow, op *metapb.SetPair) error {
 	}
 	switch own, peer := p.State, op.Peer; {
 	case op.Action == metapb.PairAction_PAIR_MEET && peer != nil:
-		b.Pair = pairing.Meet(p, peer, w)
-		if len(b.Pair.Walking) > 0 && !bytes.Equal(b.Pair.Walking, p.Walking) {
-			t.startWalk(w, true, true)
-			return t.store(workerKey(b.Id, w.Name), w)
-		}
+		return t.meet(b, w, op)
 	case op.Action == metapb.PairAction_PAIR_LEAVE && pairing.Sends(own):
 		own.Role = pairing.Leaving
 	case op.Action == metapb.PairAction_PAIR_STAY && pairing.Sends(own):
 		own.Role = pairing.Primary
 	case op.Action == metapb.PairAction_PAIR_HAND_OVER && own.Role == pairing.Leaving:
-		if err := t.checkDelivered(b, w, peer); err != nil {
+		if err := t.checkDelivered(b, w, op); err != nil {
 			return err
 		}
 		pairing.Begin(p, pairing.Standby, own.Term+1, random)
-		p.State.Handover = true
+		if p.State.Handover = true; t.m.cluster.Level >= object.LevelTimelines {
+			w.Replication.CompleteMs = t.now()
+			return t.store(workerKey(b.Id, w.Name), w)
+		}
 	case op.Action == metapb.PairAction_PAIR_PROMOTE && !pairing.Sends(own) && !pairing.Unbound(own):
 		p.PeerTerm = max(p.PeerTerm, peer.GetTerm())
 		pairing.Begin(p, pairing.Primary, pairing.NextTerm(p), random)
@@ -145,23 +148,64 @@ func (t *txn) changeRole(b *metapb.BucketRow, op *metapb.SetPair) error {
 		}
 		pairing.Begin(p, pairing.Standby, peer.Term, peer.Token)
 		p.State.Behind, p.PeerTerm, p.SavedIn = random, peer.Term, op.SavedIn
-		return t.startPairWorker(b)
+		return t.startPairWorker(b, w.Replication.GetHeld())
 	default:
 		return refuse(errs.InvalidBucketState, "that is not possible while the role of bucket %q is %s", b.Name, pairing.RoleName(own.Role))
 	}
 	return nil
 }
 
+// meet takes in what the other site has said in an exchange. A rollback of this site comes first,
+// so that it does not take a handover.
+func (t *txn) meet(b *metapb.BucketRow, w *metapb.WorkerRow, op *metapb.SetPair) error {
+	p, changed := b.Pair, false
+	if op.Position.GetRolledBack() {
+		p = pairing.RolledBack(p, op.Peer, op.Random[pairing.IDLen:])
+	}
+	if op.Position != nil {
+		w.Replication.Held, changed = pairing.Follow(p, w.Replication.Held, op.Peer, op.Position)
+	}
+	if b.Pair = pairing.Meet(p, op.Peer, w); len(b.Pair.Walking) > 0 && !bytes.Equal(b.Pair.Walking, p.Walking) {
+		t.startWalk(w, true, true)
+		changed = true
+	}
+	if !changed {
+		return nil
+	}
+	return t.store(workerKey(b.Id, w.Name), w)
+}
+
+// walkRules starts a walk for each remote of a bucket's replication rules, which do not send what
+// the bucket has received as a standby. The workers of a restored store wait for an operator.
+func (t *txn) walkRules(b *metapb.BucketRow) error {
+	all, err := workersOf(t.b, b.Id)
+	for _, w := range all {
+		if err != nil || len(w.Replication.GetRules()) == 0 || w.Restored {
+			continue
+		}
+		if walk := w.Replication.Walk; object.Walking(w) { // a resync begins again
+			t.startWalk(w, walk.Overwrite, walk.Delete)
+			w.Replication.Walk.Deep = walk.Deep
+		} else {
+			t.startWalk(w, false, false)
+		}
+		err = t.store(workerKey(b.Id, w.Name), w)
+	}
+	return err
+}
+
 // checkDelivered refuses to hand over unless the standby has every change.
-func (t *txn) checkDelivered(b *metapb.BucketRow, w *metapb.WorkerRow, peer *metapb.PairState) error {
+func (t *txn) checkDelivered(b *metapb.BucketRow, w *metapb.WorkerRow, op *metapb.SetPair) error {
 	f, err := t.feed(b.Id)
-	switch {
+	switch peer := op.Peer; {
 	case err != nil:
 		return err
 	case peer.GetRole() != pairing.Standby || !pairing.SameTerm(b.Pair.State, peer) || len(peer.Behind) > 0:
 		return refuse(errs.InvalidBucketState, "the other site is not a complete standby")
 	case object.PositionNumber(w.Position) != f.GetHead() || pairing.Obstacle(w) != "":
 		return refuse(errs.InvalidBucketState, "not all changes have reached the standby")
+	case !pairing.Checked(w.Replication.GetHeld(), op.Position.GetNow()):
+		return refuse(errs.InvalidBucketState, object.ReplicaUnchecked)
 	}
 	return nil
 }
@@ -191,6 +235,24 @@ func showPair(w *metapb.WorkerRow, b *metapb.BucketRow) {
 		w.Pair = proto.CloneOf(b.Pair)
 		clear(w.Pair.State.Id)
 	}
+}
+
+// unpaired lists the buckets that are not part of a pair. It leaves out those in which a rejoin has
+// saved writes, and the bucket of the native API while it is empty.
+func (v *view) unpaired() (all []*metapb.BucketRow, err error) {
+	saved := map[string]bool{}
+	err = scanTable(v.s, []byte{tableBuckets}, func(_, value []byte) (bool, error) {
+		b, usage := new(metapb.BucketRow), new(metapb.UsageRow)
+		err := decodeRow(value, b)
+		if err == nil && b.System {
+			_, err = load(v.s, []byte(bucketUsageKey(b.Id)), usage)
+		}
+		if saved[b.Pair.GetSavedIn()] = true; b.Pair == nil && (!b.System || usage.Objects > 0) {
+			all = append(all, &metapb.BucketRow{Name: b.Name, Owner: b.Owner})
+		}
+		return true, err
+	})
+	return slices.DeleteFunc(all, func(b *metapb.BucketRow) bool { return saved[b.Name] }), err
 }
 
 // rebasePairs is for a restored store, whose buckets may lack what the other site has. A standby

@@ -147,6 +147,9 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 		if err == nil && q.Stats.GetDamage() {
 			r.Damage, err = v.damage(q.Stats.Away)
 		}
+		if err == nil && q.Stats.GetUnpaired() {
+			r.Unpaired, err = v.unpaired()
+		}
 		a.A = &metapb.Answer_Stats{Stats: r}
 		return a, err
 	case *metapb.Query_Missing:

@@ -100,7 +100,7 @@ func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 		err = releaseWorkers(db, b)
 	}
 	if err == nil {
-		err = rebasePairs(db, b, id, epoch<<entriesBits)
+		err = cmpErr(endTimeline(db, b), rebasePairs(db, b, id, epoch<<entriesBits))
 	}
 	if err != nil {
 		b.Close()

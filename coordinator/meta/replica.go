@@ -121,6 +121,9 @@ func (t *txn) takeRequest(b *metapb.BucketRow, key string) (v *metapb.ReplicaVer
 	case v.Lock.GetMode() > object.Compliance || v.Lock.GetHold() > object.HoldOff:
 		return nil, p, refuse(errs.Invalid, "the lock is of a kind that is not known")
 	}
+	if err := t.holdPrimary(b, r); err != nil {
+		return nil, p, err
+	}
 	last := new(metapb.LaneRow)
 	if _, err := t.load(laneKey(b.Id, r.Lane), last); err != nil {
 		return nil, p, err
@@ -133,6 +136,27 @@ func (t *txn) takeRequest(b *metapb.BucketRow, key string) (v *metapb.ReplicaVer
 	}
 	p, err = placeByID(t, b, key, v.Version)
 	return v, p, err
+}
+
+// holdPrimary stores the position from which the primary has sent a request. It refuses one from a
+// timeline that no exchange has checked, because a rolled-back primary uses version ids again. It
+// also refuses one that was meant for an earlier timeline of this store, whose lanes may have been
+// rolled back since they refused it.
+func (t *txn) holdPrimary(b *metapb.BucketRow, r *metapb.Replica) error {
+	if t.m.cluster.Level < object.LevelTimelines {
+		return nil
+	}
+	w, err := t.replicator(b.Id, object.ReplicatorOf(b.Pair.GetRemote()))
+	switch {
+	case err != nil:
+		return err
+	case !pairing.Checked(w.Replication.Held, r.Position), r.Position != nil && r.StandbyTimeline != t.m.timeline.Id:
+		return refuse(errs.InvalidBucketState, object.ReplicaUnchecked)
+	case r.Position == nil:
+		return nil
+	}
+	w.Replication.Held = pairing.Hold(w.Replication.Held, r.Position)
+	return t.store(workerKey(b.Id, w.Name), w)
 }
 
 // publishReplica is publish for an object of the primary. One that is there already is refused with

@@ -2,12 +2,14 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/pairing"
 	"minikv/proto/metapb"
 )
 
@@ -136,6 +138,7 @@ func (t *txn) startWalk(w *metapb.WorkerRow, overwrite, delete bool) {
 	s := w.Replication
 	s.Walk = &metapb.ReplicationWalk{Id: t.index, Overwrite: overwrite, Delete: delete, StartedMs: t.now()}
 	s.Missed, s.Omitted, s.OmittedKey, s.OmittedReason = w.LostTotal+w.Skipped, 0, "", ""
+	s.OtherKey, s.OtherKeyName = 0, ""
 }
 
 // noteProgress adds what the holder of a worker reports with its position.
@@ -143,7 +146,7 @@ func (t *txn) noteProgress(w *metapb.WorkerRow, p *metapb.ReplicationProgress) e
 	if p == nil {
 		return nil
 	}
-	if max(len(p.OmittedKey), len(p.OmittedReason), len(p.Cursor)) > workerTextMax {
+	if max(len(p.OmittedKey), len(p.OmittedReason), len(p.Cursor), len(p.OtherKeyName)) > workerTextMax {
 		return refuse(errs.Invalid, "the keys and reasons of a worker have at most %d bytes", workerTextMax)
 	}
 	if w.Replication == nil {
@@ -155,11 +158,28 @@ func (t *txn) noteProgress(w *metapb.WorkerRow, p *metapb.ReplicationProgress) e
 	if s.Omitted += p.Omitted; p.Omitted > 0 {
 		s.OmittedKey, s.OmittedReason = p.OmittedKey, p.OmittedReason
 	}
+	if s.OtherKey += p.OtherKey; p.OtherKey > 0 {
+		s.OtherKeyName = p.OtherKeyName
+	}
+	s.CompleteMs = cmp.Or(p.CompleteMs, s.CompleteMs)
 	if object.Walking(w) && s.Walk.Id == p.Walk {
 		if s.Walk.Cursor, s.Walk.Examined = p.Cursor, p.Examined; p.WalkEnded {
 			s.Walk.Cursor, s.Walk.EndedMs = "", max(1, t.now())
 		}
 	}
+	return holdStandby(s, p.Held)
+}
+
+// holdStandby adds the positions at which a standby has confirmed the changes that the same command
+// counts as delivered.
+func holdStandby(s *metapb.ReplicationState, positions []*metapb.LogPosition) error {
+	if len(positions) <= pairing.HeldMax {
+		positions = pairing.Hold(s.Held, positions...)
+	}
+	if len(positions) > pairing.HeldMax {
+		return refuse(errs.LimitExceeded, "the standby has answered from more than %d timelines since the last exchange", pairing.HeldMax)
+	}
+	s.Held = positions
 	return nil
 }
 
@@ -187,6 +207,9 @@ func (t *txn) parkChange(op *metapb.ParkChange) error {
 	case op.Delivered:
 		s.Parked--
 		t.remove(at)
+		if err := holdStandby(s, op.Held); err != nil {
+			return err
+		}
 	case op.Retried:
 		old.Error = p.Error
 		return t.store(at, old)
@@ -236,6 +259,7 @@ func (t *txn) updateReplication(op *metapb.UpdateReplication, res *metapb.Result
 	}
 	if op.Walk {
 		t.startWalk(w, op.Resync, op.Resync && op.Delete)
+		s.Walk.Deep = op.Resync && op.Deep
 	}
 	if op.Walk && op.Resync {
 		for _, r := range s.Rules {
@@ -278,10 +302,12 @@ func (e *expiry) replicated(key string, o *metapb.ObjectRow) (err error) {
 }
 
 // replication reads the workers that replicate a bucket, and some of their parked changes.
+// The answer also has the position of the store.
 func (v *view) replication(q *metapb.ReplicationQuery) (*metapb.ReplicationAnswer, error) {
-	a := new(metapb.ReplicationAnswer)
-	if len(q.BucketId) != bucketIDLen {
-		return a, nil
+	position, lost, err := v.position(q.Positions)
+	a := &metapb.ReplicationAnswer{Position: position, Lost: lost}
+	if err != nil || len(q.BucketId) != bucketIDLen {
+		return a, err
 	}
 	all, err := workersOf(v.s, q.BucketId)
 	for _, w := range all {

@@ -133,13 +133,14 @@ notify:
 		line, want string
 		code       int
 	}{
-		{"notify status", "the target responded with 503", 0},
-		{"notify status --json", `"arn:minio:sqs::PRIMARY:webhook"`, 0},
+		{"notify status", "the target responded with 503", 8},
+		{"notify status", "the oldest pending change is of the key a/", 8},
+		{"notify status --json", `"arn:minio:sqs::PRIMARY:webhook"`, 8},
 		{"notify test hook", "delivered", 0},
 		{"notify test denied", "401 Unauthorized", 1},
 		{"settings", "notify.targets", 0},
 		{"notify skip " + bucket + " unknown", "hook:webhook", 1},
-		{"notify skip " + bucket + " hook", "skipped: 1", 0},
+		{"notify skip " + bucket + " hook", "skipped: 1\n" + bucket + " to notify/hook:webhook: the first skipped change was of the key a/", 0},
 	} {
 		ran := n.CLI(t, strings.Fields(step.line)...)
 		require.Equal(t, step.code, ran.Code, "%s: %+v", step.line, ran)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/internal/errs"
+	"minikv/proto/metapb"
 )
 
 // TestAClockAheadKeepsTheOldKey: a gateway to which a new key looks 37 hours old leaves the former
@@ -27,6 +28,27 @@ func TestAClockAheadKeepsTheOldKey(t *testing.T) {
 		require.Equal(t, uint32(2), sealedBy(stored))
 		time.Sleep(settleFor + time.Second)
 		require.NoError(t, ahead.tend(ctx))
+		require.Len(t, m.rows, 1)
+	})
+}
+
+func TestTheOldKeyStaysForADeletedBucketWithRemotes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, ctx := new(fakeStore), t.Context()
+		r := New(m, file(1))
+		secret, err := r.SealStored(ctx, "remote", []byte("x"))
+		require.NoError(t, err)
+		now := time.Now().UnixMilli()
+		m.deleted = []*metapb.BucketHistory{{Bucket: &metapb.BucketRow{HasRemotes: true, CreatedMs: now}, DeletedMs: now}}
+		require.NoError(t, r.Rotate(ctx, false))
+		for range 3 {
+			require.NoError(t, r.tend(ctx))
+			time.Sleep(sealedMax)
+		}
+		_, err = New(m, file(1)).Open(ctx, "remote", secret)
+		require.NoError(t, err)
+		m.deleted = nil
+		require.NoError(t, r.tend(ctx))
 		require.Len(t, m.rows, 1)
 	})
 }

@@ -31,17 +31,21 @@ type fakeStore struct {
 	keys     []*metapb.AccessKeyRow
 	conflict int // changes that came too late
 	cluster  string
+	deleted  []*metapb.BucketHistory
 }
 
 func (m *fakeStore) Layout() *metapb.Layout {
-	return &metapb.Layout{Cluster: &metapb.ClusterRow{Id: []byte(m.cluster), Level: object.LevelIdentity}}
+	return &metapb.Layout{Cluster: &metapb.ClusterRow{Id: []byte(m.cluster), Level: object.LevelSoftDelete}}
 }
 
 func (m *fakeStore) Read(_ context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if q.GetHistory() != nil {
+		return &metapb.Answer{A: &metapb.Answer_History{History: &metapb.HistoryAnswer{Buckets: m.deleted}}}, nil
+	}
 	a := &metapb.RingAnswer{Keys: slices.Clone(m.rows)}
-	if q.GetRing().Limit > 0 {
+	if q.GetRing().GetLimit() > 0 {
 		a.Sealed = slices.Clone(m.keys)
 	}
 	return &metapb.Answer{Index: m.index, A: &metapb.Answer_Ring{Ring: a}}, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/hex"
+	"slices"
 	"time"
 
 	"minikv/internal/errs"
@@ -161,6 +162,11 @@ func (r *Ring) tend(ctx context.Context) error {
 		if left[row.Number] > 0 {
 			continue
 		}
+		if needed, err := r.deletedBucketsNeed(ctx, rows[slices.Index(rows, row)+1]); err != nil {
+			return errs.Wrap("keyring.Tend", err)
+		} else if needed {
+			continue
+		}
 		row.Slots = nil
 		if err := r.store(ctx, row); err != nil && !errs.Is(err, errs.Conflict) {
 			return errs.Wrap("keyring.Tend", err)
@@ -172,6 +178,29 @@ func (r *Ring) tend(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// deletedBucketsNeed reports whether soft delete keeps a bucket whose credentials for remotes
+// may be sealed by a key that is older than successor. The documents of a deleted bucket
+// cannot be changed, so that key stays until the bucket is restored or gone.
+func (r *Ring) deletedBucketsNeed(ctx context.Context, successor *metapb.RingRow) (bool, error) {
+	if r.meta.Layout().GetCluster().GetLevel() < object.LevelSoftDelete {
+		return false, nil
+	}
+	for q := (&metapb.HistoryQuery{KeptOnly: true, NowMs: time.Now().UnixMilli()}); ; {
+		a, err := r.meta.Read(object.WithCaller(ctx, nil), &metapb.Query{Q: &metapb.Query_History{History: q}})
+		if err != nil {
+			return false, err
+		}
+		for _, h := range a.GetHistory().GetBuckets() {
+			if b := h.Bucket; h.DeletedMs > 0 && b.HasRemotes && b.CreatedMs < successor.CreatedMs+sealedMax.Milliseconds() {
+				return true, nil
+			}
+		}
+		if q.After = a.GetHistory().GetNext(); len(q.After) == 0 {
+			return false, nil
+		}
+	}
 }
 
 // addSlots has all slots of now open the key. That of a former secret is not added: it is on its

@@ -1,6 +1,7 @@
 package kms
 
 import (
+	"cmp"
 	"context"
 	"regexp"
 	"strings"
@@ -84,6 +85,13 @@ func (k *Keys) Master(ctx context.Context, ask *objects.Ask, owner, name string,
 		return "", s3.NewError(s3.CodeKMSDisabled, arn+" is disabled.")
 	}
 	return arn, nil
+}
+
+// NameOf returns the name of the key that Master has given this ARN. That is the last part of the
+// ARN for a key of the Vault, and for one that was deleted.
+func (k *Keys) NameOf(ctx context.Context, arn string) (string, error) {
+	row, err := k.find(ctx, accountOf(arn), KeyName(arn))
+	return cmp.Or(row.GetName(), KeyName(arn)), err
 }
 
 func (k *Keys) may(ask *objects.Ask, account, arn string, action iam.Action) bool {

@@ -3,9 +3,11 @@ package objects
 import (
 	"bytes"
 	"context"
+	"errors"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/payload"
+	"minikv/gateway/s3"
 	"minikv/internal/digest"
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -24,6 +26,8 @@ type ReplicaRequest struct {
 	// Of an object or a new upload:
 	Attributes *metapb.Attributes
 	Seal       *metapb.Seal // how the primary has encrypted it
+	KMSKey     string       // with SSE-KMS: the name of the primary's key; "": its store's own
+	OtherKey   *bool        // is set to true if this store has no key of that name; may be nil
 	// Of an object or a part:
 	Body      Body
 	Checksums []*metapb.Checksum // which the body must have
@@ -58,18 +62,43 @@ func (o *Objects) mayReplicate(ctx context.Context, r *ReplicaRequest) error {
 	return o.needsToo(ctx, &r.Permit, nil, iam.ReplicateTags)
 }
 
-// sealReplica encrypts as the primary does, with the keys of this store: for SSE-KMS, with the
-// bucket's default key. What the primary has not encrypted follows the bucket's default.
+// sealReplica encrypts as the primary does, with the keys of this store. For SSE-KMS it uses the
+// key with the name of the primary's key, so that the same policies protect the object, and without
+// one the bucket's default key. What the primary has not encrypted follows the bucket's default.
 func (o *Objects) sealReplica(ctx context.Context, r *ReplicaRequest) (*sealing, error) {
 	want := Encryption{Kind: r.Seal.GetKind()}
 	switch want.Kind {
 	case 0, object.SealedByStore:
 	case object.SealedByMaster:
-		want.Master, want.Context, want.BucketKey = o.defaultOf(r.bucket).Master, r.Seal.Context, r.Seal.BucketKey
+		if want.Context, want.BucketKey = r.Seal.Context, r.Seal.BucketKey; r.KMSKey != "" {
+			want.Master = "alias/" + r.KMSKey // of the bucket's account, also if the name looks like an ARN
+			s, err := o.seal(ctx, r.asService(), r.bucket.GetOwner(), o.withDefault(want, r.bucket))
+			if !IsKeyMissing(err) {
+				return s, err
+			}
+			if r.OtherKey != nil {
+				*r.OtherKey = true
+			}
+		}
+		want.Master = o.defaultOf(r.bucket).Master
 	default:
 		return nil, errs.E("objects.sealReplica", errs.InvalidRequest, "objects with this kind of encryption cannot be replicated")
 	}
 	return o.seal(ctx, &r.ask, r.bucket.GetOwner(), o.withDefault(want, r.bucket))
+}
+
+// asService returns the request of the sender as one of the store itself. The sender needs no
+// permission for a key that the primary has chosen: it only makes fewer callers able to read.
+func (r *ReplicaRequest) asService() *Ask {
+	ask := r.ask
+	ask.Who = iam.ReplicationService
+	return &ask
+}
+
+// IsKeyMissing reports whether an error says that a KMS key does not exist.
+func IsKeyMissing(err error) bool {
+	var e *s3.Error
+	return errors.As(err, &e) && e.Code == s3.CodeKMSNotFound
 }
 
 // writeReplica writes the body, and verifies the primary's checksums.
@@ -204,7 +233,7 @@ func (o *Objects) PutReplicaPart(ctx context.Context, r ReplicaRequest, number u
 	if err != nil {
 		return err
 	}
-	s, err := o.sealedLike(ctx, &r.ask, up.Seal, nil)
+	s, err := o.sealedLike(ctx, r.asService(), up.Seal, nil)
 	if err != nil {
 		return err
 	}

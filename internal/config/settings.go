@@ -11,6 +11,9 @@ import (
 	"minikv/internal/object"
 )
 
+// DefaultRESTBucket is the bucket of the native API, unless the setting rest-bucket names another.
+const DefaultRESTBucket = "minikv"
+
 // setting is one row of the table: a key with everything that follows from it.
 type setting struct {
 	key     string // flag --key, file key, environment MINIKV_KEY (upper case, '-' and '.' as '_')
@@ -148,7 +151,7 @@ var settings = []*setting{
 	{key: "website-domain", typ: "list", def: "", group: groupBuckets, allowed: "host names, separated by commas",
 		usage: "domains under which the S3 port serves buckets as static websites (BUCKET.DOMAIN)",
 		set:   to(func(c *Config) *[]string { return &c.WebsiteDomains }, parseDomains)},
-	{key: "rest-bucket", typ: "string", def: "minikv", group: groupBuckets, allowed: allowedBucket,
+	{key: "rest-bucket", typ: "string", def: DefaultRESTBucket, group: groupBuckets, allowed: allowedBucket,
 		usage: "bucket that the REST API reads and writes; created at startup and owned by root",
 		set:   to(func(c *Config) *string { return &c.RESTBucket }, parseBucket)},
 	{key: "rest-bucket-on-demand", typ: "bool", def: "false", group: groupBuckets, allowed: allowedBool,

@@ -24,3 +24,6 @@ const LevelRecovery = 15
 // LevelSettings is the format level at which the history of a bucket includes its configuration,
 // and at which single keys can be purged from it.
 const LevelSettings = 16
+
+// LevelTimelines is the format level at which a store can tell that it was rolled back.
+const LevelTimelines = 16

@@ -62,7 +62,15 @@ const (
 	ReplicaOtherPair = "the bucket is not the standby of this primary"
 	ReplicaOtherTerm = "the bucket is not a standby in the term of the request"
 	ReplicaLate      = "the standby has already applied a later request"
+	ReplicaUnchecked = "one of the sites has a new timeline, and they have not compared their positions since"
 )
+
+// TakesOver reports whether a change of its row makes a standby or a diverged bucket one that
+// accepts writes.
+func TakesOver(before, after *metapb.BucketRow) bool {
+	was := before.GetPair().GetState().GetRole()
+	return (was == metapb.PairRole_ROLE_STANDBY || was == metapb.PairRole_ROLE_DIVERGED) && ReadOnly(after) == ""
+}
 
 // ReadOnly says why a bucket refuses the writes of clients; "": it accepts them.
 func ReadOnly(b *metapb.BucketRow) string {

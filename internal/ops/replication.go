@@ -139,11 +139,14 @@ const (
 	ReplicationFailing  = "failing"  // the remote takes nothing
 	ReplicationDegraded = "degraded" // changes are parked or lost, or objects were left out
 	ReplicationPaused   = "paused"   // the store was restored from a backup
+	ReplicationStandby  = "standby"  // the bucket is a standby, and the rules do not send what it receives
 )
 
 // ReplicationAnswer is the state of replications.
 type ReplicationAnswer struct {
 	Replications []Replication `json:"replications"` // one for each remote with an enabled rule; never null
+
+	WithoutStandby []string `json:"without_standby,omitempty"` // of replicate/status without a bucket: the buckets that are not part of a pair
 }
 
 // Replication is the state of the replication of a bucket to one remote.
@@ -152,7 +155,7 @@ type Replication struct {
 	Remote        string           `json:"remote"`                   // name of the remote
 	ARN           string           `json:"arn"`                      // ARN of the remote
 	URL           string           `json:"url"`                      // URL of the remote's bucket
-	State         string           `json:"state"`                    // in-sync, sending, failing, degraded or paused
+	State         string           `json:"state"`                    // in-sync, sending, failing, degraded, paused or standby
 	Node          string           `json:"node,omitempty"`           // the gateway that sends
 	Pending       uint64           `json:"pending"`                  // changes from the oldest one that is not sent to the newest
 	LagSeconds    float64          `json:"lag_seconds"`              // age of the oldest change that is not sent
@@ -169,6 +172,7 @@ type Replication struct {
 	OmittedReason string           `json:"omitted_reason,omitempty"` // why that one was left out
 	Scan          *ReplicationScan `json:"scan,omitempty"`           // the running or the last scan of all keys
 	Pair          *Pair            `json:"pair,omitempty"`           // the role of the bucket, if the remote is the other site of its pair
+	Notes         []string         `json:"notes,omitempty"`          // what else an operator should know
 }
 
 // ParkedKey is a key whose changes are retried apart from the others.
@@ -220,12 +224,14 @@ type ReplicaReport struct {
 	Differences uint64              `json:"differences"`     // keys that differ
 	Kept        uint64              `json:"kept"`            // keys that only the remote has, under rules that do not replicate deletions
 	First       []ReplicaDifference `json:"first,omitempty"` // the first 100 differences; events have all of them
+	Notes       []string            `json:"notes,omitempty"` // of a pair: differences in the configuration, users and keys
 }
 
 // ReplicateResyncRequest starts a scan that makes the remote equal to the bucket.
 type ReplicateResyncRequest struct {
 	ReplicationScope
 	Delete bool `json:"delete,omitempty"` // also delete the objects that only the remote has
+	Deep   bool `json:"deep,omitempty"`   // also read all data at the remote, and replace what differs or cannot be read
 }
 
 // ReplicateSkipRequest gives up parked changes.

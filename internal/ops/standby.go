@@ -26,14 +26,16 @@ const (
 
 // Pair is the part of a bucket in a pair of a primary and a standby.
 type Pair struct {
-	Bucket     string `json:"bucket"`               // name of the bucket
-	Role       string `json:"role"`                 // primary, leaving, standby or diverged; none after replicate/unpair
-	Term       uint32 `json:"term"`                 // rises whenever another site becomes the primary
-	SinceMs    int64  `json:"since_ms"`             // when it got the role, in Unix milliseconds
-	Waiting    bool   `json:"waiting,omitempty"`    // it is a new standby that no primary has contacted
-	Incomplete bool   `json:"incomplete,omitempty"` // the standby has not yet got all existing objects
-	Handover   bool   `json:"handover,omitempty"`   // the other site has not yet confirmed that it is the primary
-	SavedIn    string `json:"saved_in,omitempty"`   // bucket in which the last rejoin saved writes
+	Bucket     string `json:"bucket"`                // name of the bucket
+	Role       string `json:"role"`                  // primary, leaving, standby or diverged; none after replicate/unpair
+	Term       uint32 `json:"term"`                  // rises whenever another site becomes the primary
+	SinceMs    int64  `json:"since_ms"`              // when it got the role, in Unix milliseconds
+	Waiting    bool   `json:"waiting,omitempty"`     // it is a new standby that no primary has contacted
+	Incomplete bool   `json:"incomplete,omitempty"`  // the standby has not yet got all existing objects
+	Handover   bool   `json:"handover,omitempty"`    // the other site has not yet confirmed that it is the primary
+	SavedIn    string `json:"saved_in,omitempty"`    // bucket in which the last rejoin saved writes
+	RolledBack bool   `json:"rolled_back,omitempty"` // it is diverged or incomplete because this site was rolled back
+	CompleteMs int64  `json:"complete_ms,omitempty"` // of a standby, also when it is promoted: it has all writes that were acknowledged by then, in Unix milliseconds of the primary's clock
 }
 
 // PairOf describes the part of a bucket in its pair. p is nil if it is in none.
@@ -41,7 +43,7 @@ func PairOf(bucket string, p *metapb.StandbyPair) *Pair {
 	s := p.GetState()
 	return &Pair{
 		Bucket: bucket, Role: pairing.RoleName(s.GetRole()), Term: s.GetTerm(), SinceMs: p.GetSinceMs(),
-		Waiting: pairing.Unbound(s), Incomplete: pairing.Incomplete(p), Handover: s.GetHandover(), SavedIn: p.GetSavedIn(),
+		Waiting: pairing.Unbound(s), Incomplete: pairing.Incomplete(p), Handover: s.GetHandover(), SavedIn: p.GetSavedIn(), RolledBack: p.GetRolledBack(),
 	}
 }
 
@@ -51,12 +53,16 @@ func (p *Pair) Stuck() bool { return p.Role == RoleDiverged || p.Role == RoleLea
 // Note says what is special about the role; "" if nothing is.
 func (p *Pair) Note() string {
 	switch {
+	case p.Role == RoleDiverged && p.RolledBack:
+		return "read-only because this site was rolled back, and the other one has newer writes: promote that one, and run minikv replicate rejoin here"
 	case p.Role == RoleDiverged:
 		return "read-only: run minikv replicate rejoin, or promote if the other site is not the primary"
 	case p.Stuck():
 		return "read-only during a switch: if that was interrupted, run minikv replicate switch again"
 	case p.Waiting:
 		return "waits for minikv replicate primary at the other site"
+	case p.Incomplete && p.RolledBack:
+		return "this site was rolled back, and the primary is sending what it lacks"
 	case p.Incomplete:
 		return "existing objects are still being copied to the standby"
 	}
@@ -66,11 +72,12 @@ func (p *Pair) Note() string {
 // PairAnswer is the state of a bucket after an operation.
 type PairAnswer struct {
 	Pair
-	URL        string `json:"url"`                    // URL of the bucket at the other site
-	Changed    bool   `json:"changed"`                // false if the bucket already had this role
-	Created    bool   `json:"created,omitempty"`      // whether the bucket was created
-	PeerRole   string `json:"peer_role,omitempty"`    // role of the other site; absent if it has not answered
-	ReadOnlyMs int64  `json:"read_only_ms,omitempty"` // how long neither site accepted writes during the switch
+	URL        string   `json:"url"`                    // URL of the bucket at the other site
+	Changed    bool     `json:"changed"`                // false if the bucket already had this role
+	Created    bool     `json:"created,omitempty"`      // whether the bucket was created
+	PeerRole   string   `json:"peer_role,omitempty"`    // role of the other site; absent if it has not answered
+	ReadOnlyMs int64    `json:"read_only_ms,omitempty"` // how long neither site accepted writes during the switch
+	Notes      []string `json:"notes,omitempty"`        // of primary and switch: differences in the configuration, users and keys
 }
 
 // PrimaryRequest makes a bucket the primary of a standby that waits for one.
@@ -110,6 +117,8 @@ type RejoinRequest struct {
 	Bucket string `json:"bucket"`            // name of the bucket
 	DryRun bool   `json:"dry_run,omitempty"` // only list the writes that the other site lacks
 	SaveIn string `json:"save_in,omitempty"` // bucket for those writes; BUCKET-diverged-TERM if absent
+
+	IfDiverged bool `json:"if_diverged,omitempty"` // succeed without a change if the bucket is the primary
 }
 
 // The kinds of a LostWrite.

@@ -65,7 +65,8 @@ type StatusAnswer struct {
 	Staging        bool           `json:"staging"`                   // whether the answering node's settings stage small objects in this store
 	FailingWorkers []StatusWorker `json:"failing_workers,omitempty"` // background workers whose last attempt failed
 
-	BucketWorkers []BucketWorker `json:"bucket_workers,omitempty"` // the 500 notification and replication workers that most need attention
+	BucketWorkers  []BucketWorker `json:"bucket_workers,omitempty"`  // the 500 notification and replication workers that most need attention
+	WithoutStandby []string       `json:"without_standby,omitempty"` // once a bucket has a standby: the buckets that are not part of a pair
 }
 
 // StatusDamage is what the missing and damaged replicas mean for their blobs. The pieces of an

@@ -19,6 +19,16 @@ type WorkerRequest struct {
 type WorkersAnswer struct {
 	Workers []BucketWorker `json:"workers"`           // by bucket and name; never null
 	Changes uint64         `json:"changes,omitempty"` // changes that the operation skipped, or whose loss it acknowledged
+
+	Oldest []PendingChange `json:"oldest,omitempty"` // of each failing worker, or the first that worker/skip has skipped; only for root's own buckets
+}
+
+// PendingChange is a change that a worker has not delivered.
+type PendingChange struct {
+	Bucket string `json:"bucket"`  // name of the bucket
+	Worker string `json:"worker"`  // name of the worker
+	Key    string `json:"key"`     // the key
+	TimeMs int64  `json:"time_ms"` // of the change, in Unix milliseconds
 }
 
 // BucketWorker delivers the changes of one bucket to one target.

@@ -97,7 +97,7 @@ func Meet(old *metapb.StandbyPair, peer *metapb.PairState, w *metapb.WorkerRow) 
 	case own.Role == Standby:
 		own.Handover = own.Handover && peer.Role == Standby
 		if bytes.Equal(peer.Walked, own.Behind) {
-			own.Behind = nil
+			own.Behind, p.RolledBack = nil, false
 		}
 	case !Sends(own):
 	case len(peer.Behind) > 0 && !bytes.Equal(peer.Behind, p.Walking) && !bytes.Equal(peer.Behind, own.Walked):
@@ -115,7 +115,8 @@ func Walked(p *metapb.StandbyPair, w *metapb.WorkerRow) bool {
 
 // Begin gives a site a role in a new term.
 func Begin(p *metapb.StandbyPair, role metapb.PairRole, term uint32, token []byte) {
-	p.State, p.Walking = &metapb.PairState{Id: p.State.Id, Role: role, Term: term, Token: token}, nil
+	p.State = &metapb.PairState{Id: p.State.Id, Role: role, Term: term, Token: token}
+	p.Walking, p.RolledBack = nil, false
 }
 
 // Obstacle says why a primary's standby will not have everything even after the worker w has

@@ -18,12 +18,16 @@ func VersionOf(o *metapb.ObjectRow) *metapb.ReplicaVersion {
 	}
 }
 
+// OtherContent is what Differs returns for two objects that only share their version id, as after a
+// rollback.
+const OtherContent = "content"
+
 // Differs names a property in which two copies of a version differ; "": they are equal.
 func Differs(a, b *metapb.ObjectRow) string {
 	switch {
 	case a.DeleteMarker != b.DeleteMarker || a.NullVersion != b.NullVersion || a.Size != b.Size || a.ModifiedMs != b.ModifiedMs,
 		!bytes.Equal(a.Etag, b.Etag) || a.EtagParts != b.EtagParts || !proto.Equal(a.Checksum, b.Checksum):
-		return "content"
+		return OtherContent
 	case !SameTags(a, b):
 		return "tags"
 	case !proto.Equal(a.Lock, b.Lock):

@@ -16414,8 +16414,9 @@ func (x *QueueAnswer) GetEntries() []*QueueEntry {
 
 type StatsQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Damage        bool                   `protobuf:"varint,1,opt,name=damage,proto3" json:"damage,omitempty"`    // also find out what the missing rows mean
-	Away          []uint32               `protobuf:"varint,2,rep,packed,name=away,proto3" json:"away,omitempty"` // for that: the volumes that do not answer
+	Damage        bool                   `protobuf:"varint,1,opt,name=damage,proto3" json:"damage,omitempty"`     // also find out what the missing rows mean
+	Away          []uint32               `protobuf:"varint,2,rep,packed,name=away,proto3" json:"away,omitempty"`  // for that: the volumes that do not answer
+	Unpaired      bool                   `protobuf:"varint,3,opt,name=unpaired,proto3" json:"unpaired,omitempty"` // also list the buckets without a standby
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16462,6 +16463,13 @@ func (x *StatsQuery) GetAway() []uint32 {
 		return x.Away
 	}
 	return nil
+}
+
+func (x *StatsQuery) GetUnpaired() bool {
+	if x != nil {
+		return x.Unpaired
+	}
+	return false
 }
 
 // Damage is what the missing rows mean for their blobs. A stripe counts as one blob.
@@ -16633,6 +16641,7 @@ type StatsAnswer struct {
 	PushedOut            uint64       `protobuf:"varint,330,opt,name=pushed_out,json=pushedOut,proto3" json:"pushed_out,omitempty"` // PastRows that were trimmed for lack of space
 	Uncounted            uint64       `protobuf:"varint,331,opt,name=uncounted,proto3" json:"uncounted,omitempty"`                  // bodies and recounts that wait for a TrimHistory without a bucket; level 15
 	Damage               *Damage      `protobuf:"bytes,332,opt,name=damage,proto3" json:"damage,omitempty"`                         // only in answers, if the query asks for it
+	Unpaired             []*BucketRow `protobuf:"bytes,340,rep,name=unpaired,proto3" json:"unpaired,omitempty"`                     // only in answers: names and owners; see StatsQuery
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -16859,6 +16868,13 @@ func (x *StatsAnswer) GetUncounted() uint64 {
 func (x *StatsAnswer) GetDamage() *Damage {
 	if x != nil {
 		return x.Damage
+	}
+	return nil
+}
+
+func (x *StatsAnswer) GetUnpaired() []*BucketRow {
+	if x != nil {
+		return x.Unpaired
 	}
 	return nil
 }
@@ -21471,6 +21487,11 @@ type ReplicationState struct {
 	SentBytes     uint64                 `protobuf:"varint,9,opt,name=sent_bytes,json=sentBytes,proto3" json:"sent_bytes,omitempty"`
 	Missed        uint64                 `protobuf:"varint,10,opt,name=missed,proto3" json:"missed,omitempty"`   // the worker's lost_total and skipped when the last walk began
 	Created       uint64                 `protobuf:"varint,11,opt,name=created,proto3" json:"created,omitempty"` // index of the entry that created the worker
+	// Only in the worker of a pair; level 16.
+	Held          []*LogPosition `protobuf:"bytes,12,rep,name=held,proto3" json:"held,omitempty"`                                       // of the other site, at most one of each timeline: what this site relies on
+	CompleteMs    int64          `protobuf:"varint,13,opt,name=complete_ms,json=completeMs,proto3" json:"complete_ms,omitempty"`        // of a standby: it has all that its primary had acknowledged by then
+	OtherKey      uint64         `protobuf:"varint,14,opt,name=other_key,json=otherKey,proto3" json:"other_key,omitempty"`              // versions that the standby has not encrypted with its KMS key of the same name
+	OtherKeyName  string         `protobuf:"bytes,15,opt,name=other_key_name,json=otherKeyName,proto3" json:"other_key_name,omitempty"` // that name, for the last of them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21582,6 +21603,34 @@ func (x *ReplicationState) GetCreated() uint64 {
 	return 0
 }
 
+func (x *ReplicationState) GetHeld() []*LogPosition {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *ReplicationState) GetCompleteMs() int64 {
+	if x != nil {
+		return x.CompleteMs
+	}
+	return 0
+}
+
+func (x *ReplicationState) GetOtherKey() uint64 {
+	if x != nil {
+		return x.OtherKey
+	}
+	return 0
+}
+
+func (x *ReplicationState) GetOtherKeyName() string {
+	if x != nil {
+		return x.OtherKeyName
+	}
+	return ""
+}
+
 // RuleStart says which objects a rule covers by their age.
 type RuleStart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -21645,6 +21694,7 @@ type ReplicationWalk struct {
 	StartedMs     int64                  `protobuf:"varint,5,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
 	EndedMs       int64                  `protobuf:"varint,6,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"` // 0: it runs
 	Examined      uint64                 `protobuf:"varint,7,opt,name=examined,proto3" json:"examined,omitempty"`
+	Deep          bool                   `protobuf:"varint,8,opt,name=deep,proto3" json:"deep,omitempty"` // it also compares the bytes; level 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21726,6 +21776,13 @@ func (x *ReplicationWalk) GetExamined() uint64 {
 		return x.Examined
 	}
 	return 0
+}
+
+func (x *ReplicationWalk) GetDeep() bool {
+	if x != nil {
+		return x.Deep
+	}
+	return false
 }
 
 // ParkedRow is a change that fails while others are delivered, or that waits behind such a change.
@@ -21946,6 +22003,10 @@ type ReplicationProgress struct {
 	Cursor        string                 `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	Examined      uint64                 `protobuf:"varint,8,opt,name=examined,proto3" json:"examined,omitempty"` // in total
 	WalkEnded     bool                   `protobuf:"varint,9,opt,name=walk_ended,json=walkEnded,proto3" json:"walk_ended,omitempty"`
+	Held          []*LogPosition         `protobuf:"bytes,10,rep,name=held,proto3" json:"held,omitempty"` // see ReplicationState
+	CompleteMs    int64                  `protobuf:"varint,11,opt,name=complete_ms,json=completeMs,proto3" json:"complete_ms,omitempty"`
+	OtherKey      uint64                 `protobuf:"varint,12,opt,name=other_key,json=otherKey,proto3" json:"other_key,omitempty"`
+	OtherKeyName  string                 `protobuf:"bytes,13,opt,name=other_key_name,json=otherKeyName,proto3" json:"other_key_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22043,6 +22104,34 @@ func (x *ReplicationProgress) GetWalkEnded() bool {
 	return false
 }
 
+func (x *ReplicationProgress) GetHeld() []*LogPosition {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *ReplicationProgress) GetCompleteMs() int64 {
+	if x != nil {
+		return x.CompleteMs
+	}
+	return 0
+}
+
+func (x *ReplicationProgress) GetOtherKey() uint64 {
+	if x != nil {
+		return x.OtherKey
+	}
+	return 0
+}
+
+func (x *ReplicationProgress) GetOtherKeyName() string {
+	if x != nil {
+		return x.OtherKeyName
+	}
+	return ""
+}
+
 // ParkChange stores a ParkedRow, or removes it.
 type ParkChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -22052,6 +22141,7 @@ type ParkChange struct {
 	Row           *ParkedRow             `protobuf:"bytes,4,opt,name=row,proto3" json:"row,omitempty"`
 	Delivered     bool                   `protobuf:"varint,5,opt,name=delivered,proto3" json:"delivered,omitempty"` // remove it
 	Retried       bool                   `protobuf:"varint,6,opt,name=retried,proto3" json:"retried,omitempty"`     // only change its error, if it is still parked
+	Held          []*LogPosition         `protobuf:"bytes,7,rep,name=held,proto3" json:"held,omitempty"`            // with delivered: see ReplicationState
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22128,6 +22218,13 @@ func (x *ParkChange) GetRetried() bool {
 	return false
 }
 
+func (x *ParkChange) GetHeld() []*LogPosition {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
 // UpdateReplication starts a walk or gives up parked changes. It gives the worker's row.
 type UpdateReplication struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -22138,6 +22235,7 @@ type UpdateReplication struct {
 	Delete        bool                   `protobuf:"varint,5,opt,name=delete,proto3" json:"delete,omitempty"`                                    // with resync
 	Skip          []*ParkedRow           `protobuf:"bytes,6,rep,name=skip,proto3" json:"skip,omitempty"`                                         // by key and number
 	AcceptOmitted bool                   `protobuf:"varint,7,opt,name=accept_omitted,json=acceptOmitted,proto3" json:"accept_omitted,omitempty"` // clears the count of omitted objects
+	Deep          bool                   `protobuf:"varint,8,opt,name=deep,proto3" json:"deep,omitempty"`                                        // with resync
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22221,14 +22319,22 @@ func (x *UpdateReplication) GetAcceptOmitted() bool {
 	return false
 }
 
+func (x *UpdateReplication) GetDeep() bool {
+	if x != nil {
+		return x.Deep
+	}
+	return false
+}
+
 // ReplicationQuery reads the workers that replicate a bucket, and their ParkedRows.
 type ReplicationQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BucketId      []byte                 `protobuf:"bytes,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
-	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"` // empty: all
-	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`       // only the rows of this key, and the last one that was skipped
-	After         string                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`   // without key: the rows of later keys
-	Limit         uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`  // rows for each worker
+	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`       // empty: all
+	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`             // only the rows of this key, and the last one that was skipped
+	After         string                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`         // without key: the rows of later keys
+	Limit         uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`        // rows for each worker
+	Positions     []*LogPosition         `protobuf:"bytes,6,rep,name=positions,proto3" json:"positions,omitempty"` // of this store, to be looked for in its past; needs no bucket
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22298,11 +22404,20 @@ func (x *ReplicationQuery) GetLimit() uint32 {
 	return 0
 }
 
+func (x *ReplicationQuery) GetPositions() []*LogPosition {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
 type ReplicationAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Workers       []*WorkerRow           `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"`
 	Parked        []*ParkedRow           `protobuf:"bytes,2,rep,name=parked,proto3" json:"parked,omitempty"` // by worker, key and number
 	Truncated     bool                   `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Position      *LogPosition           `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"` // of this store; unset below level 16
+	Lost          bool                   `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`        // a position of the query is not in its past
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22354,6 +22469,20 @@ func (x *ReplicationAnswer) GetParked() []*ParkedRow {
 func (x *ReplicationAnswer) GetTruncated() bool {
 	if x != nil {
 		return x.Truncated
+	}
+	return false
+}
+
+func (x *ReplicationAnswer) GetPosition() *LogPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *ReplicationAnswer) GetLost() bool {
+	if x != nil {
+		return x.Lost
 	}
 	return false
 }
@@ -22463,12 +22592,13 @@ func (x *PairState) GetPartial() bool {
 type StandbyPair struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         *PairState             `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
-	Remote        string                 `protobuf:"bytes,2,opt,name=remote,proto3" json:"remote,omitempty"`                      // name of the remote that is the other bucket
-	Odd           bool                   `protobuf:"varint,3,opt,name=odd,proto3" json:"odd,omitempty"`                           // this site is the primary in the odd terms
-	PeerTerm      uint32                 `protobuf:"varint,4,opt,name=peer_term,json=peerTerm,proto3" json:"peer_term,omitempty"` // the highest one that the other site has reported
-	Walking       []byte                 `protobuf:"bytes,5,opt,name=walking,proto3" json:"walking,omitempty"`                    // the other site's behind, while the walk for it runs
-	SinceMs       int64                  `protobuf:"varint,6,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`    // of the role
-	SavedIn       string                 `protobuf:"bytes,7,opt,name=saved_in,json=savedIn,proto3" json:"saved_in,omitempty"`     // the bucket in which the last rejoin saved versions
+	Remote        string                 `protobuf:"bytes,2,opt,name=remote,proto3" json:"remote,omitempty"`                            // name of the remote that is the other bucket
+	Odd           bool                   `protobuf:"varint,3,opt,name=odd,proto3" json:"odd,omitempty"`                                 // this site is the primary in the odd terms
+	PeerTerm      uint32                 `protobuf:"varint,4,opt,name=peer_term,json=peerTerm,proto3" json:"peer_term,omitempty"`       // the highest one that the other site has reported
+	Walking       []byte                 `protobuf:"bytes,5,opt,name=walking,proto3" json:"walking,omitempty"`                          // the other site's behind, while the walk for it runs
+	SinceMs       int64                  `protobuf:"varint,6,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`          // of the role
+	SavedIn       string                 `protobuf:"bytes,7,opt,name=saved_in,json=savedIn,proto3" json:"saved_in,omitempty"`           // the bucket in which the last rejoin saved versions
+	RolledBack    bool                   `protobuf:"varint,8,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"` // a rollback of this site is why it is diverged or waits for a walk; level 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22552,6 +22682,13 @@ func (x *StandbyPair) GetSavedIn() string {
 	return ""
 }
 
+func (x *StandbyPair) GetRolledBack() bool {
+	if x != nil {
+		return x.RolledBack
+	}
+	return false
+}
+
 // LaneRow is the last request of a lane that a standby has applied.
 type LaneRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -22615,16 +22752,18 @@ func (x *LaneRow) GetNumber() uint64 {
 
 // Replica comes with each command that a primary sends to its standby.
 type Replica struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Pair          []byte                 `protobuf:"bytes,1,opt,name=pair,proto3" json:"pair,omitempty"` // id, term and token as in the primary's PairState
-	Term          uint32                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	Token         []byte                 `protobuf:"bytes,3,opt,name=token,proto3" json:"token,omitempty"`
-	Lane          uint32                 `protobuf:"varint,4,opt,name=lane,proto3" json:"lane,omitempty"`
-	Turn          uint64                 `protobuf:"varint,5,opt,name=turn,proto3" json:"turn,omitempty"`      // of the primary's worker
-	Number        uint64                 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`  // it rises within a lane and a turn
-	Version       *ReplicaVersion        `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"` // unset in the commands of an upload before its completion
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Pair            []byte                 `protobuf:"bytes,1,opt,name=pair,proto3" json:"pair,omitempty"` // id, term and token as in the primary's PairState
+	Term            uint32                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Token           []byte                 `protobuf:"bytes,3,opt,name=token,proto3" json:"token,omitempty"`
+	Lane            uint32                 `protobuf:"varint,4,opt,name=lane,proto3" json:"lane,omitempty"`
+	Turn            uint64                 `protobuf:"varint,5,opt,name=turn,proto3" json:"turn,omitempty"`                                              // of the primary's worker
+	Number          uint64                 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`                                          // it rises within a lane and a turn
+	Version         *ReplicaVersion        `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`                                         // unset in the commands of an upload before its completion
+	Position        *LogPosition           `protobuf:"bytes,8,opt,name=position,proto3" json:"position,omitempty"`                                       // of the primary, after it has read the version
+	StandbyTimeline uint64                 `protobuf:"varint,9,opt,name=standby_timeline,json=standbyTimeline,proto3" json:"standby_timeline,omitempty"` // with position: the one that the request is meant for
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Replica) Reset() {
@@ -22704,6 +22843,20 @@ func (x *Replica) GetVersion() *ReplicaVersion {
 		return x.Version
 	}
 	return nil
+}
+
+func (x *Replica) GetPosition() *LogPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *Replica) GetStandbyTimeline() uint64 {
+	if x != nil {
+		return x.StandbyTimeline
+	}
+	return 0
 }
 
 // ReplicaVersion is what a standby takes over from the primary's ObjectRow.
@@ -22925,6 +23078,182 @@ func (x *AmendReplica) GetKeepLocked() bool {
 	return false
 }
 
+// LogPosition names the state of a store after an entry, also across rollbacks, which use the
+// indexes of the log again. See coordinator/meta/timeline.go.
+type LogPosition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Timeline      uint64                 `protobuf:"varint,1,opt,name=timeline,proto3" json:"timeline,omitempty"` // random, and never 0
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogPosition) Reset() {
+	*x = LogPosition{}
+	mi := &file_meta_proto_msgTypes[265]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogPosition) ProtoMessage() {}
+
+func (x *LogPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[265]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
+func (*LogPosition) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{265}
+}
+
+func (x *LogPosition) GetTimeline() uint64 {
+	if x != nil {
+		return x.Timeline
+	}
+	return 0
+}
+
+func (x *LogPosition) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+// TimelineRow is the part of the log that one leader has written in one term.
+type TimelineRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	RaftTerm      uint64                 `protobuf:"varint,2,opt,name=raft_term,json=raftTerm,proto3" json:"raft_term,omitempty"`
+	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"` // of its last entry with commands
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TimelineRow) Reset() {
+	*x = TimelineRow{}
+	mi := &file_meta_proto_msgTypes[266]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TimelineRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TimelineRow) ProtoMessage() {}
+
+func (x *TimelineRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[266]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TimelineRow.ProtoReflect.Descriptor instead.
+func (*TimelineRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{266}
+}
+
+func (x *TimelineRow) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *TimelineRow) GetRaftTerm() uint64 {
+	if x != nil {
+		return x.RaftTerm
+	}
+	return 0
+}
+
+func (x *TimelineRow) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+// PeerPosition is what a site has learned about rollbacks in an exchange with the other site.
+type PeerPosition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Now           *LogPosition           `protobuf:"bytes,1,opt,name=now,proto3" json:"now,omitempty"`                                  // of the other site; unset below level 16
+	Checked       []*LogPosition         `protobuf:"bytes,2,rep,name=checked,proto3" json:"checked,omitempty"`                          // held here; the other site has acted on those that it has lost
+	RolledBack    bool                   `protobuf:"varint,3,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"` // the other site holds a position that this site has lost
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerPosition) Reset() {
+	*x = PeerPosition{}
+	mi := &file_meta_proto_msgTypes[267]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerPosition) ProtoMessage() {}
+
+func (x *PeerPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[267]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerPosition.ProtoReflect.Descriptor instead.
+func (*PeerPosition) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{267}
+}
+
+func (x *PeerPosition) GetNow() *LogPosition {
+	if x != nil {
+		return x.Now
+	}
+	return nil
+}
+
+func (x *PeerPosition) GetChecked() []*LogPosition {
+	if x != nil {
+		return x.Checked
+	}
+	return nil
+}
+
+func (x *PeerPosition) GetRolledBack() bool {
+	if x != nil {
+		return x.RolledBack
+	}
+	return false
+}
+
 // SetPair changes the role of a bucket. It gives the bucket's row.
 type SetPair struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -22934,13 +23263,14 @@ type SetPair struct {
 	Peer          *PairState             `protobuf:"bytes,4,opt,name=peer,proto3" json:"peer,omitempty"`                      // as the other site has reported it
 	Random        []byte                 `protobuf:"bytes,5,opt,name=random,proto3" json:"random,omitempty"`                  // 32 bytes: for the id of a pair, and for the token of a term
 	SavedIn       string                 `protobuf:"bytes,6,opt,name=saved_in,json=savedIn,proto3" json:"saved_in,omitempty"` // see StandbyPair
+	Position      *PeerPosition          `protobuf:"bytes,7,opt,name=position,proto3" json:"position,omitempty"`              // with peer: what the exchange has shown of rollbacks
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetPair) Reset() {
 	*x = SetPair{}
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22952,7 +23282,7 @@ func (x *SetPair) String() string {
 func (*SetPair) ProtoMessage() {}
 
 func (x *SetPair) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[265]
+	mi := &file_meta_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22965,7 +23295,7 @@ func (x *SetPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPair.ProtoReflect.Descriptor instead.
 func (*SetPair) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{265}
+	return file_meta_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *SetPair) GetBucket() *BucketRef {
@@ -23010,6 +23340,13 @@ func (x *SetPair) GetSavedIn() string {
 	return ""
 }
 
+func (x *SetPair) GetPosition() *PeerPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
 // SaveVersions copies versions of a diverged bucket to another bucket, with their ids and times,
 // and without locks. It moves no data.
 type SaveVersions struct {
@@ -23023,7 +23360,7 @@ type SaveVersions struct {
 
 func (x *SaveVersions) Reset() {
 	*x = SaveVersions{}
-	mi := &file_meta_proto_msgTypes[266]
+	mi := &file_meta_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23035,7 +23372,7 @@ func (x *SaveVersions) String() string {
 func (*SaveVersions) ProtoMessage() {}
 
 func (x *SaveVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[266]
+	mi := &file_meta_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23048,7 +23385,7 @@ func (x *SaveVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveVersions.ProtoReflect.Descriptor instead.
 func (*SaveVersions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{266}
+	return file_meta_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *SaveVersions) GetFrom() *BucketRef {
@@ -23082,7 +23419,7 @@ type VersionRef struct {
 
 func (x *VersionRef) Reset() {
 	*x = VersionRef{}
-	mi := &file_meta_proto_msgTypes[267]
+	mi := &file_meta_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23094,7 +23431,7 @@ func (x *VersionRef) String() string {
 func (*VersionRef) ProtoMessage() {}
 
 func (x *VersionRef) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[267]
+	mi := &file_meta_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23107,7 +23444,7 @@ func (x *VersionRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRef.ProtoReflect.Descriptor instead.
 func (*VersionRef) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{267}
+	return file_meta_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *VersionRef) GetKey() string {
@@ -23136,7 +23473,7 @@ type CreatePool struct {
 
 func (x *CreatePool) Reset() {
 	*x = CreatePool{}
-	mi := &file_meta_proto_msgTypes[268]
+	mi := &file_meta_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23148,7 +23485,7 @@ func (x *CreatePool) String() string {
 func (*CreatePool) ProtoMessage() {}
 
 func (x *CreatePool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[268]
+	mi := &file_meta_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23161,7 +23498,7 @@ func (x *CreatePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePool.ProtoReflect.Descriptor instead.
 func (*CreatePool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{268}
+	return file_meta_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *CreatePool) GetPool() uint32 {
@@ -23196,7 +23533,7 @@ type DropPool struct {
 
 func (x *DropPool) Reset() {
 	*x = DropPool{}
-	mi := &file_meta_proto_msgTypes[269]
+	mi := &file_meta_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23208,7 +23545,7 @@ func (x *DropPool) String() string {
 func (*DropPool) ProtoMessage() {}
 
 func (x *DropPool) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[269]
+	mi := &file_meta_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23221,7 +23558,7 @@ func (x *DropPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropPool.ProtoReflect.Descriptor instead.
 func (*DropPool) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{269}
+	return file_meta_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *DropPool) GetPool() uint32 {
@@ -23243,7 +23580,7 @@ type PoolStats struct {
 
 func (x *PoolStats) Reset() {
 	*x = PoolStats{}
-	mi := &file_meta_proto_msgTypes[270]
+	mi := &file_meta_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23255,7 +23592,7 @@ func (x *PoolStats) String() string {
 func (*PoolStats) ProtoMessage() {}
 
 func (x *PoolStats) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[270]
+	mi := &file_meta_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23268,7 +23605,7 @@ func (x *PoolStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStats.ProtoReflect.Descriptor instead.
 func (*PoolStats) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{270}
+	return file_meta_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *PoolStats) GetPool() uint32 {
@@ -23304,7 +23641,7 @@ type Frames struct {
 
 func (x *Frames) Reset() {
 	*x = Frames{}
-	mi := &file_meta_proto_msgTypes[271]
+	mi := &file_meta_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23316,7 +23653,7 @@ func (x *Frames) String() string {
 func (*Frames) ProtoMessage() {}
 
 func (x *Frames) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[271]
+	mi := &file_meta_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23329,7 +23666,7 @@ func (x *Frames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frames.ProtoReflect.Descriptor instead.
 func (*Frames) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{271}
+	return file_meta_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *Frames) GetLength() uint64 {
@@ -23358,7 +23695,7 @@ type StorageRule struct {
 
 func (x *StorageRule) Reset() {
 	*x = StorageRule{}
-	mi := &file_meta_proto_msgTypes[272]
+	mi := &file_meta_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23370,7 +23707,7 @@ func (x *StorageRule) String() string {
 func (*StorageRule) ProtoMessage() {}
 
 func (x *StorageRule) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[272]
+	mi := &file_meta_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23383,7 +23720,7 @@ func (x *StorageRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageRule.ProtoReflect.Descriptor instead.
 func (*StorageRule) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{272}
+	return file_meta_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *StorageRule) GetStorageClass() string {
@@ -23421,7 +23758,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_meta_proto_msgTypes[273]
+	mi := &file_meta_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23433,7 +23770,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[273]
+	mi := &file_meta_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23446,7 +23783,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{273}
+	return file_meta_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *SetStorage) GetBucket() string {
@@ -24890,11 +25227,12 @@ const file_meta_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12*\n" +
 	"\x03row\x18\x02 \x01(\v2\x18.minikv.meta.v1.QueueRowR\x03row\"C\n" +
 	"\vQueueAnswer\x124\n" +
-	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"8\n" +
+	"\aentries\x18\x01 \x03(\v2\x1a.minikv.meta.v1.QueueEntryR\aentries\"T\n" +
 	"\n" +
 	"StatsQuery\x12\x16\n" +
 	"\x06damage\x18\x01 \x01(\bR\x06damage\x12\x12\n" +
-	"\x04away\x18\x02 \x03(\rR\x04away\"\xde\x01\n" +
+	"\x04away\x18\x02 \x03(\rR\x04away\x12\x1a\n" +
+	"\bunpaired\x18\x03 \x01(\bR\bunpaired\"\xde\x01\n" +
 	"\x06Damage\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x01 \x01(\x04R\n" +
@@ -24907,7 +25245,7 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"PoolDamage\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\rR\x04pool\x12\x14\n" +
-	"\x05spare\x18\x02 \x01(\rR\x05spare\"\x8a\b\n" +
+	"\x05spare\x18\x02 \x01(\rR\x05spare\"\xc2\b\n" +
 	"\vStatsAnswer\x12\x18\n" +
 	"\abuckets\x18\x01 \x01(\x04R\abuckets\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x14\n" +
@@ -24940,7 +25278,8 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"pushed_out\x18\xca\x02 \x01(\x04R\tpushedOut\x12\x1d\n" +
 	"\tuncounted\x18\xcb\x02 \x01(\x04R\tuncounted\x12/\n" +
-	"\x06damage\x18\xcc\x02 \x01(\v2\x16.minikv.meta.v1.DamageR\x06damage\"j\n" +
+	"\x06damage\x18\xcc\x02 \x01(\v2\x16.minikv.meta.v1.DamageR\x06damage\x126\n" +
+	"\bunpaired\x18\xd4\x02 \x03(\v2\x19.minikv.meta.v1.BucketRowR\bunpaired\"j\n" +
 	"\fMissingQuery\x120\n" +
 	"\x05after\x18\x01 \x01(\v2\x1a.minikv.meta.v1.MissingRowR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
@@ -25343,7 +25682,7 @@ const file_meta_proto_rawDesc = "" +
 	"\toldest_ms\x18\x03 \x01(\x03R\boldestMs\x12\x12\n" +
 	"\x04sent\x18\x04 \x01(\x04R\x04sent\x12\x18\n" +
 	"\aworkers\x18\x05 \x01(\rR\aworkers\x12\x1c\n" +
-	"\trevivable\x18\x06 \x01(\bR\trevivable\"\x80\x03\n" +
+	"\trevivable\x18\x06 \x01(\bR\trevivable\"\x95\x04\n" +
 	"\x10ReplicationState\x12/\n" +
 	"\x05rules\x18\x01 \x03(\v2\x19.minikv.meta.v1.RuleStartR\x05rules\x123\n" +
 	"\x04walk\x18\x02 \x01(\v2\x1f.minikv.meta.v1.ReplicationWalkR\x04walk\x12\x16\n" +
@@ -25358,10 +25697,15 @@ const file_meta_proto_rawDesc = "" +
 	"sent_bytes\x18\t \x01(\x04R\tsentBytes\x12\x16\n" +
 	"\x06missed\x18\n" +
 	" \x01(\x04R\x06missed\x12\x18\n" +
-	"\acreated\x18\v \x01(\x04R\acreated\"=\n" +
+	"\acreated\x18\v \x01(\x04R\acreated\x12/\n" +
+	"\x04held\x18\f \x03(\v2\x1b.minikv.meta.v1.LogPositionR\x04held\x12\x1f\n" +
+	"\vcomplete_ms\x18\r \x01(\x03R\n" +
+	"completeMs\x12\x1b\n" +
+	"\tother_key\x18\x0e \x01(\x04R\botherKey\x12$\n" +
+	"\x0eother_key_name\x18\x0f \x01(\tR\fotherKeyName\"=\n" +
 	"\tRuleStart\x12\x1a\n" +
 	"\bselector\x18\x01 \x01(\x06R\bselector\x12\x14\n" +
-	"\x05stamp\x18\x02 \x01(\fR\x05stamp\"\xc5\x01\n" +
+	"\x05stamp\x18\x02 \x01(\fR\x05stamp\"\xd9\x01\n" +
 	"\x0fReplicationWalk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x1c\n" +
@@ -25370,7 +25714,8 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"started_ms\x18\x05 \x01(\x03R\tstartedMs\x12\x19\n" +
 	"\bended_ms\x18\x06 \x01(\x03R\aendedMs\x12\x1a\n" +
-	"\bexamined\x18\a \x01(\x04R\bexamined\"\xfa\x01\n" +
+	"\bexamined\x18\a \x01(\x04R\bexamined\x12\x12\n" +
+	"\x04deep\x18\b \x01(\bR\x04deep\"\xfa\x01\n" +
 	"\tParkedRow\x12\x16\n" +
 	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x03key\x12\x1c\n" +
 	"\x06number\x18\x02 \x01(\x04B\x04\x88\xb5\x18\rR\x06number\x12\x1c\n" +
@@ -25385,7 +25730,7 @@ const file_meta_proto_rawDesc = "" +
 	"\fRuleSelector\x12\x1c\n" +
 	"\x06remote\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x06remote\x12 \n" +
 	"\bselector\x18\x02 \x01(\x06B\x04\x88\xb5\x18\rR\bselector\x12 \n" +
-	"\bexisting\x18\x03 \x01(\bB\x04\x88\xb5\x18\rR\bexisting\"\xd6\x02\n" +
+	"\bexisting\x18\x03 \x01(\bB\x04\x88\xb5\x18\rR\bexisting\"\x83\x04\n" +
 	"\x13ReplicationProgress\x12'\n" +
 	"\fsent_objects\x18\x01 \x01(\x04B\x04\x88\xb5\x18\rR\vsentObjects\x12#\n" +
 	"\n" +
@@ -25398,7 +25743,13 @@ const file_meta_proto_rawDesc = "" +
 	"\x06cursor\x18\a \x01(\tB\x04\x88\xb5\x18\rR\x06cursor\x12 \n" +
 	"\bexamined\x18\b \x01(\x04B\x04\x88\xb5\x18\rR\bexamined\x12#\n" +
 	"\n" +
-	"walk_ended\x18\t \x01(\bB\x04\x88\xb5\x18\rR\twalkEnded\"\xde\x01\n" +
+	"walk_ended\x18\t \x01(\bB\x04\x88\xb5\x18\rR\twalkEnded\x125\n" +
+	"\x04held\x18\n" +
+	" \x03(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x10R\x04held\x12%\n" +
+	"\vcomplete_ms\x18\v \x01(\x03B\x04\x88\xb5\x18\x10R\n" +
+	"completeMs\x12!\n" +
+	"\tother_key\x18\f \x01(\x04B\x04\x88\xb5\x18\x10R\botherKey\x12*\n" +
+	"\x0eother_key_name\x18\r \x01(\tB\x04\x88\xb5\x18\x10R\fotherKeyName\"\x95\x02\n" +
 	"\n" +
 	"ParkChange\x12!\n" +
 	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\bbucketId\x12\x1c\n" +
@@ -25406,7 +25757,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x04turn\x18\x03 \x01(\x04B\x04\x88\xb5\x18\rR\x04turn\x121\n" +
 	"\x03row\x18\x04 \x01(\v2\x19.minikv.meta.v1.ParkedRowB\x04\x88\xb5\x18\rR\x03row\x12\"\n" +
 	"\tdelivered\x18\x05 \x01(\bB\x04\x88\xb5\x18\rR\tdelivered\x12\x1e\n" +
-	"\aretried\x18\x06 \x01(\bB\x04\x88\xb5\x18\rR\aretried\"\x8c\x02\n" +
+	"\aretried\x18\x06 \x01(\bB\x04\x88\xb5\x18\rR\aretried\x125\n" +
+	"\x04held\x18\a \x03(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x10R\x04held\"\xa6\x02\n" +
 	"\x11UpdateReplication\x12!\n" +
 	"\tbucket_id\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\bbucketId\x12\x1c\n" +
 	"\x06worker\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x06worker\x12\x18\n" +
@@ -25414,17 +25766,21 @@ const file_meta_proto_rawDesc = "" +
 	"\x06resync\x18\x04 \x01(\bB\x04\x88\xb5\x18\rR\x06resync\x12\x1c\n" +
 	"\x06delete\x18\x05 \x01(\bB\x04\x88\xb5\x18\rR\x06delete\x123\n" +
 	"\x04skip\x18\x06 \x03(\v2\x19.minikv.meta.v1.ParkedRowB\x04\x88\xb5\x18\rR\x04skip\x12+\n" +
-	"\x0eaccept_omitted\x18\a \x01(\bB\x04\x88\xb5\x18\rR\racceptOmitted\"\x85\x01\n" +
+	"\x0eaccept_omitted\x18\a \x01(\bB\x04\x88\xb5\x18\rR\racceptOmitted\x12\x18\n" +
+	"\x04deep\x18\b \x01(\bB\x04\x88\xb5\x18\x10R\x04deep\"\xc0\x01\n" +
 	"\x10ReplicationQuery\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\fR\bbucketId\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\tR\x03key\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit\"\x99\x01\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\x129\n" +
+	"\tpositions\x18\x06 \x03(\v2\x1b.minikv.meta.v1.LogPositionR\tpositions\"\xe6\x01\n" +
 	"\x11ReplicationAnswer\x123\n" +
 	"\aworkers\x18\x01 \x03(\v2\x19.minikv.meta.v1.WorkerRowR\aworkers\x121\n" +
 	"\x06parked\x18\x02 \x03(\v2\x19.minikv.meta.v1.ParkedRowR\x06parked\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x89\x02\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x127\n" +
+	"\bposition\x18\x04 \x01(\v2\x1b.minikv.meta.v1.LogPositionR\bposition\x12\x12\n" +
+	"\x04lost\x18\x05 \x01(\bR\x04lost\"\x89\x02\n" +
 	"\tPairState\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\x02id\x122\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x18.minikv.meta.v1.PairRoleB\x04\x88\xb5\x18\rR\x04role\x12\x18\n" +
@@ -25433,7 +25789,7 @@ const file_meta_proto_rawDesc = "" +
 	"\bhandover\x18\x05 \x01(\bB\x04\x88\xb5\x18\rR\bhandover\x12\x1c\n" +
 	"\x06behind\x18\x06 \x01(\fB\x04\x88\xb5\x18\rR\x06behind\x12\x1c\n" +
 	"\x06walked\x18\a \x01(\fB\x04\x88\xb5\x18\rR\x06walked\x12\x1e\n" +
-	"\apartial\x18\b \x01(\bB\x04\x88\xb5\x18\rR\apartial\"\xd5\x01\n" +
+	"\apartial\x18\b \x01(\bB\x04\x88\xb5\x18\rR\apartial\"\xf6\x01\n" +
 	"\vStandbyPair\x12/\n" +
 	"\x05state\x18\x01 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x12\x16\n" +
 	"\x06remote\x18\x02 \x01(\tR\x06remote\x12\x10\n" +
@@ -25441,11 +25797,13 @@ const file_meta_proto_rawDesc = "" +
 	"\tpeer_term\x18\x04 \x01(\rR\bpeerTerm\x12\x18\n" +
 	"\awalking\x18\x05 \x01(\fR\awalking\x12\x19\n" +
 	"\bsince_ms\x18\x06 \x01(\x03R\asinceMs\x12\x19\n" +
-	"\bsaved_in\x18\a \x01(\tR\asavedIn\"I\n" +
+	"\bsaved_in\x18\a \x01(\tR\asavedIn\x12\x1f\n" +
+	"\vrolled_back\x18\b \x01(\bR\n" +
+	"rolledBack\"I\n" +
 	"\aLaneRow\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\rR\x04term\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xeb\x01\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xdb\x02\n" +
 	"\aReplica\x12\x18\n" +
 	"\x04pair\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\x04pair\x12\x18\n" +
 	"\x04term\x18\x02 \x01(\rB\x04\x88\xb5\x18\rR\x04term\x12\x1a\n" +
@@ -25453,7 +25811,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x04lane\x18\x04 \x01(\rB\x04\x88\xb5\x18\rR\x04lane\x12\x18\n" +
 	"\x04turn\x18\x05 \x01(\x04B\x04\x88\xb5\x18\rR\x04turn\x12\x1c\n" +
 	"\x06number\x18\x06 \x01(\x04B\x04\x88\xb5\x18\rR\x06number\x12>\n" +
-	"\aversion\x18\a \x01(\v2\x1e.minikv.meta.v1.ReplicaVersionB\x04\x88\xb5\x18\rR\aversion\"\x9d\x04\n" +
+	"\aversion\x18\a \x01(\v2\x1e.minikv.meta.v1.ReplicaVersionB\x04\x88\xb5\x18\rR\aversion\x12=\n" +
+	"\bposition\x18\b \x01(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x10R\bposition\x12/\n" +
+	"\x10standby_timeline\x18\t \x01(\x04B\x04\x88\xb5\x18\x10R\x0fstandbyTimeline\"\x9d\x04\n" +
 	"\x0eReplicaVersion\x12\x1e\n" +
 	"\aversion\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\aversion\x12'\n" +
 	"\fnull_version\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\vnullVersion\x12)\n" +
@@ -25479,14 +25839,27 @@ const file_meta_proto_rawDesc = "" +
 	"\x06remove\x18\x03 \x01(\bB\x04\x88\xb5\x18\rR\x06remove\x12\x1c\n" +
 	"\x06bypass\x18\x04 \x01(\bB\x04\x88\xb5\x18\rR\x06bypass\x12%\n" +
 	"\vkeep_locked\x18\x05 \x01(\bB\x04\x88\xb5\x18\rR\n" +
-	"keepLocked\"\x8e\x02\n" +
+	"keepLocked\"K\n" +
+	"\vLogPosition\x12 \n" +
+	"\btimeline\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x10R\btimeline\x12\x1a\n" +
+	"\x05index\x18\x02 \x01(\x04B\x04\x88\xb5\x18\x10R\x05index\"P\n" +
+	"\vTimelineRow\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
+	"\traft_term\x18\x02 \x01(\x04R\braftTerm\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"\xa7\x01\n" +
+	"\fPeerPosition\x123\n" +
+	"\x03now\x18\x01 \x01(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x10R\x03now\x12;\n" +
+	"\achecked\x18\x02 \x03(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x10R\achecked\x12%\n" +
+	"\vrolled_back\x18\x03 \x01(\bB\x04\x88\xb5\x18\x10R\n" +
+	"rolledBack\"\xce\x02\n" +
 	"\aSetPair\x127\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x06bucket\x128\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.minikv.meta.v1.PairActionB\x04\x88\xb5\x18\rR\x06action\x12\x1c\n" +
 	"\x06remote\x18\x03 \x01(\tB\x04\x88\xb5\x18\rR\x06remote\x123\n" +
 	"\x04peer\x18\x04 \x01(\v2\x19.minikv.meta.v1.PairStateB\x04\x88\xb5\x18\rR\x04peer\x12\x1c\n" +
 	"\x06random\x18\x05 \x01(\fB\x04\x88\xb5\x18\rR\x06random\x12\x1f\n" +
-	"\bsaved_in\x18\x06 \x01(\tB\x04\x88\xb5\x18\rR\asavedIn\"\xba\x01\n" +
+	"\bsaved_in\x18\x06 \x01(\tB\x04\x88\xb5\x18\rR\asavedIn\x12>\n" +
+	"\bposition\x18\a \x01(\v2\x1c.minikv.meta.v1.PeerPositionB\x04\x88\xb5\x18\x10R\bposition\"\xba\x01\n" +
 	"\fSaveVersions\x123\n" +
 	"\x04from\x18\x01 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x04from\x127\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x19.minikv.meta.v1.BucketRefB\x04\x88\xb5\x18\rR\x06bucket\x12<\n" +
@@ -25584,7 +25957,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 275)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 278)
 var file_meta_proto_goTypes = []any{
 	(Versioning)(0),                   // 0: minikv.meta.v1.Versioning
 	(ChangeKind)(0),                   // 1: minikv.meta.v1.ChangeKind
@@ -25855,22 +26228,25 @@ var file_meta_proto_goTypes = []any{
 	(*Replica)(nil),                   // 266: minikv.meta.v1.Replica
 	(*ReplicaVersion)(nil),            // 267: minikv.meta.v1.ReplicaVersion
 	(*AmendReplica)(nil),              // 268: minikv.meta.v1.AmendReplica
-	(*SetPair)(nil),                   // 269: minikv.meta.v1.SetPair
-	(*SaveVersions)(nil),              // 270: minikv.meta.v1.SaveVersions
-	(*VersionRef)(nil),                // 271: minikv.meta.v1.VersionRef
-	(*CreatePool)(nil),                // 272: minikv.meta.v1.CreatePool
-	(*DropPool)(nil),                  // 273: minikv.meta.v1.DropPool
-	(*PoolStats)(nil),                 // 274: minikv.meta.v1.PoolStats
-	(*Frames)(nil),                    // 275: minikv.meta.v1.Frames
-	(*StorageRule)(nil),               // 276: minikv.meta.v1.StorageRule
-	(*SetStorage)(nil),                // 277: minikv.meta.v1.SetStorage
-	nil,                               // 278: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	(*descriptorpb.FieldOptions)(nil), // 279: google.protobuf.FieldOptions
+	(*LogPosition)(nil),               // 269: minikv.meta.v1.LogPosition
+	(*TimelineRow)(nil),               // 270: minikv.meta.v1.TimelineRow
+	(*PeerPosition)(nil),              // 271: minikv.meta.v1.PeerPosition
+	(*SetPair)(nil),                   // 272: minikv.meta.v1.SetPair
+	(*SaveVersions)(nil),              // 273: minikv.meta.v1.SaveVersions
+	(*VersionRef)(nil),                // 274: minikv.meta.v1.VersionRef
+	(*CreatePool)(nil),                // 275: minikv.meta.v1.CreatePool
+	(*DropPool)(nil),                  // 276: minikv.meta.v1.DropPool
+	(*PoolStats)(nil),                 // 277: minikv.meta.v1.PoolStats
+	(*Frames)(nil),                    // 278: minikv.meta.v1.Frames
+	(*StorageRule)(nil),               // 279: minikv.meta.v1.StorageRule
+	(*SetStorage)(nil),                // 280: minikv.meta.v1.SetStorage
+	nil,                               // 281: minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	(*descriptorpb.FieldOptions)(nil), // 282: google.protobuf.FieldOptions
 }
 var file_meta_proto_depIdxs = []int32{
 	4,   // 0: minikv.meta.v1.Run.ranges:type_name -> minikv.meta.v1.CounterRange
 	6,   // 1: minikv.meta.v1.Run.cipher:type_name -> minikv.meta.v1.Cipher
-	275, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
+	278, // 2: minikv.meta.v1.Run.frames:type_name -> minikv.meta.v1.Frames
 	5,   // 3: minikv.meta.v1.Slice.run:type_name -> minikv.meta.v1.Run
 	5,   // 4: minikv.meta.v1.Slice.sealed:type_name -> minikv.meta.v1.Run
 	9,   // 5: minikv.meta.v1.Attributes.user_metadata:type_name -> minikv.meta.v1.Pair
@@ -25878,7 +26254,7 @@ var file_meta_proto_depIdxs = []int32{
 	0,   // 7: minikv.meta.v1.BucketRow.versioning:type_name -> minikv.meta.v1.Versioning
 	15,  // 8: minikv.meta.v1.BucketRow.lock:type_name -> minikv.meta.v1.LockDefault
 	203, // 9: minikv.meta.v1.BucketRow.at:type_name -> minikv.meta.v1.Moment
-	276, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
+	279, // 10: minikv.meta.v1.BucketRow.storage:type_name -> minikv.meta.v1.StorageRule
 	264, // 11: minikv.meta.v1.BucketRow.pair:type_name -> minikv.meta.v1.StandbyPair
 	9,   // 12: minikv.meta.v1.ConfigRow.bound:type_name -> minikv.meta.v1.Pair
 	10,  // 13: minikv.meta.v1.ObjectRow.checksum:type_name -> minikv.meta.v1.Checksum
@@ -25917,7 +26293,7 @@ var file_meta_proto_depIdxs = []int32{
 	5,   // 46: minikv.meta.v1.RunRow.run:type_name -> minikv.meta.v1.Run
 	208, // 47: minikv.meta.v1.RunRow.holds:type_name -> minikv.meta.v1.Hold
 	5,   // 48: minikv.meta.v1.QueueRow.run:type_name -> minikv.meta.v1.Run
-	276, // 49: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
+	279, // 49: minikv.meta.v1.ClusterRow.storage:type_name -> minikv.meta.v1.StorageRule
 	203, // 50: minikv.meta.v1.ClusterRow.keep_since:type_name -> minikv.meta.v1.Moment
 	203, // 51: minikv.meta.v1.ClusterRow.history_floor:type_name -> minikv.meta.v1.Moment
 	203, // 52: minikv.meta.v1.ClusterRow.settings_since:type_name -> minikv.meta.v1.Moment
@@ -25970,11 +26346,11 @@ var file_meta_proto_depIdxs = []int32{
 	117, // 99: minikv.meta.v1.Command.set_replication:type_name -> minikv.meta.v1.SetReplication
 	118, // 100: minikv.meta.v1.Command.set_volume_weight:type_name -> minikv.meta.v1.SetVolumeWeight
 	115, // 101: minikv.meta.v1.Command.set_load_steps:type_name -> minikv.meta.v1.SetLoadSteps
-	272, // 102: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
-	273, // 103: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
+	275, // 102: minikv.meta.v1.Command.create_pool:type_name -> minikv.meta.v1.CreatePool
+	276, // 103: minikv.meta.v1.Command.drop_pool:type_name -> minikv.meta.v1.DropPool
 	119, // 104: minikv.meta.v1.Command.raise_level:type_name -> minikv.meta.v1.RaiseLevel
 	107, // 105: minikv.meta.v1.Command.report_missing:type_name -> minikv.meta.v1.ReportMissing
-	277, // 106: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
+	280, // 106: minikv.meta.v1.Command.set_storage:type_name -> minikv.meta.v1.SetStorage
 	78,  // 107: minikv.meta.v1.Command.accept_clock:type_name -> minikv.meta.v1.AcceptClock
 	120, // 108: minikv.meta.v1.Command.claim_worker:type_name -> minikv.meta.v1.ClaimWorker
 	121, // 109: minikv.meta.v1.Command.advance_worker:type_name -> minikv.meta.v1.AdvanceWorker
@@ -25991,9 +26367,9 @@ var file_meta_proto_depIdxs = []int32{
 	223, // 120: minikv.meta.v1.Command.interrupt_restore:type_name -> minikv.meta.v1.InterruptRestore
 	259, // 121: minikv.meta.v1.Command.park_change:type_name -> minikv.meta.v1.ParkChange
 	260, // 122: minikv.meta.v1.Command.update_replication:type_name -> minikv.meta.v1.UpdateReplication
-	269, // 123: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
+	272, // 123: minikv.meta.v1.Command.set_pair:type_name -> minikv.meta.v1.SetPair
 	268, // 124: minikv.meta.v1.Command.amend_replica:type_name -> minikv.meta.v1.AmendReplica
-	270, // 125: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
+	273, // 125: minikv.meta.v1.Command.save_versions:type_name -> minikv.meta.v1.SaveVersions
 	33,  // 126: minikv.meta.v1.ChangeIdentity.put:type_name -> minikv.meta.v1.IdentityRow
 	35,  // 127: minikv.meta.v1.ChangeIdentity.put_keys:type_name -> minikv.meta.v1.AccessKeyRow
 	58,  // 128: minikv.meta.v1.Reseal.keys:type_name -> minikv.meta.v1.Resealed
@@ -26016,7 +26392,7 @@ var file_meta_proto_depIdxs = []int32{
 	45,  // 145: minikv.meta.v1.CreateCluster.pool:type_name -> minikv.meta.v1.PoolRow
 	46,  // 146: minikv.meta.v1.CreateCluster.volumes:type_name -> minikv.meta.v1.VolumeRow
 	43,  // 147: minikv.meta.v1.CreateCluster.shards:type_name -> minikv.meta.v1.ShardRow
-	272, // 148: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
+	275, // 148: minikv.meta.v1.CreateCluster.coded_pool:type_name -> minikv.meta.v1.CreatePool
 	80,  // 149: minikv.meta.v1.CreateBucket.documents:type_name -> minikv.meta.v1.Document
 	9,   // 150: minikv.meta.v1.Document.bound:type_name -> minikv.meta.v1.Pair
 	69,  // 151: minikv.meta.v1.SetBucketConfig.bucket:type_name -> minikv.meta.v1.BucketRef
@@ -26261,94 +26637,104 @@ var file_meta_proto_depIdxs = []int32{
 	20,  // 390: minikv.meta.v1.StatsAnswer.walk:type_name -> minikv.meta.v1.WalkRow
 	27,  // 391: minikv.meta.v1.StatsAnswer.failing:type_name -> minikv.meta.v1.WorkerRow
 	27,  // 392: minikv.meta.v1.StatsAnswer.bucket_workers:type_name -> minikv.meta.v1.WorkerRow
-	274, // 393: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
+	277, // 393: minikv.meta.v1.StatsAnswer.pools:type_name -> minikv.meta.v1.PoolStats
 	189, // 394: minikv.meta.v1.StatsAnswer.damage:type_name -> minikv.meta.v1.Damage
-	44,  // 395: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
-	44,  // 396: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
-	44,  // 397: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
-	5,   // 398: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
-	197, // 399: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
-	201, // 400: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
-	202, // 401: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
-	5,   // 402: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
-	10,  // 403: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
-	18,  // 404: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
-	9,   // 405: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
-	0,   // 406: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
-	15,  // 407: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
-	276, // 408: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
-	205, // 409: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
-	243, // 410: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
-	208, // 411: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
-	203, // 412: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
-	16,  // 413: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	203, // 414: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
-	37,  // 415: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
-	203, // 416: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
-	211, // 417: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
-	212, // 418: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
-	211, // 419: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
-	220, // 420: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
-	222, // 421: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
-	225, // 422: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
-	228, // 423: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
-	226, // 424: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
-	16,  // 425: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
-	203, // 426: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
-	37,  // 427: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
-	210, // 428: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
-	16,  // 429: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	203, // 430: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
-	80,  // 431: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
-	211, // 432: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
-	221, // 433: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
-	212, // 434: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
-	234, // 435: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
-	278, // 436: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
-	233, // 437: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
-	205, // 438: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
-	213, // 439: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
-	234, // 440: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
-	16,  // 441: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
-	1,   // 442: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
-	11,  // 443: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
-	242, // 444: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
-	69,  // 445: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
-	240, // 446: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
-	16,  // 447: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
-	241, // 448: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
-	27,  // 449: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
-	80,  // 450: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
-	251, // 451: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
-	240, // 452: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
-	253, // 453: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
-	254, // 454: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
-	257, // 455: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
-	255, // 456: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
-	255, // 457: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
-	27,  // 458: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
-	255, // 459: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
-	2,   // 460: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
-	263, // 461: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
-	267, // 462: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
-	10,  // 463: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
-	9,   // 464: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
-	14,  // 465: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
-	69,  // 466: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
-	69,  // 467: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
-	3,   // 468: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
-	263, // 469: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
-	69,  // 470: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
-	69,  // 471: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
-	271, // 472: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
-	276, // 473: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
-	279, // 474: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
-	279, // 475: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
-	476, // [476:476] is the sub-list for method output_type
-	476, // [476:476] is the sub-list for method input_type
-	476, // [476:476] is the sub-list for extension type_name
-	474, // [474:476] is the sub-list for extension extendee
-	0,   // [0:474] is the sub-list for field type_name
+	16,  // 395: minikv.meta.v1.StatsAnswer.unpaired:type_name -> minikv.meta.v1.BucketRow
+	44,  // 396: minikv.meta.v1.MissingQuery.after:type_name -> minikv.meta.v1.MissingRow
+	44,  // 397: minikv.meta.v1.MissingAnswer.rows:type_name -> minikv.meta.v1.MissingRow
+	44,  // 398: minikv.meta.v1.MissingAnswer.next:type_name -> minikv.meta.v1.MissingRow
+	5,   // 399: minikv.meta.v1.RunsAnswer.runs:type_name -> minikv.meta.v1.Run
+	197, // 400: minikv.meta.v1.MissingCountsAnswer.counts:type_name -> minikv.meta.v1.MissingCount
+	201, // 401: minikv.meta.v1.AuditAnswer.dangling:type_name -> minikv.meta.v1.Dangling
+	202, // 402: minikv.meta.v1.AuditAnswer.sums:type_name -> minikv.meta.v1.WholeSum
+	5,   // 403: minikv.meta.v1.WholeSum.run:type_name -> minikv.meta.v1.Run
+	10,  // 404: minikv.meta.v1.WholeSum.checksum:type_name -> minikv.meta.v1.Checksum
+	18,  // 405: minikv.meta.v1.PastRow.was:type_name -> minikv.meta.v1.ObjectRow
+	9,   // 406: minikv.meta.v1.Setting.bound:type_name -> minikv.meta.v1.Pair
+	0,   // 407: minikv.meta.v1.Setting.versioning:type_name -> minikv.meta.v1.Versioning
+	15,  // 408: minikv.meta.v1.Setting.lock:type_name -> minikv.meta.v1.LockDefault
+	279, // 409: minikv.meta.v1.Setting.storage:type_name -> minikv.meta.v1.StorageRule
+	205, // 410: minikv.meta.v1.PastSettingRow.was:type_name -> minikv.meta.v1.Setting
+	243, // 411: minikv.meta.v1.PastSettingRow.workers:type_name -> minikv.meta.v1.WorkerSet
+	208, // 412: minikv.meta.v1.SharedRow.holds:type_name -> minikv.meta.v1.Hold
+	203, // 413: minikv.meta.v1.HistoryRow.floor:type_name -> minikv.meta.v1.Moment
+	16,  // 414: minikv.meta.v1.HistoryRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	203, // 415: minikv.meta.v1.HistoryRow.deleted_at:type_name -> minikv.meta.v1.Moment
+	37,  // 416: minikv.meta.v1.HistoryRow.quota:type_name -> minikv.meta.v1.UsageRow
+	203, // 417: minikv.meta.v1.SnapshotRow.at:type_name -> minikv.meta.v1.Moment
+	211, // 418: minikv.meta.v1.RestoreRow.spec:type_name -> minikv.meta.v1.RestoreSpec
+	212, // 419: minikv.meta.v1.RestoreRow.counts:type_name -> minikv.meta.v1.RestoreCounts
+	211, // 420: minikv.meta.v1.StartRestore.spec:type_name -> minikv.meta.v1.RestoreSpec
+	220, // 421: minikv.meta.v1.StartRestore.settings:type_name -> minikv.meta.v1.PastSettingRef
+	222, // 422: minikv.meta.v1.PutBack.items:type_name -> minikv.meta.v1.PutBackItem
+	225, // 423: minikv.meta.v1.HistoryQuery.older:type_name -> minikv.meta.v1.OlderQuery
+	228, // 424: minikv.meta.v1.HistoryAnswer.buckets:type_name -> minikv.meta.v1.BucketHistory
+	226, // 425: minikv.meta.v1.HistoryAnswer.older:type_name -> minikv.meta.v1.OlderAnswer
+	16,  // 426: minikv.meta.v1.BucketHistory.bucket:type_name -> minikv.meta.v1.BucketRow
+	203, // 427: minikv.meta.v1.BucketHistory.floor:type_name -> minikv.meta.v1.Moment
+	37,  // 428: minikv.meta.v1.BucketHistory.kept:type_name -> minikv.meta.v1.UsageRow
+	210, // 429: minikv.meta.v1.BucketHistory.snapshots:type_name -> minikv.meta.v1.SnapshotRow
+	16,  // 430: minikv.meta.v1.MomentAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	203, // 431: minikv.meta.v1.MomentAnswer.at:type_name -> minikv.meta.v1.Moment
+	80,  // 432: minikv.meta.v1.MomentAnswer.documents:type_name -> minikv.meta.v1.Document
+	211, // 433: minikv.meta.v1.RestorePlanQuery.spec:type_name -> minikv.meta.v1.RestoreSpec
+	221, // 434: minikv.meta.v1.RestorePlanAnswer.step:type_name -> minikv.meta.v1.PutBack
+	212, // 435: minikv.meta.v1.RestorePlanAnswer.counts:type_name -> minikv.meta.v1.RestoreCounts
+	234, // 436: minikv.meta.v1.RestorePlanAnswer.changes:type_name -> minikv.meta.v1.Change
+	281, // 437: minikv.meta.v1.RestorePlanAnswer.actors:type_name -> minikv.meta.v1.RestorePlanAnswer.ActorsEntry
+	233, // 438: minikv.meta.v1.RestorePlanAnswer.settings:type_name -> minikv.meta.v1.SettingChange
+	205, // 439: minikv.meta.v1.SettingChange.was:type_name -> minikv.meta.v1.Setting
+	213, // 440: minikv.meta.v1.RestoresAnswer.jobs:type_name -> minikv.meta.v1.RestoreRow
+	234, // 441: minikv.meta.v1.DiffAnswer.changes:type_name -> minikv.meta.v1.Change
+	16,  // 442: minikv.meta.v1.FeedRow.deleted:type_name -> minikv.meta.v1.BucketRow
+	1,   // 443: minikv.meta.v1.ChangeRow.kind:type_name -> minikv.meta.v1.ChangeKind
+	11,  // 444: minikv.meta.v1.ChangeRow.attributes:type_name -> minikv.meta.v1.Attributes
+	242, // 445: minikv.meta.v1.ChangeRow.client:type_name -> minikv.meta.v1.Client
+	69,  // 446: minikv.meta.v1.OpenFeed.bucket:type_name -> minikv.meta.v1.BucketRef
+	240, // 447: minikv.meta.v1.ChangesAnswer.feed:type_name -> minikv.meta.v1.FeedRow
+	16,  // 448: minikv.meta.v1.ChangesAnswer.bucket:type_name -> minikv.meta.v1.BucketRow
+	241, // 449: minikv.meta.v1.ChangesAnswer.changes:type_name -> minikv.meta.v1.ChangeRow
+	27,  // 450: minikv.meta.v1.ChangesAnswer.worker:type_name -> minikv.meta.v1.WorkerRow
+	80,  // 451: minikv.meta.v1.ChangesAnswer.documents:type_name -> minikv.meta.v1.Document
+	251, // 452: minikv.meta.v1.FeedsAnswer.feeds:type_name -> minikv.meta.v1.FeedState
+	240, // 453: minikv.meta.v1.FeedState.feed:type_name -> minikv.meta.v1.FeedRow
+	253, // 454: minikv.meta.v1.ReplicationState.rules:type_name -> minikv.meta.v1.RuleStart
+	254, // 455: minikv.meta.v1.ReplicationState.walk:type_name -> minikv.meta.v1.ReplicationWalk
+	269, // 456: minikv.meta.v1.ReplicationState.held:type_name -> minikv.meta.v1.LogPosition
+	257, // 457: minikv.meta.v1.ReplicationRules.rules:type_name -> minikv.meta.v1.RuleSelector
+	269, // 458: minikv.meta.v1.ReplicationProgress.held:type_name -> minikv.meta.v1.LogPosition
+	255, // 459: minikv.meta.v1.ParkChange.row:type_name -> minikv.meta.v1.ParkedRow
+	269, // 460: minikv.meta.v1.ParkChange.held:type_name -> minikv.meta.v1.LogPosition
+	255, // 461: minikv.meta.v1.UpdateReplication.skip:type_name -> minikv.meta.v1.ParkedRow
+	269, // 462: minikv.meta.v1.ReplicationQuery.positions:type_name -> minikv.meta.v1.LogPosition
+	27,  // 463: minikv.meta.v1.ReplicationAnswer.workers:type_name -> minikv.meta.v1.WorkerRow
+	255, // 464: minikv.meta.v1.ReplicationAnswer.parked:type_name -> minikv.meta.v1.ParkedRow
+	269, // 465: minikv.meta.v1.ReplicationAnswer.position:type_name -> minikv.meta.v1.LogPosition
+	2,   // 466: minikv.meta.v1.PairState.role:type_name -> minikv.meta.v1.PairRole
+	263, // 467: minikv.meta.v1.StandbyPair.state:type_name -> minikv.meta.v1.PairState
+	267, // 468: minikv.meta.v1.Replica.version:type_name -> minikv.meta.v1.ReplicaVersion
+	269, // 469: minikv.meta.v1.Replica.position:type_name -> minikv.meta.v1.LogPosition
+	10,  // 470: minikv.meta.v1.ReplicaVersion.checksum:type_name -> minikv.meta.v1.Checksum
+	9,   // 471: minikv.meta.v1.ReplicaVersion.tags:type_name -> minikv.meta.v1.Pair
+	14,  // 472: minikv.meta.v1.ReplicaVersion.lock:type_name -> minikv.meta.v1.Lock
+	69,  // 473: minikv.meta.v1.AmendReplica.bucket:type_name -> minikv.meta.v1.BucketRef
+	269, // 474: minikv.meta.v1.PeerPosition.now:type_name -> minikv.meta.v1.LogPosition
+	269, // 475: minikv.meta.v1.PeerPosition.checked:type_name -> minikv.meta.v1.LogPosition
+	69,  // 476: minikv.meta.v1.SetPair.bucket:type_name -> minikv.meta.v1.BucketRef
+	3,   // 477: minikv.meta.v1.SetPair.action:type_name -> minikv.meta.v1.PairAction
+	263, // 478: minikv.meta.v1.SetPair.peer:type_name -> minikv.meta.v1.PairState
+	271, // 479: minikv.meta.v1.SetPair.position:type_name -> minikv.meta.v1.PeerPosition
+	69,  // 480: minikv.meta.v1.SaveVersions.from:type_name -> minikv.meta.v1.BucketRef
+	69,  // 481: minikv.meta.v1.SaveVersions.bucket:type_name -> minikv.meta.v1.BucketRef
+	274, // 482: minikv.meta.v1.SaveVersions.versions:type_name -> minikv.meta.v1.VersionRef
+	279, // 483: minikv.meta.v1.SetStorage.rule:type_name -> minikv.meta.v1.StorageRule
+	282, // 484: minikv.meta.v1.needs_level:extendee -> google.protobuf.FieldOptions
+	282, // 485: minikv.meta.v1.known_to:extendee -> google.protobuf.FieldOptions
+	486, // [486:486] is the sub-list for method output_type
+	486, // [486:486] is the sub-list for method input_type
+	486, // [486:486] is the sub-list for extension type_name
+	484, // [484:486] is the sub-list for extension extendee
+	0,   // [0:484] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -26543,14 +26929,14 @@ func file_meta_proto_init() {
 	file_meta_proto_msgTypes[201].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[210].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[243].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[272].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[275].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   275,
+			NumMessages:   278,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -280,6 +280,13 @@ func (s *Survey) inReplica(x *Replica) {
 		s.needs(13)
 		s.inReplicaVersion(x.Version)
 	}
+	if x.Position != nil {
+		s.needs(16)
+		s.inLogPosition(x.Position)
+	}
+	if x.StandbyTimeline != 0 {
+		s.needs(16)
+	}
 }
 
 func (s *Survey) inOpenSession(x *OpenSession) {
@@ -1373,6 +1380,12 @@ func (s *Survey) inParkChange(x *ParkChange) {
 	if x.Retried {
 		s.needs(13)
 	}
+	if len(x.Held) > 0 {
+		s.needs(16)
+		for _, e := range x.Held {
+			s.inLogPosition(e)
+		}
+	}
 }
 
 func (s *Survey) inUpdateReplication(x *UpdateReplication) {
@@ -1404,6 +1417,9 @@ func (s *Survey) inUpdateReplication(x *UpdateReplication) {
 	if x.AcceptOmitted {
 		s.needs(13)
 	}
+	if x.Deep {
+		s.needs(16)
+	}
 }
 
 func (s *Survey) inSetPair(x *SetPair) {
@@ -1430,6 +1446,10 @@ func (s *Survey) inSetPair(x *SetPair) {
 	}
 	if len(x.SavedIn) > 0 {
 		s.needs(13)
+	}
+	if x.Position != nil {
+		s.needs(16)
+		s.inPeerPosition(x.Position)
 	}
 }
 
@@ -1525,6 +1545,19 @@ func (s *Survey) inReplicaVersion(x *ReplicaVersion) {
 	}
 	if len(x.Amended) > 0 {
 		s.needs(13)
+	}
+}
+
+func (s *Survey) inLogPosition(x *LogPosition) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Timeline != 0 {
+		s.needs(16)
+	}
+	if x.Index != 0 {
+		s.needs(16)
 	}
 }
 
@@ -2161,6 +2194,21 @@ func (s *Survey) inReplicationProgress(x *ReplicationProgress) {
 	if x.WalkEnded {
 		s.needs(13)
 	}
+	if len(x.Held) > 0 {
+		s.needs(16)
+		for _, e := range x.Held {
+			s.inLogPosition(e)
+		}
+	}
+	if x.CompleteMs != 0 {
+		s.needs(16)
+	}
+	if x.OtherKey != 0 {
+		s.needs(16)
+	}
+	if len(x.OtherKeyName) > 0 {
+		s.needs(16)
+	}
 }
 
 func (s *Survey) inMoveItem(x *MoveItem) {
@@ -2302,6 +2350,26 @@ func (s *Survey) inPairState(x *PairState) {
 	}
 	if x.Partial {
 		s.needs(13)
+	}
+}
+
+func (s *Survey) inPeerPosition(x *PeerPosition) {
+	if x == nil {
+		return
+	}
+	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if x.Now != nil {
+		s.needs(16)
+		s.inLogPosition(x.Now)
+	}
+	if len(x.Checked) > 0 {
+		s.needs(16)
+		for _, e := range x.Checked {
+			s.inLogPosition(e)
+		}
+	}
+	if x.RolledBack {
+		s.needs(16)
 	}
 }
 

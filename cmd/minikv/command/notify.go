@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,8 @@ func newNotify(e *env) *cobra.Command {
 // notifyStatus is the output of minikv notify status.
 type notifyStatus struct {
 	ops.NotifyTargetsAnswer
-	Workers []ops.BucketWorker `json:"workers"`
+	Workers []ops.BucketWorker  `json:"workers"`
+	Oldest  []ops.PendingChange `json:"oldest,omitempty"`
 }
 
 func readNotifyStatus(ctx context.Context, cl *client.Client, bucket string) (*notifyStatus, error) {
@@ -44,17 +46,32 @@ func readNotifyStatus(ctx context.Context, cl *client.Client, bucket string) (*n
 	if err != nil {
 		return nil, err
 	}
-	return &notifyStatus{*targets, slices.DeleteFunc(all.Workers, func(w ops.BucketWorker) bool { return !strings.HasPrefix(w.Worker, notifyWorkerPrefix) })}, nil
+	return &notifyStatus{
+		*targets,
+		slices.DeleteFunc(all.Workers, func(w ops.BucketWorker) bool { return !strings.HasPrefix(w.Worker, notifyWorkerPrefix) }),
+		slices.DeleteFunc(all.Oldest, func(c ops.PendingChange) bool { return !strings.HasPrefix(c.Worker, notifyWorkerPrefix) }),
+	}, nil
 }
 
 func newNotifyStatus(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "status [BUCKET]", Aliases: []string{"ls"}, Short: "List the targets, and the lag of each bucket that uses one", Args: argsOf(0, 1),
 		Long: "List the targets of all gateways with their ARNs. For each bucket and target, show the changes that are " +
-			"not yet delivered, the age of the oldest, and why deliveries fail.",
+			"not yet delivered, the age of the oldest, and why deliveries fail. Exits with 8 if deliveries fail, or " +
+			"events were lost and nobody has acknowledged that.",
 	}
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*notifyStatus, error) {
-		return readNotifyStatus(ctx, cl, argAt(args, 0))
+	var status *notifyStatus
+	c.PostRunE = func(*cobra.Command, []string) error {
+		for _, w := range status.Workers {
+			if w.Error != "" || w.Lost > 0 {
+				return replicationError(fmt.Sprintf("not all events of %s reach %s", w.Bucket, strings.TrimPrefix(w.Worker, notifyWorkerPrefix)))
+			}
+		}
+		return nil
+	}
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (_ *notifyStatus, err error) {
+		status, err = readNotifyStatus(ctx, cl, argAt(args, 0))
+		return status, err
 	}, func(s *notifyStatus) error {
 		var targets, workers [][]string
 		for _, t := range s.Targets {
@@ -76,6 +93,7 @@ func newNotifyStatus(e *env) *cobra.Command {
 			out.WriteString("no notification rules\n")
 		} else {
 			_ = table(&out, "BUCKET TARGET GATEWAY PENDING OLDEST LOST SKIPPED ERROR", workers)
+			_ = printOldest(&out, "the oldest pending change is", s.Oldest)
 		}
 		for _, t := range s.Targets {
 			if len(t.Gateways) < len(s.Gateways) {
@@ -146,7 +164,7 @@ func newNotifySkip(e *env) *cobra.Command {
 		return ops.Call(ctx, cl, ops.WorkerSkip, &ops.WorkerRequest{Bucket: args[0], Worker: notifyWorkerPrefix + id, All: all}, nil)
 	}, func(a *ops.WorkersAnswer) error {
 		_, err := fmt.Fprintf(e.out, "changes skipped: %d\n", a.Changes)
-		return err
+		return cmp.Or(err, printOldest(e.out, "the first skipped change was", a.Oldest))
 	})
 	return c
 }

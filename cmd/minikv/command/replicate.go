@@ -17,7 +17,7 @@ import (
 const replicationRights = "These commands require the root credentials of the bucket's account, or admin:SetBucketTarget; " +
 	"admin:GetBucketTarget allows ls, status and wait."
 
-// replicationError says that a remote lacks something, or differs.
+// replicationError says that a remote or a notification target lacks something, or differs.
 type replicationError string
 
 func (e replicationError) Error() string { return string(e) }
@@ -138,6 +138,7 @@ func newReplicateResync(e *env) *cobra.Command {
 	}
 	addRemoteFlag(c, &q.ReplicationScope)
 	c.Flags().BoolVar(&q.Delete, "delete", false, "also delete the objects that only the remote has, under rules that replicate deletions")
+	c.Flags().BoolVar(&q.Deep, "deep", false, "also read all data at the remote, and replace what differs or cannot be read")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.ReplicationAnswer, error) {
 		q.Bucket = args[0]
 		return ops.Call(ctx, cl, ops.ReplicateResync, &q, nil)

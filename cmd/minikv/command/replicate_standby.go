@@ -2,9 +2,12 @@ package command
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,7 +16,9 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/cmd/minikv/progress"
+	"minikv/internal/config"
 	"minikv/internal/ops"
+	"minikv/internal/s3client"
 )
 
 // standbyCommands are the subcommands of minikv replicate for a bucket and its standby.
@@ -28,157 +33,251 @@ func say(e *env, format string, args ...any) error {
 	return err
 }
 
+const setupNotesHelp = "For a standby, notes name the differences in the configuration of the two buckets, and the users and " +
+	"keys that the standby lacks. They do not change the exit code."
+
+func noteLines(notes []string) (lines []string) {
+	for _, note := range notes {
+		lines = append(lines, "note: "+note)
+	}
+	return lines
+}
+
+// otherSite is the URL argument and the flags with which a pair is set up.
+type otherSite struct {
+	remoteFlags
+	remote *ops.RemoteAddRequest
+}
+
+func (o *otherSite) check(args []string, all bool) (err error) {
+	if o.remote, err = o.request("", args[0]); err == nil && all && o.remote.RemoteBucket != "" {
+		err = usagef("with --all, the buckets have the same names at both sites: leave the bucket out of the URL")
+	}
+	return err
+}
+
+func (o *otherSite) requestFor(bucket string) *ops.RemoteAddRequest {
+	q := *o.remote
+	q.Bucket = bucket
+	return &q
+}
+
+// buckets lists the buckets of the other site from this machine. Like primary --all, it leaves out
+// the bucket of the native API while that is empty.
+func (o *otherSite) buckets(ctx context.Context, _ *client.Client) ([]string, error) {
+	trust := &tls.Config{MinVersion: tls.VersionTLS12}
+	if o.remote.CACert != "" {
+		if trust.RootCAs, _ = x509.SystemCertPool(); trust.RootCAs == nil {
+			trust.RootCAs = x509.NewCertPool()
+		}
+		trust.RootCAs.AppendCertsFromPEM([]byte(o.remote.CACert)) // the server refuses a file that is no PEM
+	}
+	there := s3client.New(s3client.Config{
+		URL: o.remote.Endpoint, Region: o.remote.Region, Credentials: s3client.Static(o.remote.AccessKey, o.remote.SecretKey, ""), HTTP: s3client.NewHTTP(trust, 1).Do,
+	})
+	names, err := there.Buckets(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the buckets of %s, which needs s3:ListAllMyBuckets there: %w", o.remote.Endpoint, err)
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		if name != config.DefaultRESTBucket {
+			return false
+		}
+		some, err := (&s3client.Bucket{Client: there, Name: name}).Versions(s3client.ListOptions{PageSize: 1}).Next(ctx)
+		return err == nil && len(some) == 0
+	}), nil
+}
+
 func newReplicateStandby(e *env) *cobra.Command {
-	var flags remoteFlags
+	var other otherSite
 	c := &cobra.Command{
-		Use: "standby BUCKET URL", Short: "Make a bucket the standby of a bucket in another minikv store", Args: argsOf(2, 2),
+		Use: "standby BUCKET URL", Short: "Make a bucket the standby of a bucket in another minikv store",
 		Long: "Make a new or empty bucket the read-only standby of the bucket at URL. A standby gets every version " +
 			"with its id, and can take over. Run this first, and then minikv replicate primary at the other site. " +
 			"If that is a primary already and has lost its standby, it fills this bucket by itself.\n\n" + remoteHelp,
-		Example: "  minikv replicate standby photos https://site-a.example.com:9000",
+		Example: "  minikv replicate standby photos https://site-a.example.com:9000\n  minikv replicate standby --all https://site-a.example.com:9000",
 	}
-	flags.addConnection(c, true)
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.PairAnswer, error) {
-		q, err := flags.request(args[0], args[1])
-		if err != nil {
-			return nil, err
-		}
-		return ops.Call(ctx, cl, ops.ReplicateStandby, q, nil)
-	}, func(a *ops.PairAnswer) error {
-		if a.Created {
-			fmt.Fprintf(e.out, "created the bucket %s\n", a.Bucket)
-		}
-		if a.Waiting && a.PeerRole == "" {
-			return say(e, "%s is a standby and waits for %s; run minikv replicate primary at that site", a.Bucket, a.URL)
-		}
-		return say(e, "%s is the standby of %s", a.Bucket, a.URL)
-	})
+	other.addConnection(c, true)
+	bucketCommand{
+		all: "all buckets that the credentials list at URL", more: 1, check: other.check, buckets: other.buckets,
+		run: func(ctx context.Context, b *bucketRun) error {
+			a, err := ops.Call(ctx, b.client, ops.ReplicateStandby, other.requestFor(b.bucket), nil)
+			if err != nil {
+				return err
+			}
+			var lines []string
+			if a.Created {
+				lines = append(lines, "created the bucket "+a.Bucket)
+			}
+			if a.Waiting && a.PeerRole == "" {
+				return b.printResult(a, append(lines, fmt.Sprintf("%s is a standby and waits for %s; run minikv replicate primary at that site", a.Bucket, a.URL))...)
+			}
+			return b.printResult(a, append(lines, fmt.Sprintf("%s is the standby of %s", a.Bucket, a.URL))...)
+		},
+	}.add(e, c)
 	return c
 }
 
 func newReplicatePrimary(e *env) *cobra.Command {
-	var flags remoteFlags
-	var q ops.PrimaryRequest
+	var other otherSite
 	c := &cobra.Command{
-		Use: "primary BUCKET URL", Short: "Send a bucket to its new standby", Args: argsOf(2, 2),
+		Use: "primary BUCKET URL", Short: "Send a bucket to its new standby",
 		Long: "Make a bucket the primary of the standby at URL, which minikv replicate standby has prepared. All " +
-			"existing and new versions are sent there. In an upgraded store, it raises the format level.\n\n" + remoteHelp,
-		Example: "  minikv replicate primary photos https://site-b.example.com:9000",
+			"existing and new versions are sent there. In an upgraded store, it raises the format level.\n\n" + setupNotesHelp + "\n\n" + remoteHelp,
+		Example: "  minikv replicate primary photos https://site-b.example.com:9000\n  minikv replicate primary --all https://site-b.example.com:9000",
 	}
-	flags.addConnection(c, true)
-	c.Flags().BoolVar(&q.EnableVersioning, "enable-versioning", false, "enable versioning, which a primary needs, if the bucket does not have it")
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.PairAnswer, error) {
-		remote, err := flags.request(args[0], args[1])
-		if err != nil {
-			return nil, err
-		}
-		q.RemoteAddRequest = *remote
-		return ops.Call(ctx, cl, ops.ReplicatePrimary, &q, nil)
-	}, func(a *ops.PairAnswer) error {
-		return say(e, "%s is the primary of %s; follow it with: minikv replicate wait %[1]s", a.Bucket, a.URL)
-	})
+	other.addConnection(c, true)
+	versioning := c.Flags().Bool("enable-versioning", false, "enable versioning, which a primary needs, if the bucket does not have it")
+	bucketCommand{
+		all: "all buckets that have no standby, or have one at URL", more: 1, check: other.check,
+		buckets: func(ctx context.Context, cl *client.Client) ([]string, error) {
+			a, err := ops.Call(ctx, cl, ops.ReplicateStatus, new(ops.ReplicationScope), nil)
+			if err != nil {
+				return nil, err
+			}
+			names := a.WithoutStandby
+			for _, r := range a.Replications {
+				if r.Pair != nil && r.Pair.Role == ops.RolePrimary && r.URL == other.remote.Endpoint+"/"+r.Bucket {
+					names = append(names, r.Bucket)
+				}
+			}
+			return names, nil
+		},
+		run: func(ctx context.Context, b *bucketRun) error {
+			a, err := ops.Call(ctx, b.client, ops.ReplicatePrimary, &ops.PrimaryRequest{RemoteAddRequest: *other.requestFor(b.bucket), EnableVersioning: *versioning}, nil)
+			if err != nil {
+				return err
+			}
+			return b.printResult(a, append(noteLines(a.Notes), fmt.Sprintf("%s is the primary of %s; follow it with: minikv replicate wait %[1]s", a.Bucket, a.URL))...)
+		},
+	}.add(e, c)
 	return c
 }
 
 func newReplicateSwitch(e *env) *cobra.Command {
-	var q ops.SwitchRequest
 	c := &cobra.Command{
-		Use: "switch BUCKET", Short: "Planned failover: let the standby take over, without losing a write", Args: oneArg("bucket"),
+		Use: "switch BUCKET", Short: "Planned failover: let the standby take over, without losing a write",
 		Long: "Run this at the primary. It refuses writes with 403, sends the rest, makes the standby the primary, " +
 			"and becomes its standby. It is refused while changes are parked or objects were left out. If it is " +
-			"interrupted, neither site may accept writes: run it again.",
+			"interrupted, neither site may accept writes: run it again.\n\n" + setupNotesHelp,
 	}
 	timeout := c.Flags().Duration("timeout", time.Minute, "give up and stay the primary if the standby has not caught up after this time")
-	c.Flags().BoolVar(&q.Cancel, "cancel", false, "accept writes again after an interrupted switch, instead of completing it")
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.PairAnswer, error) {
-		if *timeout <= 0 {
-			return nil, usagef("--timeout is %v; it must be positive", *timeout)
-		}
-		q.Bucket, q.TimeoutMs = args[0], max(timeout.Milliseconds(), 1)
-		e.interrupted = "see minikv replicate status for the role of the bucket"
-		return ops.Call(ctx, cl, ops.ReplicateSwitch, &q, nil)
-	}, func(a *ops.PairAnswer) error {
-		switch {
-		case a.Role == ops.RolePrimary:
-			return say(e, "%s is the primary and accepts writes", a.Bucket)
-		case !a.Changed:
-			return say(e, "%s is the standby already, and %s is the primary; to switch back, run this command there", a.Bucket, a.URL)
-		case a.ReadOnlyMs > 0:
-			fmt.Fprintf(e.out, "writes were refused for %v\n", time.Duration(a.ReadOnlyMs)*time.Millisecond)
-		}
-		return say(e, "%s is the primary, and %s here is its standby; point your clients there", a.URL, a.Bucket)
-	})
+	cancel := c.Flags().Bool("cancel", false, "accept writes again after an interrupted switch, instead of completing it")
+	bucketCommand{
+		all: "all buckets that are not yet the standby of their pair",
+		buckets: replicatedBuckets(func(r *ops.Replication) bool {
+			return r.Pair != nil && (r.Pair.Role != ops.RoleStandby || r.Pair.Handover)
+		}),
+		run: func(ctx context.Context, b *bucketRun) error {
+			a, err := ops.Call(ctx, b.client, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: b.bucket, TimeoutMs: max(timeout.Milliseconds(), 1), Cancel: *cancel}, nil)
+			if err != nil {
+				return err
+			}
+			return b.printResult(a, switchLines(a)...)
+		},
+		check: func([]string, bool) error {
+			if e.interrupted = "see minikv replicate status for the role of the bucket"; *timeout <= 0 {
+				return usagef("--timeout is %v; it must be positive", *timeout)
+			}
+			return nil
+		},
+	}.add(e, c)
 	return c
+}
+
+func switchLines(a *ops.PairAnswer) []string {
+	lines := noteLines(a.Notes)
+	switch {
+	case a.Role == ops.RolePrimary:
+		return append(lines, a.Bucket+" is the primary and accepts writes")
+	case !a.Changed:
+		return append(lines, fmt.Sprintf("%s is the standby already, and %s is the primary; to switch back, run this command there", a.Bucket, a.URL))
+	case a.ReadOnlyMs > 0:
+		lines = append(lines, fmt.Sprintf("writes were refused for %v", time.Duration(a.ReadOnlyMs)*time.Millisecond))
+	}
+	return append(lines, fmt.Sprintf("%s is the primary, and %s here is its standby; point your clients there", a.URL, a.Bucket))
 }
 
 func newReplicatePromote(e *env) *cobra.Command {
-	var q ops.PromoteRequest
 	c := &cobra.Command{
-		Use: "promote BUCKET", Short: "Unplanned failover: make this standby the primary", Args: oneArg("bucket"),
+		Use: "promote BUCKET", Short: "Unplanned failover: make this standby the primary",
 		Long: "Run this at the standby while the primary is down. The bucket accepts writes at once, and lacks those " +
-			"that had not arrived. When the old primary returns, keep clients away from it and run minikv replicate " +
-			"rejoin there.",
+			"that had not arrived; the output says up to what time it is complete. When the old primary returns, " +
+			"keep clients away from it and run minikv replicate rejoin there.",
 	}
-	c.Flags().BoolVar(&q.Force, "force", false, "also if the primary is running, or this bucket is incomplete or diverged")
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.PairAnswer, error) {
-		q.Bucket = args[0]
-		return ops.Call(ctx, cl, ops.ReplicatePromote, &q, nil)
-	}, func(a *ops.PairAnswer) error {
-		fmt.Fprintf(e.out, "%s is the primary (term %d) and accepts writes\n", a.Bucket, a.Term)
-		switch a.PeerRole {
-		case "":
-			return say(e, "%s has not answered. It may accept writes until it hears of this: keep clients away from it, and run minikv replicate rejoin there", a.URL)
-		case ops.RoleDiverged:
-			return say(e, "%s is read-only; run minikv replicate rejoin there", a.URL)
-		}
-		return nil
-	})
+	force := c.Flags().Bool("force", false, "also if the primary is running, or this bucket is incomplete or diverged")
+	bucketCommand{
+		all: "all buckets of pairs", buckets: replicatedBuckets(func(r *ops.Replication) bool { return r.Pair != nil }),
+		run: func(ctx context.Context, b *bucketRun) error {
+			a, err := ops.Call(ctx, b.client, ops.ReplicatePromote, &ops.PromoteRequest{Bucket: b.bucket, Force: *force}, nil)
+			if err != nil {
+				return err
+			}
+			return b.printResult(a, promoteLines(a)...)
+		},
+	}.add(e, c)
 	return c
 }
 
+func promoteLines(a *ops.PairAnswer) []string {
+	lines := []string{fmt.Sprintf("%s is the primary (term %d) and accepts writes", a.Bucket, a.Term)}
+	if a.CompleteMs > 0 {
+		lines = append(lines, fmt.Sprintf("it is complete up to %s, and may lack later writes", utcText(a.CompleteMs)))
+	} else if a.Changed {
+		lines = append(lines, "it is not known up to what time it is complete")
+	}
+	switch a.PeerRole {
+	case "":
+		return append(lines, a.URL+" has not answered. It may accept writes until it hears of this: keep clients away from it, and run minikv replicate rejoin there")
+	case ops.RoleDiverged:
+		return append(lines, a.URL+" is read-only; run minikv replicate rejoin there")
+	}
+	return lines
+}
+
 func newReplicateRejoin(e *env) *cobra.Command {
-	var q ops.RejoinRequest
-	var conn connection
 	c := &cobra.Command{
-		Use: "rejoin BUCKET", Short: "Make a former primary the standby, and save its writes that did not arrive", Args: oneArg("bucket"),
+		Use: "rejoin BUCKET", Short: "Make a former primary the standby, and save its writes that did not arrive",
 		Long: "Run this at the old primary after minikv replicate promote at the other site. It prints a line for each " +
 			"write that the new primary lacks: the kind, the key, the version id and notes, separated by tabs. It " +
 			"saves these versions and the list in another bucket. Then the bucket becomes a standby, and the primary " +
 			"makes it equal to its own.",
 	}
-	c.Flags().BoolVar(&q.DryRun, "dry-run", false, "only list the writes")
-	c.Flags().StringVar(&q.SaveIn, "save-in", "", "`bucket` for the writes that did not arrive (default: BUCKET-diverged-TERM)")
-	conn.add(c, e)
-	c.RunE = func(cmd *cobra.Command, args []string) error {
-		cl, err := conn.open()
-		if err != nil {
-			return err
-		}
-		q.Bucket, e.interrupted = args[0], "run the command again"
-		j := newJob(e)
-		defer j.end()
-		a, err := ops.Call(cmd.Context(), cl, ops.ReplicateRejoin, &q, func(line json.RawMessage) error {
-			var event ops.RejoinEvent
-			if err := json.Unmarshal(line, &event); err != nil {
+	dryRun := c.Flags().Bool("dry-run", false, "only list the writes")
+	saveIn := c.Flags().String("save-in", "", "`bucket` for the writes that did not arrive (default: BUCKET-diverged-TERM)")
+	bucketCommand{
+		all: "all buckets of pairs", buckets: replicatedBuckets(func(r *ops.Replication) bool { return r.Pair != nil }),
+		check: func(_ []string, all bool) error {
+			if e.interrupted = "run the command again"; all && *saveIn != "" {
+				return usagef("with --all, each bucket saves its writes in a bucket of its own: leave out --save-in")
+			}
+			return nil
+		},
+		run: func(ctx context.Context, b *bucketRun) error {
+			q := &ops.RejoinRequest{Bucket: b.bucket, DryRun: *dryRun, SaveIn: *saveIn, IfDiverged: b.oneOfMany}
+			a, err := ops.Call(ctx, b.client, ops.ReplicateRejoin, q, func(line json.RawMessage) error {
+				var event ops.RejoinEvent
+				if err := json.Unmarshal(line, &event); err != nil {
+					return err
+				}
+				if w := event.Write; w != nil {
+					return b.printItem(w, "%s\t%s\t%s\t%s", w.Kind, printable(w.Key), w.Version, lostWriteNotes(w))
+				}
+				b.show(progress.State{What: "comparing " + q.Bucket, Done: int64(event.Examined), Unit: "versions"})
+				return nil
+			})
+			if err != nil {
 				return err
 			}
-			if w := event.Write; w != nil {
-				return j.print(w, "%s\t%s\t%s\t%s", w.Kind, printable(w.Key), w.Version, lostWriteNotes(w))
-			}
-			j.line.Show(progress.State{What: "comparing " + q.Bucket, Done: int64(event.Examined), Unit: "versions"})
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		a.Writes = []ops.LostWrite{} // they were printed
-		return j.print(a, "%s", rejoinSummary(a))
-	}
+			a.Writes = []ops.LostWrite{} // they were printed
+			return b.printResult(a, rejoinLines(a)...)
+		},
+	}.add(e, c)
 	return c
 }
 
 func lostWriteNotes(w *ops.LostWrite) string {
-	notes := []string{time.UnixMilli(w.ModifiedMs).UTC().Format(time.RFC3339)}
+	notes := []string{utcText(w.ModifiedMs)}
 	if w.Superseded {
 		notes = append(notes, "the key has changed at the new primary")
 	}
@@ -188,8 +287,10 @@ func lostWriteNotes(w *ops.LostWrite) string {
 	return strings.Join(notes, "; ")
 }
 
-func rejoinSummary(a *ops.RejoinAnswer) string {
-	var lines []string
+func rejoinLines(a *ops.RejoinAnswer) (lines []string) {
+	if a.Role == ops.RolePrimary || a.Role == ops.RoleLeaving {
+		return []string{a.Bucket + " is the primary and has not diverged"}
+	}
 	if a.Changed || a.Role == ops.RoleDiverged {
 		lines = append(lines, fmt.Sprintf("writes that did not reach %s: %d (%d versions compared)", a.URL, a.Lost, a.Examined))
 	}
@@ -197,12 +298,12 @@ func rejoinSummary(a *ops.RejoinAnswer) string {
 		lines = append(lines, "it is not known what had been delivered, so the list may include versions that the new primary has deleted")
 	}
 	if a.Role == ops.RoleDiverged {
-		return strings.Join(append(lines, "nothing was changed"), "\n")
+		return append(lines, "nothing was changed")
 	}
 	if a.SavedIn != "" {
 		lines = append(lines, fmt.Sprintf("the writes that did not arrive are saved in the bucket %s, with a list under .minikv-rejoin/", a.SavedIn))
 	}
-	return strings.Join(append(lines, fmt.Sprintf("%s is the standby of %s; follow it with: minikv replicate wait %[1]s", a.Bucket, a.URL)), "\n")
+	return append(lines, fmt.Sprintf("%s is the standby of %s; follow it with: minikv replicate wait %[1]s", a.Bucket, a.URL))
 }
 
 func newReplicateUnpair(e *env) *cobra.Command {
@@ -223,13 +324,33 @@ func newReplicateUnpair(e *env) *cobra.Command {
 func printPairs(w io.Writer, pairs []*ops.Pair) error {
 	var rows [][]string
 	for _, p := range pairs {
-		if p != nil {
-			rows = append(rows, []string{p.Bucket, p.Role, strconv.Itoa(int(p.Term)), time.UnixMilli(p.SinceMs).UTC().Format(time.RFC3339), orDash(p.Note())})
+		if p == nil {
+			continue
 		}
+		note := p.Note()
+		if p.CompleteMs > 0 {
+			note = strings.TrimSuffix("complete up to "+utcText(p.CompleteMs)+"; "+note, "; ")
+		}
+		rows = append(rows, []string{p.Bucket, p.Role, strconv.Itoa(int(p.Term)), utcText(p.SinceMs), orDash(note)})
 	}
 	if len(rows) == 0 {
 		return nil
 	}
 	fmt.Fprintln(w)
 	return table(w, "BUCKET ROLE TERM SINCE NOTE", rows)
+}
+
+// withoutStandbyMax bounds the names in the note about buckets without a standby.
+const withoutStandbyMax = 20
+
+func printWithoutStandby(w io.Writer, buckets []string) error {
+	if len(buckets) == 0 {
+		return nil
+	}
+	names := strings.Join(buckets[:min(len(buckets), withoutStandbyMax)], ", ")
+	if len(buckets) > withoutStandbyMax {
+		names += fmt.Sprintf(" and %d more, which --json lists", len(buckets)-withoutStandbyMax)
+	}
+	_, err := fmt.Fprintf(w, "\nnote: buckets without a standby: %s\n", names)
+	return err
 }

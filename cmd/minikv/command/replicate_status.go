@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -21,8 +22,11 @@ func runReplicationState(e *env, c *cobra.Command, do func(context.Context, *cli
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (_ *ops.ReplicationAnswer, err error) {
 		answer, err = do(ctx, cl, args)
 		return answer, err
-	}, func(a *ops.ReplicationAnswer) error { return printReplications(e, a.Replications) })
-	c.PostRunE = func(*cobra.Command, []string) error {
+	}, func(a *ops.ReplicationAnswer) error { return printReplications(e, a) })
+	c.PostRunE = func(_ *cobra.Command, args []string) error {
+		if len(args) > 0 && len(answer.Replications) == 0 {
+			return replicationError(fmt.Sprintf("the bucket %s is not replicated: it has no standby, and no such enabled rule", args[0]))
+		}
 		for _, r := range answer.Replications {
 			if bad(r.State) {
 				return replicationError(fmt.Sprintf("the replication of %s to %s is not in sync: %s", r.Bucket, r.URL, r.State))
@@ -36,15 +40,18 @@ func newReplicateStatus(e *env) *cobra.Command {
 	var q ops.ReplicationScope
 	c := &cobra.Command{
 		Use: "status [BUCKET]", Short: "Show the lag and the failures of replication", Args: argsOf(0, 1),
-		Long: "Show the state of each replication: in-sync, sending, failing (the remote takes nothing), degraded " +
-			"(changes are parked or lost, or objects were left out) or paused (after a restore). Exits with 8 in " +
-			"the last three states.",
+		Long: "Show the state of each replication: in-sync, sending, standby (the rules of a standby bucket rest), " +
+			"failing (the remote takes nothing), degraded (changes are parked or lost, or objects were left out) or " +
+			"paused (after a restore). Exits with 8 in the last three states, and if BUCKET is not replicated. A " +
+			"standby shows what its primary has yet to send, and up to what time it is complete.",
 	}
 	addRemoteFlag(c, &q)
 	runReplicationState(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.ReplicationAnswer, error) {
 		q.Bucket = argAt(args, 0)
 		return ops.Call(ctx, cl, ops.ReplicateStatus, &q, nil)
-	}, func(state string) bool { return state != ops.ReplicationInSync && state != ops.ReplicationSending })
+	}, func(state string) bool {
+		return state != ops.ReplicationInSync && state != ops.ReplicationSending && state != ops.ReplicationStandby
+	})
 	return c
 }
 
@@ -52,7 +59,8 @@ func newReplicateWait(e *env) *cobra.Command {
 	var q ops.ReplicateWaitRequest
 	c := &cobra.Command{
 		Use: "wait BUCKET", Short: "Wait until everything written so far is replicated", Args: oneArg("bucket"),
-		Long: "Wait until the existing objects and all changes up to now have reached the remotes. Exits with 8 if " +
+		Long: "Wait until the existing objects and all changes up to now have reached the remotes. At a standby, wait until " +
+			"those of its primary have arrived. Exits with 8 if " +
 			"the time is up, if parked changes keep failing, or if something was left out or lost.",
 	}
 	addRemoteFlag(c, &q.ReplicationScope)
@@ -71,11 +79,14 @@ func newReplicateWait(e *env) *cobra.Command {
 			j.line.Show(progress.State{What: "replicating " + r.Bucket, Done: int64(r.SentObjects), Unit: "objects", More: fmt.Sprintf("%d pending, %s", r.Pending, r.State)})
 			return err
 		})
-	}, func(state string) bool { return state != ops.ReplicationInSync })
+	}, func(state string) bool {
+		return state != ops.ReplicationInSync && (state != ops.ReplicationStandby || q.Remote != "")
+	})
 	return c
 }
 
-func printReplications(e *env, all []ops.Replication) error {
+func printReplications(e *env, a *ops.ReplicationAnswer) error {
+	all := a.Replications
 	var rows [][]string
 	count := func(n uint64) string { return strconv.FormatUint(n, 10) }
 	for _, r := range all {
@@ -105,59 +116,62 @@ func printReplications(e *env, all []ops.Replication) error {
 		if r.Skipped > 0 {
 			note("changes skipped: %d; minikv replicate resync sends their keys again", r.Skipped)
 		}
+		for _, text := range r.Notes {
+			note("%s", text)
+		}
 	}
 	var pairs []*ops.Pair
 	for _, r := range all {
 		pairs = append(pairs, r.Pair)
 	}
-	return cmp.Or(err, printPairs(e.out, pairs))
+	if !slices.ContainsFunc(pairs, func(p *ops.Pair) bool { return p != nil }) {
+		return err
+	}
+	return cmp.Or(err, printPairs(e.out, pairs), printWithoutStandby(e.out, a.WithoutStandby))
 }
 
 func newReplicateVerify(e *env) *cobra.Command {
 	var q ops.ReplicateVerifyRequest
-	var conn connection
 	c := &cobra.Command{
-		Use: "verify BUCKET", Short: "Prove that a bucket and its remotes are equal, or name the keys", Args: oneArg("bucket"),
+		Use: "verify BUCKET", Short: "Prove that a bucket and its remotes are equal, or name the keys",
 		Long: "Compare the current objects that the rules cover with those of the remotes, by size and by ETag or " +
 			"checksum. Print a line for each key that differs: the kind, the key, the remote and a detail, separated " +
 			"by tabs. A key that differs is compared again once its changes have been sent. Exits with 8 if any key " +
-			"differs. Nothing is changed.",
+			"differs. Nothing is changed.\n\n" + setupNotesHelp,
 	}
 	addRemoteFlag(c, &q.ReplicationScope)
 	c.Flags().BoolVar(&q.Deep, "deep", false, "also compare headers, tags, locks, encryption and all bytes")
-	conn.add(c, e)
-	c.RunE = func(cmd *cobra.Command, args []string) error {
-		cl, err := conn.open()
-		if err != nil {
-			return err
-		}
-		q.Bucket = args[0]
-		j := newJob(e)
-		defer j.end()
-		a, err := ops.Call(cmd.Context(), cl, ops.ReplicateVerify, &q, func(line json.RawMessage) error {
-			var event ops.ReplicaEvent
-			if err := json.Unmarshal(line, &event); err != nil {
+	bucketCommand{
+		all:     "all buckets that have a standby or replication rules",
+		buckets: replicatedBuckets(func(r *ops.Replication) bool { return q.Remote == "" || r.Remote == q.Remote }),
+		run: func(ctx context.Context, b *bucketRun) error {
+			q := q
+			q.Bucket = b.bucket
+			a, err := ops.Call(ctx, b.client, ops.ReplicateVerify, &q, func(line json.RawMessage) error {
+				var event ops.ReplicaEvent
+				if err := json.Unmarshal(line, &event); err != nil {
+					return err
+				}
+				if d := event.Difference; d != nil {
+					return b.printItem(d, "%s\t%s\t%s\t%s", d.Kind, printable(d.Key), d.Remote, d.Detail)
+				}
+				if p := event.Progress; p != nil {
+					b.show(progress.State{What: "verifying " + q.Bucket, Done: int64(p.Keys), Unit: "keys", More: fmt.Sprintf("%d differ", p.Differences)})
+				}
+				return nil
+			})
+			if err != nil {
 				return err
 			}
-			if d := event.Difference; d != nil {
-				return j.print(d, "%s\t%s\t%s\t%s", d.Kind, printable(d.Key), d.Remote, d.Detail)
+			summary := fmt.Sprintf("%s: %d keys compared, %d differ", q.Bucket, a.Keys, a.Differences)
+			if a.First = nil; a.Kept > 0 {
+				summary += fmt.Sprintf("; %d exist only at a remote, whose rules do not replicate deletions", a.Kept)
 			}
-			if p := event.Progress; p != nil {
-				j.line.Show(progress.State{What: "verifying " + q.Bucket, Done: int64(p.Keys), Unit: "keys", More: fmt.Sprintf("%d differ", p.Differences)})
+			if err := b.printResult(a, append(noteLines(a.Notes), summary)...); err != nil || a.Differences == 0 {
+				return err
 			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		note := ""
-		if a.First = nil; a.Kept > 0 {
-			note = fmt.Sprintf("; %d exist only at a remote, whose rules do not replicate deletions", a.Kept)
-		}
-		if err := j.print(a, "%s: %d keys compared, %d differ%s", q.Bucket, a.Keys, a.Differences, note); err != nil || a.Differences == 0 {
-			return err
-		}
-		return replicationError(fmt.Sprintf("the bucket %s differs from its replicas; minikv replicate resync sends it again", q.Bucket))
-	}
+			return replicationError(fmt.Sprintf("the bucket %s differs from its replicas; minikv replicate resync sends it again", q.Bucket))
+		},
+	}.add(e, c)
 	return c
 }

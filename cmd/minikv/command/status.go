@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -107,7 +108,7 @@ func printStatus(e *env, st *ops.StatusAnswer) error {
 	if err := table(w, "VOLUME NODE ZONE STATE SHARDS BLOBS BYTES USED FREE DAMAGED IN-DOUBT", rows); err != nil {
 		return err
 	}
-	return printStatusWorkers(w, st.BucketWorkers)
+	return cmp.Or(printStatusWorkers(w, st.BucketWorkers), printWithoutStandby(w, st.WithoutStandby))
 }
 
 // inlineText tells of the objects whose bytes are on no volume, if there are some.

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -36,7 +37,9 @@ func newWorker(e *env) *cobra.Command {
 
 	run(&cobra.Command{
 		Use: "ls [BUCKET]", Aliases: []string{"list"}, Short: "List the workers with their lag, errors and losses", Args: argsOf(0, 1),
-	}, ops.WorkerList, func(a *ops.WorkersAnswer) error { return printWorkerTable(e.out, a.Workers) })
+	}, ops.WorkerList, func(a *ops.WorkersAnswer) error {
+		return cmp.Or(printWorkerTable(e.out, a.Workers), printOldest(e.out, "the oldest pending change is", a.Oldest))
+	})
 
 	skip := &cobra.Command{
 		Use: "skip BUCKET WORKER", Short: "Give up the oldest change that a worker has not delivered", Args: argsOf(2, 2),
@@ -44,7 +47,9 @@ func newWorker(e *env) *cobra.Command {
 			"refuses. The target will never receive it. WORKER is a name from minikv worker ls.",
 	}
 	skip.Flags().BoolVar(&all, "all", false, "give up all changes that are waiting")
-	run(skip, ops.WorkerSkip, counted("skipped %s\n"))
+	run(skip, ops.WorkerSkip, func(a *ops.WorkersAnswer) error {
+		return cmp.Or(counted("skipped %s\n")(a), printOldest(e.out, "the first skipped change was", a.Oldest))
+	})
 
 	ack := &cobra.Command{
 		Use: "ack [BUCKET [WORKER]]", Aliases: []string{"acknowledge"}, Short: "Acknowledge that changes were lost", Args: argsOf(0, 2),
@@ -55,6 +60,15 @@ func newWorker(e *env) *cobra.Command {
 	ack.Flags().BoolVar(&all, "all", false, "acknowledge the losses of all buckets")
 	run(ack, ops.WorkerAcknowledge, counted("acknowledged the loss of %s\n"))
 	return c
+}
+
+func printOldest(w io.Writer, what string, changes []ops.PendingChange) error {
+	for _, c := range changes {
+		if _, err := fmt.Fprintf(w, "%s to %s: %s of the key %s, at %s\n", c.Bucket, c.Worker, what, printable(c.Key), utcText(c.TimeMs)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func changesText(n uint64) string {

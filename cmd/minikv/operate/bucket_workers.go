@@ -32,13 +32,27 @@ func describeWorkers(rows []*metapb.WorkerRow) []ops.BucketWorker {
 			all[i].Error = object.ReplicationPaused
 		}
 		if w.Pair != nil {
-			all[i].Pair = ops.PairOf(w.Bucket, w.Pair)
+			if all[i].Pair = ops.PairOf(w.Bucket, w.Pair); all[i].Pair.Role == ops.RoleStandby {
+				all[i].Pair.CompleteMs = w.Replication.GetCompleteMs()
+			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b ops.BucketWorker) int {
 		return cmp.Or(strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.Worker, b.Worker))
 	})
 	return all
+}
+
+// withoutStandby names the buckets that are not part of a pair, if any bucket is.
+func withoutStandby(ctx context.Context, v View, workers []ops.BucketWorker) (names []string) {
+	if !slices.ContainsFunc(workers, func(w ops.BucketWorker) bool { return w.Pair != nil }) {
+		return nil
+	}
+	s, _ := queryStats(ctx, v, &metapb.StatsQuery{Unpaired: true}) // the status reports a leader that has gone meanwhile
+	for _, b := range s.GetUnpaired() {
+		names = append(names, b.Name)
+	}
+	return names
 }
 
 func judgeBucketWorkers(a *ops.StatusAnswer, r *report) {
@@ -75,9 +89,11 @@ func judgeBucketWorkers(a *ops.StatusAnswer, r *report) {
 // workerCall is one request about the workers of buckets.
 type workerCall struct {
 	*ops.WorkerRequest
-	ctx  context.Context
-	meta metadata.Store
-	op   string
+	ctx    context.Context
+	meta   metadata.Store
+	op     string
+	root   string // the owner of root's buckets
+	answer *ops.WorkersAnswer
 }
 
 func (g *Gateway) workerOps() []ops.Handler {
@@ -87,13 +103,14 @@ func (g *Gateway) workerOps() []ops.Handler {
 			if from == nil {
 				return nil, errs.E(op.Name, errs.Unsupported, "this node has no gateway, or its gateway is still starting: send the request to a node that has one")
 			}
-			c := workerCall{q, ctx, from.Store, op.Name}
+			c := workerCall{WorkerRequest: q, ctx: ctx, meta: from.Store, op: op.Name, root: from.Owner, answer: new(ops.WorkersAnswer)}
 			changes, err := do(c)
 			if err != nil {
 				return nil, err
 			}
 			rows, err := c.selected()
-			return &ops.WorkersAnswer{Workers: describeWorkers(rows), Changes: changes}, err
+			c.answer.Workers, c.answer.Changes = describeWorkers(rows), changes
+			return c.answer, err
 		})
 	}
 	return []ops.Handler{
@@ -134,7 +151,25 @@ func (c workerCall) list() (uint64, error) {
 	if c.All {
 		return 0, errs.E(c.op, errs.Invalid, "all has no meaning here: leave it out")
 	}
-	return 0, nil
+	rows, err := c.selected()
+	for _, w := range rows {
+		if err == nil && w.Error != "" {
+			err = c.nameOldest(w)
+		}
+	}
+	return 0, err
+}
+
+// nameOldest adds the oldest change that a worker has not delivered to the answer. Only root
+// learns it, for its own buckets, because the rights to manage workers do not include listing.
+func (c workerCall) nameOldest(w *metapb.WorkerRow) error {
+	a, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_Changes{Changes: &metapb.ChangesQuery{BucketId: w.BucketId, Worker: w.Name, Limit: 1}}})
+	for _, change := range a.GetChanges().GetChanges() {
+		if ops.Viewer(c.ctx) == "" && c.root == a.GetChanges().GetBucket().GetOwner() {
+			c.answer.Oldest = append(c.answer.Oldest, ops.PendingChange{Bucket: w.Bucket, Worker: w.Name, Key: change.Key, TimeMs: change.TimeMs})
+		}
+	}
+	return err
 }
 
 func (c workerCall) skip() (skipped uint64, err error) {
@@ -149,6 +184,9 @@ func (c workerCall) skip() (skipped uint64, err error) {
 		}
 		if !c.All && w.Error == "" { // its position may only not be recorded yet
 			return 0, errs.E(c.op, errs.Conflict, "the worker %s does not fail, so nothing was skipped; --all skips its changes anyway", w.Name)
+		}
+		if err := c.nameOldest(w); err != nil {
+			return 0, err
 		}
 		now, err := c.update(w, &metapb.UpdateWorker{Skip: at + 1, SkipAll: c.All})
 		if err != nil {

@@ -54,6 +54,9 @@ func (g *Gateway) Operate(ctx context.Context, op ops.Spec, request []byte, sink
 		return nil, errs.E(op.Name, errs.Unsupported, "this node has no gateway, or its gateway is still starting: send the request to a node that has one")
 	}
 	answer, err := g.rest.Operate(ctx, op, request, sink)
+	if from := g.from.Load(); err == nil && from != nil && op.Name == ops.FormatRaise.Name {
+		_ = from.Store.RefreshLayout(ctx) // else a single process uses the new level only up to a minute later
+	}
 	if err == nil && op.Name == ops.Status.Name {
 		if answer, err = g.addNotes(answer); err != nil {
 			return nil, err

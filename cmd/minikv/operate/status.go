@@ -72,6 +72,7 @@ func statusNow(ctx context.Context, v View, cfg *config.Config, askMoves func(co
 			a.Pools = statusPools(layout, s)
 			a.FailingWorkers, a.SoftDelete = statusWorkers(s.Failing), statusSoftDelete(layout.GetCluster(), s)
 			a.BucketWorkers = describeWorkers(s.BucketWorkers)
+			a.WithoutStandby = withoutStandby(ctx, v, a.BucketWorkers)
 		}
 	})
 	var replies []*coordpb.StatusReply

@@ -36,6 +36,8 @@ type link struct {
 	limits *limits
 	lacks  sync.Map // the features that the remote has turned out not to have
 
+	keyNames sync.Map // of KMS keys, by ARN
+
 	encrypts  atomic.Bool // the remote has confirmed that it encrypts an upload
 	keepsTags atomic.Bool // the remote has stored the tags of an upload
 
@@ -67,6 +69,8 @@ type keyPage struct {
 	examined int
 	last     string // the end of the range
 	done     bool   // no keys follow
+
+	otherKeys []string // for each version that a standby has encrypted with another KMS key, the primary's
 }
 
 // difference is how a key differs at a remote. The zero value: it does not.

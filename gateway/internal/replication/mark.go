@@ -17,6 +17,14 @@ const (
 	markHeader = "x-amz-meta-" + markName
 )
 
+// positionName is the user metadata beside a mark with the position of the source when it sent the
+// replica, as "TIMELINE INDEX" in hexadecimal. It is no field of the mark, because older releases
+// accept only marks with four fields.
+const (
+	positionName   = "minikv-replica-position"
+	positionHeader = "x-amz-meta-" + positionName
+)
+
 // SourceHeader names the sending bucket in the requests that write replicas. See CheckSource.
 const SourceHeader = "Minikv-Replication-Source"
 
@@ -26,6 +34,20 @@ type mark struct {
 	source  string // see sourceID; "": the object has no valid mark
 	version string // the bytes of the version id
 	changed string // the stamp of its last change when it was sent
+	// lost says that the source was rolled back to a time before it sent the replica. version and
+	// changed are then empty, because the source uses the same ids and stamps for other writes.
+	lost bool
+}
+
+func formatPosition(p *metapb.LogPosition) string { return fmt.Sprintf("%x %x", p.Timeline, p.Index) }
+
+// parsePosition returns nil for a text that is no position.
+func parsePosition(text string) *metapb.LogPosition {
+	p := new(metapb.LogPosition)
+	if _, err := fmt.Sscanf(text, "%x %x", &p.Timeline, &p.Index); err != nil {
+		return nil
+	}
+	return p
 }
 
 func place(bucket, key string) string {
@@ -47,7 +69,7 @@ func parseMark(text, bucket, key string) mark {
 	if err != nil || err2 != nil || version == nil || changed == nil {
 		return mark{}
 	}
-	return mark{fields[0], string(version), string(changed)}
+	return mark{source: fields[0], version: string(version), changed: string(changed)}
 }
 
 // markText returns the mark of a local object, valid or not.
@@ -66,12 +88,15 @@ func isReplica(b *metapb.BucketRow, key string, row *metapb.ObjectRow) bool {
 	return text != "" && parseMark(text, b.Name, key).source != ""
 }
 
-// markFits reports whether the user metadata of an object has room for a mark. Servers differ in
-// whether they count the prefix of the names.
-func markFits(row *metapb.ObjectRow, text string) bool {
-	size := len(markHeader) + len(text)
+// marksFit reports whether the user metadata of an object has room for a mark and a position, which
+// may be empty. Servers differ in whether they count the prefix of the names.
+func marksFit(row *metapb.ObjectRow, mark, position string) bool {
+	size := len(markHeader) + len(mark)
+	if position != "" {
+		size += len(positionHeader) + len(position)
+	}
 	for _, p := range row.GetAttributes().GetUserMetadata() {
-		if p.Name != markName {
+		if p.Name != markName && p.Name != positionName {
 			size += len("x-amz-meta-") + len(p.Name) + len(p.Value)
 		}
 	}

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 
 	"minikv/gateway/documents"
 	"minikv/gateway/internal/feed"
+	"minikv/gateway/internal/sites"
 	"minikv/gateway/objects"
 	"minikv/internal/object"
 	"minikv/internal/s3client"
@@ -129,8 +131,13 @@ func (m *mirror) put(ctx context.Context, key string, obj *objects.Object, rule 
 		return nil
 	}
 	u := &upload{link: m.link, key: key, obj: obj, rule: rule, condition: condition}
-	if text := formatMark(m.source, obj.Row, m.remote.RemoteBucket, key); markFits(obj.Row, text) {
+	if text := formatMark(m.source, obj.Row, m.remote.RemoteBucket, key); marksFit(obj.Row, text, "") {
 		u.mark = text
+	}
+	if now, err := sites.Position(object.WithCaller(ctx, nil), m.meta); err != nil {
+		return targetError{err}
+	} else if now != nil && u.mark != "" && marksFit(obj.Row, u.mark, formatPosition(now)) {
+		u.position = formatPosition(now)
 	}
 	done, err := u.run(ctx)
 	if err == nil {
@@ -192,7 +199,7 @@ func (m *mirror) sendProperties(ctx context.Context, c *metapb.ChangeRow) error 
 			return m.setProperties(ctx, c.Key, obj, there)
 		case m.wrote(there) && there.mark.version > string(obj.Row.Version):
 		case inScope(m.worker(), rule, obj.Row): // new tags may have brought it under a rule
-			return m.reconcile(ctx, c.Key, obj, rule, there, false)
+			return m.reconcile(ctx, c.Key, obj, rule, there, nil)
 		}
 	}
 	replicas, err := m.replicasOf(ctx, c.Key, obj.Row.Version, obj.Size)
@@ -206,8 +213,11 @@ func (m *mirror) sendProperties(ctx context.Context, c *metapb.ChangeRow) error 
 
 func (m *mirror) repair(ctx context.Context, _ int, key string, w *metapb.ReplicationWalk) error {
 	obj, err := m.stat(ctx, key, "")
-	if err != nil || obj == nil && !w.Delete {
+	if err != nil {
 		return err
+	}
+	if obj == nil && !w.Delete {
+		return m.noteForeignDelete(ctx, key)
 	}
 	var rule *documents.ReplicationRule
 	if obj != nil {
@@ -221,7 +231,7 @@ func (m *mirror) repair(ctx context.Context, _ int, key string, w *metapb.Replic
 	switch {
 	case err != nil:
 	case obj != nil:
-		err = m.reconcile(ctx, key, obj, rule, there, w.Overwrite)
+		err = m.reconcile(ctx, key, obj, rule, there, w)
 	case there != nil:
 		err = m.remove(ctx, there, (*documents.ReplicationRule).Deletes)
 	}
@@ -231,17 +241,55 @@ func (m *mirror) repair(ctx context.Context, _ int, key string, w *metapb.Replic
 	return err
 }
 
-// reconcile makes the remote's object equal to one that no client has just written. Without
-// overwrite, it replaces only older replicas of this bucket.
-func (m *mirror) reconcile(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, there *replica, overwrite bool) error {
+// noteForeignDelete counts a key as left out if it was deleted at the other site of a pair, and the
+// remote still has this bucket's replica. A lifecycle rule may have deleted it, whose deletions are
+// not replicated, so only an operator may have it deleted at the remote.
+func (m *mirror) noteForeignDelete(ctx context.Context, key string) error {
+	if m.bucket.Term == 0 && m.bucket.Pair == nil {
+		return nil
+	}
+	a, err := m.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: &metapb.ListVersionsQuery{Bucket: m.bucket.Name, Prefix: key, Limit: 1}}})
+	if err != nil {
+		return targetError{err}
+	}
+	newest := a.GetListVersions().GetEntries()
+	if len(newest) == 0 || newest[0].Key != key || !newest[0].Row.DeleteMarker || !arrived(newest[0].Row) {
+		return nil
+	}
+	there, err := m.head(ctx, key, "")
+	if err != nil || !m.wrote(there) {
+		return err
+	}
+	deletes, err := m.mayDelete(ctx, there, (*documents.ReplicationRule).Deletes)
+	if deletes {
+		m.state.omit(key, "it was deleted while the bucket was a standby; minikv replicate resync --delete deletes it at the remote")
+	}
+	return err
+}
+
+// arrived reports whether a version came from the other site of a pair, so that its id has nothing
+// to do with the stamp at which it was stored here.
+func arrived(row *metapb.ObjectRow) bool {
+	return !bytes.Equal(object.WithTerm(row.Version, 0), object.StoredAt(row))
+}
+
+// reconcile makes the remote's object equal to one that no client has just written. Unless the walk
+// overwrites, it replaces only older replicas of this bucket. w may be nil.
+func (m *mirror) reconcile(ctx context.Context, key string, obj *objects.Object, rule *documents.ReplicationRule, there *replica, w *metapb.ReplicationWalk) error {
 	if there == nil || m.unsendable(obj.Row, rule) != "" {
 		return m.write(ctx, key, obj, rule, there)
 	}
 	same, err := m.sameContent(ctx, key, obj, there)
+	if err == nil && same && w.GetDeep() {
+		same, err = m.sameBytes(ctx, key, obj, there.Version)
+	}
+	if w.GetDeep() && errors.As(err, new(damagedReplica)) {
+		same, err = false, nil
+	}
 	if err != nil {
 		return err
 	}
-	replace := overwrite || m.wrote(there) && there.mark.version < string(obj.Row.Version)
+	replace := w.GetOverwrite() || m.wrote(there) && !there.mark.lost && there.mark.version < string(obj.Row.Version)
 	switch {
 	case replace && (!same || metadataDifference(obj, there) != "" || m.lacksEncryption(obj, there)):
 		return m.write(ctx, key, obj, rule, there)

@@ -111,22 +111,43 @@ func (l *link) sameBytes(ctx context.Context, key string, obj *objects.Object, v
 		return false, err
 	}
 	defer leave()
-	r, err := l.open(ctx, key, obj, 0, obj.Size)
+	ours, err := l.digestOf(ctx, key, obj)
 	if err != nil {
 		return false, err
 	}
-	ours, theirs := sha256.New(), sha256.New()
-	_, err = r.WriteTo(ours)
-	if r.Close(); err != nil {
-		return false, fmt.Errorf("cannot read the object: %w", err)
-	}
 	resp, err := l.there.Client.Send(ctx, s3client.Request{Method: http.MethodGet, Bucket: l.there.Name, Key: key, Query: s3client.VersionQuery("", version)})
+	if status := s3client.Status(err); status == http.StatusInternalServerError || status == http.StatusServiceUnavailable && s3client.Code(err) != "SlowDown" {
+		return false, damagedReplica{err}
+	}
 	if err != nil {
 		return false, err
 	}
 	defer resp.Body.Close()
+	theirs := sha256.New()
 	_, err = io.Copy(theirs, &pacedBody{ctx: ctx, limits: l.limits, source: io.LimitReader(resp.Body, int64(obj.Size)+1)})
-	return bytes.Equal(ours.Sum(nil), theirs.Sum(nil)), err
+	if errors.Is(err, io.ErrUnexpectedEOF) { // how a server ends a response whose data turns out to be damaged
+		err = damagedReplica{err}
+	}
+	return bytes.Equal(ours, theirs.Sum(nil)), err
+}
+
+// damagedReplica is the error of a remote that has an object, but does not return its data.
+type damagedReplica struct{ error }
+
+func (e damagedReplica) Unwrap() error { return e.error }
+
+// digestOf reads an object here, and returns its SHA-256.
+func (l *link) digestOf(ctx context.Context, key string, obj *objects.Object) ([]byte, error) {
+	r, err := l.open(ctx, key, obj, 0, obj.Size)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	h := sha256.New()
+	if _, err := r.WriteTo(h); err != nil {
+		return nil, fmt.Errorf("cannot read the object: %w", err)
+	}
+	return h.Sum(nil), nil
 }
 
 // metadataDifference returns the name of a header that differs. The storage class is the remote's
@@ -135,13 +156,14 @@ func metadataDifference(obj *objects.Object, there *replica) string {
 	h := there.Header.Clone()
 	h.Del(headerClass)
 	h.Del(markHeader)
+	h.Del(positionHeader)
 	parsed, err := s3.ParseMetadata(h)
 	if err != nil {
 		return "the metadata"
 	}
 	ours, theirs := headersOf(objects.MetadataOf(obj.Row.Attributes)), headersOf(parsed)
 	for _, name := range slices.Concat(slices.Sorted(maps.Keys(ours)), slices.Sorted(maps.Keys(theirs))) {
-		if name != markHeader && !slices.Equal(ours[name], theirs[name]) {
+		if name != markHeader && name != positionHeader && !slices.Equal(ours[name], theirs[name]) {
 			return name
 		}
 	}

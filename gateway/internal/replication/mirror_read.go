@@ -30,7 +30,17 @@ func (m *mirror) head(ctx context.Context, key, version string) (*replica, error
 	if o == nil || err != nil {
 		return nil, err
 	}
-	return &replica{o, parseMark(o.Header.Get(markHeader), m.remote.RemoteBucket, key)}, nil
+	there := &replica{o, parseMark(o.Header.Get(markHeader), m.remote.RemoteBucket, key)}
+	if position := parsePosition(o.Header.Get(positionHeader)); position != nil && m.wrote(there) {
+		a, err := m.query(ctx, &metapb.ReplicationQuery{Positions: []*metapb.LogPosition{position}})
+		if err != nil {
+			return nil, targetError{err}
+		}
+		if a.Lost {
+			there.mark = mark{source: m.source, lost: true}
+		}
+	}
+	return there, nil
 }
 
 // uncleanPath reports whether a server that stores files may take a key for another one, or for a

@@ -1,16 +1,16 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"minikv/gateway/documents"
 	"minikv/gateway/iam"
+	"minikv/gateway/internal/sites"
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
 	"minikv/internal/pairing"
 	"minikv/proto/metapb"
 )
@@ -115,129 +115,14 @@ func (s *Service) workerOf(ctx context.Context, c *config, r *remote, parked uin
 	return a.Workers[0], a.Parked, nil
 }
 
-// Status returns the state of replications.
-func (s *Service) Status(ctx context.Context, q *ops.ReplicationScope) (*ops.ReplicationAnswer, error) {
-	a := &ops.ReplicationAnswer{Replications: []ops.Replication{}}
-	return a, s.eachRemote(ctx, q, func(c *config, r *remote) error {
-		if len(c.rulesOf(r)) == 0 {
-			return nil
-		}
-		w, parked, err := s.workerOf(ctx, c, r, keyPageSize)
-		if err == nil {
-			a.Replications = append(a.Replications, describeWorker(c, r, w, parked))
-		}
-		return err
-	})
-}
-
-func describeWorker(c *config, r *remote, w *metapb.WorkerRow, parked []*metapb.ParkedRow) ops.Replication {
-	state := w.GetReplication()
-	d := ops.Replication{
-		Bucket: c.bucket.Name, Remote: r.Name, ARN: r.arn(), URL: r.url(), Bandwidth: r.Bandwidth, Node: w.Node, Error: w.Error,
-		Pending: w.Head - min(w.Head, object.PositionNumber(w.Position)), Lost: w.Lost,
-		SentObjects: state.GetSentObjects(), SentBytes: state.GetSentBytes(), Parked: state.GetParked(), Skipped: state.GetSkipped(),
-		Omitted: state.GetOmitted(), OmittedKey: state.GetOmittedKey(), OmittedReason: state.GetOmittedReason(),
-	}
-	if w.OldestMs > 0 {
-		d.LagSeconds = float64(max(time.Now().UnixMilli()-w.OldestMs, 0)) / 1000
-	}
-	for _, p := range parked {
-		if n := len(d.ParkedKeys); n == 0 || d.ParkedKeys[n-1].Key != p.Key {
-			d.ParkedKeys = append(d.ParkedKeys, ops.ParkedKey{Key: p.Key, Error: p.Error, SinceMs: p.SinceMs})
-		}
-	}
-	if walk := state.GetWalk(); walk != nil {
-		d.Scan = &ops.ReplicationScan{
-			StartedMs: walk.StartedMs, EndedMs: walk.EndedMs, Examined: walk.Examined, Cursor: walk.Cursor, Resync: walk.Overwrite, Delete: walk.Delete,
-		}
-	}
-	if w.Pair != nil {
-		d.Pair = ops.PairOf(d.Bucket, w.Pair)
-	}
-	switch {
-	case diverged(w):
-		d.State, d.Error = ops.ReplicationFailing, errDiverged.Error()
-	case w.Restored:
-		d.State, d.Error = ops.ReplicationPaused, object.ReplicationPaused
-	case w.Error != "":
-		d.State = ops.ReplicationFailing
-	case d.Parked+d.Omitted+d.Lost > 0:
-		d.State = ops.ReplicationDegraded
-	case d.Pending > 0 || pairing.Incomplete(w.Pair) || object.Walking(w) || object.NeedsWalk(w):
-		d.State = ops.ReplicationSending
-	default:
-		d.State = ops.ReplicationInSync
-	}
-	return d
-}
-
-const (
-	waitLookEvery = 100 * time.Millisecond
-	progressEvery = time.Second
-	parkedWait    = retryMax + 2*time.Second // for parked changes to become fewer: each has had another try by then
-)
-
-// Wait returns once the changes up to now are sent and no walk runs, or waiting does not help. In
-// its answer, later changes do not count against the state in-sync.
-func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, notify ops.Progress) (*ops.ReplicationAnswer, error) {
-	type target struct {
-		c    *config
-		r    *remote
-		head uint64
-	}
-	var targets []target
-	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
-		w, _, err := s.workerOf(ctx, c, r, 0)
-		targets = append(targets, target{c, r, w.GetHead()})
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	began, a := time.Now(), new(ops.ReplicationAnswer)
-	reported := began
-	for _, t := range targets {
-		var d ops.Replication
-		for moved, least := time.Now(), ^uint64(0); ; {
-			w, parked, err := s.workerOf(ctx, t.c, t.r, keyPageSize)
-			if err != nil {
-				return nil, err
-			}
-			d = describeWorker(t.c, t.r, w, parked)
-			sent := object.PositionNumber(w.Position) >= t.head && !object.Walking(w) && !object.NeedsWalk(w) &&
-				(!pairing.Incomplete(w.Pair) || d.Parked+d.Skipped > 0)
-			if !sent || d.Parked < least {
-				moved, least = time.Now(), d.Parked
-			}
-			// The other site of a pair must answer in its role, also if there is nothing to send.
-			unfit := w.Pair != nil && w.Error != ""
-			if sent && d.Parked+d.Omitted+d.Lost == 0 && !w.Restored && !unfit && !diverged(w) && !pairing.Incomplete(w.Pair) {
-				d.State = ops.ReplicationInSync
-			}
-			timedOut := q.TimeoutMs > 0 && time.Since(began).Milliseconds() >= q.TimeoutMs
-			if timedOut || w.Restored || diverged(w) || sent && (d.Parked == 0 && !unfit || time.Since(moved) > parkedWait) {
-				break
-			}
-			if time.Since(reported) >= progressEvery {
-				reported, err = time.Now(), notify(d)
-			}
-			if err == nil {
-				err = pace.Sleep(ctx, waitLookEvery)
-			}
-			if err != nil {
-				return nil, err
-			}
-		}
-		a.Replications = append(a.Replications, d)
-	}
-	return a, nil
-}
-
 // Resync starts a walk that covers all existing objects and overwrites what differs.
 func (s *Service) Resync(ctx context.Context, q *ops.ReplicateResyncRequest) (*ops.ReplicationAnswer, error) {
 	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
 		if isPeer(c.bucket, r) && !pairing.Sends(c.bucket.Pair.State) {
 			return invalid("the bucket %s is not the primary; run minikv replicate resync there", c.bucket.Name)
+		}
+		if now, err := sites.Position(object.WithCaller(ctx, nil), s.meta); q.Deep && now == nil {
+			return cmp.Or(err, invalid("--deep needs format level %d; run minikv format raise", object.LevelTimelines))
 		}
 		if q.Delete && !isPeer(c.bucket, r) && !slices.ContainsFunc(c.rulesOf(r), (*documents.ReplicationRule).Deletes) {
 			return invalid("no rule of the remote %s replicates deletions, so nothing is deleted there; leave out --delete, or name another remote with --remote", r.Name)
@@ -248,13 +133,13 @@ func (s *Service) Resync(ctx context.Context, q *ops.ReplicateResyncRequest) (*o
 		return nil, err
 	}
 	err = s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
-		_, err := s.update(ctx, &metapb.UpdateReplication{BucketId: c.bucket.Id, Worker: object.ReplicatorOf(r.Name), Walk: true, Resync: true, Delete: q.Delete})
+		_, err := s.update(ctx, &metapb.UpdateReplication{BucketId: c.bucket.Id, Worker: object.ReplicatorOf(r.Name), Walk: true, Resync: true, Delete: q.Delete, Deep: q.Deep})
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return s.Status(ctx, &q.ReplicationScope)
+	return s.states(ctx, &q.ReplicationScope, false)
 }
 
 // Resume lets the workers of a restored store go on.
@@ -265,7 +150,7 @@ func (s *Service) Resume(ctx context.Context, q *ops.ReplicationScope) (*ops.Rep
 	if err != nil {
 		return nil, err
 	}
-	return s.Status(ctx, q)
+	return s.states(ctx, q, false)
 }
 
 func (s *Service) updateWorker(ctx context.Context, op *metapb.UpdateWorker) error {

@@ -142,7 +142,7 @@ func (w *worker) retryKey(ctx context.Context, lane int, key string) error {
 		for _, p := range rows {
 			op := &metapb.ParkChange{Row: &metapb.ParkedRow{Key: key, Number: p.Number}}
 			if err := w.sendParked(ctx, lane, p); err == nil || errors.Is(err, feed.Ignored) {
-				op.Delivered = true
+				op.Delivered, op.Held = true, w.state.snapshot().Held
 			} else if op.Retried, op.Row.Error = true, describe(err); p.Error != "" && mayPass(err) || op.Row.Error == p.Error {
 				return ctx.Err() // the row says as much
 			}

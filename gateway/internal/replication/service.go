@@ -17,6 +17,7 @@ import (
 	"minikv/gateway/iam"
 	"minikv/gateway/internal/feed"
 	"minikv/gateway/keyring"
+	"minikv/gateway/kms"
 	"minikv/gateway/metadata"
 	"minikv/gateway/objects"
 	"minikv/internal/errs"
@@ -30,7 +31,7 @@ import (
 type Config struct {
 	Meta     metadata.Store
 	Objects  *objects.Objects
-	Keys     objects.Keys
+	Keys     *kms.Keys
 	Ring     *keyring.Ring
 	Accounts *iam.Directory
 	Reach    *reach.Client // decides which addresses may be called
@@ -43,7 +44,7 @@ type Config struct {
 type Service struct {
 	meta     metadata.Store
 	objects  *objects.Objects
-	keys     objects.Keys
+	keys     *kms.Keys
 	ring     *keyring.Ring
 	accounts *iam.Directory
 	reach    *reach.Client

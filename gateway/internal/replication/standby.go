@@ -39,8 +39,18 @@ var requests atomic.Uint64
 func isPeer(b *metapb.BucketRow, r *remote) bool { return b.Pair != nil && b.Pair.Remote == r.Name }
 
 func (l *link) standby() *standby {
-	return &standby{l, &sites.Remote{Client: l.there.Client, Bucket: l.remote.RemoteBucket, Region: l.remote.Region}}
+	peer := &sites.Remote{Client: l.there.Client, Bucket: l.remote.RemoteBucket, Region: l.remote.Region}
+	peer.Confirmed = func(position *metapb.LogPosition) {
+		if l.records() {
+			l.state.hold(position)
+		}
+	}
+	return &standby{l, peer}
 }
+
+// records reports whether the link belongs to a worker whose checkpoints may have the fields of
+// object.LevelTimelines.
+func (l *link) records() bool { return l.state != nil && sites.KeepsTimelines(l.meta) }
 
 func (s *standby) local() *sites.Local { return &sites.Local{Meta: s.meta, Row: s.bucket} }
 
@@ -50,18 +60,25 @@ const exchangeWait = 5 * time.Second
 // exchange tells the other site the state of local, and takes in its answer, until neither changes.
 // w is the worker's row.
 func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.WorkerRow) (*standbypb.Response, error) {
+	var met sites.Message
 	for round := 1; ; round++ {
 		told := local.Row
+		report, err := local.Report(ctx, met)
+		if err != nil {
+			return nil, err
+		}
 		call, cancel := context.WithTimeout(ctx, exchangeWait)
-		a, err := s.peer.Call(call, &standbypb.Request{Operation: standbypb.Operation_MEET, State: local.State()})
+		a, err := s.peer.Call(call, &standbypb.Request{Operation: standbypb.Operation_MEET, State: local.State(), Report: report})
 		cancel()
 		if s3client.Code(err) == sites.CodeOtherPair {
 			err = errors.New("that bucket does not belong to this pair: make it a standby with minikv replicate standby, or run minikv replicate unpair here")
 		}
 		if err == nil {
-			err = local.Meet(ctx, a.State, w)
+			err = local.Meet(ctx, a, w)
 		}
-		if err != nil || local.Row == told || round == 3 {
+		// The other site lets go of an earlier timeline once it hears that this site has checked it.
+		settled := round > 1 || pairing.Checked(a.GetReport().GetHeld(), report.Position)
+		if met = a; err != nil || local.Row == told && settled || round == 3 {
 			return a, err
 		}
 	}
@@ -89,6 +106,13 @@ func fitness(b *metapb.BucketRow, a *standbypb.Response) error {
 }
 
 func (s *standby) probe(ctx context.Context) error {
+	_, err := s.visit(ctx)
+	return err
+}
+
+// visit makes an exchange, and returns the row of the primary's worker if this site is its standby
+// and it has sent that.
+func (s *standby) visit(ctx context.Context) (*metapb.WorkerRow, error) {
 	var w *metapb.WorkerRow
 	if s.worker != nil {
 		w = s.worker()
@@ -96,10 +120,40 @@ func (s *standby) probe(ctx context.Context) error {
 	local := s.local()
 	a, err := s.exchange(ctx, local, w)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return fitness(local.Row, a)
+	if s.state != nil {
+		s.state.peerTimeline.Store(a.Report.GetPosition().GetTimeline())
+	}
+	if s.records() {
+		s.state.complete(completeUpTo(local.Row, a))
+	}
+	return primaryWorker(local.Row, a), fitness(local.Row, a)
 }
+
+// primaryWorker returns the row of the worker that sends to the standby b, as the response to an
+// exchange has it; nil if b is not that site's standby, or its release does not send the row.
+func primaryWorker(b *metapb.BucketRow, a *standbypb.Response) *metapb.WorkerRow {
+	if own := b.Pair.GetState(); own.GetRole() != pairing.Standby || !pairing.SameTerm(own, a.GetState()) {
+		return nil
+	}
+	return a.Report.GetWorker()
+}
+
+// completeUpTo returns the time up to which the standby b has every write that its primary has
+// acknowledged, by the primary's clock; 0 if the response to an exchange does not show one.
+func completeUpTo(b *metapb.BucketRow, a *standbypb.Response) int64 {
+	switch w := primaryWorker(b, a); {
+	case w == nil, pairing.Incomplete(b.Pair), pairing.Obstacle(w) != "":
+		return 0
+	case object.PositionNumber(w.Position) < w.Head:
+		return max(w.OldestMs-1, 0)
+	}
+	return a.Report.TimeMs
+}
+
+// primaryFails begins the error of a standby whose primary answers, but cannot send.
+const primaryFails = "the primary is not sending its changes: "
 
 func (s *standby) check(context.Context) error { return errPeerInRule(s.bucket, s.remote) }
 
@@ -121,11 +175,17 @@ func (w *worker) watchPeer(ctx context.Context) error {
 		if walked := failures == 0 && pairing.Walked(s.bucket.Pair, w.delivery.Worker()); !walked && time.Since(met) < meetEvery {
 			continue
 		}
-		err := s.probe(ctx)
+		primary, err := s.visit(ctx)
+		stopped := errors.Is(err, errDiverged)
+		if err != nil {
+			err = fmt.Errorf("%s: %s", s.remote.url(), describe(err))
+		} else if primary.GetError() != "" {
+			err = errors.New(primaryFails + describe(errors.New(primary.Error)))
+		}
 		switch met = time.Now(); {
 		case err != nil && ctx.Err() == nil:
-			if failures++; failures > 1 || errors.Is(err, errDiverged) {
-				w.delivery.Report(errs.E("replication", errs.Unavailable, "%s: %s", s.remote.url(), describe(err)))
+			if failures++; failures > 1 || stopped {
+				w.delivery.Report(errs.E("replication", errs.Unavailable, "%s", err))
 			}
 		case failures > 0:
 			failures = 0

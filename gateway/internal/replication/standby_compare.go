@@ -9,6 +9,7 @@ import (
 	"minikv/gateway/internal/sites"
 	"minikv/internal/object"
 	"minikv/internal/pairing"
+	"minikv/internal/s3client"
 	"minikv/proto/metapb"
 )
 
@@ -28,15 +29,14 @@ func differenceOf(v sites.Version) difference {
 	switch what := pairing.Differs(v.Here, v.There); what {
 	case "":
 		return difference{}
-	case "content", "tags", "lock":
+	case pairing.OtherContent, "tags", "lock":
 		return difference{what, "of version " + id}
 	default:
 		return difference{"metadata", fmt.Sprintf("%s of version %s", what, id)}
 	}
 }
 
-// page ends with the key at which it has seen pageSize versions. The listings show everything but
-// the data, so a walk gets only the keys that differ.
+// page ends with the key at which it has seen pageSize versions.
 func (s *standby) page(ctx context.Context, after string, quick bool) (keyPage, error) {
 	page, versions, walk := keyPage{last: after, done: true}, 0, s.turn != 0
 	if err := s.sends(); walk && errors.Is(err, feed.Ignored) {
@@ -53,31 +53,99 @@ func (s *standby) page(ctx context.Context, after string, quick bool) (keyPage, 
 			page.examined++
 		}
 		versions++
-		if n := len(page.keys); (n == 0 || page.keys[n-1] != v.Key) && (!walk && !quick || differenceOf(v).kind != "") {
+		name, err := s.unmatchedKey(ctx, v)
+		if name != "" {
+			page.otherKeys = append(page.otherKeys, name)
+		}
+		if n := len(page.keys); (n == 0 || page.keys[n-1] != v.Key) && (!quick || differenceOf(v).kind != "" || walk && name != "") {
 			page.keys = append(page.keys, v.Key)
 		}
-		return true, nil
+		return true, err
 	})
 	return page, err
 }
 
 // repair also removes what only the standby has, whatever the walk says: a rejoin has saved the
-// standby's own writes. Objects with SSE-C stay, because they may be from when it was the primary.
-func (s *standby) repair(ctx context.Context, lane int, key string, _ *metapb.ReplicationWalk) error {
+// standby's own writes. What it could not have sent stays, because it may be the only copy of a
+// write from when it was the primary.
+func (s *standby) repair(ctx context.Context, lane int, key string, walk *metapb.ReplicationWalk) error {
 	if err := s.sends(); err != nil {
 		return err
 	}
 	return s.merge(ctx, sites.Range{Key: key}, func(v sites.Version) (bool, error) {
 		row := v.Row()
-		if differenceOf(v).kind == "" || v.Here == nil && s.unsendable(row, everything[0]) != "" {
-			return true, nil
-		}
 		t := &transfer{standby: s, lane: lane, key: key, id: row.Version, null: row.NullVersion, isNew: v.There == nil, keepLocked: true}
-		if err := t.run(ctx); !errors.Is(err, feed.Ignored) {
+		if err := t.repair(ctx, v, walk.Deep); !errors.Is(err, feed.Ignored) {
 			return true, err
 		}
 		return true, nil
 	})
+}
+
+func (t *transfer) repair(ctx context.Context, v sites.Version, deep bool) error {
+	switch {
+	case v.There == nil:
+		return t.run(ctx)
+	case v.Here == nil && onlyCopy(v.There):
+		return nil
+	case v.Here == nil:
+		return t.remove(ctx)
+	}
+	wrong, err := t.hasWrongData(ctx, v, deep)
+	if err != nil {
+		return err
+	}
+	if wrong {
+		replaced, err := t.replace(ctx, v)
+		if err == nil && !replaced {
+			t.state.omit(t.key, "the standby has other or damaged data under the same version id, and object lock or its encryption keeps that")
+		}
+		return err
+	}
+	if replaced, err := t.repairKey(ctx, v); err != nil || replaced || differenceOf(v).kind == "" {
+		return err
+	}
+	return t.run(ctx)
+}
+
+// onlyCopy reports whether the other site has listed a version as one that it cannot send.
+func onlyCopy(there *metapb.ObjectRow) bool { return there.Seal.GetKind() == object.SealedByCustomer }
+
+// hasWrongData reports whether the standby has another object under the id of a version. With deep,
+// it also reports one whose bytes differ or cannot be read.
+func (t *transfer) hasWrongData(ctx context.Context, v sites.Version, deep bool) (bool, error) {
+	if other := pairing.Differs(v.Here, v.There) == pairing.OtherContent; other || !deep || v.Here.Size == 0 || onlyCopy(v.There) {
+		return other, nil
+	}
+	d, err := t.compareData(ctx, t.key, v.Here)
+	if errors.As(err, new(damagedReplica)) {
+		return true, nil
+	}
+	return d.kind != "", err
+}
+
+// replace removes a version at the standby and sends it again, once it has read all of it here. It
+// reports false if the standby must keep its own.
+func (t *transfer) replace(ctx context.Context, v sites.Version) (bool, error) {
+	if onlyCopy(v.There) || t.unsendable(v.Here, everything[0]) != "" {
+		return false, nil
+	}
+	obj, err := t.version(ctx, t.key, t.id, t.null)
+	if err == nil && obj != nil && !obj.Row.DeleteMarker {
+		if err = t.mayTravel(obj.Row); err == nil {
+			_, err = t.digestOf(ctx, t.key, obj)
+		}
+	}
+	if err == nil {
+		err = t.removeVersion(ctx)
+	}
+	if s3client.Code(err) == sites.CodeLocked {
+		return false, nil
+	}
+	if t.isNew = true; err == nil {
+		err = t.run(ctx)
+	}
+	return err == nil, err
 }
 
 func (s *standby) compare(ctx context.Context, key string, deep bool) (found difference, err error) {

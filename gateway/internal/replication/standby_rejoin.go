@@ -69,6 +69,7 @@ func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, notify ops.P
 	case t.State().GetRole() == pairing.Standby: // an earlier run has done it
 	case err != nil:
 		return nil, err
+	case t.State().GetRole() != pairing.Diverged && q.IfDiverged:
 	case t.State().GetRole() != pairing.Diverged:
 		return nil, invalid("the bucket %s is the primary and has not diverged; run minikv replicate rejoin at the other site", q.Bucket)
 	case t.seen.Role != pairing.Primary:
@@ -128,15 +129,16 @@ func (r *rejoin) arrived(row *metapb.ObjectRow) bool {
 
 // kindOf returns the kind of the write to a version that did not arrive; "": there is none.
 func (r *rejoin) kindOf(v sites.Version) string {
+	reused := v.Here != nil && v.There != nil && pairing.Differs(v.Here, v.There) == pairing.OtherContent // after a rollback
 	switch {
 	case v.Here == nil:
 		if r.hadAll() && object.TermOf(pairing.LastChange(v.There)) <= r.State().Term {
 			return ops.LostDeleteVersion
 		}
-	case r.arrived(v.Here):
-	case v.There == nil && v.Here.DeleteMarker:
+	case r.arrived(v.Here) && !reused:
+	case (v.There == nil || reused) && v.Here.DeleteMarker:
 		return ops.LostDelete
-	case v.There == nil:
+	case v.There == nil || reused:
 		return ops.LostPut
 	case len(v.Here.Amended) == 0 || bytes.Equal(v.Here.Amended, v.There.Amended):
 	case !pairing.SameTags(v.Here, v.There):
@@ -159,7 +161,7 @@ func (r *rejoin) examine(ctx context.Context, v sites.Version) error {
 	lost := ops.LostWrite{
 		Key: v.Key, Version: object.VersionText(row.Version, row.NullVersion), Kind: kind, Size: row.Size, ModifiedMs: row.ModifiedMs,
 		Superseded: r.superseded,
-		Stays:      v.There == nil && (retained(row.Lock) || row.Lock.GetHold() == object.HoldOn || r.unsendable(row, everything[0]) != ""),
+		Stays:      (kind == ops.LostPut || kind == ops.LostDelete) && (retained(row.Lock) || row.Lock.GetHold() == object.HoldOn || r.unsendable(row, everything[0]) != ""),
 	}
 	r.result.Unsure = r.result.Unsure || r.delivered == nil && v.Here != nil
 	if r.result.Lost++; len(r.result.Writes) < answeredMax {

@@ -27,8 +27,9 @@ import (
 type site struct {
 	*standby
 	*sites.Local
-	was  *metapb.PairState // when the operation began
-	seen *metapb.PairState // of the other site, in the last exchange; nil: it has not answered
+	was   *metapb.PairState   // when the operation began
+	seen  *metapb.PairState   // of the other site, in the last exchange; nil: it has not answered
+	heard *standbypb.Response // of that exchange
 }
 
 // site reads a bucket that must be part of a pair.
@@ -52,6 +53,7 @@ func (s *Service) site(ctx context.Context, bucket string) (*site, error) {
 }
 
 func newSite(l *link, b *metapb.BucketRow) *site {
+	l.bucket = b
 	return &site{standby: l.standby(), Local: &sites.Local{Meta: l.meta, Row: b}, was: b.Pair.GetState()}
 }
 
@@ -71,8 +73,8 @@ func (t *site) meet(ctx context.Context) error {
 		return err
 	}
 	a, err := t.exchange(object.WithCaller(ctx, nil), t.Local, w)
-	if t.seen = a.GetState(); err != nil {
-		t.seen = nil
+	if t.heard, t.seen, t.bucket = a, a.GetState(), t.Row; err != nil {
+		t.heard, t.seen = nil, nil
 		return errs.E("replication", errs.Unavailable, "cannot use the other site, %s: %s", t.remote.url(), describe(err))
 	}
 	return nil
@@ -81,7 +83,9 @@ func (t *site) meet(ctx context.Context) error {
 // set changes the role, unless the role or the term has changed since it was read.
 func (t *site) set(ctx context.Context, op *metapb.SetPair) error {
 	ctx, from := object.WithCaller(ctx, nil), t.State()
-	op.Peer = t.seen
+	if op.Peer = t.seen; op.Action == metapb.PairAction_PAIR_HAND_OVER && sites.KeepsTimelines(t.meta) {
+		op.Position = &metapb.PeerPosition{Now: sites.Known(t.heard.GetReport().GetPosition())}
+	}
 	return again(func() error {
 		err := t.Set(ctx, op)
 		if !errs.Is(err, errs.StaleIAM) {
@@ -280,7 +284,9 @@ func (s *Service) Primary(ctx context.Context, q *ops.PrimaryRequest) (*ops.Pair
 	if err != nil {
 		return nil, err
 	}
-	return t.answer(), nil
+	a := t.answer()
+	a.Notes = t.setupNotes(ctx)
+	return a, nil
 }
 
 // ConfirmPrimary returns an error unless the site that has contacted a new standby is the one that
@@ -301,7 +307,11 @@ func (s *Service) ConfirmPrimary(ctx context.Context, b *metapb.BucketRow, claim
 	}
 	ctx, cancel := context.WithTimeout(ctx, exchangeWait-time.Second) // the primary waits for exchangeWait
 	defer cancel()
-	a, err := l.standby().peer.Call(ctx, &standbypb.Request{Operation: standbypb.Operation_MEET, State: pairing.Meet(b.Pair, claimed, nil).State})
+	report, err := l.standby().local().Report(object.WithCaller(ctx, nil), nil)
+	if err != nil {
+		return err
+	}
+	a, err := l.standby().peer.Call(ctx, &standbypb.Request{Operation: standbypb.Operation_MEET, State: pairing.Meet(b.Pair, claimed, nil).State, Report: report})
 	switch {
 	case s3client.Code(err) == sites.CodeOtherPair, err == nil && !pairing.HasID(a.State, claimed.Id):
 		return errs.E("replication.ConfirmPrimary", errs.InvalidBucketState, object.ReplicaOtherPair)
@@ -334,7 +344,11 @@ func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAn
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(min(q.TimeoutMs, ops.JobMax.Milliseconds()))*time.Millisecond, switchWait))
 	defer cancel()
 	var began time.Time
+	var notes []string
 	if pairing.Sends(t.State()) {
+		if t.State().Role == pairing.Primary && t.meet(ctx) == nil { // else handOver reports the failure
+			notes = t.setupNotes(ctx)
+		}
 		if began, err = t.handOver(ctx); err != nil {
 			return nil, t.stay(ctx, err)
 		}
@@ -350,7 +364,7 @@ func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAn
 			"Run minikv replicate switch again, or take the bucket back with minikv replicate promote", q.Bucket, describe(err))
 	}
 	a := t.answer()
-	if !began.IsZero() {
+	if a.Notes = notes; !began.IsZero() {
 		a.ReadOnlyMs = time.Since(began).Milliseconds()
 	}
 	return a, nil
@@ -368,10 +382,15 @@ func (t *site) handOver(ctx context.Context) (began time.Time, err error) {
 	if err := t.act(ctx, metapb.PairAction_PAIR_LEAVE); err != nil {
 		return began, err
 	}
-	if err := t.catchUp(ctx); err != nil {
-		return began, err
+	for {
+		if err := t.catchUp(ctx); err != nil {
+			return began, err
+		}
+		// The standby may have elected a leader since the exchange.
+		if err := t.act(ctx, metapb.PairAction_PAIR_HAND_OVER); errs.Message(err) != object.ReplicaUnchecked || pace.Sleep(ctx, waitLookEvery) != nil {
+			return began, err
+		}
 	}
-	return began, t.act(ctx, metapb.PairAction_PAIR_HAND_OVER)
 }
 
 // catchUp waits until the standby is complete and has the changes up to now.
@@ -413,7 +432,11 @@ func (t *site) stay(ctx context.Context, cause error) error {
 	if err != nil || t.State().GetRole() != pairing.Primary {
 		outcome = "See minikv replicate status for its role"
 	}
-	return errs.E("replication.Switch", errs.KindOf(cause), "cannot switch the bucket %s: %s. %s", t.Row.Name, describe(cause), outcome)
+	kind := errs.KindOf(cause)
+	if kind == errs.InvalidBucketState { // the admin API has no code for it
+		kind = errs.InvalidRequest
+	}
+	return errs.E("replication.Switch", kind, "cannot switch the bucket %s: %s. %s", t.Row.Name, describe(cause), outcome)
 }
 
 // Promote makes a bucket the primary, whatever the other site does.
@@ -440,13 +463,23 @@ func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.Pair
 	case len(own.GetBehind()) > 0:
 		return nil, invalid("the standby %s has not got all existing objects yet; add --force to promote it as it is", q.Bucket)
 	}
+	var completeMs int64
+	if t.State().GetRole() == pairing.Standby {
+		w, err := t.progress(ctx)
+		if err != nil {
+			return nil, err
+		}
+		completeMs = cmp.Or(completeUpTo(t.Row, t.heard), w.Replication.GetCompleteMs())
+	}
 	if err := t.act(ctx, metapb.PairAction_PAIR_PROMOTE); err != nil {
 		return nil, err
 	}
 	if t.seen != nil {
 		_ = t.meet(ctx) // so that it stops accepting writes at once; else the worker tells it
 	}
-	return t.answer(), nil
+	a := t.answer()
+	a.CompleteMs = completeMs
+	return a, nil
 }
 
 // Unpair makes a bucket an ordinary one with all its objects, and removes the remote.

@@ -101,25 +101,57 @@ func (t *transfer) run(ctx context.Context) error {
 	if err == nil && obj == nil {
 		err = t.remove(ctx)
 	}
+	return err
+}
+
+// request returns a request of the lane.
+func (t *transfer) request(op standbypb.Operation, v *metapb.ReplicaVersion) *standbypb.Request {
+	own := t.bucket.Pair.State
+	return &standbypb.Request{Operation: op, Key: t.key, Replica: &metapb.Replica{
+		Pair: own.Id, Term: own.Term, Token: own.Token, Lane: uint32(t.lane), Turn: t.turn, Version: v,
+	}}
+}
+
+// apply sends a request that changes a version, with the data of obj unless that is nil. If either
+// site has a new timeline, they compare their positions first.
+func (t *transfer) apply(ctx context.Context, q *standbypb.Request, obj *objects.Object) (a *standbypb.Response, err error) {
+	for try := 1; ; try++ {
+		if q.Position, err = sites.Position(object.WithCaller(ctx, nil), t.meta); err != nil {
+			return nil, targetError{err}
+		}
+		if q.Replica.Number, q.StandbyTimeline = requests.Add(1), t.state.peerTimeline.Load(); obj == nil {
+			a, err = t.peer.Call(ctx, q)
+		} else {
+			a, err = t.sendData(ctx, obj, q, 0, obj.Row.Size)
+		}
+		if s3client.Code(err) != sites.CodeUnchecked || try == 3 {
+			return a, ofPair(err)
+		}
+		if err := t.state.probe(ctx, t.standby); err != nil {
+			return nil, targetError{err}
+		}
+	}
+}
+
+// ofPair marks the refusals that are about the pair, and not about a key.
+func ofPair(err error) error {
 	switch s3client.Code(err) {
-	case sites.CodeOtherPair, sites.CodeOtherTerm, sites.CodeLate:
+	case sites.CodeOtherPair, sites.CodeOtherTerm, sites.CodeLate, sites.CodeUnchecked:
 		return targetError{err}
 	}
 	return err
 }
 
-// request returns a request with the next number.
-func (t *transfer) request(op standbypb.Operation, v *metapb.ReplicaVersion) *standbypb.Request {
-	own := t.bucket.Pair.State
-	return &standbypb.Request{Operation: op, Key: t.key, Replica: &metapb.Replica{
-		Pair: own.Id, Term: own.Term, Token: own.Token, Lane: uint32(t.lane), Turn: t.turn, Number: requests.Add(1), Version: v,
-	}}
+// removeVersion removes the version at the standby.
+func (t *transfer) removeVersion(ctx context.Context) error {
+	q := t.request(standbypb.Operation_REMOVE, &metapb.ReplicaVersion{Version: t.id})
+	q.KeepLocked = t.keepLocked
+	_, err := t.apply(ctx, q, nil)
+	return err
 }
 
 func (t *transfer) remove(ctx context.Context) error {
-	q := t.request(standbypb.Operation_REMOVE, &metapb.ReplicaVersion{Version: t.id})
-	q.KeepLocked = t.keepLocked
-	_, err := t.peer.Call(ctx, q)
+	err := t.removeVersion(ctx)
 	if t.keepLocked && s3client.Code(err) == sites.CodeLocked {
 		return nil // verify reports it
 	}
@@ -130,7 +162,7 @@ func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 	row, v := obj.Row, pairing.VersionOf(obj.Row)
 	reason := t.unsendable(row, everything[0])
 	if row.DeleteMarker || !t.isNew || row.Size > smallMax || reason != "" {
-		if _, err := t.peer.Call(ctx, t.request(standbypb.Operation_AMEND, v)); s3client.Code(err) != "NoSuchKey" {
+		if _, err := t.apply(ctx, t.request(standbypb.Operation_AMEND, v), nil); s3client.Code(err) != "NoSuchKey" {
 			return err
 		}
 	}
@@ -148,38 +180,49 @@ func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 		q.Seal = &metapb.Seal{Kind: row.Seal.Kind, Context: row.Seal.Context, BucketKey: row.Seal.BucketKey}
 	}
 	var err error
+	if master := row.Seal.GetMaster(); master != "" {
+		if q.KmsKey, err = t.keyName(ctx, master); err != nil {
+			return targetError{err}
+		}
+	}
+	var a *standbypb.Response
 	if row.Parts > 0 {
-		err = t.storeParts(ctx, obj, q)
+		a, err = t.storeParts(ctx, obj, q)
 	} else {
 		if c := objects.DigestChecksum(row.Checksum); !c.IsZero() && c.Type != digest.Composite {
 			q.Checksums = []*metapb.Checksum{row.Checksum}
 		}
-		err = t.sendData(ctx, obj, q, 0, row.Size)
+		a, err = t.apply(ctx, q, obj)
 	}
-	if err == nil {
-		t.state.sent(row.Size)
+	if err != nil {
+		return ofPair(err)
 	}
-	return err
+	if t.state.sent(row.Size); a.OtherKey && t.records() {
+		t.state.otherKey(q.KmsKey)
+	}
+	return nil
 }
 
-func (t *transfer) sendData(ctx context.Context, obj *objects.Object, q *standbypb.Request, off, n uint64) error {
-	return t.readRange(ctx, t.key, obj, off, n, func(data io.Reader) error {
-		_, err := t.peer.Upload(ctx, q, data, n)
+func (t *transfer) sendData(ctx context.Context, obj *objects.Object, q *standbypb.Request, off, n uint64) (a *standbypb.Response, err error) {
+	err = t.readRange(ctx, t.key, obj, off, n, func(data io.Reader) (err error) {
+		a, err = t.peer.Upload(ctx, q, data, n)
 		return err
 	})
+	return a, err
 }
 
-// storeParts sends an object in the parts that it has here. put is the request for the whole.
-func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *standbypb.Request) error {
+// storeParts sends an object in the parts that it has here. put is the request for the whole. It
+// returns the response to the beginning of the upload.
+func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *standbypb.Request) (*standbypb.Response, error) {
 	parts, err := allParts(ctx, obj)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	begin := t.request(standbypb.Operation_BEGIN, nil)
-	begin.Attributes, begin.Seal = put.Attributes, put.Seal
+	begin.Attributes, begin.Seal, begin.KmsKey = put.Attributes, put.Seal, put.KmsKey
 	a, err := t.peer.Call(ctx, begin)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(partsAtOnce)
@@ -191,7 +234,7 @@ func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *sta
 			q := t.request(standbypb.Operation_PART, nil)
 			q.UploadId, q.PartNumber, q.PartEtag, q.Checksums = a.UploadId, p.Number, p.Etag, p.Checksums
 			for try := 1; ; try++ {
-				err := t.sendData(running, obj, q, p.Offset, p.Size)
+				_, err := t.sendData(running, obj, q, p.Offset, p.Size)
 				if err == nil || try == partTries || !s3client.Temporary(err) || !s3client.Pause(running, try) {
 					return err
 				}
@@ -199,7 +242,7 @@ func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *sta
 		})
 	}
 	if err = group.Wait(); err == nil {
-		_, err = t.peer.Call(ctx, end)
+		_, err = t.apply(ctx, end, nil)
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortWait)
@@ -208,5 +251,5 @@ func (t *transfer) storeParts(ctx context.Context, obj *objects.Object, put *sta
 		abort.UploadId = a.UploadId
 		_, _ = t.peer.Call(ctx, abort) // the first error is the one to report
 	}
-	return err
+	return a, err
 }

@@ -48,6 +48,7 @@ type upload struct {
 	rule      *documents.ReplicationRule
 	condition s3client.Condition
 	mark      string // "": it does not fit
+	position  string // likewise, or the store has none
 
 	parts   []*metapb.PartRow // none: it goes in one request
 	dropped []string          // features that this attempt leaves out
@@ -289,6 +290,9 @@ func (u *upload) describeObject(class string) http.Header {
 	}
 	if u.mark != "" {
 		h[markHeader] = []string{u.mark} // in the spelling of SetHeader, so that it replaces an earlier mark
+	}
+	if delete(h, positionHeader); u.position != "" {
+		h[positionHeader] = []string{u.position}
 	}
 	return h
 }

@@ -48,6 +48,7 @@ func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, not
 			return err
 		}
 		v := &verification{Service: s, destination: l.destination(), config: c, remote: r, deep: q.Deep}
+		otherKeys := map[string]uint64{}
 		for page := (keyPage{}); !page.done; {
 			if page, err = v.page(ctx, page.last, !q.Deep); err != nil {
 				return v.failed(err)
@@ -60,6 +61,12 @@ func (s *Service) Verify(ctx context.Context, q *ops.ReplicateVerifyRequest, not
 			if err := record(report, r, found, notify); err != nil {
 				return err
 			}
+			for _, name := range page.otherKeys {
+				otherKeys[name]++
+			}
+		}
+		if pair, ok := v.destination.(*standby); ok {
+			report.Notes = append(pair.setupNotes(ctx), otherKeyNotes(otherKeys)...)
 		}
 		return nil
 	})

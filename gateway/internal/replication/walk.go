@@ -81,7 +81,9 @@ func (w *worker) walkPage(ctx context.Context, walk *metapb.ReplicationWalk) (ke
 	if err != nil {
 		return keyPage{}, err
 	}
-	page, err := w.current.Load().page(ctx, walk.Cursor, false)
+	now := w.current.Load()
+	quick := isPeer(c.bucket, now.link.remote) && !walk.Deep // the listings of a pair show everything but the data
+	page, err := now.page(ctx, walk.Cursor, quick)
 	if err != nil && !errs.Is(err, errs.NoSuchBucket) {
 		err = w.blocking(ctx, targetError{err}, 0)
 	}
@@ -107,7 +109,7 @@ func (w *worker) visit(ctx context.Context, key string, walk *metapb.Replication
 			if err := w.blocking(ctx, err, failures); err != nil {
 				return err
 			}
-			return w.park(ctx, &metapb.ParkedRow{Key: key}, &metapb.ReplicationWalk{Id: walk.Id, Overwrite: walk.Overwrite, Delete: walk.Delete}, err)
+			return w.park(ctx, &metapb.ParkedRow{Key: key}, &metapb.ReplicationWalk{Id: walk.Id, Overwrite: walk.Overwrite, Delete: walk.Delete, Deep: walk.Deep}, err)
 		})
 		if err == nil && failures > 0 {
 			w.delivery.Report(nil)

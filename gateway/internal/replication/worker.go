@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"minikv/gateway/internal/feed"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/pairing"
 	"minikv/internal/s3client"
 	"minikv/proto/metapb"
 )
@@ -50,7 +52,6 @@ type worker struct {
 	*Service
 	delivery *feed.Delivery
 	state    progress
-	probes   singleflight.Group
 
 	configuring sync.Mutex
 	current     atomic.Pointer[configured]
@@ -123,7 +124,7 @@ const patience = 4
 func (w *worker) blocking(ctx context.Context, err error, failures int) error {
 	now := w.current.Load()
 	if ctx.Err() == nil && !errors.As(err, new(targetError)) && (failures >= patience || !mayPass(err)) {
-		_, err, _ = w.probes.Do("", func() (any, error) { return nil, now.probe(ctx) })
+		err = w.state.probe(ctx, now)
 	}
 	if err == nil {
 		return nil
@@ -164,10 +165,41 @@ func (w *worker) checkpoint(ctx context.Context, op *metapb.AdvanceWorker) error
 	return err
 }
 
-// progress is what a worker has done since its last checkpoint.
+// progress is what a worker has done since its last checkpoint, and what it knows of its remote.
 type progress struct {
 	mu sync.Mutex
 	p  metapb.ReplicationProgress
+
+	probes       singleflight.Group
+	peerTimeline atomic.Uint64 // of the other site of a pair, in the last exchange
+}
+
+// probe lets the lanes that fail at the same time share one probe.
+func (p *progress) probe(ctx context.Context, d destination) error {
+	_, err, _ := p.probes.Do("", func() (any, error) { return nil, d.probe(ctx) })
+	return err
+}
+
+// hold notes a position at which the standby has confirmed something. It is stored with the next
+// command that counts a change as delivered.
+func (p *progress) hold(position *metapb.LogPosition) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.p.Held = pairing.Hold(p.p.Held, position)
+}
+
+// complete notes the time up to which a standby has everything.
+func (p *progress) complete(ms int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.p.CompleteMs = cmp.Or(ms, p.p.CompleteMs)
+}
+
+// otherKey counts a version that the standby has not encrypted with the key of this name.
+func (p *progress) otherKey(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.p.OtherKey, p.p.OtherKeyName = p.p.OtherKey+1, name
 }
 
 func (p *progress) sent(bytes uint64) {
@@ -206,6 +238,10 @@ func (p *progress) stored(s *metapb.ReplicationProgress) {
 	if p.p.Omitted -= s.Omitted; p.p.Omitted == 0 {
 		p.p.OmittedKey, p.p.OmittedReason = "", ""
 	}
+	if p.p.OtherKey -= s.OtherKey; p.p.OtherKey == 0 {
+		p.p.OtherKeyName = ""
+	}
+	p.p.Held, p.p.CompleteMs = pairing.Beyond(p.p.Held, s.Held), 0
 	if p.p.Walk == s.Walk && s.WalkEnded {
 		p.p.Walk, p.p.Cursor, p.p.Examined, p.p.WalkEnded = 0, "", 0, false
 	}

@@ -13,12 +13,16 @@ import (
 
 	"minikv/gateway/internal/sites/standbypb"
 	"minikv/internal/s3client"
+	"minikv/proto/metapb"
 )
 
 // Remote is the bucket of a pair that is in the other store.
 type Remote struct {
 	Client         *s3client.Client
 	Bucket, Region string
+	// Confirmed is called with the position of the other site in each response to a write or a
+	// listing. It may be nil.
+	Confirmed func(*metapb.LogPosition)
 }
 
 // Call sends a request once. Refusals are *s3client.Error.
@@ -63,6 +67,9 @@ func (r *Remote) Upload(ctx context.Context, q *standbypb.Request, data io.Reade
 	answer := new(standbypb.Response)
 	if resp.Header.Get("Content-Type") != ContentType || proto.Unmarshal(text, answer) != nil {
 		return nil, fmt.Errorf("%s does not answer as a minikv store that supports standby buckets", r.Client)
+	}
+	if r.Confirmed != nil && answer.Position != nil {
+		r.Confirmed(Known(answer.Position))
 	}
 	return answer, nil
 }

@@ -42,33 +42,38 @@ func (l *Local) Set(ctx context.Context, op *metapb.SetPair) error {
 	op.Bucket, op.Random = Ref(l.Row), make([]byte, 2*pairing.IDLen)
 	rand.Read(op.Random) // never fails
 	res, err := l.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_SetPair{SetPair: op}})
-	if err == nil {
-		l.Row = res.GetBucket()
+	if err != nil {
+		return err
+	}
+	before := l.Row
+	if l.Row = res.GetBucket(); l.Row.Replicates && object.TakesOver(before, l.Row) {
+		return l.walkRules(ctx)
+	}
+	return nil
+}
+
+// walkRules has the replication rules send what the bucket has received as a standby. From
+// object.LevelTimelines on, the change of the role has already started these walks.
+func (l *Local) walkRules(ctx context.Context) error {
+	a, err := l.query(ctx, &metapb.ReplicationQuery{BucketId: l.Row.Id})
+	for _, w := range a.GetWorkers() {
+		if err == nil && a.Position == nil && len(w.Replication.GetRules()) > 0 && !w.Restored {
+			op := &metapb.UpdateReplication{BucketId: w.BucketId, Worker: w.Name, Walk: true}
+			_, err = l.Meta.Do(ctx, &metapb.Command{Op: &metapb.Command_UpdateReplication{UpdateReplication: op}})
+		}
 	}
 	return err
 }
 
-// Meet takes in the state of the other site. w is as for pairing.Meet.
-func (l *Local) Meet(ctx context.Context, peer *metapb.PairState, w *metapb.WorkerRow) error {
-	for try := 1; ; try++ {
-		p := l.Row.Pair
-		switch {
-		case p == nil || !pairing.Accepts(p.State, peer):
-			return errs.E("sites.Meet", errs.InvalidBucketState, object.ReplicaOtherPair)
-		case proto.Equal(pairing.Meet(p, peer, w), p):
-			return nil
-		}
-		err := l.Set(ctx, &metapb.SetPair{Action: metapb.PairAction_PAIR_MEET, Peer: peer})
-		if !errs.Is(err, errs.StaleIAM) || try == 5 {
-			return err
-		}
-		if err := l.Refresh(ctx); err != nil {
-			return err
-		}
+func (l *Local) query(ctx context.Context, q *metapb.ReplicationQuery) (*metapb.ReplicationAnswer, error) {
+	a, err := l.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Replication{Replication: q}})
+	if a.GetReplication().GetPosition() != nil && !KeepsTimelines(l.Meta) {
+		err = l.Meta.RefreshLayout(ctx)
 	}
+	return a.GetReplication(), err
 }
 
-// List answers a request of operation LIST.
+// List reads a page of versions. The seals name their KMS keys by ARN.
 func (l *Local) List(ctx context.Context, q *standbypb.Request) (*standbypb.Response, error) {
 	query := &metapb.ListVersionsQuery{Bucket: l.Row.Name, Prefix: q.Key, After: q.After, AfterVersion: q.AfterVersion, Limit: q.Limit}
 	a, err := l.Meta.Read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: query}})
@@ -91,7 +96,7 @@ func (l *Local) List(ctx context.Context, q *standbypb.Request) (*standbypb.Resp
 	return out, nil
 }
 
-// visible returns what the other site may know of a version.
+// visible returns what a comparison needs of a version.
 func visible(o *metapb.ObjectRow) *metapb.ObjectRow {
 	row := &metapb.ObjectRow{
 		Version: o.Version, NullVersion: o.NullVersion, DeleteMarker: o.DeleteMarker, Size: o.Size, Etag: o.Etag,
@@ -99,7 +104,7 @@ func visible(o *metapb.ObjectRow) *metapb.ObjectRow {
 		Lock: o.Lock, Amended: o.Amended,
 	}
 	if o.Seal != nil {
-		row.Seal = &metapb.Seal{Kind: o.Seal.Kind}
+		row.Seal = &metapb.Seal{Kind: o.Seal.Kind, Master: o.Seal.Master}
 	}
 	return row
 }

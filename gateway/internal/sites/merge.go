@@ -14,7 +14,9 @@ import (
 // Range selects the versions of one key, or of all keys after some key.
 type Range struct{ Key, After string }
 
-// Version is one version of a key at both sites. One of the rows may be nil.
+// Version is one version of a key at both sites. One of the rows may be nil. With SSE-KMS, the
+// Master of Here is an ARN, and that of There is a name, or empty if the other site does not say
+// it.
 type Version struct {
 	Key         string
 	Here, There *metapb.ObjectRow
@@ -91,11 +93,13 @@ func (l *listing) peek(ctx context.Context) (*metapb.VersionEntry, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, e := range a.Entries {
+		for i, e := range a.Entries {
 			if len(e.GetRow().GetVersion()) != object.VersionLen || l.last != nil && compare(l.last, e) >= 0 {
 				return nil, errs.E("sites.Merge", errs.Corrupt, "the listing of versions is malformed at the key %q", e.GetKey())
 			}
-			l.last = e
+			if l.last = e; e.Row.Seal != nil && i < len(a.KmsKeys) {
+				e.Row.Seal.Master = a.KmsKeys[i]
+			}
 		}
 		if l.page = a.Entries; a.Truncated && len(l.page) > 0 {
 			l.next.After, l.next.AfterVersion, l.next.Limit = l.last.Key, l.last.Row.Version, pageMax

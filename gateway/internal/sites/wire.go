@@ -35,6 +35,7 @@ const (
 	CodeOtherPair = "StandbyOtherPair"   // the bucket does not belong to the sender's pair
 	CodeOtherTerm = "StandbyOtherTerm"   // it is no standby, or not in the sender's term
 	CodeLate      = "StandbyLateRequest" // it has applied a later request of the lane
+	CodeUnchecked = "StandbyUnchecked"   // the sites must first exchange their positions
 	CodeLocked    = "ObjectLocked"
 )
 

@@ -23,11 +23,12 @@ import (
 	"minikv/sigv4"
 )
 
-// Protocol returns the server's row for the S3 port's table. Without meta it matches nothing.
+// Protocol returns the server's row for the S3 port's table. Without meta, or on a port without
+// replication, it matches nothing.
 func Protocol(meta metadata.Store) s3port.Protocol {
 	return s3port.Protocol{
-		Matches: func(_ *s3port.Port, r *http.Request) bool {
-			return r.Method == http.MethodPost && len(r.Header[sites.RequestHeader]) > 0 && meta != nil
+		Matches: func(p *s3port.Port, r *http.Request) bool {
+			return r.Method == http.MethodPost && len(r.Header[sites.RequestHeader]) > 0 && meta != nil && p.Replication != nil
 		},
 		New: func() s3port.Handler { return &call{meta: meta} },
 	}
@@ -88,7 +89,7 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 	}
 	c.Operation = "Standby:" + strings.ToLower(q.Operation.String())
 	switch q.Operation {
-	case standbypb.Operation_DESCRIBE, standbypb.Operation_MEET, standbypb.Operation_LIST:
+	case standbypb.Operation_DESCRIBE, standbypb.Operation_MEET, standbypb.Operation_LIST, standbypb.Operation_COMPARE:
 		return c.read()
 	}
 	key, err := s3.CheckKey(q.Key)
@@ -101,15 +102,18 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 	if c.action = iam.ReplicateObject; q.Operation == standbypb.Operation_REMOVE || q.Replica.Version.GetDeleteMarker() {
 		c.action = iam.ReplicateDelete
 	}
-	ctx, o := c.HTTP.Context(), c.Port.Objects
+	ctx, o, answer := c.HTTP.Context(), c.Port.Objects, new(standbypb.Response)
 	r := objects.ReplicaRequest{
-		Replica: q.Replica, Attributes: q.Attributes, Seal: q.Seal, Body: body.ObjectBody(&c.Call), Checksums: q.Checksums, Upload: q.UploadId,
+		Replica: q.Replica, Attributes: q.Attributes, Seal: q.Seal, KMSKey: q.KmsKey, OtherKey: &answer.OtherKey,
+		Body: body.ObjectBody(&c.Call), Checksums: q.Checksums, Upload: q.UploadId,
 	}
 	r.Body.Check = nil // the request has the checksums
 	if r.Permit, err = c.allow(key); err != nil {
 		return nil, err
 	}
-	answer := new(standbypb.Response)
+	if err := c.addPosition(); err != nil {
+		return nil, err
+	}
 	switch q.Operation {
 	case standbypb.Operation_PUT:
 		err = o.PutReplica(ctx, r)
@@ -126,7 +130,26 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 	case standbypb.Operation_ABORT:
 		err = o.AbortReplica(ctx, r)
 	}
+	if err == nil {
+		answer.Position, err = sites.Position(ctx, c.meta)
+	}
 	return answer, err
+}
+
+// addPosition puts the primary's position into the command, unless that would raise the format
+// level.
+func (c *call) addPosition() error {
+	r := c.q.Replica
+	if r.Position, r.StandbyTimeline = nil, 0; c.q.Position == nil {
+		return nil
+	}
+	if !sites.KeepsTimelines(c.meta) { // the gateway may not have heard of it yet
+		if now, err := sites.Position(c.HTTP.Context(), c.meta); now == nil {
+			return err
+		}
+	}
+	r.Position, r.StandbyTimeline = sites.Known(c.q.Position), c.q.StandbyTimeline
+	return nil
 }
 
 // allow authorizes the request. A write is refused unless it names the bucket's pair, so that
@@ -169,27 +192,32 @@ func (c *call) read() (*standbypb.Response, error) {
 	case q.Operation == standbypb.Operation_DESCRIBE:
 		answer.State, answer.Unbound = &metapb.PairState{Role: local.State().GetRole()}, pairing.Unbound(local.State())
 	case q.Operation == standbypb.Operation_MEET:
-		if pairing.Unbound(local.State()) && pairing.Accepts(local.State(), q.State) {
-			if err := c.confirmPrimary(local.Row); err != nil {
-				return nil, err
-			}
-		}
-		err = local.Meet(ctx, q.State, nil)
-		answer.State, c.Quiet = local.State(), err == nil && local.Row == p.Bucket() // it comes every few seconds
-	case pairing.HasID(local.State(), q.State.GetId()):
-		return local.List(ctx, q)
-	default:
+		err = c.meet(local, answer)
+		c.Quiet = err == nil && local.Row == p.Bucket() // it comes every few seconds
+	case !pairing.HasID(local.State(), q.State.GetId()):
 		err = errOtherPair
+	case q.Operation == standbypb.Operation_COMPARE:
+		return c.Port.Replication.AnswerCompare(ctx, local.Row, q)
+	default:
+		return c.Port.Replication.AnswerList(ctx, local.Row, q)
 	}
 	return answer, err
 }
 
-// confirmPrimary keeps a caller that only has s3:ReplicateObject from claiming a new standby.
-func (c *call) confirmPrimary(b *metapb.BucketRow) error {
-	if c.Port.Replication == nil {
-		return errOtherPair
+func (c *call) meet(local *sites.Local, answer *standbypb.Response) (err error) {
+	ctx := c.HTTP.Context()
+	// A caller that only has s3:ReplicateObject must not claim a new standby.
+	if pairing.Unbound(local.State()) && pairing.Accepts(local.State(), c.q.State) {
+		if err := c.Port.Replication.ConfirmPrimary(ctx, local.Row, c.q.State); err != nil {
+			return err
+		}
 	}
-	return c.Port.Replication.ConfirmPrimary(c.HTTP.Context(), b, c.q.State)
+	if err := local.Meet(ctx, c.q, nil); err != nil {
+		return err
+	}
+	answer.State = local.State()
+	answer.Report, err = local.Report(ctx, c.q)
+	return err
 }
 
 // coded gives the refusals that the sender tells apart their codes.
@@ -202,6 +230,8 @@ func coded(err error) error {
 		e.Code = sites.CodeOtherTerm
 	case object.ReplicaLate:
 		e.Code = sites.CodeLate
+	case object.ReplicaUnchecked:
+		e.Code = sites.CodeUnchecked
 	case object.Locked:
 		e.Code, e.Message = sites.CodeLocked, "object lock protects the version in the standby; lifting GOVERNANCE needs s3:BypassGovernanceRetention there"
 	default:

@@ -40,6 +40,7 @@ const (
 	Operation_PART     Operation = 8 // its data follows the request
 	Operation_COMPLETE Operation = 9
 	Operation_ABORT    Operation = 10
+	Operation_COMPARE  Operation = 11 // compares what is not replicated: the configuration, users and keys
 )
 
 // Enum value maps for Operation.
@@ -56,6 +57,7 @@ var (
 		8:  "PART",
 		9:  "COMPLETE",
 		10: "ABORT",
+		11: "COMPARE",
 	}
 	Operation_value = map[string]int32{
 		"UNKNOWN":  0,
@@ -69,6 +71,7 @@ var (
 		"PART":     8,
 		"COMPLETE": 9,
 		"ABORT":    10,
+		"COMPARE":  11,
 	}
 )
 
@@ -99,30 +102,123 @@ func (Operation) EnumDescriptor() ([]byte, []int) {
 	return file_standby_proto_rawDescGZIP(), []int{0}
 }
 
-type Request struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Operation     Operation              `protobuf:"varint,1,opt,name=operation,proto3,enum=minikv.standby.v1.Operation" json:"operation,omitempty"`
-	State         *metapb.PairState      `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                              // of MEET and LIST
-	Replica       *metapb.Replica        `protobuf:"bytes,3,opt,name=replica,proto3" json:"replica,omitempty"`                          // of all writes
-	Key           string                 `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`                                  // of LIST: only this key; empty: all
-	Attributes    *metapb.Attributes     `protobuf:"bytes,5,opt,name=attributes,proto3" json:"attributes,omitempty"`                    // of PUT and BEGIN
-	Seal          *metapb.Seal           `protobuf:"bytes,6,opt,name=seal,proto3" json:"seal,omitempty"`                                // likewise: how the primary has encrypted it
-	Checksums     []*metapb.Checksum     `protobuf:"bytes,7,rep,name=checksums,proto3" json:"checksums,omitempty"`                      // of the data that follows
-	KeepLocked    bool                   `protobuf:"varint,8,opt,name=keep_locked,json=keepLocked,proto3" json:"keep_locked,omitempty"` // of REMOVE; see AmendReplica
-	UploadId      []byte                 `protobuf:"bytes,9,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
-	PartNumber    uint32                 `protobuf:"varint,10,opt,name=part_number,json=partNumber,proto3" json:"part_number,omitempty"`
-	PartEtag      []byte                 `protobuf:"bytes,11,opt,name=part_etag,json=partEtag,proto3" json:"part_etag,omitempty"`
-	Parts         []*metapb.CompletePart `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
-	After         string                 `protobuf:"bytes,13,opt,name=after,proto3" json:"after,omitempty"` // of LIST, as in ListVersionsQuery
-	AfterVersion  []byte                 `protobuf:"bytes,14,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
-	Limit         uint32                 `protobuf:"varint,15,opt,name=limit,proto3" json:"limit,omitempty"`
+// Report is what a site says about itself beside its PairState. New fields belong here or in
+// Request, because older releases pass PairState and Replica on to their coordinators, which refuse
+// unknown fields.
+type Report struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Positions; all unset below format level 16.
+	Position      *metapb.LogPosition   `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	Held          []*metapb.LogPosition `protobuf:"bytes,2,rep,name=held,proto3" json:"held,omitempty"`                                     // of the receiver: those that the sender relies on
+	Checked       []*metapb.LogPosition `protobuf:"bytes,3,rep,name=checked,proto3" json:"checked,omitempty"`                               // held in the receiver's last message
+	CheckedToken  []byte                `protobuf:"bytes,4,opt,name=checked_token,json=checkedToken,proto3" json:"checked_token,omitempty"` // of the receiver's term in that message
+	Worker        *metapb.WorkerRow     `protobuf:"bytes,5,opt,name=worker,proto3" json:"worker,omitempty"`                                 // of a primary
+	TimeMs        int64                 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`                  // its clock, before it has read that row
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
+func (x *Report) Reset() {
+	*x = Report{}
+	mi := &file_standby_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Report) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Report) ProtoMessage() {}
+
+func (x *Report) ProtoReflect() protoreflect.Message {
+	mi := &file_standby_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Report.ProtoReflect.Descriptor instead.
+func (*Report) Descriptor() ([]byte, []int) {
+	return file_standby_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *Report) GetPosition() *metapb.LogPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *Report) GetHeld() []*metapb.LogPosition {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *Report) GetChecked() []*metapb.LogPosition {
+	if x != nil {
+		return x.Checked
+	}
+	return nil
+}
+
+func (x *Report) GetCheckedToken() []byte {
+	if x != nil {
+		return x.CheckedToken
+	}
+	return nil
+}
+
+func (x *Report) GetWorker() *metapb.WorkerRow {
+	if x != nil {
+		return x.Worker
+	}
+	return nil
+}
+
+func (x *Report) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+type Request struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Operation       Operation              `protobuf:"varint,1,opt,name=operation,proto3,enum=minikv.standby.v1.Operation" json:"operation,omitempty"`
+	State           *metapb.PairState      `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                              // of MEET and LIST
+	Replica         *metapb.Replica        `protobuf:"bytes,3,opt,name=replica,proto3" json:"replica,omitempty"`                          // of all writes
+	Key             string                 `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`                                  // of LIST: only this key; empty: all
+	Attributes      *metapb.Attributes     `protobuf:"bytes,5,opt,name=attributes,proto3" json:"attributes,omitempty"`                    // of PUT and BEGIN
+	Seal            *metapb.Seal           `protobuf:"bytes,6,opt,name=seal,proto3" json:"seal,omitempty"`                                // likewise: how the primary has encrypted it
+	Checksums       []*metapb.Checksum     `protobuf:"bytes,7,rep,name=checksums,proto3" json:"checksums,omitempty"`                      // of the data that follows
+	KeepLocked      bool                   `protobuf:"varint,8,opt,name=keep_locked,json=keepLocked,proto3" json:"keep_locked,omitempty"` // of REMOVE; see AmendReplica
+	UploadId        []byte                 `protobuf:"bytes,9,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
+	PartNumber      uint32                 `protobuf:"varint,10,opt,name=part_number,json=partNumber,proto3" json:"part_number,omitempty"`
+	PartEtag        []byte                 `protobuf:"bytes,11,opt,name=part_etag,json=partEtag,proto3" json:"part_etag,omitempty"`
+	Parts           []*metapb.CompletePart `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
+	After           string                 `protobuf:"bytes,13,opt,name=after,proto3" json:"after,omitempty"` // of LIST, as in ListVersionsQuery
+	AfterVersion    []byte                 `protobuf:"bytes,14,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
+	Limit           uint32                 `protobuf:"varint,15,opt,name=limit,proto3" json:"limit,omitempty"`
+	Report          *Report                `protobuf:"bytes,16,opt,name=report,proto3" json:"report,omitempty"`                                           // of MEET
+	Position        *metapb.LogPosition    `protobuf:"bytes,17,opt,name=position,proto3" json:"position,omitempty"`                                       // of PUT, AMEND, REMOVE and COMPLETE, as in Replica
+	StandbyTimeline uint64                 `protobuf:"varint,18,opt,name=standby_timeline,json=standbyTimeline,proto3" json:"standby_timeline,omitempty"` // likewise
+	KmsKey          string                 `protobuf:"bytes,19,opt,name=kms_key,json=kmsKey,proto3" json:"kms_key,omitempty"`                             // of PUT and BEGIN: the name of the primary's key
+	Identities      [][]byte               `protobuf:"bytes,20,rep,name=identities,proto3" json:"identities,omitempty"`                                   // of COMPARE: fingerprints of the sender's users and keys
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_standby_proto_msgTypes[0]
+	mi := &file_standby_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -134,7 +230,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[0]
+	mi := &file_standby_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -147,7 +243,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{0}
+	return file_standby_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Request) GetOperation() Operation {
@@ -255,6 +351,41 @@ func (x *Request) GetLimit() uint32 {
 	return 0
 }
 
+func (x *Request) GetReport() *Report {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *Request) GetPosition() *metapb.LogPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *Request) GetStandbyTimeline() uint64 {
+	if x != nil {
+		return x.StandbyTimeline
+	}
+	return 0
+}
+
+func (x *Request) GetKmsKey() string {
+	if x != nil {
+		return x.KmsKey
+	}
+	return ""
+}
+
+func (x *Request) GetIdentities() [][]byte {
+	if x != nil {
+		return x.Identities
+	}
+	return nil
+}
+
 type Response struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         *metapb.PairState      `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`                              // of MEET; of DESCRIBE only the role
@@ -263,13 +394,19 @@ type Response struct {
 	UploadId      []byte                 `protobuf:"bytes,4,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
 	Entries       []*metapb.VersionEntry `protobuf:"bytes,5,rep,name=entries,proto3" json:"entries,omitempty"` // without what points to the data
 	Truncated     bool                   `protobuf:"varint,6,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Report        *Report                `protobuf:"bytes,7,opt,name=report,proto3" json:"report,omitempty"`                                                                                // of MEET
+	Position      *metapb.LogPosition    `protobuf:"bytes,8,opt,name=position,proto3" json:"position,omitempty"`                                                                            // of LIST and all writes: of the receiver, after the request
+	OtherKey      bool                   `protobuf:"varint,9,opt,name=other_key,json=otherKey,proto3" json:"other_key,omitempty"`                                                           // of PUT and BEGIN: the standby has no KMS key of that name
+	KmsKeys       []string               `protobuf:"bytes,10,rep,name=kms_keys,json=kmsKeys,proto3" json:"kms_keys,omitempty"`                                                              // of LIST: for each entry, the name of its key; empty without SSE-KMS
+	Lacking       [][]byte               `protobuf:"bytes,11,rep,name=lacking,proto3" json:"lacking,omitempty"`                                                                             // of COMPARE: the identities that the receiver does not have
+	Settings      map[string][]byte      `protobuf:"bytes,12,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of COMPARE: fingerprints of its bucket's configuration, by name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_standby_proto_msgTypes[1]
+	mi := &file_standby_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -281,7 +418,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[1]
+	mi := &file_standby_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -294,7 +431,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{1}
+	return file_standby_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Response) GetState() *metapb.PairState {
@@ -339,12 +476,61 @@ func (x *Response) GetTruncated() bool {
 	return false
 }
 
+func (x *Response) GetReport() *Report {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *Response) GetPosition() *metapb.LogPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *Response) GetOtherKey() bool {
+	if x != nil {
+		return x.OtherKey
+	}
+	return false
+}
+
+func (x *Response) GetKmsKeys() []string {
+	if x != nil {
+		return x.KmsKeys
+	}
+	return nil
+}
+
+func (x *Response) GetLacking() [][]byte {
+	if x != nil {
+		return x.Lacking
+	}
+	return nil
+}
+
+func (x *Response) GetSettings() map[string][]byte {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
 var File_standby_proto protoreflect.FileDescriptor
 
 const file_standby_proto_rawDesc = "" +
 	"\n" +
 	"\rstandby.proto\x12\x11minikv.standby.v1\x1a\n" +
-	"meta.proto\"\xda\x04\n" +
+	"meta.proto\"\x9a\x02\n" +
+	"\x06Report\x127\n" +
+	"\bposition\x18\x01 \x01(\v2\x1b.minikv.meta.v1.LogPositionR\bposition\x12/\n" +
+	"\x04held\x18\x02 \x03(\v2\x1b.minikv.meta.v1.LogPositionR\x04held\x125\n" +
+	"\achecked\x18\x03 \x03(\v2\x1b.minikv.meta.v1.LogPositionR\achecked\x12#\n" +
+	"\rchecked_token\x18\x04 \x01(\fR\fcheckedToken\x121\n" +
+	"\x06worker\x18\x05 \x01(\v2\x19.minikv.meta.v1.WorkerRowR\x06worker\x12\x17\n" +
+	"\atime_ms\x18\x06 \x01(\x03R\x06timeMs\"\xaa\x06\n" +
 	"\aRequest\x12:\n" +
 	"\toperation\x18\x01 \x01(\x0e2\x1c.minikv.standby.v1.OperationR\toperation\x12/\n" +
 	"\x05state\x18\x02 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x121\n" +
@@ -365,7 +551,14 @@ const file_standby_proto_rawDesc = "" +
 	"\x05parts\x18\f \x03(\v2\x1c.minikv.meta.v1.CompletePartR\x05parts\x12\x14\n" +
 	"\x05after\x18\r \x01(\tR\x05after\x12#\n" +
 	"\rafter_version\x18\x0e \x01(\fR\fafterVersion\x12\x14\n" +
-	"\x05limit\x18\x0f \x01(\rR\x05limit\"\xe9\x01\n" +
+	"\x05limit\x18\x0f \x01(\rR\x05limit\x121\n" +
+	"\x06report\x18\x10 \x01(\v2\x19.minikv.standby.v1.ReportR\x06report\x127\n" +
+	"\bposition\x18\x11 \x01(\v2\x1b.minikv.meta.v1.LogPositionR\bposition\x12)\n" +
+	"\x10standby_timeline\x18\x12 \x01(\x04R\x0fstandbyTimeline\x12\x17\n" +
+	"\akms_key\x18\x13 \x01(\tR\x06kmsKey\x12\x1e\n" +
+	"\n" +
+	"identities\x18\x14 \x03(\fR\n" +
+	"identities\"\xab\x04\n" +
 	"\bResponse\x12/\n" +
 	"\x05state\x18\x01 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x12\x1f\n" +
 	"\vobject_lock\x18\x02 \x01(\bR\n" +
@@ -373,7 +566,17 @@ const file_standby_proto_rawDesc = "" +
 	"\aunbound\x18\x03 \x01(\bR\aunbound\x12\x1b\n" +
 	"\tupload_id\x18\x04 \x01(\fR\buploadId\x126\n" +
 	"\aentries\x18\x05 \x03(\v2\x1c.minikv.meta.v1.VersionEntryR\aentries\x12\x1c\n" +
-	"\ttruncated\x18\x06 \x01(\bR\ttruncated*\x88\x01\n" +
+	"\ttruncated\x18\x06 \x01(\bR\ttruncated\x121\n" +
+	"\x06report\x18\a \x01(\v2\x19.minikv.standby.v1.ReportR\x06report\x127\n" +
+	"\bposition\x18\b \x01(\v2\x1b.minikv.meta.v1.LogPositionR\bposition\x12\x1b\n" +
+	"\tother_key\x18\t \x01(\bR\botherKey\x12\x19\n" +
+	"\bkms_keys\x18\n" +
+	" \x03(\tR\akmsKeys\x12\x18\n" +
+	"\alacking\x18\v \x03(\fR\alacking\x12E\n" +
+	"\bsettings\x18\f \x03(\v2).minikv.standby.v1.Response.SettingsEntryR\bsettings\x1a;\n" +
+	"\rSettingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01*\x95\x01\n" +
 	"\tOperation\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\f\n" +
 	"\bDESCRIBE\x10\x01\x12\b\n" +
@@ -387,7 +590,8 @@ const file_standby_proto_rawDesc = "" +
 	"\x04PART\x10\b\x12\f\n" +
 	"\bCOMPLETE\x10\t\x12\t\n" +
 	"\x05ABORT\x10\n" +
-	"B)Z'minikv/gateway/internal/sites/standbypbb\x06proto3"
+	"\x12\v\n" +
+	"\aCOMPARE\x10\vB)Z'minikv/gateway/internal/sites/standbypbb\x06proto3"
 
 var (
 	file_standby_proto_rawDescOnce sync.Once
@@ -402,34 +606,47 @@ func file_standby_proto_rawDescGZIP() []byte {
 }
 
 var file_standby_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_standby_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_standby_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_standby_proto_goTypes = []any{
 	(Operation)(0),              // 0: minikv.standby.v1.Operation
-	(*Request)(nil),             // 1: minikv.standby.v1.Request
-	(*Response)(nil),            // 2: minikv.standby.v1.Response
-	(*metapb.PairState)(nil),    // 3: minikv.meta.v1.PairState
-	(*metapb.Replica)(nil),      // 4: minikv.meta.v1.Replica
-	(*metapb.Attributes)(nil),   // 5: minikv.meta.v1.Attributes
-	(*metapb.Seal)(nil),         // 6: minikv.meta.v1.Seal
-	(*metapb.Checksum)(nil),     // 7: minikv.meta.v1.Checksum
-	(*metapb.CompletePart)(nil), // 8: minikv.meta.v1.CompletePart
-	(*metapb.VersionEntry)(nil), // 9: minikv.meta.v1.VersionEntry
+	(*Report)(nil),              // 1: minikv.standby.v1.Report
+	(*Request)(nil),             // 2: minikv.standby.v1.Request
+	(*Response)(nil),            // 3: minikv.standby.v1.Response
+	nil,                         // 4: minikv.standby.v1.Response.SettingsEntry
+	(*metapb.LogPosition)(nil),  // 5: minikv.meta.v1.LogPosition
+	(*metapb.WorkerRow)(nil),    // 6: minikv.meta.v1.WorkerRow
+	(*metapb.PairState)(nil),    // 7: minikv.meta.v1.PairState
+	(*metapb.Replica)(nil),      // 8: minikv.meta.v1.Replica
+	(*metapb.Attributes)(nil),   // 9: minikv.meta.v1.Attributes
+	(*metapb.Seal)(nil),         // 10: minikv.meta.v1.Seal
+	(*metapb.Checksum)(nil),     // 11: minikv.meta.v1.Checksum
+	(*metapb.CompletePart)(nil), // 12: minikv.meta.v1.CompletePart
+	(*metapb.VersionEntry)(nil), // 13: minikv.meta.v1.VersionEntry
 }
 var file_standby_proto_depIdxs = []int32{
-	0, // 0: minikv.standby.v1.Request.operation:type_name -> minikv.standby.v1.Operation
-	3, // 1: minikv.standby.v1.Request.state:type_name -> minikv.meta.v1.PairState
-	4, // 2: minikv.standby.v1.Request.replica:type_name -> minikv.meta.v1.Replica
-	5, // 3: minikv.standby.v1.Request.attributes:type_name -> minikv.meta.v1.Attributes
-	6, // 4: minikv.standby.v1.Request.seal:type_name -> minikv.meta.v1.Seal
-	7, // 5: minikv.standby.v1.Request.checksums:type_name -> minikv.meta.v1.Checksum
-	8, // 6: minikv.standby.v1.Request.parts:type_name -> minikv.meta.v1.CompletePart
-	3, // 7: minikv.standby.v1.Response.state:type_name -> minikv.meta.v1.PairState
-	9, // 8: minikv.standby.v1.Response.entries:type_name -> minikv.meta.v1.VersionEntry
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	5,  // 0: minikv.standby.v1.Report.position:type_name -> minikv.meta.v1.LogPosition
+	5,  // 1: minikv.standby.v1.Report.held:type_name -> minikv.meta.v1.LogPosition
+	5,  // 2: minikv.standby.v1.Report.checked:type_name -> minikv.meta.v1.LogPosition
+	6,  // 3: minikv.standby.v1.Report.worker:type_name -> minikv.meta.v1.WorkerRow
+	0,  // 4: minikv.standby.v1.Request.operation:type_name -> minikv.standby.v1.Operation
+	7,  // 5: minikv.standby.v1.Request.state:type_name -> minikv.meta.v1.PairState
+	8,  // 6: minikv.standby.v1.Request.replica:type_name -> minikv.meta.v1.Replica
+	9,  // 7: minikv.standby.v1.Request.attributes:type_name -> minikv.meta.v1.Attributes
+	10, // 8: minikv.standby.v1.Request.seal:type_name -> minikv.meta.v1.Seal
+	11, // 9: minikv.standby.v1.Request.checksums:type_name -> minikv.meta.v1.Checksum
+	12, // 10: minikv.standby.v1.Request.parts:type_name -> minikv.meta.v1.CompletePart
+	1,  // 11: minikv.standby.v1.Request.report:type_name -> minikv.standby.v1.Report
+	5,  // 12: minikv.standby.v1.Request.position:type_name -> minikv.meta.v1.LogPosition
+	7,  // 13: minikv.standby.v1.Response.state:type_name -> minikv.meta.v1.PairState
+	13, // 14: minikv.standby.v1.Response.entries:type_name -> minikv.meta.v1.VersionEntry
+	1,  // 15: minikv.standby.v1.Response.report:type_name -> minikv.standby.v1.Report
+	5,  // 16: minikv.standby.v1.Response.position:type_name -> minikv.meta.v1.LogPosition
+	4,  // 17: minikv.standby.v1.Response.settings:type_name -> minikv.standby.v1.Response.SettingsEntry
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_standby_proto_init() }
@@ -443,7 +660,7 @@ func file_standby_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_standby_proto_rawDesc), len(file_standby_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

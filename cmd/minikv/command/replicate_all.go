@@ -1,0 +1,176 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"minikv/cmd/minikv/client"
+	"minikv/cmd/minikv/progress"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+)
+
+// bucketCommand is a command of minikv replicate whose first argument is a bucket, and that takes
+// --all in its place.
+type bucketCommand struct {
+	all string // the buckets that --all means, for the help
+	// more is the number of arguments after the bucket. check is called with them before any request,
+	// and may be nil.
+	more  int
+	check func(args []string, all bool) error
+	// buckets returns the buckets that --all means.
+	buckets func(context.Context, *client.Client) ([]string, error)
+	// run is called for several buckets at the same time.
+	run func(context.Context, *bucketRun) error
+}
+
+// bucketsAtOnce is high because a promotion mostly waits for a site that does not answer.
+const bucketsAtOnce = 64
+
+func (b bucketCommand) add(e *env, c *cobra.Command) {
+	var conn connection
+	conn.add(c, e)
+	all := c.Flags().Bool("all", false, "in place of BUCKET: "+b.all+", in parallel; exits with 8 if it fails for some of them")
+	c.Args = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case *all && len(args) > b.more:
+			return usagef("name either a bucket or use --all")
+		case *all:
+			return argsOf(b.more, b.more)(cmd, args)
+		}
+		return argsOf(b.more+1, b.more+1)(cmd, args)
+	}
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		cl, err := conn.open()
+		if err == nil && b.check != nil {
+			err = b.check(args[len(args)-b.more:], *all)
+		}
+		if err != nil {
+			return err
+		}
+		j := newJob(e)
+		defer j.end()
+		if *all {
+			return b.runAll(cmd.Context(), cl, j)
+		}
+		return b.run(cmd.Context(), &bucketRun{client: cl, bucket: args[0], job: j, printing: new(sync.Mutex)})
+	}
+}
+
+// allSummary is the last line of a command with --all.
+type allSummary struct {
+	Buckets   int             `json:"buckets"`
+	Succeeded int             `json:"succeeded"`
+	Failed    []bucketFailure `json:"failed"`
+}
+
+type bucketFailure struct {
+	Bucket string `json:"bucket"`
+	Error  string `json:"error"`
+}
+
+func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *job) error {
+	buckets, err := b.buckets(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if len(buckets) == 0 {
+		return replicationError("nothing was done: --all means " + b.all + ", and there are none")
+	}
+	summary := allSummary{Buckets: len(buckets), Failed: []bucketFailure{}}
+	var mu sync.Mutex
+	var group errgroup.Group
+	group.SetLimit(bucketsAtOnce)
+	for _, bucket := range buckets {
+		group.Go(func() error {
+			err := b.run(ctx, &bucketRun{client: cl, bucket: bucket, job: j, printing: &mu, oneOfMany: true})
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil {
+				summary.Succeeded++
+			} else {
+				summary.Failed = append(summary.Failed, bucketFailure{bucket, errs.Plain(err)})
+			}
+			j.line.Show(progress.State{What: "working", Done: int64(summary.Succeeded + len(summary.Failed)), Total: int64(len(buckets)), Unit: "buckets"})
+			return nil
+		})
+	}
+	_ = group.Wait() // the summary has the errors
+	slices.SortFunc(summary.Failed, func(a, b bucketFailure) int { return strings.Compare(a.Bucket, b.Bucket) })
+	var text strings.Builder
+	for _, f := range summary.Failed {
+		fmt.Fprintf(&text, "failed: %s: %s\n", f.Bucket, f.Error)
+	}
+	err = j.print(summary, "%sbuckets: %d, succeeded: %d, failed: %d", text.String(), summary.Buckets, summary.Succeeded, len(summary.Failed))
+	if err = cmp.Or(ctx.Err(), err); err == nil && len(summary.Failed) > 0 {
+		err = replicationError(fmt.Sprintf("the command failed for %d of %d buckets", len(summary.Failed), summary.Buckets))
+	}
+	return err
+}
+
+// replicatedBuckets returns a function that lists the buckets with a selected replication.
+func replicatedBuckets(selected func(*ops.Replication) bool) func(context.Context, *client.Client) ([]string, error) {
+	return func(ctx context.Context, cl *client.Client) (names []string, err error) {
+		a, err := ops.Call(ctx, cl, ops.ReplicateStatus, new(ops.ReplicationScope), nil)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range a.Replications {
+			if selected(&r) {
+				names = append(names, r.Bucket)
+			}
+		}
+		return slices.Compact(names), nil
+	}
+}
+
+// bucketRun is the work of a bucketCommand on one bucket.
+type bucketRun struct {
+	client    *client.Client
+	bucket    string
+	oneOfMany bool // the command has --all, so its output names the bucket
+
+	job      *job
+	printing *sync.Mutex
+}
+
+func (b *bucketRun) show(s progress.State) {
+	if !b.oneOfMany {
+		b.job.line.Show(s)
+	}
+}
+
+// printItem prints a line about one key. With --all, the bucket is its first column.
+func (b *bucketRun) printItem(item any, format string, args ...any) error {
+	line := fmt.Sprintf(format, args...)
+	if b.oneOfMany {
+		line, item = b.bucket+"\t"+line, map[string]any{"bucket": b.bucket, "item": item}
+	}
+	return b.print(item, line)
+}
+
+// printResult prints the outcome for the bucket.
+func (b *bucketRun) printResult(result any, lines ...string) error {
+	if b.oneOfMany {
+		for i, line := range lines {
+			if !strings.HasPrefix(line, b.bucket+": ") && !strings.HasPrefix(line, b.bucket+" is ") {
+				lines[i] = b.bucket + ": " + line
+			}
+		}
+		result = map[string]any{"bucket": b.bucket, "result": result}
+	}
+	return b.print(result, strings.Join(lines, "\n"))
+}
+
+func (b *bucketRun) print(v any, text string) error {
+	b.printing.Lock()
+	defer b.printing.Unlock()
+	return b.job.print(v, "%s", text)
+}

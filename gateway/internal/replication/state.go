@@ -1,0 +1,332 @@
+package replication
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/internal/sites"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+	"minikv/internal/pairing"
+	"minikv/internal/s3client"
+	"minikv/proto/metapb"
+)
+
+// state is the replication of a bucket to one remote at one moment.
+type state struct {
+	*Service
+	config *config
+	remote *remote
+
+	row    *metapb.WorkerRow // at a standby, after confirm: that of the primary's worker
+	parked []*metapb.ParkedRow
+
+	ofPrimary  bool  // row is the primary's
+	completeMs int64 // of a standby
+	notes      []string
+}
+
+// load reads the worker's row.
+func (v *state) load(ctx context.Context) (err error) {
+	v.row, v.parked, err = v.workerOf(ctx, v.config, v.remote, keyPageSize)
+	v.ofPrimary, v.completeMs, v.notes = false, v.row.GetReplication().GetCompleteMs(), nil
+	return err
+}
+
+func (v *state) isStandby() bool { return v.row.Pair.GetState().GetRole() == pairing.Standby }
+
+// confirmWait bounds the look at a remote that is not the other site of a pair.
+const confirmWait = 2 * time.Second
+
+// confirm asks the remote before a replication is called in-sync. A standby always asks its
+// primary, because only that knows what has not arrived. It skips a remote that is known to fail.
+func (v *state) confirm(ctx context.Context) error {
+	if pairing.Unbound(v.row.Pair.GetState()) || v.row.Error != "" && !strings.HasPrefix(v.row.Error, primaryFails) ||
+		!v.isStandby() && v.describe().State != ops.ReplicationInSync {
+		return nil
+	}
+	l, err := v.link(ctx, v.config, v.remote)
+	switch {
+	case err != nil:
+		v.row.Error = describe(err)
+	case v.row.Pair != nil:
+		return v.confirmPair(ctx, newSite(l, v.config.bucket))
+	default: // a remote that does not answer still has what it has confirmed
+		ctx, cancel := context.WithTimeout(ctx, confirmWait)
+		defer cancel()
+		if s3client.Code(l.canList(ctx, nil)) == "NoSuchBucket" {
+			v.row.Error = fmt.Sprintf("%s does not exist any more; create it, and run minikv replicate resync", v.remote.url())
+		}
+	}
+	return nil
+}
+
+func (v *state) confirmPair(ctx context.Context, t *site) error {
+	unfit := t.meet(ctx)
+	if unfit == nil {
+		unfit = fitness(t.Row, t.heard)
+	}
+	if err := v.load(ctx); err != nil { // the exchange may have changed the role, or started a walk
+		return err
+	}
+	switch primary := primaryWorker(t.Row, t.heard); {
+	case unfit != nil:
+		v.row.Error = describe(unfit)
+	case primary != nil:
+		v.completeMs = cmp.Or(completeUpTo(t.Row, t.heard), v.completeMs)
+		own := v.row
+		v.row, v.parked, v.ofPrimary = proto.CloneOf(primary), nil, true
+		v.row.Node, v.row.Pair, v.row.Restored = own.Node, own.Pair, false
+		if v.row.OldestMs > 0 { // by the clock of this site
+			v.row.OldestMs += time.Now().UnixMilli() - t.heard.Report.TimeMs
+		}
+		if v.row.Error != "" {
+			v.row.Error = primaryFails + describe(errors.New(v.row.Error))
+		}
+		if r := v.row.Replication; r != nil {
+			r.Held, r.OmittedReason = own.Replication.GetHeld(), describe(errors.New(r.OmittedReason))
+		}
+	case v.isStandby():
+		v.notes = append(v.notes, "the primary runs an older release, which does not report its pending changes: run minikv replicate status there")
+	}
+	return nil
+}
+
+func (v *state) describe() ops.Replication {
+	w, r, b := v.row, v.remote, v.config.bucket
+	state := w.GetReplication()
+	d := ops.Replication{
+		Bucket: b.Name, Remote: r.Name, ARN: r.arn(), URL: r.url(), Bandwidth: r.Bandwidth, Node: w.Node, Error: w.Error,
+		Pending: w.Head - min(w.Head, object.PositionNumber(w.Position)), Lost: w.Lost,
+		SentObjects: state.GetSentObjects(), SentBytes: state.GetSentBytes(), Parked: state.GetParked(), Skipped: state.GetSkipped(),
+		Omitted: state.GetOmitted(), OmittedKey: state.GetOmittedKey(), OmittedReason: state.GetOmittedReason(), Notes: slices.Clone(v.notes),
+	}
+	if w.OldestMs > 0 {
+		d.LagSeconds = float64(max(time.Now().UnixMilli()-w.OldestMs, 0)) / 1000
+	}
+	for _, p := range v.parked {
+		if n := len(d.ParkedKeys); n == 0 || d.ParkedKeys[n-1].Key != p.Key {
+			d.ParkedKeys = append(d.ParkedKeys, ops.ParkedKey{Key: p.Key, Error: p.Error, SinceMs: p.SinceMs})
+		}
+	}
+	if walk := state.GetWalk(); walk != nil {
+		d.Scan = &ops.ReplicationScan{
+			StartedMs: walk.StartedMs, EndedMs: walk.EndedMs, Examined: walk.Examined, Cursor: walk.Cursor, Resync: walk.Overwrite, Delete: walk.Delete,
+		}
+	}
+	if w.Pair != nil {
+		d.Pair = ops.PairOf(d.Bucket, w.Pair)
+		d.Notes = append(d.Notes, v.pairNotes()...)
+	}
+	if v.isStandby() {
+		d.Pair.CompleteMs = v.completeMs
+	}
+	switch {
+	case diverged(w):
+		d.State, d.Error = ops.ReplicationFailing, errDiverged.Error()
+	case w.Restored:
+		d.State, d.Error = ops.ReplicationPaused, object.ReplicationPaused
+	case w.Error != "":
+		d.State = ops.ReplicationFailing
+	case d.Parked+d.Omitted+d.Lost > 0:
+		d.State = ops.ReplicationDegraded
+	case d.Pending > 0 || pairing.Incomplete(w.Pair) || object.Walking(w) || object.NeedsWalk(w):
+		d.State = ops.ReplicationSending
+	case w.Pair == nil && b.Pair.GetState().GetRole() == pairing.Standby:
+		d.State = ops.ReplicationStandby
+		d.Notes = append(d.Notes, "the rules send what arrives from the primary once this bucket is the primary itself")
+	default:
+		d.State = ops.ReplicationInSync
+	}
+	return d
+}
+
+func (v *state) pairNotes() (notes []string) {
+	r := v.row.Replication
+	switch {
+	case !sites.KeepsTimelines(v.meta):
+		notes = append(notes, fmt.Sprintf("the pair cannot detect a rollback of a site, because this store is below format level %d: run minikv format raise", object.LevelTimelines))
+	case len(r.GetHeld()) == 0 && !pairing.Unbound(v.row.Pair.State):
+		notes = append(notes, fmt.Sprintf("the pair cannot detect a rollback of a site, because the other site has not reported format level %d: "+
+			"upgrade it, and run minikv format raise there", object.LevelTimelines))
+	}
+	if r.GetOtherKey() > 0 {
+		notes = append(notes, fmt.Sprintf("versions that a standby has encrypted with another KMS key than the primary: %d; the last one has the key %q. "+
+			"Add the key there, and run minikv replicate resync at the primary", r.OtherKey, r.OtherKeyName))
+	}
+	return notes
+}
+
+// Status returns the state of replications.
+func (s *Service) Status(ctx context.Context, q *ops.ReplicationScope) (*ops.ReplicationAnswer, error) {
+	a, err := s.states(ctx, q, true)
+	if err != nil || q.Bucket != "" {
+		return a, err
+	}
+	stats, err := s.read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Unpaired: true}}})
+	for _, b := range stats.GetStats().GetUnpaired() {
+		if iam.RequesterOf(ctx).MayUse(b.Name, b.Owner) {
+			a.WithoutStandby = append(a.WithoutStandby, b.Name)
+		}
+	}
+	return a, err
+}
+
+// statesAtOnce bounds the remotes that are asked at the same time.
+const statesAtOnce = 64
+
+func (s *Service) states(ctx context.Context, q *ops.ReplicationScope, confirmed bool) (*ops.ReplicationAnswer, error) {
+	var all []*state
+	err := s.eachRemote(ctx, q, func(c *config, r *remote) error {
+		if len(c.rulesOf(r)) > 0 {
+			all = append(all, &state{Service: s, config: c, remote: r})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	a := &ops.ReplicationAnswer{Replications: make([]ops.Replication, len(all))}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(statesAtOnce)
+	for i, v := range all {
+		group.Go(func() error {
+			err := v.load(ctx)
+			if err == nil && confirmed {
+				err = v.confirm(ctx)
+			}
+			if err == nil {
+				a.Replications[i] = v.describe()
+			}
+			return err
+		})
+	}
+	return a, group.Wait()
+}
+
+const (
+	waitLookEvery = 100 * time.Millisecond
+	progressEvery = time.Second
+	parkedWait    = retryMax + 2*time.Second // for parked changes to become fewer: each has had another try by then
+)
+
+// Wait returns once the changes up to now are sent and no walk runs, or waiting does not help. At a
+// standby, it waits for those of the primary. In its answer, later changes do not count against the
+// state in-sync.
+func (s *Service) Wait(ctx context.Context, q *ops.ReplicateWaitRequest, notify ops.Progress) (*ops.ReplicationAnswer, error) {
+	var all []*waiting
+	err := s.eachActive(ctx, &q.ReplicationScope, func(c *config, r *remote) error {
+		w := &waiting{state: state{Service: s, config: c, remote: r}, heads: map[feedOf]uint64{}}
+		all = append(all, w)
+		if err := w.load(ctx); err != nil {
+			return err
+		}
+		w.cutOff()
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	var deadline time.Time
+	if q.TimeoutMs > 0 {
+		deadline = time.Now().Add(time.Duration(min(q.TimeoutMs, ops.JobMax.Milliseconds())) * time.Millisecond)
+	}
+	a := new(ops.ReplicationAnswer)
+	for _, w := range all {
+		d, err := w.wait(ctx, deadline, notify)
+		if err != nil {
+			return nil, err
+		}
+		a.Replications = append(a.Replications, d)
+	}
+	return a, nil
+}
+
+// waiting is a Wait for one remote.
+type waiting struct {
+	state
+	heads map[feedOf]uint64 // the newest change when the feed was first seen
+}
+
+// feedOf tells apart the feeds whose worker a state can show.
+type feedOf struct {
+	primary bool
+	term    uint32
+}
+
+// cutOff returns the number of the last change that is waited for.
+func (v *waiting) cutOff() uint64 {
+	feed := feedOf{v.ofPrimary, v.row.Pair.GetState().GetTerm()}
+	if head, seen := v.heads[feed]; !seen || head > v.row.Head {
+		v.heads[feed] = v.row.Head
+	}
+	return v.heads[feed]
+}
+
+// look reads the state, and reports whether the worker has passed the changes that are waited for.
+func (v *waiting) look(ctx context.Context) (d ops.Replication, sent bool, err error) {
+	if err := v.load(ctx); err != nil {
+		return d, false, err
+	}
+	actual, read := v.hideLater(), v.row
+	if err := v.confirm(ctx); err != nil {
+		return d, false, err
+	}
+	if v.row != read {
+		actual = v.hideLater()
+	}
+	w := v.row
+	d = v.describe()
+	d.Pending = max(d.Pending, actual)
+	sent = object.PositionNumber(w.Position) >= w.Head && !object.Walking(w) && !object.NeedsWalk(w) && (!pairing.Incomplete(w.Pair) || d.Parked+d.Skipped > 0)
+	return d, sent, nil
+}
+
+// hideLater takes the changes that are not waited for out of the row, and returns the number of all
+// pending ones. The error of a rule's worker is then about such a change. The other site of a pair
+// must answer in its role, also if there is nothing to send.
+func (v *waiting) hideLater() uint64 {
+	w, at := v.row, object.PositionNumber(v.row.Position)
+	pending := w.Head - min(w.Head, at)
+	if at >= v.cutOff() {
+		if w.Head = at; w.Pair == nil && !object.Walking(w) {
+			w.Error = ""
+		}
+	}
+	return pending
+}
+
+func (v *waiting) wait(ctx context.Context, deadline time.Time, notify ops.Progress) (ops.Replication, error) {
+	for moved, reported, least := time.Now(), time.Now(), ^uint64(0); ; {
+		d, sent, err := v.look(ctx)
+		if err != nil {
+			return d, err
+		}
+		if !sent || d.Parked < least {
+			moved, least = time.Now(), d.Parked
+		}
+		unfit, timedOut := v.row.Pair != nil && v.row.Error != "", !deadline.IsZero() && !time.Now().Before(deadline)
+		if timedOut || v.row.Restored || diverged(v.row) || sent && (d.Parked == 0 && !unfit || time.Since(moved) > parkedWait) {
+			return d, nil
+		}
+		if time.Since(reported) >= progressEvery {
+			reported, err = time.Now(), notify(d)
+		}
+		if err == nil {
+			err = pace.Sleep(ctx, waitLookEvery)
+		}
+		if err != nil {
+			return d, err
+		}
+	}
+}
