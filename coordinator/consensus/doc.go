@@ -19,6 +19,8 @@
 //	C7  Every queue is bounded, every goroutine ends with Close.
 //	C8  Open changes nothing before an inspection has shown that the log and a snapshot hold every
 //	    entry that was synced. No damaged table leaves the node (inspect.go, repair.go).
+//	C9  Erase removes older snapshots and log entries only after it has verified the snapshot that
+//	    replaces them, and never empties the log.
 //
 // Any failure of the log's storage is given to Options.Fatal, which in a server ends the process.
 //

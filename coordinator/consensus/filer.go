@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
@@ -26,6 +27,10 @@ type filer struct {
 	rotated  *sync.Cond
 	rotating bool // the tail is sealed and its successor not yet made
 	closed   bool
+
+	sealUpTo atomic.Uint64              // a tail whose id is below it is sealed by its next append
+	tail     atomic.Uint64              // the id of the tail
+	sealed   atomic.Pointer[syncedMark] // the newest sealed segment with its last entry; nil: none since the start
 }
 
 var _ types.SegmentFiler = (*filer)(nil)
@@ -45,6 +50,7 @@ func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 		f.fatal(err)
 		return nil, err
 	}
+	f.tail.Store(info.ID)
 	f.setRotating(false)
 	return &tailWriter{w, f, info.ID}, nil
 }
@@ -55,6 +61,7 @@ func (f *filer) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error)
 	if err != nil {
 		return nil, err
 	}
+	f.tail.Store(info.ID)
 	return &tailWriter{w, f, info.ID}, nil
 }
 
@@ -106,11 +113,20 @@ func (w *tailWriter) Append(entries []types.LogEntry) error {
 	return err
 }
 
-// Sealed is asked after every append; a sealed tail is rotated next.
+// sealSoon has the next append end the tail, and returns the id of that segment.
+func (f *filer) sealSoon() uint64 {
+	id := f.tail.Load()
+	f.sealUpTo.Store(id + 1)
+	return id
+}
+
+// Sealed is asked after every append; a sealed tail is rotated next. One that is sealed early gets
+// no index, like one whose end was cut off.
 func (w *tailWriter) Sealed() (bool, uint64, error) {
 	sealed, indexStart, err := w.SegmentWriter.Sealed()
-	if sealed && err == nil {
+	if sealed = sealed || w.id < w.f.sealUpTo.Load(); sealed && err == nil {
 		w.f.setRotating(true)
+		w.f.sealed.Store(&syncedMark{w.id, w.LastIndex()})
 	}
 	return sealed, indexStart, err
 }

@@ -181,7 +181,7 @@ func (n *Node) replaceState(ctx context.Context, in *inspection, fetch Fetch) er
 		}
 	}
 	if !slices.ContainsFunc(in.Damage, func(d integrity.Damage) bool { return isTable(d.File) }) {
-		sources = append(sources, n.state.rewrite)
+		sources = append(sources, func(dir string) error { return n.state.rewrite(ctx, dir) })
 	}
 	if first, _ := n.log.FirstIndex(); first == 1 {
 		sources = append(sources, func(string) error { return nil })
@@ -205,6 +205,9 @@ func (n *Node) replaceState(ctx context.Context, in *inspection, fetch Fetch) er
 
 // catchUpMax bounds the wait of a follower for the entries that the leader's database has.
 const catchUpMax = 30 * time.Second
+
+// catchUpRounds is how often a new database applies what came meanwhile, before writes wait for it.
+const catchUpRounds = 3
 
 // rebuildState has fill make a database, applies the rest of the log to it, and makes it the live
 // one. Reads and Apply wait only for the last entries.
@@ -234,7 +237,10 @@ func (n *Node) rebuildState(ctx context.Context, fill func(dir string) error) (e
 		}
 	}
 	catchUp := func() error { return errors.Join(next.replay(n.Applied(), n.log.readEntry, nil), next.db.Flush()) }
-	if err = errors.Join(err, catchUp()); err != nil {
+	for round := 0; round < catchUpRounds && err == nil; round++ {
+		err = errors.Join(ctx.Err(), catchUp())
+	}
+	if err != nil {
 		return err
 	}
 	live.mu.Lock()
@@ -259,14 +265,17 @@ func (n *Node) rebuildState(ctx context.Context, fill func(dir string) error) (e
 
 // rewrite copies all rows to a new database in dir. Unlike a checkpoint, it reads neither the
 // MANIFEST nor the options.
-func (s *state) rewrite(dir string) error {
+func (s *state) rewrite(ctx context.Context, dir string) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+	if s.db == nil {
+		return errs.E("", errs.Unavailable, "closed")
+	}
 	to, err := kv.Open(markerFS{s.fs}, dir, s.opts)
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.db.CopyTo(to), to.Flush(), to.Close())
+	return errors.Join(s.db.CopyTo(ctx, to), to.Flush(), to.Close())
 }
 
 // readEntry is GetLog for a log that may be damaged: no error is fatal.

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"slices"
 
@@ -38,7 +39,7 @@ func (d *DB) copyReadable(to *DB) (gaps int, err error) {
 		}
 	}
 	for from := []byte{}; from != nil; gaps++ {
-		last, unreadable, err := d.copyFrom(from, to)
+		last, unreadable, err := d.copyFrom(context.Background(), from, to)
 		if err != nil || unreadable == nil {
 			return gaps, err
 		}
@@ -48,14 +49,14 @@ func (d *DB) copyReadable(to *DB) (gaps int, err error) {
 }
 
 // CopyTo copies the rows of one moment to an empty store.
-func (d *DB) CopyTo(to *DB) error {
-	_, unreadable, err := d.copyFrom(nil, to)
+func (d *DB) CopyTo(ctx context.Context, to *DB) error {
+	_, unreadable, err := d.copyFrom(ctx, nil, to)
 	return errs.Wrap("kv.CopyTo", errors.Join(unreadable, err))
 }
 
 // copyFrom copies rows from a key on, up to the end or to the first that cannot be read. last is
 // the last key that it has copied, or from.
-func (d *DB) copyFrom(from []byte, to *DB) (last []byte, unreadable, err error) {
+func (d *DB) copyFrom(ctx context.Context, from []byte, to *DB) (last []byte, unreadable, err error) {
 	it, err := d.p.NewIter(nil)
 	if err != nil {
 		return nil, nil, err
@@ -76,7 +77,7 @@ func (d *DB) copyFrom(from []byte, to *DB) (last []byte, unreadable, err error) 
 		}
 		last = append(last[:0], it.Key()...)
 		if err = b.Set(it.Key(), value, nil); err == nil && b.Len() > salvageBatchBytes {
-			err = b.Commit(pebble.NoSync)
+			err = errors.Join(b.Commit(pebble.NoSync), ctx.Err())
 			b.Close()
 			b = to.p.NewBatch()
 		}

@@ -156,6 +156,9 @@ func (t *txn) pruneCompleted(op *metapb.PruneCompleted, res *metapb.Result) erro
 	limit := limited(op.Limit, pruneLimitDefault, pruneLimitMax)
 	r := &metapb.ReleaseResult{Done: true}
 	res.Value = &metapb.Result_Released{Released: r}
+	if len(op.Uploads)+len(op.Restores) > 0 {
+		return t.pruneNamed(op, r)
+	}
 	return scanTable(t.b, []byte{tableExpiry}, func(k, _ []byte) (bool, error) {
 		if int64(binary.BigEndian.Uint64(k[1:])) >= op.BeforeMs {
 			return false, nil
@@ -170,4 +173,31 @@ func (t *txn) pruneCompleted(op *metapb.PruneCompleted, res *metapb.Result) erro
 		r.Released++
 		return true, nil
 	})
+}
+
+// pruneNamed forgets the answers of some completed uploads, and some restore jobs that have ended.
+func (t *txn) pruneNamed(op *metapb.PruneCompleted, r *metapb.ReleaseResult) error {
+	if n := len(op.Uploads) + len(op.Restores); n > pruneLimitMax {
+		return refuse(errs.Invalid, "%d rows; at most %d at once", n, pruneLimitMax)
+	}
+	for _, id := range op.Uploads {
+		row := new(metapb.CompletedRow)
+		if found, err := t.load(completedKey(id), row); err != nil {
+			return err
+		} else if found {
+			t.remove(completedKey(id))
+			t.remove(expiryKey(row.CompletedMs, id))
+			r.Released++
+		}
+	}
+	for _, id := range op.Restores {
+		job := new(metapb.RestoreRow)
+		if _, err := t.load(restoreKey(id), job); err != nil {
+			return err
+		} else if job.EndedMs != 0 {
+			t.remove(restoreKey(id))
+			r.Released++
+		}
+	}
+	return nil
 }

@@ -79,6 +79,13 @@ func Collect(ctx context.Context, m Metadata, v Volumes, upTo uint64, from *Plac
 	return c.did, errs.Wrap(op, c.failed)
 }
 
+// Queued reports whether the deletion queue has a row of an entry up to an index.
+func Queued(ctx context.Context, m Metadata, upTo uint64) (bool, error) {
+	a, err := m.Read(ctx, &metapb.Query{Q: &metapb.Query_Queue{Queue: &metapb.QueueQuery{Limit: 1}}})
+	first := a.GetQueue().GetEntries()
+	return len(first) > 0 && queuedBy(first[0].Key) <= upTo, err
+}
+
 // queuedBy is the index of the entry that queued a row: positions in the queue begin with it.
 func queuedBy(key []byte) uint64 {
 	if len(key) < 8 {

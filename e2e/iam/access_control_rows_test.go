@@ -101,6 +101,7 @@ var adminRows = map[string][]adminRow{
 	"undo/jobs":       {{open: ownBuckets}},
 	"undo/cancel":     {{`{"ids":["JOB"]}`, ownBuckets}},
 	"undo/set":        {{request: `{"bucket":"bkt","period":"48h"}`}, {request: `{"period":"off"}`}},
+	"undo/erase":      {{request: `{"bucket":"bkt","dry_run":true}`}},
 	"undo/purge":      {{request: victimBucket}, {request: `{"bucket":"gone"}`}, {request: `{"all":true}`}},
 	"snapshot/list":   {{request: victimBucket}},
 	"snapshot/add":    {{request: `{"bucket":"bkt","name":"more"}`}},

@@ -362,6 +362,8 @@ func (s *Set) keepCopies() {
 
 // improveCopies adds a missing or better copy, or drops a surplus one. It reports whether it tried.
 func (s *Set) improveCopies() bool {
+	s.copying.Lock()
+	defer s.copying.Unlock()
 	m := s.mirror.Load()
 	if m.err() != nil {
 		return false
@@ -466,4 +468,47 @@ func (s *Set) makeWay(d *Disk) error {
 		s.opt.Logf("the copy of the metadata on %s is not current (entry %d, against entry %d), and is replaced", d.Path, old.LogIndex, source.LogIndex)
 	}
 	return nil
+}
+
+// RemoveStaleCopies removes the copies of the metadata that are not current from the disks in use.
+// One that may have writes that the current ones lack is moved aside instead (K7).
+func (s *Set) RemoveStaleCopies() error {
+	s.copying.Lock()
+	defer s.copying.Unlock()
+	m := s.mirror.Load()
+	if m == nil {
+		return nil
+	}
+	var failures []error
+	for _, d := range s.InUse() {
+		if slices.ContainsFunc(m.current(), func(r *replica) bool { return r.disk.ID == d.ID }) {
+			continue
+		}
+		if err := s.removeStaleCopy(d); err != nil {
+			failures = append(failures, fmt.Errorf("cannot remove %s: %w", d.name(MetadataDir), err))
+		}
+	}
+	return errors.Join(failures...)
+}
+
+func (s *Set) removeStaleCopy(d *Disk) error {
+	if e := s.Record().entry(d.ID); e == nil || e.Current || d.mirrorCalls.Load() > 0 {
+		return errors.New("its disk is being taken out of use")
+	}
+	if err := d.finishReplacement(); err != nil {
+		return err
+	}
+	if there, err := d.has(MetadataDir); !there {
+		return err
+	}
+	if err := s.makeWay(d); err != nil {
+		return err
+	}
+	if there, err := d.has(MetadataDir); !there {
+		return err
+	}
+	if err := d.move(MetadataDir, nextDir); err != nil {
+		return err
+	}
+	return cmp.Or(d.FS.RemoveAll(d.name(nextDir)), vfs.SyncDir(d.FS, d.Path))
 }

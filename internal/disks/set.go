@@ -74,6 +74,7 @@ type Set struct {
 	// guarded by committing.
 	postponed func() error
 
+	copying    sync.Mutex // held while a copy of the metadata is made or removed
 	joining    sync.Mutex // held while a disk joins or leaves, or a file is put on all disks
 	adopting   bool       // the first disk has no record yet; guarded by joining
 	committing sync.Mutex // held while a record is written

@@ -74,7 +74,7 @@ var all = []Spec{
 	OriginList.Spec, OriginSet.Spec, OriginCopy.Spec, OriginEnd.Spec, OriginRecord.Spec,
 	UndoDeleted.Spec, SnapshotList.Spec,
 	UndoStatus.Spec, UndoDiff.Spec, UndoPlan.Spec, UndoRestore.Spec, UndoJobs.Spec, UndoCancel.Spec, UndoSet.Spec, UndoPurge.Spec,
-	SnapshotAdd.Spec, SnapshotRemove.Spec,
+	UndoErase.Spec, SnapshotAdd.Spec, SnapshotRemove.Spec,
 	WorkerList.Spec, WorkerSkip.Spec, WorkerAcknowledge.Spec,
 	RemoteAdd.Spec, RemoteSet.Spec, RemoteList.Spec, RemoteRemove.Spec,
 	ReplicateAdd.Spec, ReplicateList.Spec, ReplicateRemove.Spec, ReplicateStatus.Spec, ReplicateWait.Spec, ReplicateVerify.Spec,

@@ -25,6 +25,7 @@ var (
 	UndoCancel     = newOp[RestoreJobsRequest, RestoreJobs](Spec{Name: "undo/cancel", Kind: Do, Place: Here, Right: RightUndoRestore})
 	UndoSet        = newOp[UndoSetRequest, UndoStatusAnswer](Spec{Name: "undo/set", Kind: Do, Place: Here, Right: RightUndoConfigure})
 	UndoPurge      = newOp[UndoPurgeRequest, UndoPurgeAnswer](Spec{Name: "undo/purge", Kind: Do, Place: Here, Right: RightUndoConfigure, Timeout: time.Hour})
+	UndoErase      = newOp[UndoEraseRequest, UndoEraseAnswer](Spec{Name: "undo/erase", Kind: Job, Timeout: JobMax})
 	SnapshotList   = newOp[SnapshotListRequest, SnapshotListAnswer](Spec{Name: "snapshot/list", Kind: Ask, Place: Here, Right: RightUndoRead})
 	SnapshotAdd    = newOp[SnapshotRequest, Snapshot](Spec{Name: "snapshot/add", Kind: Do, Place: Here, Right: RightUndoConfigure})
 	SnapshotRemove = newOp[SnapshotRequest, Snapshot](Spec{Name: "snapshot/remove", Kind: Do, Place: Here, Right: RightUndoConfigure})
@@ -156,6 +157,36 @@ type UndoPurgeAnswer struct {
 
 	Left  uint64   `json:"left,omitempty"`  // with a prefix: number of kept objects that stay
 	Notes []string `json:"notes,omitempty"` // where the objects may still be
+}
+
+// UndoEraseRequest removes purged objects from the store's files. It names the keys of the purge.
+type UndoEraseRequest struct {
+	Bucket string `json:"bucket,omitempty"`  // name of the bucket, which need not exist any more
+	All    bool   `json:"all,omitempty"`     // instead: all buckets of the store
+	Prefix string `json:"prefix,omitempty"`  // only keys with this prefix
+	Exact  bool   `json:"exact,omitempty"`   // only the key that equals the prefix
+	DryRun bool   `json:"dry_run,omitempty"` // before the purge: change nothing, and return only paused and shared
+}
+
+// Check refuses what a purge refuses.
+func (q *UndoEraseRequest) Check() error {
+	return (&UndoPurgeRequest{Bucket: q.Bucket, All: q.All, Prefix: q.Prefix, Exact: q.Exact}).Check()
+}
+
+// UndoEraseEvent reports the progress of an erasure.
+type UndoEraseEvent struct {
+	Step string `json:"step"` // what begins now
+}
+
+// UndoEraseAnswer is the result of an erasure.
+type UndoEraseAnswer struct {
+	Left         []string `json:"left,omitempty"`      // what may still have purged objects, and why; absent if the erasure is complete
+	Paused       bool     `json:"paused,omitempty"`    // nothing was done, because the store is paused after a restore
+	Coordinators int      `json:"coordinators"`        // number of coordinators whose files were replaced
+	Volumes      int      `json:"volumes"`             // number of volumes that were reached
+	Shared       []string `json:"shared,omitempty"`    // of a dry run: the other objects that keep data which the purge would drop
+	Existing     uint64   `json:"existing,omitempty"`  // with a prefix: number of objects, versions and delete markers that exist
+	Undecided    int      `json:"undecided,omitempty"` // number of blobs of failed or running writes, which stay
 }
 
 // RestoreRequest selects the changes that a restore reverts.

@@ -580,6 +580,12 @@ func (s *Survey) inPruneCompleted(x *PruneCompleted) {
 		return
 	}
 	s.Unknown = s.Unknown || len(x.ProtoReflect().GetUnknown()) > 0
+	if len(x.Uploads) > 0 {
+		s.needs(16)
+	}
+	if len(x.Restores) > 0 {
+		s.needs(16)
+	}
 }
 
 func (s *Survey) inSetBucketConfig(x *SetBucketConfig) {

@@ -296,7 +296,7 @@ func (st *Store) removeCompacted(ctx context.Context, s *seg) (bool, error) {
 // called with Store.mu.
 func (s *seg) wants(dead float64) bool {
 	blobs, size := s.blobs.Load(), s.end-segment.HeaderLen
-	return s.end > 0 && !s.moving && blobs > 0 && size > 0 && s.tried != blobs && (s.damaged || s.deadShare() >= dead)
+	return s.end > 0 && !s.moving && blobs > 0 && size > 0 && s.tried != blobs && (s.damaged || s.erase || s.deadShare() >= dead)
 }
 
 func (s *seg) deadShare() float64 {

@@ -81,6 +81,12 @@ func (l *log) sealIfDamaged() error {
 	if s == nil {
 		return nil
 	}
+	return errs.Wrap("sealing a damaged segment", l.sealEarly(s))
+}
+
+// sealEarly continues the log in a new segment if s is the active one. The caller holds the
+// janitor's lock.
+func (l *log) sealEarly(s *seg) error {
 	release, err := l.park()
 	if err != nil {
 		return err
@@ -90,7 +96,7 @@ func (l *log) sealIfDamaged() error {
 		return nil
 	}
 	if err := l.rotate(0); err != nil {
-		return errs.Wrap("sealing a damaged segment", err)
+		return err
 	}
 	wake(l.st.janitor.dead)
 	return l.settled()

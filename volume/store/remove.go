@@ -89,7 +89,7 @@ func (st *Store) empty(ctx context.Context, s *seg) (bool, error) {
 	if c.alive > 0 {
 		st.correct(s, was, c.living)
 	}
-	if c.alive > 0 || c.keeps*keepShare > s.end {
+	if c.alive > 0 || c.keeps*keepShare > s.end && !st.erasing(s) {
 		return false, nil
 	}
 	if !s.said {

@@ -101,6 +101,7 @@ type seg struct {
 	stale   bool  // it has copies of blobs that count elsewhere
 	tried   int64 // living blobs that a compaction left
 	keep    int64 // count of removals at which it was found not worth removing
+	erase   bool  // Erase has found dead blobs in it: it goes, however little that frees
 	moving  bool  // it is being compacted
 }
 

@@ -142,7 +142,10 @@ func newJobStart(e *env) *cobra.Command {
 	c.Flags().BoolVar(&repair.DryRun, "dry-run", false, "list the replicas to repair, without repairing them")
 
 	var compact ops.CompactRequest
-	c = add("compact", "Reclaim the disk space of deleted data", ops.Compact.Spec, func([]string) (any, error) { return compact, nil })
+	c = add("compact", "Reclaim the disk space of deleted data", ops.Compact.Spec, func([]string) (any, error) {
+		compact.Dead = deadShare(compact.Dead)
+		return compact, nil
+	})
 	c.Flags().Float64Var(&compact.Dead, "dead", 0.2, "minimum fraction of deleted data for a segment to be rewritten, 0 to 1")
 	c.Flags().Uint32Var(&compact.Volume, "volume", 0, "compact only the volume with this number; 0 means all")
 

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -242,6 +243,10 @@ func (j *job) repairEvent(line json.RawMessage) error {
 	return nil
 }
 
+// deadShare returns the request's value for --dead. In a request, 0 means the default, so the flag's
+// 0 becomes less than one byte of any segment.
+func deadShare(flag float64) float64 { return cmp.Or(flag, 1e-12) }
+
 func newCompact(e *env) *cobra.Command {
 	var conn connection
 	var q ops.CompactRequest
@@ -262,6 +267,7 @@ func newCompact(e *env) *cobra.Command {
 			return err
 		}
 		e.interrupted = "volumes still compact segments automatically when half of their data is deleted"
+		q.Dead = deadShare(q.Dead)
 		j, volumes := newJob(e), 0
 		defer j.end()
 		j.progress("compacting")

@@ -196,57 +196,6 @@ func confirmPeriod(ctx context.Context, e *env, cl *client.Client, q ops.UndoSet
 		a.Erased.Buckets, a.Erased.Objects, bytesText(a.Erased.Bytes)))
 }
 
-func newUndoPurge(e *env) *cobra.Command {
-	var yes, partly bool
-	q := new(ops.UndoPurgeRequest)
-	c := &cobra.Command{
-		Use: "purge [BUCKET[/PREFIX]] --yes", Short: "Permanently erase deleted and overwritten objects",
-		Long: "Erase what soft delete keeps of a key, a prefix or a bucket, which may be deleted, or with --all of all " +
-			"buckets. This cannot be undone. Objects that exist stay, and snapshots keep theirs until they are removed. " +
-			"For a key or a prefix, the exit code is then 8.\n\n" +
-			"No request can read the objects afterwards. Their bytes stay in the store's files until that space is " +
-			"compacted or reused, and in backups.",
-		Example: "  minikv undo purge photos --yes\n  minikv undo purge crm/people/4711.json --exact --yes",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if q.All {
-				return argsOf(0, 0)(cmd, args)
-			}
-			return argsOf(1, 1)(cmd, args)
-		},
-	}
-	c.Flags().BoolVar(&q.All, "all", false, "purge all buckets of the store")
-	c.Flags().BoolVar(&q.Exact, "exact", false, "only the key that equals PREFIX")
-	c.Flags().BoolVar(&yes, "yes", false, "confirm that the objects are permanently erased")
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.UndoPurgeAnswer, error) {
-		if !yes {
-			return nil, usagef("a purge cannot be undone: see what is kept with minikv undo status, and confirm with --yes")
-		}
-		var err error
-		if q.Bucket, q.Prefix, err = cutBucket(argAt(args, 0)); err != nil {
-			return nil, err
-		}
-		a, err := ops.Call(ctx, cl, ops.UndoPurge, q, nil)
-		partly = err == nil && a.Left > 0
-		return a, err
-	}, func(a *ops.UndoPurgeAnswer) error {
-		_, err := fmt.Fprintf(e.out, "purged %d objects (%s on volumes)\n", a.Objects, bytesText(a.Bytes))
-		if a.Snapshots > 0 && q.Prefix == "" {
-			_, err = fmt.Fprintf(e.out, "%d snapshots still hold their objects: remove them with minikv snapshot rm\n", a.Snapshots)
-		}
-		for _, note := range a.Notes {
-			_, err = fmt.Fprintf(e.out, "note: %s\n", note)
-		}
-		return err
-	})
-	c.PostRunE = func(*cobra.Command, []string) error {
-		if partly {
-			return leftOutError{"some of the objects are still kept"}
-		}
-		return nil
-	}
-	return c
-}
-
 func softDeleteText(s *ops.StatusSoftDelete) string {
 	text := fmt.Sprintf("default period %s; %d objects (%s) are kept", ops.PeriodText(s.DefaultSeconds), s.Objects, bytesText(s.Bytes+s.MetadataBytes))
 	if s.SnapshotBytes > 0 {

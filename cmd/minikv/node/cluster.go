@@ -246,7 +246,7 @@ func (c *cluster) operatorParts() operate.Parts {
 	name, _ := c.Self()
 	p := operate.Parts{
 		Config: c.cfg, View: c, Volumes: c.care(), Coordinator: c.coord, Jobs: c.about.monitor.Jobs,
-		Disks: allDisks{own: c.about.disks, name: name, others: c.peers}, Layout: c.volumes,
+		Disks: allDisks{own: c.about.disks, name: name, others: c.peers}, Layout: c.volumes, Erasers: c.eraser(),
 	}
 	if !c.alone() {
 		p.Remote, p.Scrubs = c.remote, c
@@ -270,7 +270,7 @@ func (c *cluster) serve(fatal func(error)) (err error) {
 		return err
 	}
 	c.operator = operate.New(c.operatorParts())
-	self := rpc.LocalNode{Name: c.cfg.Node, Handler: c.answeringScrub(c.about.disks.answering(c.about.monitor.Answer))}
+	self := rpc.LocalNode{Name: c.cfg.Node, Handler: c.eraser().answering(c.answeringScrub(c.about.disks.answering(c.about.monitor.Answer)))}
 	if c.coord != nil {
 		self.Relay = c.relay
 		rpc.RegisterCoordinator(c.server, rpc.LocalCoordinator{

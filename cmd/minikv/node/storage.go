@@ -258,7 +258,10 @@ func (s *storage) claimed(uint32) bool { return false }
 func (s *storage) held() *coordpb.Held { return s.coord.HeldIfShort() }
 
 func (s *storage) operations() ops.Caller {
-	return operate.New(operate.Parts{Config: s.cfg, View: s, Volumes: care{own: s.own}, Disks: allDisks{own: s.about.disks, name: operate.Alone}, Coordinator: s.coord, Jobs: s.about.monitor.Jobs})
+	return operate.New(operate.Parts{
+		Config: s.cfg, View: s, Volumes: care{own: s.own}, Disks: allDisks{own: s.about.disks, name: operate.Alone}, Coordinator: s.coord,
+		Jobs: s.about.monitor.Jobs, Erasers: s.eraser(),
+	})
 }
 
 // ready says whether metadata can be read and decided.

@@ -28,6 +28,7 @@ type Parts struct {
 	View        View
 	Volumes     Volumes
 	Disks       Disks
+	Erasers     Erasers
 	Jobs        *monitor.Jobs
 	Scrubs      Scrubs                   // nil: this process is alone
 	Coordinator *coordinator.Coordinator // of this process; nil: none
@@ -66,7 +67,7 @@ func New(p Parts) *Operator {
 	if p.Coordinator != nil {
 		all = slices.Concat(all, nodeOps(p.Coordinator, p.View), poolOps(p.Coordinator, p.View), repairOps(p.Coordinator, p.Volumes, metadataCheck{p.Coordinator, p.Config, p.Scrubs}),
 			group.handlers(), backupOps(p.Coordinator), clockOps(p.Coordinator), formatOps(p.Coordinator))
-		all = append(all, ops.JobStart.Handle(func(_ context.Context, q *ops.JobStartRequest, _ ops.Progress) (*ops.JobInfo, error) {
+		all = append(all, eraseOp(p), ops.JobStart.Handle(func(_ context.Context, q *ops.JobStartRequest, _ ops.Progress) (*ops.JobInfo, error) {
 			return p.Jobs.Start(q, o.Leading())
 		}))
 	}

@@ -1,0 +1,151 @@
+package command
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/client"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+)
+
+// purged is the output of undo purge.
+type purged struct {
+	*ops.UndoPurgeAnswer
+	Erase *ops.UndoEraseAnswer `json:"erase,omitempty"`
+}
+
+func newUndoPurge(e *env) *cobra.Command {
+	var yes, erase bool
+	var incomplete error
+	q := new(ops.UndoPurgeRequest)
+	c := &cobra.Command{
+		Use: "purge [BUCKET[/PREFIX]] --yes", Short: "Permanently erase deleted and overwritten objects",
+		Long: "Erase what soft delete keeps of a key, a prefix or a bucket, which may be deleted, or with --all of all " +
+			"buckets. This cannot be undone. Objects that exist stay, and snapshots keep theirs until they are removed. " +
+			"For a key or a prefix, the exit code is then 8.\n\n" +
+			"No request can read the objects afterwards. Their bytes stay in the store's files until that space is " +
+			"compacted or reused, and in backups.\n\n" +
+			"With --erase, the command returns only when the contents, names and metadata of the objects are gone from " +
+			"the files of all coordinators and volumes. That rewrites all metadata and every segment with deleted data, " +
+			"so it requires root credentials. It names whatever it could not erase, such as an unreachable disk, and " +
+			"then exits with 8; run it again to complete the erasure. It does not overwrite backups, logs, exports or " +
+			"the freed blocks of a disk.",
+		Example: "  minikv undo purge photos --yes\n  minikv undo purge crm/people/4711.json --exact --erase --yes",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if q.All {
+				return argsOf(0, 0)(cmd, args)
+			}
+			return argsOf(1, 1)(cmd, args)
+		},
+	}
+	c.Flags().BoolVar(&q.All, "all", false, "purge all buckets of the store")
+	c.Flags().BoolVar(&q.Exact, "exact", false, "only the key that equals PREFIX")
+	c.Flags().BoolVar(&erase, "erase", false, "also remove the objects from the store's files, and wait for that")
+	c.Flags().BoolVar(&yes, "yes", false, "confirm that the objects are permanently erased")
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (a purged, err error) {
+		if !yes {
+			return a, usagef("a purge cannot be undone: see what is kept with minikv undo status, and confirm with --yes")
+		}
+		if q.Bucket, q.Prefix, err = cutBucket(argAt(args, 0)); err != nil {
+			return a, err
+		}
+		if erase {
+			a, err = purgeAndErase(ctx, e, cl, q)
+		} else {
+			a.UndoPurgeAnswer, err = ops.Call(ctx, cl, ops.UndoPurge, q, nil)
+		}
+		switch {
+		case err != nil:
+		case erase && len(a.Erase.Left) > 0:
+			incomplete = leftOutError{"the erasure is not complete: resolve what is left, and run the command again"}
+		case a.Left > 0:
+			incomplete = leftOutError{"some of the objects are still kept"}
+		case erase && q.Prefix != "" && len(a.Erase.Shared) > 0:
+			incomplete = leftOutError{"other keys still have some of the data: delete and purge them too"}
+		}
+		return a, err
+	}, func(a purged) error { return printPurged(e, q, a) })
+	c.PostRunE = func(*cobra.Command, []string) error { return incomplete }
+	return c
+}
+
+// purgeAndErase purges nothing unless the caller and the store can erase.
+func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPurgeRequest) (a purged, err error) {
+	j := newJob(e)
+	defer j.end()
+	j.progress("looking for copies that share the data")
+	request := &ops.UndoEraseRequest{Bucket: q.Bucket, All: q.All, Prefix: q.Prefix, Exact: q.Exact, DryRun: true}
+	before, err := ops.Call(ctx, cl, ops.UndoErase, request, nil)
+	switch {
+	case errs.Is(err, errs.AccessDenied):
+		return a, fmt.Errorf("nothing was purged: --erase rewrites the files of the whole store, and requires root credentials: %w", err)
+	case errs.Is(err, errs.Unsupported):
+		return a, leftOutError{"nothing was purged: the gateway or the leader runs a version of minikv without --erase; upgrade it (see minikv node list)"}
+	case err != nil:
+		return a, fmt.Errorf("nothing was purged: %w", err)
+	case before.Paused:
+		return a, leftOutError{"nothing was purged: " + before.Left[0]}
+	}
+	e.interrupted = "the erasure is not complete; run the command again"
+	j.progress("purging")
+	a.UndoPurgeAnswer, err = ops.Call(ctx, cl, ops.UndoPurge, q, nil)
+	if errs.Is(err, errs.NoSuchBucket) { // an earlier purge may have removed the last of it
+		a.UndoPurgeAnswer, err = &ops.UndoPurgeAnswer{Notes: []string{"there is no bucket " + q.Bucket + ", and none is kept that was deleted"}}, nil
+	}
+	if err != nil {
+		return a, err
+	}
+	request.DryRun = false
+	a.Erase, err = ops.Call(ctx, cl, ops.UndoErase, request, func(event json.RawMessage) error {
+		var step ops.UndoEraseEvent
+		err := json.Unmarshal(event, &step)
+		j.progress("%s", step.Step)
+		return err
+	})
+	if err != nil {
+		for _, text := range slices.Concat(a.Notes, before.Shared) { // a second run no longer finds the copies
+			fmt.Fprintf(e.err, "note: %s\n", text)
+		}
+		return a, fmt.Errorf("purged %d objects, but the erasure is not complete; run the command again: %w", a.Objects, err)
+	}
+	a.Erase.Shared = before.Shared
+	return a, nil
+}
+
+func printPurged(e *env, q *ops.UndoPurgeRequest, a purged) (err error) {
+	line := func(format string, args ...any) { _, err = fmt.Fprintf(e.out, format+"\n", args...) }
+	line("purged %d objects (%s on volumes)", a.Objects, bytesText(a.Bytes))
+	if a.Snapshots > 0 && q.Prefix == "" {
+		line("%d snapshots still hold their objects: remove them with minikv snapshot rm", a.Snapshots)
+	}
+	for _, note := range a.Notes {
+		line("note: %s", note)
+	}
+	r := a.Erase
+	if r == nil {
+		return err
+	}
+	if len(r.Left) == 0 {
+		line("erased from the files of %d coordinators and %d volumes", r.Coordinators, r.Volumes)
+	}
+	for _, text := range r.Left {
+		line("left: %s", text)
+	}
+	for _, text := range r.Shared {
+		line("stays: %s", text)
+	}
+	if r.Existing > 0 {
+		line("note: %d objects, versions or delete markers with these keys exist, and stay", r.Existing)
+	}
+	if r.Undecided > 0 {
+		line("note: %d blobs of failed or running writes belong to no object, and stay until garbage collection", r.Undecided)
+	}
+	line("note: backups, logs, audit logs, exports, removed disks and freed blocks of the file system or SSD are not overwritten")
+	line("note: earlier metadata backups may refer to deleted data that is now gone: take a new one")
+	return err
+}

@@ -1,0 +1,237 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"minikv/coordinator/meta"
+	"minikv/coordinator/upkeep"
+	"minikv/internal/errs"
+	"minikv/internal/integrity"
+	"minikv/internal/object"
+	"minikv/internal/pace"
+	"minikv/proto/metapb"
+)
+
+// An erasure has two parts. The leader removes the rows and blobs that purged objects have left
+// (Forget). Then each coordinator replaces the files that had those rows (EraseFiles).
+
+const (
+	eraseEvery = 100 * time.Millisecond
+	// readersWaitMax bounds the wait for reads that are in flight. It covers the time for which a new
+	// leader knows of no readers.
+	readersWaitMax = 20 * time.Second
+	// deliveryWaitMax bounds the wait for the targets of a change feed.
+	deliveryWaitMax = 10 * time.Second
+	// queuePasses is how often data can enter the deletion queue: as the uploads of a deleted bucket,
+	// as a body, and as a run.
+	queuePasses = 3
+)
+
+// Sharers is that of meta.Machine, at the leader.
+func (c *Coordinator) Sharers(ctx context.Context, scope meta.Scope, owner string) (found []string, err error) {
+	err = c.node.Search(ctx, func(m *meta.Machine) (err error) {
+		found, err = m.Sharers(ctx, scope, owner)
+		return err
+	})
+	return found, err
+}
+
+// Forgotten is the result of Forget.
+type Forgotten struct {
+	Index    uint64   // of an entry after which the rows are gone
+	Left     []string // what could not be removed, and why
+	Existing uint64   // see meta.Traces
+}
+
+// Forget removes the rows that name the removed objects of a scope, and works off the whole
+// deletion queue as soon as no read needs it. The store must not be paused after a restore.
+func (c *Coordinator) Forget(ctx context.Context, scope meta.Scope) (f Forgotten, err error) {
+	const op = "coordinator.Forget"
+	var t *meta.Traces
+	for more := true; more; {
+		err = c.node.Search(ctx, func(m *meta.Machine) (err error) {
+			t, err = m.Traces(ctx, scope)
+			return err
+		})
+		if err != nil {
+			return f, errs.Wrap(op, err)
+		}
+		if len(t.Uploads)+len(t.Restores) == 0 {
+			break
+		}
+		if c.node.Cluster().GetLevel() < object.LevelSettings { // the command would raise it
+			t.Left = append(t.Left, fmt.Sprintf("below format level %d, the records of multipart uploads and restore jobs keep the names "+
+				"of purged keys: run minikv format raise", object.LevelSettings))
+			break
+		}
+		if err := c.prune(ctx, &metapb.PruneCompleted{Uploads: t.Uploads, Restores: t.Restores}); err != nil {
+			return f, errs.Wrap(op, err)
+		}
+		more = t.More
+	}
+	f.Left, f.Existing = t.Left, t.Existing
+	for _, step := range []func(context.Context, *meta.Traces) ([]string, error){c.drainQueue, c.dropChanges, c.dropResults} {
+		left, err := step(ctx, t)
+		if err != nil {
+			return f, errs.Wrap(op, err)
+		}
+		f.Left = append(f.Left, left...)
+	}
+	f.Index = c.node.Applied()
+	return f, nil
+}
+
+func (c *Coordinator) prune(ctx context.Context, op *metapb.PruneCompleted) error {
+	cmd := &metapb.Command{Op: &metapb.Command_PruneCompleted{PruneCompleted: op}}
+	cmd.Level = meta.LevelOf(cmd)
+	_, err := upkeep.Propose(ctx, c, "coordinator.prune", cmd)
+	return err
+}
+
+// drainQueue collects what is in the deletion queue, without waiting for Config.QueueDelay.
+func (c *Coordinator) drainQueue(ctx context.Context, _ *meta.Traces) (left []string, err error) {
+	for pass := 0; pass < queuePasses && len(left) == 0; pass++ {
+		upTo := c.node.Applied()
+		if queued, err := upkeep.Queued(ctx, c, upTo); !queued {
+			return nil, err
+		}
+		for late := time.Now().Add(readersWaitMax); c.unread() < upTo && time.Now().Before(late); {
+			if err := pace.Sleep(ctx, eraseEvery); err != nil {
+				return nil, err
+			}
+		}
+		if unread := c.unread(); unread < upTo {
+			upTo = unread
+			left = append(left, "deleted data stays for reads that may need it: a long download is in progress, or a gateway does not answer")
+		}
+		for queued := true; queued; {
+			did, err := c.collectAll(ctx, upTo)
+			if did.Waited > 0 && ctx.Err() == nil {
+				return append(left, "deleted data stays in the deletion queue until all its volumes answer"), nil
+			}
+			if err == nil {
+				queued, err = upkeep.Queued(ctx, c, upTo)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return left, nil
+}
+
+// collectAll goes once through the deletion queue up to an entry, also past volumes that fail.
+func (c *Coordinator) collectAll(ctx context.Context, upTo uint64) (all upkeep.Collected, err error) {
+	var place upkeep.Place
+	for more := true; more; more = place.Midway() {
+		c.collecting.Lock()
+		did, err := upkeep.Collect(ctx, c, c.cfg.Blobs, upTo, &place)
+		c.collecting.Unlock()
+		if all.Waited += did.Waited; err != nil && did.Waited == 0 || ctx.Err() != nil {
+			return all, cmp.Or(err, ctx.Err())
+		}
+	}
+	return all, nil
+}
+
+// dropChanges trims each feed up to the last change of a purged object, but not beyond what its
+// targets have got.
+func (c *Coordinator) dropChanges(ctx context.Context, t *meta.Traces) (left []string, err error) {
+	for late := time.Now().Add(deliveryWaitMax); len(t.Changes) > 0; {
+		a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Feeds{Feeds: &metapb.FeedsQuery{ForTrimming: true}}})
+		if err != nil {
+			return nil, err
+		}
+		left = nil
+		for _, s := range a.GetFeeds().GetFeeds() {
+			last := t.Changes[string(s.BucketId)]
+			if last == nil || last.Number <= s.Feed.Floor || last.Offset < s.Feed.FloorOffset {
+				continue
+			}
+			if s.Sent < last.Number {
+				left = append(left, fmt.Sprintf("the change feed of %s keeps changes of purged objects until its notification and "+
+					"replication targets have got them: see minikv worker ls", s.Feed.Bucket))
+				continue
+			}
+			trim := &metapb.TrimFeed{BucketId: s.BucketId, Bytes: last.Offset - s.Feed.FloorOffset + 1}
+			if _, err := upkeep.Propose(ctx, c, "coordinator.TrimFeed", &metapb.Command{Op: &metapb.Command_TrimFeed{TrimFeed: trim}}); err != nil {
+				return nil, err
+			}
+		}
+		if len(left) == 0 || time.Now().After(late) {
+			break
+		}
+		if err := pace.Sleep(ctx, eraseEvery); err != nil {
+			return nil, err
+		}
+	}
+	return left, nil
+}
+
+// dropResults does for idle and dead gateways what their next command would: it forgets the
+// results that they have got. A gateway that still lacks one sees that its session has ended, and
+// does not repeat the command (I3).
+func (c *Coordinator) dropResults(ctx context.Context, t *meta.Traces) ([]string, error) {
+	for session, sequence := range t.Results {
+		renew := &metapb.Command_RenewSession{RenewSession: new(metapb.RenewSession)}
+		if _, err := c.Propose(ctx, &metapb.Command{Session: []byte(session), LowestOutstanding: sequence + 1, Op: renew}); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+// KeepAppending proposes entries that change nothing until ctx ends. EraseFiles needs them, on any
+// coordinator.
+func (c *Coordinator) KeepAppending(ctx context.Context) {
+	for pace.Sleep(ctx, eraseEvery) == nil {
+		_ = c.prune(ctx, new(metapb.PruneCompleted)) // EraseFiles reports that entries are lacking
+	}
+}
+
+// AwaitApplied waits for a limited time until this coordinator has applied an entry.
+func (c *Coordinator) AwaitApplied(ctx context.Context, index uint64) error {
+	return c.node.AwaitApplied(ctx, index)
+}
+
+// eraseSpace is the room that EraseFiles needs besides a copy of the database: for a segment of the
+// log, and for rows that are only in memory.
+const eraseSpace = 128 << 20
+
+// EraseFiles replaces this coordinator's files that may have rows which were deleted up to an
+// entry.
+func (c *Coordinator) EraseFiles(ctx context.Context, index uint64) error {
+	const op = "coordinator.EraseFiles"
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	select {
+	case c.scrubber.turn <- struct{}{}:
+		defer func() { <-c.scrubber.turn }()
+	case <-ctx.Done():
+		return errs.Wrap(op, ctx.Err())
+	}
+	if err := c.node.AwaitApplied(ctx, index); err != nil {
+		return errs.Wrap(op, err)
+	}
+	free, total, err := c.cfg.Space()
+	if err != nil {
+		return errs.Wrap(op, err)
+	}
+	if need := c.node.StateBytes() + max(eraseSpace, c.cfg.MinFree(total)); total > 0 && free < need {
+		return errs.E(op, errs.StorageFull, "a new copy of the metadata needs %d MiB of free space, and there are %d MiB", need>>20, free>>20)
+	}
+	// Damage is repaired first: reading a damaged table ends the process, and the files that are
+	// about to be removed may be needed for the repair.
+	found, err := c.scrubCopies(ctx, integrity.Reading{}, true)
+	if err != nil {
+		return errs.Wrap(op, err)
+	}
+	if found = unrepaired(found); len(found) > 0 {
+		return errs.E(op, errs.Corrupt, "it is damaged (%s): run minikv verify --deep --repair", integrity.Describe(found))
+	}
+	return c.node.Erase(ctx)
+}

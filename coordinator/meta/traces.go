@@ -1,0 +1,356 @@
+package meta
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/coordinator/kv"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// This file finds the rows outside the history that have the names, metadata or data of purged
+// objects. It reads whole tables, and changes nothing.
+
+// Scope is the keys of a purge.
+type Scope struct {
+	Bucket string // "": all buckets
+	Prefix string
+	Exact  bool
+}
+
+func (s Scope) hasKey(key string) bool {
+	return key != "" && strings.HasPrefix(key, s.Prefix) && (!s.Exact || key == s.Prefix)
+}
+
+// Traces is what the metadata still says of the removed objects of a Scope.
+type Traces struct {
+	// Commands can remove these.
+	Changes  map[string]*metapb.ChangeRow // by bucket id, the newest such change of its feed
+	Uploads  [][]byte                     // ids of CompletedRows
+	Restores [][]byte                     // ids of restore jobs that have ended
+	Results  map[string]uint64            // by session, the last sequence whose result may have names
+	More     bool                         // there are more than tracesMax uploads
+
+	Left     []string // the other rows, in words
+	Existing uint64   // objects, versions and delete markers below the prefix, if there is one
+}
+
+// Limits of what is held in memory.
+const (
+	tracesMax    = pruneLimitMax - restoresMax // they fit into one command
+	purgedIDsMax = 1 << 20                     // of the data that Sharers looks for; about 64 MiB
+	sharersMax   = 20                          // that are named
+)
+
+// tracer searches one state. After a failure, its methods do nothing.
+type tracer struct {
+	ctx     context.Context
+	r       kv.Reader
+	scope   Scope
+	buckets map[string]*metapb.BucketRow // by id; also the deleted ones of which something is kept
+	err     error
+}
+
+func (m *Machine) trace(ctx context.Context, scope Scope, f func(*tracer)) error {
+	s := m.db.Snapshot()
+	t := &tracer{ctx: ctx, r: s, scope: scope, buckets: map[string]*metapb.BucketRow{}}
+	add := func(b *metapb.BucketRow) {
+		if b != nil {
+			t.buckets[string(b.Id)] = b
+		}
+	}
+	eachRow(t, []byte{tableFeeds}, func(_ []byte, f *metapb.FeedRow) { add(f.Deleted) })
+	eachRow(t, []byte{tableHistories}, func(_ []byte, h *metapb.HistoryRow) { add(h.Deleted) })
+	eachRow(t, []byte{tableBuckets}, func(_ []byte, b *metapb.BucketRow) { add(b) })
+	f(t)
+	return errs.Wrap("meta.trace", cmpErr(t.err, s.Close()))
+}
+
+// eachRow calls f with the rows that begin with a prefix, and their keys without the table.
+func eachRow[R any, P interface {
+	*R
+	proto.Message
+}](t *tracer, prefix []byte, f func(key []byte, row P)) {
+	if t.err != nil {
+		return
+	}
+	t.fail(scanTable(t.r, prefix, func(k, v []byte) (bool, error) {
+		row := P(new(R))
+		err := cmpErr(decodeRow(v, row), t.ctx.Err())
+		if err == nil {
+			f(k[1:], row)
+		}
+		return t.err == nil, err
+	}))
+}
+
+func (t *tracer) fail(err error) { t.err = cmpErr(t.err, err) }
+
+// has reports whether a key is in the scope. A bucket of which nothing is kept may have had any
+// name.
+func (t *tracer) has(bucket []byte, key string) bool {
+	b := t.buckets[string(bucket)]
+	return t.scope.hasKey(key) && (t.scope.Bucket == "" || b == nil || b.Name == t.scope.Bucket)
+}
+
+// exists reports whether a key has a version, or any if that is nil.
+func (t *tracer) exists(bucket []byte, key string, version []byte) (found bool) {
+	cur := new(metapb.ObjectRow)
+	current, err := load(t.r, objectKey(bucket, key), cur)
+	t.fail(err)
+	s, err := stackOf(t.r, bucket, key)
+	if t.fail(err); version == nil {
+		return current || s.Marker != nil
+	}
+	found, err = hasVersion(t.r, bucket, key, version, cur, s)
+	t.fail(err)
+	return found
+}
+
+// removed reports whether a key is in the scope, and has no object or delete marker.
+func (t *tracer) removed(bucket []byte, key string) bool {
+	return t.has(bucket, key) && !t.exists(bucket, key, nil)
+}
+
+func (t *tracer) escapedKey(k []byte) string {
+	key, _, err := cutEscaped(k[bucketIDLen:])
+	t.fail(err)
+	return key
+}
+
+// eachInScope is eachRow for a table whose keys are a bucket id and an object's key, which may be
+// escaped. It reads only the rows of the scope.
+func eachInScope[R any, P interface {
+	*R
+	proto.Message
+}](t *tracer, table byte, escaped bool, f func(bucket []byte, key string, row P)) {
+	for _, b := range t.buckets {
+		if t.scope.Bucket != "" && b.Name != t.scope.Bucket {
+			continue
+		}
+		prefix := named(table, b.Id, t.scope.Prefix)
+		if escaped {
+			prefix = appendEscapedOpen(tableKey(table, b.Id), t.scope.Prefix)
+		}
+		eachRow(t, prefix, func(k []byte, row P) {
+			key := string(k[bucketIDLen:])
+			if escaped {
+				key = t.escapedKey(k)
+			}
+			if t.scope.hasKey(key) {
+				f(b.Id, key, row)
+			}
+		})
+	}
+}
+
+// Traces searches the metadata for the removed objects of a scope.
+func (m *Machine) Traces(ctx context.Context, scope Scope) (*Traces, error) {
+	a := &Traces{Changes: map[string]*metapb.ChangeRow{}, Results: map[string]uint64{}}
+	return a, m.trace(ctx, scope, func(t *tracer) {
+		t.findRemovable(a)
+		a.Left = t.findLeft()
+		if scope.Prefix == "" {
+			return
+		}
+		count := func([]byte, string, *metapb.ObjectRow) { a.Existing++ }
+		eachInScope(t, tableObjects, false, count)
+		eachInScope(t, tableVersions, true, count)
+		eachInScope(t, tableStacks, false, func(_ []byte, _ string, s *metapb.StackRow) {
+			if s.Marker != nil {
+				a.Existing++
+			}
+		})
+	})
+}
+
+func (t *tracer) findRemovable(a *Traces) {
+	eachRow(t, []byte{tableChanges}, func(k []byte, c *metapb.ChangeRow) {
+		if b := k[:bucketIDLen]; t.has(b, c.Key) && (len(c.Version) == 0 || !t.exists(b, c.Key, c.Version)) || t.removed(b, c.OtherKey) {
+			a.Changes[string(b)] = c
+		}
+	})
+	eachRow(t, []byte{tableCompleted}, func(id []byte, c *metapb.CompletedRow) {
+		if !t.has(c.BucketId, c.Key) || t.exists(c.BucketId, c.Key, c.Result.GetVersion()) {
+			return
+		}
+		if a.More = len(a.Uploads) == tracesMax; !a.More {
+			a.Uploads = append(a.Uploads, bytes.Clone(id))
+		}
+	})
+	eachRow(t, []byte{tableRestores}, func(_ []byte, job *metapb.RestoreRow) {
+		if job.EndedMs != 0 && t.namesRemoved(job) {
+			a.Restores = append(a.Restores, job.Id)
+		}
+	})
+	eachRow(t, []byte{tableResults}, func(k []byte, r *metapb.Result) {
+		refused := r.Failed || slices.ContainsFunc(r.GetDeletes().GetResults(), (*metapb.DeleteResult).GetFailed)
+		if refused || r.GetUpload() != nil || r.GetBatch() != nil || r.GetRestore() != nil || r.GetWorker() != nil || len(r.GetTrimmed().GetNext()) > 0 {
+			a.Results[string(k[:idLen])] = binary.BigEndian.Uint64(k[idLen:])
+		}
+	})
+}
+
+func (t *tracer) namesRemoved(job *metapb.RestoreRow) bool {
+	return slices.ContainsFunc(append([]string{job.Spec.GetPrefix(), job.Cursor}, job.Conflicts...), func(key string) bool {
+		return t.removed(job.BucketId, key)
+	})
+}
+
+// findLeft describes the rows that the store still needs.
+func (t *tracer) findLeft() []string {
+	left := map[string]bool{}
+	add := func(bucket []byte, format string) {
+		name := "a deleted bucket"
+		if b := t.buckets[string(bucket)]; b != nil {
+			name = b.Name
+		}
+		left[fmt.Sprintf(format, name)] = true
+	}
+	eachInScope(t, tablePast, true, func(b []byte, _ string, p *metapb.PastRow) {
+		if p.Spared {
+			add(b, "snapshots of %s hold purged objects: minikv snapshot ls lists them, and minikv snapshot rm removes one")
+		}
+	})
+	eachInScope(t, tableGone, false, func(b []byte, key string, _ *metapb.StackRow) { // the rows are empty
+		if t.removed(b, key) {
+			add(b, "%s keeps the names of deleted keys while it has an origin, which may have the objects: see minikv origin end")
+		}
+	})
+	if t.scope.Prefix != "" {
+		eachInScope(t, tableUploads, true, func(b []byte, _ string, _ *metapb.UploadRow) {
+			add(b, "%s has incomplete multipart uploads of these keys: abort them")
+		})
+	}
+	eachRow(t, []byte{tableParked}, func(k []byte, p *metapb.ParkedRow) {
+		if b := k[:bucketIDLen]; t.removed(b, p.Key) || t.has(b, p.Key) && len(p.Version) > 0 && !t.exists(b, p.Key, p.Version) {
+			add(b, "the replication of %s has parked or skipped changes of purged objects: see minikv replicate status")
+		}
+	})
+	eachRow(t, []byte{tableWorkers}, func(_ []byte, w *metapb.WorkerRow) {
+		if r := w.Replication; t.removed(w.BucketId, r.GetOmittedKey()) || t.removed(w.BucketId, r.GetWalk().GetCursor()) {
+			add(w.BucketId, "the replication status of %s names a purged key: run minikv replicate resync")
+		}
+	})
+	eachRow(t, []byte{tableDue}, func(_ []byte, d *metapb.DueRow) {
+		if t.removed(d.BucketId, d.Key) {
+			add(d.BucketId, "the name of a purged key of %s stays until its time to live has passed")
+		}
+	})
+	eachRow(t, []byte{tableRestores}, func(_ []byte, job *metapb.RestoreRow) {
+		if job.EndedMs == 0 && t.namesRemoved(job) {
+			add(job.BucketId, "a running restore job of %s names a purged key: see minikv undo jobs")
+		}
+	})
+	eachRow(t, walkKey, func(_ []byte, w *metapb.WalkRow) {
+		for _, b := range t.buckets {
+			if b.Name == w.Walk.GetBucket() && t.removed(b.Id, w.Walk.GetAfter()) {
+				add(b.Id, "the lifecycle rules of %s are being applied, and have stopped at a purged key")
+			}
+		}
+	})
+	return slices.Sorted(maps.Keys(left))
+}
+
+// dataID identifies the run, body or inline bytes of an object; "": it has none.
+func dataID(o *metapb.ObjectRow) string {
+	switch run := object.RunOf(o); {
+	case run != nil:
+		return string(runKey(run.Base))
+	case len(o.GetBodyId()) > 0:
+		return string(bodyKey(o.BodyId))
+	case o.GetInline():
+		return string(inlineKey(inlineOf(o)))
+	}
+	return ""
+}
+
+// Sharers describes what keeps the data of the objects that a purge of a scope would drop: copies,
+// renamed objects and the history of other keys. It names keys only in the buckets of one owner.
+func (m *Machine) Sharers(ctx context.Context, scope Scope, owner string) (found []string, err error) {
+	err = m.trace(ctx, scope, func(t *tracer) {
+		ids, all := t.purgedData()
+		if !all {
+			found = append(found, fmt.Sprintf("only the first %d objects were checked for copies that share their data", purgedIDsMax))
+		}
+		if len(ids) == 0 {
+			return
+		}
+		more := 0
+		check := func(what string, k []byte, escaped bool, id string) {
+			b := t.buckets[string(k[:bucketIDLen])]
+			if !ids[id] || b == nil {
+				return
+			}
+			key := string(k[bucketIDLen:])
+			if escaped {
+				key = t.escapedKey(k)
+			}
+			name := fmt.Sprintf("%q", b.Name+"/"+key)
+			if b.Owner != owner {
+				name = "a key in " + b.Name
+			}
+			switch text := fmt.Sprintf("%s %s shares data with a purged object", what, name); {
+			case slices.Contains(found, text):
+			case len(found) < sharersMax:
+				found = append(found, text)
+			default:
+				more++
+			}
+		}
+		eachRow(t, []byte{tableObjects}, func(k []byte, o *metapb.ObjectRow) { check("the object of", k, false, dataID(o)) })
+		eachRow(t, []byte{tableVersions}, func(k []byte, o *metapb.ObjectRow) { check("a version of", k, true, dataID(o)) })
+		eachRow(t, []byte{tableUploads}, func(k []byte, u *metapb.UploadRow) { check("an upload of", k, true, string(bodyKey(u.Id))) })
+		eachRow(t, []byte{tablePast}, func(k []byte, p *metapb.PastRow) {
+			if id := dataID(p.Was); ids[id] && !t.has(k[:bucketIDLen], t.escapedKey(k)) {
+				check("the history of", k, true, id)
+			}
+		})
+		if more > 0 {
+			found = append(found, fmt.Sprintf("%d more objects share data with purged objects", more))
+		}
+	})
+	return found, err
+}
+
+// purgedData returns the dataIDs of the scope's history, those of their parts, and those of the
+// bodies that have a part with the same data. all is false if there are too many.
+func (t *tracer) purgedData() (ids map[string]bool, all bool) {
+	ids, all = map[string]bool{}, true
+	add := func(id string) {
+		if all = all && len(ids) < purgedIDsMax; all && id != "" {
+			ids[id] = true
+		}
+	}
+	runOf := func(s *metapb.Slice) string { return string(runKey(object.RunOfSlice(s).GetBase())) }
+	eachInScope(t, tablePast, true, func(b []byte, key string, p *metapb.PastRow) {
+		id := dataID(p.Was)
+		if !all || ids[id] || t.exists(b, key, p.Was.Version) {
+			return
+		}
+		if add(id); len(p.Was.BodyId) > 0 {
+			eachRow(t, tableKey(tableParts, p.Was.BodyId), func(_ []byte, part *metapb.PartRow) {
+				for _, s := range part.Slices {
+					add(runOf(s))
+				}
+			})
+		}
+	})
+	if len(ids) > 0 {
+		eachRow(t, []byte{tableParts}, func(k []byte, part *metapb.PartRow) {
+			if slices.ContainsFunc(part.Slices, func(s *metapb.Slice) bool { return ids[runOf(s)] }) {
+				add(string(bodyKey(k[:idLen])))
+			}
+		})
+	}
+	return ids, all
+}

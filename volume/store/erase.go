@@ -1,0 +1,167 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/internal/errs"
+	"minikv/volume/index"
+	"minikv/volume/record"
+	"minikv/volume/segment"
+)
+
+// Erase rewrites every segment that may have bytes of a blob that was dropped before the call, also
+// those that are being appended to. It returns what it could not remove, each with its reason:
+// files with damaged data stay, because they may have the last copy of a live blob. Errors are
+// those of CompactNow.
+func (st *Store) Erase(ctx context.Context) (left []string, err error) {
+	const op = "store.Erase"
+	inner, leave, err := st.janitor.task(ctx)
+	if err != nil {
+		return nil, errs.Wrap(op, err)
+	}
+	defer leave()
+	marked, err := st.markForErasure(inner)
+	if err == nil {
+		r := compactRun{st: st, dead: 2, upTo: segment.NumberMax, begin: time.Now()} // no share is enough: only marked ones
+		err = r.run(inner)
+	}
+	if err != nil {
+		return nil, errs.Wrap(op, cmp.Or(context.Cause(inner), err))
+	}
+	if err := st.tidy(inner); err != nil { // the background compaction may have emptied the last one
+		return nil, errs.Wrap(op, err)
+	}
+	left, err = st.unerased(marked)
+	return left, errs.Wrap(op, err)
+}
+
+// markForErasure seals and marks the segments that Erase must rewrite.
+func (st *Store) markForErasure(ctx context.Context) (marked []*seg, err error) {
+	// A compaction that is under way may still append a copy of a blob that was dropped meanwhile.
+	if err := st.compaction.take(ctx); err != nil {
+		return nil, err
+	}
+	defer st.compaction.give()
+	for _, s := range slices.Collect(maps.Values(*st.segments.Load())) {
+		dead, err := st.hasDeadBytes(ctx, s)
+		if (*st.segments.Load())[uint32(s.Number)] != s {
+			continue // it was removed meanwhile
+		}
+		if err == nil && dead {
+			err = st.mark(s)
+			marked = append(marked, s)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return marked, nil
+}
+
+func (st *Store) logOf(s *seg) *log {
+	if s.Kind == segment.Large {
+		return st.large
+	}
+	return st.small
+}
+
+func (st *Store) mark(s *seg) error {
+	st.janitor.tidy.Lock()
+	defer st.janitor.tidy.Unlock()
+	st.mu.Lock()
+	s.erase, s.tried, s.keep = true, 0, 0
+	active := s.end == 0
+	st.mu.Unlock()
+	if !active {
+		return nil
+	}
+	return st.logOf(s).sealEarly(s)
+}
+
+func (st *Store) erasing(s *seg) bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return s.erase
+}
+
+// writtenEnd returns up to where a segment has whole records, and whether it is sealed there.
+func (st *Store) writtenEnd(s *seg) (end int64, sealed bool, err error) {
+	sealedAt := func() int64 {
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		return s.end
+	}
+	if end = sealedAt(); end > 0 {
+		return end, true, nil
+	}
+	st.janitor.tidy.Lock()
+	defer st.janitor.tidy.Unlock()
+	release, err := st.logOf(s).park()
+	if err != nil {
+		return 0, false, err
+	}
+	defer release()
+	if end = sealedAt(); end > 0 {
+		return end, true, nil
+	}
+	return s.Pos(), false, nil
+}
+
+// hasDeadBytes reports whether a segment has anything but live blobs and control records: a dead
+// blob, a second copy, damage, or beyond its end what a crash or a failed write has left.
+func (st *Store) hasDeadBytes(ctx context.Context, s *seg) (dead bool, err error) {
+	end, sealed, err := st.writtenEnd(s)
+	if err != nil {
+		return false, err
+	}
+	gaps, err := s.Scan(segment.HeaderLen, end, func(off int64, h record.Header, _ []byte) error {
+		if h.Type != record.Blob || dead {
+			return nil
+		}
+		e, ok, err := st.lookupSure(h.ID)
+		dead = !ok || e.State() >= index.Dropped || e.Segment != uint32(s.Number) || e.Off() != off
+		return cmp.Or(err, ctx.Err())
+	})
+	if dead = dead || len(gaps) > 0; dead || err != nil || !sealed {
+		return dead, err
+	}
+	for at := end; at < s.Capacity && !dead && ctx.Err() == nil; at += mib {
+		dead = slices.ContainsFunc(s.Raw(at, int(min(s.Capacity-at, mib))), func(b byte) bool { return b != 0 })
+	}
+	return dead, ctx.Err()
+}
+
+// unerased names the marked segments that are still there, and the segment files that are not in
+// use.
+func (st *Store) unerased(marked []*seg) (left []string, err error) {
+	names, err := st.o.FS.List(st.dir)
+	if err != nil {
+		return nil, errs.WrapKind("", errs.Unavailable, err)
+	}
+	slices.Sort(names)
+	damage := st.Damage()
+	for _, name := range names {
+		base := strings.TrimSuffix(strings.TrimSuffix(name, checkedSuffix), lostSuffix)
+		number, _, ok := segment.ParseName(base)
+		s, why := (*st.segments.Load())[uint32(number)], ""
+		switch {
+		case !ok:
+		case strings.HasSuffix(name, checkedSuffix):
+			why = "has damaged data that was set aside: remove it if minikv verify --deep finds nothing lost"
+		case name != base || s == nil && slices.ContainsFunc(damage, func(d Damage) bool { return d.Segment == name }):
+			why = "has damaged data: run minikv verify --deep --repair"
+		case slices.Contains(marked, s):
+			why = "has live data that cannot be read or moved: run minikv verify --deep --repair"
+		}
+		if why != "" {
+			left = append(left, fmt.Sprintf("%s %s", st.o.FS.PathJoin(st.dir, name), why))
+		}
+	}
+	return left, nil
+}
