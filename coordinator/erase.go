@@ -59,15 +59,15 @@ func (c *Coordinator) Forget(ctx context.Context, scope meta.Scope) (f Forgotten
 		if err != nil {
 			return f, errs.Wrap(op, err)
 		}
-		if len(t.Uploads)+len(t.Restores) == 0 {
+		if meta.Named(t.Prune) == 0 {
 			break
 		}
 		if c.node.Cluster().GetLevel() < object.LevelSettings { // the command would raise it
-			t.Left = append(t.Left, fmt.Sprintf("below format level %d, the records of multipart uploads and restore jobs keep the names "+
-				"of purged keys: run minikv format raise", object.LevelSettings))
+			t.Left = append(t.Left, fmt.Sprintf("below format level %d, the metadata keeps the names of some purged keys: "+
+				"run minikv format raise", object.LevelSettings))
 			break
 		}
-		if err := c.prune(ctx, &metapb.PruneCompleted{Uploads: t.Uploads, Restores: t.Restores}); err != nil {
+		if err := c.prune(ctx, t.Prune); err != nil {
 			return f, errs.Wrap(op, err)
 		}
 		more = t.More

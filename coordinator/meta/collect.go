@@ -156,7 +156,7 @@ func (t *txn) pruneCompleted(op *metapb.PruneCompleted, res *metapb.Result) erro
 	limit := limited(op.Limit, pruneLimitDefault, pruneLimitMax)
 	r := &metapb.ReleaseResult{Done: true}
 	res.Value = &metapb.Result_Released{Released: r}
-	if len(op.Uploads)+len(op.Restores) > 0 {
+	if Named(op) > 0 {
 		return t.pruneNamed(op, r)
 	}
 	return scanTable(t.b, []byte{tableExpiry}, func(k, _ []byte) (bool, error) {
@@ -175,9 +175,14 @@ func (t *txn) pruneCompleted(op *metapb.PruneCompleted, res *metapb.Result) erro
 	})
 }
 
-// pruneNamed forgets the answers of some completed uploads, and some restore jobs that have ended.
+// Named returns how many rows a command names by their id.
+func Named(op *metapb.PruneCompleted) int {
+	return len(op.Uploads) + len(op.Restores) + len(op.Histories)
+}
+
+// pruneNamed forgets records of finished work that name erased keys.
 func (t *txn) pruneNamed(op *metapb.PruneCompleted, r *metapb.ReleaseResult) error {
-	if n := len(op.Uploads) + len(op.Restores); n > pruneLimitMax {
+	if n := Named(op); n > pruneLimitMax {
 		return refuse(errs.Invalid, "%d rows; at most %d at once", n, pruneLimitMax)
 	}
 	for _, id := range op.Uploads {
@@ -197,6 +202,11 @@ func (t *txn) pruneNamed(op *metapb.PruneCompleted, r *metapb.ReleaseResult) err
 		} else if job.EndedMs != 0 {
 			t.remove(restoreKey(id))
 			r.Released++
+		}
+	}
+	for _, id := range op.Histories {
+		if err := t.forgetSweptKey(id); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -61,6 +61,31 @@ func (t *txn) purgeKeys(op *metapb.PurgeHistory, res *metapb.Result) error {
 	return err
 }
 
+// sweptKey returns the key of the last object that was trimmed, if the row still has it.
+func sweptKey(h *metapb.HistoryRow) string {
+	if len(h.Swept) <= versionLen+1 || h.Swept[versionLen] == pastSetting {
+		return ""
+	}
+	_, _, key := cutPlace(h.Swept[:len(h.Swept)-1])
+	return key
+}
+
+// forgetSweptKey moves the place at which trimming continues back to the beginning of its
+// operation, or to the last row of that which a snapshot holds. The same rows follow it.
+func (t *txn) forgetSweptKey(bucket []byte) error {
+	h := new(metapb.HistoryRow)
+	if _, err := t.load(historyKey(bucket), h); err != nil || sweptKey(h) == "" {
+		return err
+	}
+	table, swept := tableKey(tablePastOrder, bucket), h.Swept
+	h.Swept = swept[:versionLen+1]
+	err := scan(t.b, slices.Concat(table, h.Swept), slices.Concat(table, swept), func(k, _ []byte) (bool, error) {
+		h.Swept = append(bytes.Clone(k[len(table):]), 0)
+		return true, nil
+	})
+	return cmpErr(err, t.store(historyKey(bucket), h))
+}
+
 func (t *txn) versionExists(b *metapb.BucketRow, key string, version []byte) (bool, error) {
 	cur, err := t.current(b.Id, key)
 	if err != nil {

@@ -34,11 +34,10 @@ func (s Scope) hasKey(key string) bool {
 // Traces is what the metadata still says of the removed objects of a Scope.
 type Traces struct {
 	// Commands can remove these.
-	Changes  map[string]*metapb.ChangeRow // by bucket id, the newest such change of its feed
-	Uploads  [][]byte                     // ids of CompletedRows
-	Restores [][]byte                     // ids of restore jobs that have ended
-	Results  map[string]uint64            // by session, the last sequence whose result may have names
-	More     bool                         // there are more than tracesMax uploads
+	Changes map[string]*metapb.ChangeRow // by bucket id, the newest such change of its feed
+	Prune   *metapb.PruneCompleted
+	Results map[string]uint64 // by session, the last sequence whose result may have names
+	More    bool              // Prune is full
 
 	Left     []string // the other rows, in words
 	Existing uint64   // objects, versions and delete markers below the prefix, if there is one
@@ -46,9 +45,8 @@ type Traces struct {
 
 // Limits of what is held in memory.
 const (
-	tracesMax    = pruneLimitMax - restoresMax // they fit into one command
-	purgedIDsMax = 1 << 20                     // of the data that Sharers looks for; about 64 MiB
-	sharersMax   = 20                          // that are named
+	purgedIDsMax = 1 << 20 // of the data that Sharers looks for; about 64 MiB
+	sharersMax   = 20      // that are named
 )
 
 // tracer searches one state. After a failure, its methods do nothing.
@@ -155,7 +153,7 @@ func eachInScope[R any, P interface {
 
 // Traces searches the metadata for the removed objects of a scope.
 func (m *Machine) Traces(ctx context.Context, scope Scope) (*Traces, error) {
-	a := &Traces{Changes: map[string]*metapb.ChangeRow{}, Results: map[string]uint64{}}
+	a := &Traces{Changes: map[string]*metapb.ChangeRow{}, Results: map[string]uint64{}, Prune: new(metapb.PruneCompleted)}
 	return a, m.trace(ctx, scope, func(t *tracer) {
 		t.findRemovable(a)
 		a.Left = t.findLeft()
@@ -179,17 +177,28 @@ func (t *tracer) findRemovable(a *Traces) {
 			a.Changes[string(b)] = c
 		}
 	})
-	eachRow(t, []byte{tableCompleted}, func(id []byte, c *metapb.CompletedRow) {
-		if !t.has(c.BucketId, c.Key) || t.exists(c.BucketId, c.Key, c.Result.GetVersion()) {
-			return
+	prune := func(list *[][]byte, id []byte) {
+		if a.More = Named(a.Prune) == pruneLimitMax; !a.More {
+			*list = append(*list, bytes.Clone(id))
 		}
-		if a.More = len(a.Uploads) == tracesMax; !a.More {
-			a.Uploads = append(a.Uploads, bytes.Clone(id))
+	}
+	eachRow(t, []byte{tableCompleted}, func(id []byte, c *metapb.CompletedRow) {
+		if t.has(c.BucketId, c.Key) && !t.exists(c.BucketId, c.Key, c.Result.GetVersion()) {
+			prune(&a.Prune.Uploads, id)
 		}
 	})
-	eachRow(t, []byte{tableRestores}, func(_ []byte, job *metapb.RestoreRow) {
+	eachRow(t, []byte{tableRestores}, func(id []byte, job *metapb.RestoreRow) {
 		if job.EndedMs != 0 && t.namesRemoved(job) {
-			a.Restores = append(a.Restores, job.Id)
+			prune(&a.Prune.Restores, id)
+		}
+	})
+	eachRow(t, []byte{tableHistories}, func(id []byte, h *metapb.HistoryRow) {
+		if !t.removed(id, sweptKey(h)) {
+			return
+		}
+		_, spared, err := t.r.Get(nil, tableKey(tablePastOrder, id, h.Swept[:len(h.Swept)-1]))
+		if t.fail(err); !spared {
+			prune(&a.Prune.Histories, id)
 		}
 	})
 	eachRow(t, []byte{tableResults}, func(k []byte, r *metapb.Result) {
@@ -240,6 +249,9 @@ func (t *tracer) findLeft() []string {
 		if r := w.Replication; t.removed(w.BucketId, r.GetOmittedKey()) || t.removed(w.BucketId, r.GetWalk().GetCursor()) {
 			add(w.BucketId, "the replication status of %s names a purged key: run minikv replicate resync")
 		}
+		if t.scope.Prefix != "" && strings.Contains(w.Error, t.scope.Prefix) && (len(w.BucketId) == 0 || t.has(w.BucketId, t.scope.Prefix)) {
+			left[fmt.Sprintf("the last error of %s may name a purged key: see minikv status", w.Name)] = true
+		}
 	})
 	eachRow(t, []byte{tableDue}, func(_ []byte, d *metapb.DueRow) {
 		if t.removed(d.BucketId, d.Key) {
@@ -258,6 +270,17 @@ func (t *tracer) findLeft() []string {
 			}
 		}
 	})
+	eachRow(t, []byte{tableUsage, 'b'}, func(k []byte, u *metapb.UsageRow) {
+		if t.removed(k[1:], u.Counted) {
+			add(k[1:], "the usage of %s is being counted, and the count has stopped at a purged key")
+		}
+	})
+	at, _, err := t.r.Get(nil, recountKey)
+	if t.fail(err); len(at) > 1+bucketIDLen {
+		if key, _, err := cutEscaped(at[1+bucketIDLen:]); err == nil && t.removed(at[1:1+bucketIDLen], key) {
+			add(at[1:1+bucketIDLen], "the history of %s is being counted, and the count has stopped at a purged key")
+		}
+	}
 	return slices.Sorted(maps.Keys(left))
 }
 

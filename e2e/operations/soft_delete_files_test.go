@@ -280,7 +280,7 @@ func TestEraseNamesAnOlderRelease(t *testing.T) {
 	require.Contains(t, erase(8), "run minikv format raise")
 	after, _ := harness.StatusOf(t, n)
 	require.Equal(t, before.Level, after.Level)
-	undoCLI(t, n, 0, "format", "raise", "--yes")
+	undoCLI(t, n, 0, "format", "raise")
 	erase(0)
 	require.Empty(t, s.found(t, c.Nodes...))
 	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(harness.Retries), "crm")))
@@ -289,13 +289,17 @@ func TestEraseNamesAnOlderRelease(t *testing.T) {
 func TestEraseNamesWhatStays(t *testing.T) {
 	testenv.Part(t, "undo")
 	var accepts atomic.Bool
+	accepts.Store(true)
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if !accepts.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))
 	t.Cleanup(hook.Close)
-	n := startWithFiles(t, harness.Options{Env: map[string]string{"MINIKV_NOTIFY_TARGETS": fmt.Sprintf("[{name: hook, type: webhook, url: %q}]", hook.URL)}})
+	n := startWithFiles(t, harness.Options{
+		Args: []string{"--reach.allow=127.0.0.1/32"},
+		Env:  map[string]string{"MINIKV_NOTIFY_TARGETS": fmt.Sprintf("[{name: hook, type: webhook, url: %q}]", hook.URL)},
+	})
 	s, c := plant(t, n), n.AWS()
 	undoCLI(t, n, 0, "snapshot", "add", "crm", "monthly")
 	makeBucket(t, c, "archive", nil)
@@ -309,6 +313,7 @@ func TestEraseNamesWhatStays(t *testing.T) {
 		}}},
 	})
 	require.NoError(t, err)
+	accepts.Store(false)
 	deletePeople(t, n)
 
 	key, secret := addUser(t, n, "ann", "AdministratorAccess")

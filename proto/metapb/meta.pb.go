@@ -9854,8 +9854,9 @@ type PruneCompleted struct {
 	BeforeMs int64                  `protobuf:"varint,1,opt,name=before_ms,json=beforeMs,proto3" json:"before_ms,omitempty"`
 	Limit    uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Whatever their age, because they name erased keys:
-	Uploads       [][]byte `protobuf:"bytes,400,rep,name=uploads,proto3" json:"uploads,omitempty"`   // ids of CompletedRows
-	Restores      [][]byte `protobuf:"bytes,401,rep,name=restores,proto3" json:"restores,omitempty"` // ids of restore jobs that have ended
+	Uploads       [][]byte `protobuf:"bytes,400,rep,name=uploads,proto3" json:"uploads,omitempty"`     // ids of CompletedRows
+	Restores      [][]byte `protobuf:"bytes,401,rep,name=restores,proto3" json:"restores,omitempty"`   // ids of restore jobs that have ended
+	Histories     [][]byte `protobuf:"bytes,402,rep,name=histories,proto3" json:"histories,omitempty"` // ids of buckets: the key in HistoryRow.swept
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9914,6 +9915,13 @@ func (x *PruneCompleted) GetUploads() [][]byte {
 func (x *PruneCompleted) GetRestores() [][]byte {
 	if x != nil {
 		return x.Restores
+	}
+	return nil
+}
+
+func (x *PruneCompleted) GetHistories() [][]byte {
+	if x != nil {
+		return x.Histories
 	}
 	return nil
 }
@@ -24408,12 +24416,13 @@ const file_meta_proto_rawDesc = "" +
 	"\fClearMissing\x12.\n" +
 	"\x04rows\x18\x01 \x03(\v2\x1a.minikv.meta.v1.MissingRowR\x04rows\"?\n" +
 	"\rReportMissing\x12.\n" +
-	"\x04rows\x18\x01 \x03(\v2\x1a.minikv.meta.v1.MissingRowR\x04rows\"\x87\x01\n" +
+	"\x04rows\x18\x01 \x03(\v2\x1a.minikv.meta.v1.MissingRowR\x04rows\"\xac\x01\n" +
 	"\x0ePruneCompleted\x12\x1b\n" +
 	"\tbefore_ms\x18\x01 \x01(\x03R\bbeforeMs\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1f\n" +
 	"\auploads\x18\x90\x03 \x03(\fB\x04\x88\xb5\x18\x10R\auploads\x12!\n" +
-	"\brestores\x18\x91\x03 \x03(\fB\x04\x88\xb5\x18\x10R\brestores\"\xcb\x01\n" +
+	"\brestores\x18\x91\x03 \x03(\fB\x04\x88\xb5\x18\x10R\brestores\x12#\n" +
+	"\thistories\x18\x92\x03 \x03(\fB\x04\x88\xb5\x18\x10R\thistories\"\xcb\x01\n" +
 	"\x0eRegisterVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +

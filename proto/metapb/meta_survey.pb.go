@@ -586,6 +586,9 @@ func (s *Survey) inPruneCompleted(x *PruneCompleted) {
 	if len(x.Restores) > 0 {
 		s.needs(16)
 	}
+	if len(x.Histories) > 0 {
+		s.needs(16)
+	}
 }
 
 func (s *Survey) inSetBucketConfig(x *SetBucketConfig) {

@@ -3,13 +3,14 @@ package command
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/internal/errs"
 	"minikv/internal/ops"
 )
 
@@ -82,9 +83,9 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 	request := &ops.UndoEraseRequest{Bucket: q.Bucket, All: q.All, Prefix: q.Prefix, Exact: q.Exact, DryRun: true}
 	before, err := ops.Call(ctx, cl, ops.UndoErase, request, nil)
 	switch {
-	case errs.Is(err, errs.AccessDenied):
+	case statusOfAnswer(err) == http.StatusForbidden:
 		return a, fmt.Errorf("nothing was purged: --erase rewrites the files of the whole store, and requires root credentials: %w", err)
-	case errs.Is(err, errs.Unsupported):
+	case statusOfAnswer(err) == http.StatusNotImplemented, statusOfAnswer(err) == http.StatusNotFound:
 		return a, leftOutError{"nothing was purged: the gateway or the leader runs a version of minikv without --erase; upgrade it (see minikv node list)"}
 	case err != nil:
 		return a, fmt.Errorf("nothing was purged: %w", err)
@@ -94,7 +95,7 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 	e.interrupted = "the erasure is not complete; run the command again"
 	j.progress("purging")
 	a.UndoPurgeAnswer, err = ops.Call(ctx, cl, ops.UndoPurge, q, nil)
-	if errs.Is(err, errs.NoSuchBucket) { // an earlier purge may have removed the last of it
+	if statusOfAnswer(err) == http.StatusNotFound { // an earlier purge may have removed the last of it
 		a.UndoPurgeAnswer, err = &ops.UndoPurgeAnswer{Notes: []string{"there is no bucket " + q.Bucket + ", and none is kept that was deleted"}}, nil
 	}
 	if err != nil {
@@ -115,6 +116,14 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 	}
 	a.Erase.Shared = before.Shared
 	return a, nil
+}
+
+// statusOfAnswer returns the HTTP status of a refusal, or 0.
+func statusOfAnswer(err error) int {
+	if answer, ok := errors.AsType[*client.Error](err); ok {
+		return answer.Status
+	}
+	return 0
 }
 
 func printPurged(e *env, q *ops.UndoPurgeRequest, a purged) (err error) {
@@ -145,7 +154,7 @@ func printPurged(e *env, q *ops.UndoPurgeRequest, a purged) (err error) {
 	if r.Undecided > 0 {
 		line("note: %d blobs of failed or running writes belong to no object, and stay until garbage collection", r.Undecided)
 	}
-	line("note: backups, logs, audit logs, exports, removed disks and freed blocks of the file system or SSD are not overwritten")
+	line("note: backups, logs, audit logs, job reports, exports, removed disks and freed blocks of the file system or SSD are not overwritten")
 	line("note: earlier metadata backups may refer to deleted data that is now gone: take a new one")
 	return err
 }

@@ -53,6 +53,7 @@ export interface Operations {
   "undo/cancel": { request: RestoreJobsRequest; response: RestoreJobs };
   "undo/set": { request: UndoSetRequest; response: UndoStatusAnswer };
   "undo/purge": { request: UndoPurgeRequest; response: UndoPurgeAnswer };
+  "undo/erase": { request: UndoEraseRequest; response: UndoEraseAnswer };
   "snapshot/add": { request: SnapshotRequest; response: Snapshot };
   "snapshot/remove": { request: SnapshotRequest; response: Snapshot };
   "worker/list": { request: WorkerRequest; response: WorkersAnswer };
@@ -1520,6 +1521,28 @@ export type TracedRequest = {
   trace_id?: string;
   denied?: TraceDenial;
   recent?: boolean;
+};
+
+export type UndoEraseAnswer = {
+  left?: Array<string>;
+  paused?: boolean;
+  coordinators: number;
+  volumes: number;
+  shared?: Array<string>;
+  existing?: number;
+  undecided?: number;
+};
+
+export type UndoEraseEvent = {
+  step: string;
+};
+
+export type UndoEraseRequest = {
+  bucket?: string;
+  all?: boolean;
+  prefix?: string;
+  exact?: boolean;
+  dry_run?: boolean;
 };
 
 export type UndoErased = {
