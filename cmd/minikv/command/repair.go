@@ -243,8 +243,8 @@ func (j *job) repairEvent(line json.RawMessage) error {
 	return nil
 }
 
-// deadShare returns the request's value for --dead. In a request, 0 means the default, so the flag's
-// 0 becomes less than one byte of any segment.
+// deadShare returns the request's value for --dead. In a request, 0 means the default, so the
+// flag's 0 becomes less than one byte of any segment.
 func deadShare(flag float64) float64 { return cmp.Or(flag, 1e-12) }
 
 func newCompact(e *env) *cobra.Command {
