@@ -124,7 +124,11 @@ func (c *Coordinator) drainQueue(ctx context.Context, _ *meta.Traces) (left []st
 }
 
 // collectAll goes once through the deletion queue up to an entry, also past volumes that fail.
-func (c *Coordinator) collectAll(ctx context.Context, upTo uint64) (all upkeep.Collected, err error) {
+func (c *Coordinator) collectAll(job context.Context, upTo uint64) (all upkeep.Collected, err error) {
+	// The job's deadline would replace that of each call, and a volume that hangs would keep the lock.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(job))
+	defer cancel()
+	defer context.AfterFunc(job, cancel)()
 	var place upkeep.Place
 	for more := true; more; more = place.Midway() {
 		c.collecting.Lock()

@@ -195,6 +195,8 @@ func TestEraseOnOneDisk(t *testing.T) {
 	erasePeople(t, n, 8) // leaves a snapshot of the objects, which still exist
 	n.Restart()          // leaves a torn tail, and the results of a dead gateway
 	deletePeople(t, n)
+	aside := filepath.Join(n.Data, "coordinator", "snapshots", fmt.Sprintf("%020d-%020d-1.bad", 1, 1))
+	require.NoError(t, errors.Join(os.Mkdir(aside, 0o700), os.WriteFile(filepath.Join(aside, "META"), []byte(s.marker("damaged snapshot")), 0o600)))
 	s.requireErased(t, n)
 }
 
@@ -237,22 +239,46 @@ func TestEraseInACluster(t *testing.T) {
 
 // The node returns to a leader whose log no longer reaches back to its own.
 func TestEraseNamesANodeThatIsDown(t *testing.T) {
+	eraseWithout(t, func(n *harness.Node) { require.NoError(t, n.Stop()) }, (*harness.Node).Run)
+}
+
+func TestEraseNamesANodeThatHangs(t *testing.T) {
+	eraseWithout(t, (*harness.Node).Freeze, (*harness.Node).Thaw)
+}
+
+func eraseWithout(t *testing.T, leave, comeBack func(*harness.Node)) {
 	testenv.Part(t, "undo")
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
 	_, followers := c.Roles()
 	n, down := followers[0], followers[1]
 	s := plant(t, n)
-	require.NoError(t, down.Stop())
+	leave(down)
 	deletePeople(t, n)
 	require.Contains(t, erasePeople(t, n, 8), down.Name+": nothing is erased: the node does not answer")
-	down.Run()
+	comeBack(down)
 	harness.StatusShows(t, n, "a healthy store", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
 	require.Contains(t, erasePeople(t, n, 0), "3 coordinators and 3 volumes")
 	require.Empty(t, s.found(t, c.Nodes...))
 	restartAll(t, c.Nodes)
 	require.True(t, maps.Equal(s.live, bodiesOf(t, down.AWS(harness.Retries), "crm")))
 	requireSound(t, n)
+}
+
+func TestEraseWithSeparateRoles(t *testing.T) {
+	testenv.Part(t, "undo")
+	t.Parallel()
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1})
+	n, hung := f.Gateways()[0], f.Volumes()[0]
+	s := plant(t, n)
+	deletePeople(t, n)
+	hung.Freeze()
+	require.Contains(t, erasePeople(t, n, 8), hung.Name+": nothing is erased: the node does not answer")
+	hung.Thaw()
+	harness.StatusShows(t, n, "a healthy store", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
+	require.Contains(t, erasePeople(t, n, 0), "3 coordinators and 3 volumes")
+	require.Empty(t, s.found(t, slices.Collect(maps.Values(f.Nodes))...))
+	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(harness.Retries), "crm")))
 }
 
 // Older nodes are named, and the format level stays.
