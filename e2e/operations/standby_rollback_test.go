@@ -218,28 +218,34 @@ func TestStandbyIsPromotedAfterARollback(t *testing.T) {
 	require.ElementsMatch(t, common, a.bodies("photos"))
 }
 
-// I18: the marks of replicas from the lost time do not hide the writes after a rollback.
+// I18: after a rollback, new writes replace the replicas from the lost time, and old ones do not.
 func TestRuleAfterARollback(t *testing.T) {
 	testenv.Part(t, "standby")
 	t.Parallel()
 	a, remote := startDRSite(t, false), startDRSite(t, false)
 	a.create("photos")
 	a.replicate(0, "add photos "+remote.S3+"/photos", drKeys...)
-	put := func(body string) {
-		_, err := a.AWS().PutObject(t.Context(), &s3.PutObjectInput{Bucket: drBucket, Key: aws.String("state"), Body: strings.NewReader(body)})
+	a.wait()
+	put := func(key, body string) {
+		_, err := a.AWS().PutObject(t.Context(), &s3.PutObjectInput{Bucket: drBucket, Key: &key, Body: strings.NewReader(body)})
 		require.NoError(t, err)
 	}
+	remote.Kill()
+	put("pending", "old")
 	putBack := a.archive()
+	remote.Run()
+	put("pending", "lost")
 	for i := range 50 {
-		put(fmt.Sprint("lost ", i))
+		put("state", fmt.Sprint("lost ", i))
 	}
 	a.wait()
 	putBack()
 	a.Run()
-	put("new")
+	put("state", "new")
 	a.wait()
 	require.Equal(t, "new", string(harness.Get(t, remote.AWS(), "photos", "state")))
-	a.replicate(0, "verify photos --deep")
+	require.Equal(t, "lost", string(harness.Get(t, remote.AWS(), "photos", "pending")))
+	require.Contains(t, a.replicate(8, "verify photos --deep"), "2 keys compared, 1 differ")
 }
 
 func TestStandbyPairWithTheLastRelease(t *testing.T) {

@@ -147,9 +147,10 @@ func (r *CompactRequest) Check() error {
 
 // CompactAnswer tells of each volume.
 type CompactAnswer struct {
-	Volumes     []CompactVolume `json:"volumes"`       // the result for each volume
-	QueuedBytes uint64          `json:"queued_bytes"`  // deleted bytes, of one replica, that are still kept for readers
-	QueuedDueMs int64           `json:"queued_due_ms"` // when those bytes are gone at the latest, in Unix milliseconds
+	Volumes     []CompactVolume `json:"volumes"`              // the result for each volume
+	QueuedBytes uint64          `json:"queued_bytes"`         // deleted bytes, of one replica, that are still kept for readers
+	KeptBytes   uint64          `json:"kept_bytes,omitempty"` // bytes of deleted and overwritten objects that soft delete keeps
+	QueuedDueMs int64           `json:"queued_due_ms"`        // when those bytes are gone at the latest, in Unix milliseconds
 }
 
 // CompactVolume is what a compaction did on a volume. It is also the event of a volume that is

@@ -301,6 +301,9 @@ func printCompacted(e *env, a *ops.CompactAnswer) error {
 			fmt.Fprintf(e.out, "another %s of deleted data will be reclaimed by %s (queue.delay), or within seconds if the disk is full\n",
 				bytesText(a.QueuedBytes), time.UnixMilli(a.QueuedDueMs).UTC().Format("15:04 MST"))
 		}
+		if a.KeptBytes > 0 {
+			fmt.Fprintf(e.out, "soft delete keeps another %s; see minikv undo status\n", bytesText(a.KeptBytes))
+		}
 	}
 	if err == nil && failed {
 		err = healthError{ops.Degraded}

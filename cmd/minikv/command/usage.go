@@ -28,7 +28,8 @@ func newUsage(e *env) *cobra.Command {
 		Long: "Show the size, object count and quota of your account's buckets, or of those whose names " +
 			"start with PREFIX.\n\n" +
 			"The numbers are exact. A number marked with + is a lower bound, because the bucket is " +
-			"still being counted for the first time.",
+			"still being counted for the first time. Deleted and overwritten objects that soft delete keeps are not " +
+			"included: see minikv undo status.",
 	}
 	account := c.Flags().String("account", "", "show another account, by name or 12-digit ID (root only)")
 	all := c.Flags().Bool("all", false, "show all accounts (root only)")

@@ -232,5 +232,6 @@ func (r repairer) compact(ctx context.Context, q *ops.CompactRequest, tell ops.P
 	if h := r.coord.Held(); h != nil {
 		a.QueuedBytes, a.QueuedDueMs = h.DeletedBytes, h.DeletedDueMs
 	}
+	a.KeptBytes = r.coord.Counts().GetKeptBytes()
 	return a, failed
 }

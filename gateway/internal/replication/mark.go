@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
+	"time"
 
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -18,8 +19,8 @@ const (
 )
 
 // positionName is the user metadata beside a mark with the position of the source when it sent the
-// replica, as "TIMELINE INDEX" in hexadecimal. It is no field of the mark, because older releases
-// accept only marks with four fields.
+// replica, as "TIMELINE INDEX TIME" in hexadecimal. It is no field of the mark, because older
+// releases accept only marks with four fields.
 const (
 	positionName   = "minikv-replica-position"
 	positionHeader = "x-amz-meta-" + positionName
@@ -34,20 +35,22 @@ type mark struct {
 	source  string // see sourceID; "": the object has no valid mark
 	version string // the bytes of the version id
 	changed string // the stamp of its last change when it was sent
-	// lost says that the source was rolled back to a time before it sent the replica. version and
-	// changed are then empty, because the source uses the same ids and stamps for other writes.
-	lost bool
+	// lostMs is when the replica was sent, if the source has since been rolled back to a time before
+	// that. version and changed are then empty, because it uses the same stamps for other writes.
+	lostMs int64
 }
 
-func formatPosition(p *metapb.LogPosition) string { return fmt.Sprintf("%x %x", p.Timeline, p.Index) }
+func formatPosition(p *metapb.LogPosition) string {
+	return fmt.Sprintf("%x %x %x", p.Timeline, p.Index, time.Now().UnixMilli())
+}
 
 // parsePosition returns nil for a text that is no position.
-func parsePosition(text string) *metapb.LogPosition {
+func parsePosition(text string) (_ *metapb.LogPosition, sentMs int64) {
 	p := new(metapb.LogPosition)
-	if _, err := fmt.Sscanf(text, "%x %x", &p.Timeline, &p.Index); err != nil {
-		return nil
+	if _, err := fmt.Sscanf(text, "%x %x %x", &p.Timeline, &p.Index, &sentMs); err != nil || sentMs <= 0 {
+		return nil, 0
 	}
-	return p
+	return p, sentMs
 }
 
 func place(bucket, key string) string {

@@ -89,7 +89,7 @@ func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) 
 		return err
 	}
 	m.overwrote[lane].Store(there != nil)
-	if m.wrote(there) && there.mark.version >= string(obj.Row.Version) || m.isEcho(obj, there) {
+	if m.wrote(there) && there.mark.version >= string(obj.Row.Version) || m.outdated(c, there) || m.isEcho(obj, there) {
 		return nil
 	}
 	return m.write(ctx, c.Key, obj, rule, there)
@@ -97,6 +97,13 @@ func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) 
 
 // wrote reports whether an object of the remote is a replica of this bucket.
 func (m *mirror) wrote(there *replica) bool { return there != nil && there.mark.source == m.source }
+
+// outdated reports whether a change is from before a rollback of this store, and the remote has a
+// replica from the time that was lost. That may be the only copy of a later write, so only new
+// changes replace it. A change after the beginning of the turn is new, whatever the clock says.
+func (m *mirror) outdated(c *metapb.ChangeRow, there *replica) bool {
+	return there != nil && c.TimeMs <= there.mark.lostMs && object.StampIndex(c.Stamp) <= m.turn
+}
 
 // isEcho reports whether another program has copied a replica back. Sending it again would start a
 // loop.
@@ -173,7 +180,7 @@ func (m *mirror) sendReturned(ctx context.Context, c *metapb.ChangeRow) error {
 	switch {
 	case err != nil:
 		return err
-	case m.wrote(there) && (there.mark.version == string(obj.Row.Version) || there.mark.changed > string(c.Stamp) && there.mark.version > string(obj.Row.Version)):
+	case m.outdated(c, there), m.wrote(there) && (there.mark.version == string(obj.Row.Version) || there.mark.changed > string(c.Stamp) && there.mark.version > string(obj.Row.Version)):
 		return nil
 	case there != nil && c.Kind == metapb.ChangeKind_CHANGE_REVEAL && !deletesVersions(rule):
 		return feed.Ignored // the remote keeps the version that was removed
@@ -197,7 +204,7 @@ func (m *mirror) sendProperties(ctx context.Context, c *metapb.ChangeRow) error 
 			return err
 		case m.wrote(there) && there.mark.version == string(obj.Row.Version):
 			return m.setProperties(ctx, c.Key, obj, there)
-		case m.wrote(there) && there.mark.version > string(obj.Row.Version):
+		case m.outdated(c, there), m.wrote(there) && there.mark.version > string(obj.Row.Version):
 		case inScope(m.worker(), rule, obj.Row): // new tags may have brought it under a rule
 			return m.reconcile(ctx, c.Key, obj, rule, there, nil)
 		}
@@ -289,7 +296,7 @@ func (m *mirror) reconcile(ctx context.Context, key string, obj *objects.Object,
 	if err != nil {
 		return err
 	}
-	replace := w.GetOverwrite() || m.wrote(there) && !there.mark.lost && there.mark.version < string(obj.Row.Version)
+	replace := w.GetOverwrite() || m.wrote(there) && there.mark.lostMs == 0 && there.mark.version < string(obj.Row.Version)
 	switch {
 	case replace && (!same || metadataDifference(obj, there) != "" || m.lacksEncryption(obj, there)):
 		return m.write(ctx, key, obj, rule, there)

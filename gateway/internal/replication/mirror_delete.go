@@ -47,7 +47,7 @@ func (m *mirror) sendDelete(ctx context.Context, c *metapb.ChangeRow, asks delet
 		return feed.Ignored
 	}
 	there, err := m.head(ctx, c.Key, "")
-	if err != nil || there == nil || m.wrote(there) && there.mark.changed > string(c.Stamp) {
+	if err != nil || there == nil || m.outdated(c, there) || m.wrote(there) && there.mark.changed > string(c.Stamp) {
 		return err
 	}
 	return m.remove(ctx, there, asks)

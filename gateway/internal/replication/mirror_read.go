@@ -31,13 +31,13 @@ func (m *mirror) head(ctx context.Context, key, version string) (*replica, error
 		return nil, err
 	}
 	there := &replica{o, parseMark(o.Header.Get(markHeader), m.remote.RemoteBucket, key)}
-	if position := parsePosition(o.Header.Get(positionHeader)); position != nil && m.wrote(there) {
+	if position, sentMs := parsePosition(o.Header.Get(positionHeader)); position != nil && m.wrote(there) {
 		a, err := m.query(ctx, &metapb.ReplicationQuery{Positions: []*metapb.LogPosition{position}})
 		if err != nil {
 			return nil, targetError{err}
 		}
 		if a.Lost {
-			there.mark = mark{source: m.source, lost: true}
+			there.mark = mark{source: m.source, lostMs: sentMs}
 		}
 	}
 	return there, nil

@@ -162,6 +162,7 @@ export type ClockAnswer = {
 export type CompactAnswer = {
   volumes: Array<CompactVolume>;
   queued_bytes: number;
+  kept_bytes?: number;
   queued_due_ms: number;
 };
 
@@ -566,6 +567,8 @@ export type Pair = {
   incomplete?: boolean;
   handover?: boolean;
   saved_in?: string;
+  rolled_back?: boolean;
+  complete_ms?: number;
 };
 
 export type PairAnswer = {
@@ -577,17 +580,27 @@ export type PairAnswer = {
   incomplete?: boolean;
   handover?: boolean;
   saved_in?: string;
+  rolled_back?: boolean;
+  complete_ms?: number;
   url: string;
   changed: boolean;
   created?: boolean;
   peer_role?: string;
   read_only_ms?: number;
+  notes?: Array<string>;
 };
 
 export type ParkedKey = {
   key: string;
   error: string;
   since_ms: number;
+};
+
+export type PendingChange = {
+  bucket: string;
+  worker: string;
+  key: string;
+  time_ms: number;
 };
 
 export type Pool = {
@@ -797,11 +810,14 @@ export type RejoinAnswer = {
   incomplete?: boolean;
   handover?: boolean;
   saved_in?: string;
+  rolled_back?: boolean;
+  complete_ms?: number;
   url: string;
   changed: boolean;
   created?: boolean;
   peer_role?: string;
   read_only_ms?: number;
+  notes?: Array<string>;
   examined: number;
   lost: number;
   writes: Array<LostWrite>;
@@ -817,6 +833,7 @@ export type RejoinRequest = {
   bucket: string;
   dry_run?: boolean;
   save_in?: string;
+  if_diverged?: boolean;
 };
 
 export type Remote = {
@@ -907,6 +924,7 @@ export type ReplicaReport = {
   differences: number;
   kept: number;
   first?: Array<ReplicaDifference>;
+  notes?: Array<string>;
 };
 
 export type ReplicateAddRequest = {
@@ -946,6 +964,7 @@ export type ReplicateResyncRequest = {
   bucket?: string;
   remote?: string;
   delete?: boolean;
+  deep?: boolean;
 };
 
 export type ReplicateSkipRequest = {
@@ -995,10 +1014,12 @@ export type Replication = {
   omitted_reason?: string;
   scan?: ReplicationScan;
   pair?: Pair;
+  notes?: Array<string>;
 };
 
 export type ReplicationAnswer = {
   replications: Array<Replication>;
+  without_standby?: Array<string>;
 };
 
 export type ReplicationRule = {
@@ -1196,6 +1217,7 @@ export type StatusAnswer = {
   staging: boolean;
   failing_workers?: Array<StatusWorker>;
   bucket_workers?: Array<BucketWorker>;
+  without_standby?: Array<string>;
 };
 
 export type StatusCertificate = {
@@ -1649,6 +1671,7 @@ export type WorkerRequest = {
 export type WorkersAnswer = {
   workers: Array<BucketWorker>;
   changes?: number;
+  oldest?: Array<PendingChange>;
 };
 
 export type WrongContent = {

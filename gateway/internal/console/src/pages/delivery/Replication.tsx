@@ -34,6 +34,7 @@ const states: Record<string, [Tone, string]> = {
   failing: ["bad", "Failing"],
   degraded: ["warn", "Degraded"],
   paused: ["warn", "Paused"],
+  standby: ["info", "Resting at the standby"],
 };
 
 function StateFacts({ state: s }: { state: State }) {
@@ -97,6 +98,11 @@ function Problems({ state: s }: { state: State }) {
           </div>
         </Notice>
       )}
+      {s.notes?.map((note) => (
+        <Notice key={note} tone="info">
+          {visible(note.charAt(0).toUpperCase() + note.slice(1))}.
+        </Notice>
+      ))}
       {s.parked_keys && (
         <div class="card">
           <Table

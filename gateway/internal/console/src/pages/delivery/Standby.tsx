@@ -41,12 +41,18 @@ export function Role({ pair }: { pair: Pair }) {
     <Notice tone={stuck ? "warn" : "info"} title={title}>
       <p>
         {text}
+        {pair.rolled_back && " This site was rolled back to an earlier state."}
         {pair.handover && " The other site has not confirmed the switch: run it again."}
         {pair.waiting && " It waits for minikv replicate primary at the other site."}
         {pair.incomplete && " The standby does not have all existing objects yet."} It got this role{" "}
         <Time value={pair.since_ms} />, in term {pair.term}.
         {pair.saved_in && ` The last rejoin saved writes in the bucket ${pair.saved_in}.`}
       </p>
+      {!!pair.complete_ms && (
+        <p>
+          Complete up to: <Time value={pair.complete_ms} />
+        </p>
+      )}
       <div>
         <Button onClick={() => showCommands(commandsOf(pair))}>Failover commands</Button>
       </div>
