@@ -140,6 +140,29 @@ func TestRestoreSparesTheNullVersion(t *testing.T) {
 	}
 }
 
+// While versioning is suspended, a delete discards the key's noncurrent null version.
+func TestRestoreBringsBackADisplacedNullVersion(t *testing.T) {
+	h, b := keepingHarnessAt(t, object.LevelSettings)
+	h.put(b, "a", 1)
+	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
+	h.put(b, "a", 2)
+	then := h.moment()
+	b = refOf(h.do(setVersioning(b, metapb.Versioning_SUSPENDED)).GetBucket())
+	remove := deleteCommand(b, &metapb.DeleteKey{Key: "a"})
+	remove.By = "stolen"
+	h.do(remove)
+	for range 2 { // the second restore has nothing to do, and no conflict with the first
+		job := h.finish(h.do(startRestore(b.Name, b.Id, &metapb.RestoreSpec{To: then, AccessKey: "stolen"})).GetRestore())
+		require.Empty(t, job.Conflicts)
+		var sizes []uint64
+		for _, e := range h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Limit: 100}).Entries {
+			sizes = append(sizes, e.Row.Size)
+		}
+		require.Equal(t, []uint64{2, 2, 1}, sizes)
+		auditHistory(t, h)
+	}
+}
+
 // A purge of a prefix works in pages, frees the data, and leaves the rest of the history readable.
 func TestPurgeOfKeys(t *testing.T) {
 	h, b := keepingHarness(t)

@@ -303,12 +303,15 @@ func (t *txn) republish(b *metapb.BucketRow, key string, row, cur *metapb.Object
 }
 
 // insert puts a removed version back under its id, and returns the key's current object. It leaves
-// out a version that is there, a second null version, and one that would change the current object
+// out a version that is there, a second null version (but see keepsItsID), and one that would change the current object
 // unless the caller replaces that anyway.
 func (t *txn) insert(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow, replaces bool) (_ *metapb.ObjectRow, inserted bool, err error) {
 	s, err := stackOf(t, b.Id, key)
 	if err != nil {
 		return nil, false, err
+	}
+	if hasNullVersion(cur, s) && keepsItsID(t.m.cluster, row) {
+		row.NullVersion = false
 	}
 	top := cmp.Or(cur, s.Marker)
 	onTop := top == nil || bytes.Compare(row.Version, top.Version) > 0

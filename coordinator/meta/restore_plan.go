@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -191,6 +192,7 @@ func (l *planner) key(w *keyWalk) error {
 	case l.job != "" && r.by == l.job: // an earlier step has left some versions
 	case l.spec.Undelete && (cur != nil || !r.open):
 		return nil
+	case r.some && !r.open && strings.HasPrefix(r.by, object.RestoreActorPrefix) && sameObject(cur, r.want): // an earlier job has done it
 	case r.some && !r.open, (displaces || r.open && r.purged && r.want == nil) && !sameObject(cur, r.want):
 		l.a.Step.Conflicts = append(l.a.Step.Conflicts, w.key)
 		l.a.Counts.Conflicts++
@@ -246,7 +248,7 @@ func (l *planner) show(c *metapb.Change, r *run) {
 func (l *planner) versions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.ObjectRow) error {
 	type removed struct {
 		at, version []byte
-		null        bool
+		null, byID  bool
 		bytes       int
 	}
 	var all []removed
@@ -256,7 +258,7 @@ func (l *planner) versions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.Obj
 			l.noteActor(at, row.By)
 		}
 		if l.meant(at, row.By) && (l.spec.Undelete && !was.DeleteMarker || !l.spec.Undelete && !l.meantCreation(was)) {
-			all = append(all, removed{at, was.Version, was.NullVersion, proto.Size(was)})
+			all = append(all, removed{at, was.Version, was.NullVersion, keepsItsID(l.c, was), proto.Size(was)})
 		}
 		return true
 	})
@@ -274,7 +276,7 @@ func (l *planner) versions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.Obj
 		if err != nil {
 			return err
 		}
-		if there || v.null && hasNull {
+		if there || v.null && hasNull && !v.byID {
 			continue
 		}
 		if l.job != "" && len(item.Versions) > 0 && l.full() {
@@ -293,6 +295,12 @@ func (l *planner) meantCreation(o *metapb.ObjectRow) bool {
 	created := object.StoredAt(o)
 	anybody := l.spec.AccessKey == "" && l.spec.User == ""
 	return l.meant(created, o.By) && (anybody || bytes.Equal(sinceOf(o), created))
+}
+
+// keepsItsID reports whether a removed null version comes back as an ordinary one if the key has
+// another null version. One that was current needs no place, since a restore publishes it anew.
+func keepsItsID(c *metapb.ClusterRow, removed *metapb.ObjectRow) bool {
+	return c.Level >= object.LevelSettings && !removed.DeleteMarker && removed.ReplacedMs != 0
 }
 
 func hasNullVersion(cur *metapb.ObjectRow, s *metapb.StackRow) bool {
