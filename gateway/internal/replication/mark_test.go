@@ -14,7 +14,7 @@ import (
 func FuzzMark(f *testing.F) {
 	row := &metapb.ObjectRow{Version: bytes.Repeat([]byte{1}, object.VersionLen), Since: bytes.Repeat([]byte{2}, object.VersionLen)}
 	text := formatMark("source", row, "bucket", "key")
-	require.Equal(f, mark{"source", string(row.Version), string(row.Since)}, parseMark(text, "bucket", "key"))
+	require.Equal(f, mark{source: "source", version: string(row.Version), changed: string(row.Since)}, parseMark(text, "bucket", "key"))
 	f.Add(text)
 	f.Add("source null null " + place("bucket", "key"))
 	f.Fuzz(func(t *testing.T, text string) {
