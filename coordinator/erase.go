@@ -41,9 +41,9 @@ func (c *Coordinator) Sharers(ctx context.Context, scope meta.Scope, owner strin
 
 // Forgotten is the result of Forget.
 type Forgotten struct {
-	Index    uint64   // of an entry after which the rows are gone
-	Left     []string // what could not be removed, and why
-	Existing uint64   // see meta.Traces
+	Index            uint64   // of an entry after which the rows are gone
+	Left             []string // what could not be removed, and why
+	Existing, Hidden uint64   // see meta.Traces
 }
 
 // Forget removes the rows that name the removed objects of a scope, and works off the whole
@@ -72,7 +72,7 @@ func (c *Coordinator) Forget(ctx context.Context, scope meta.Scope) (f Forgotten
 		}
 		more = t.More
 	}
-	f.Left, f.Existing = t.Left, t.Existing
+	f.Left, f.Existing, f.Hidden = t.Left, t.Existing, t.Hidden
 	for _, step := range []func(context.Context, *meta.Traces) ([]string, error){c.drainQueue, c.dropChanges, c.dropResults} {
 		left, err := step(ctx, t)
 		if err != nil {

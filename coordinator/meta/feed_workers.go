@@ -154,7 +154,8 @@ func (t *txn) updateWorker(op *metapb.UpdateWorker, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
-	if w.Skipped += skipped; skipped > 0 && through == f.Head {
+	// A further skip must wait until the holder reports that the next change fails too.
+	if w.Skipped += skipped; skipped > 0 && (through == f.Head || t.m.cluster.Level >= object.LevelSettings) {
 		w.Error, w.ErrorKind = "", 0
 	}
 	if op.Acknowledge {

@@ -168,8 +168,12 @@ func (t *txn) publishReplica(b *metapb.BucketRow, key string, row *metapb.Object
 		return err
 	case v.DeleteMarker || len(v.Etag) != etagLen:
 		return refuse(errs.Invalid, "an object needs an ETag of %d bytes", etagLen)
-	case p.row != nil:
+	case p.row != nil && !t.c.Replica.Replace:
 		return refuse(errs.Precondition, "the standby has the version already")
+	case p.row != nil:
+		if err := t.pop(b, key, p, false); err != nil {
+			return err
+		}
 	}
 	t.giveVersion(row, v.Version)
 	row.Etag, row.EtagParts, row.Checksum, row.Tags, row.Lock = v.Etag, v.EtagParts, v.Checksum, v.Tags, v.Lock

@@ -303,8 +303,8 @@ func (t *txn) republish(b *metapb.BucketRow, key string, row, cur *metapb.Object
 }
 
 // insert puts a removed version back under its id, and returns the key's current object. It leaves
-// out a version that is there, a second null version (but see keepsItsID), and one that would change the current object
-// unless the caller replaces that anyway.
+// out a version that is there, a second null version (but see keepsItsID), and one that would
+// change the current object unless the caller replaces that anyway.
 func (t *txn) insert(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow, replaces bool) (_ *metapb.ObjectRow, inserted bool, err error) {
 	s, err := stackOf(t, b.Id, key)
 	if err != nil {

@@ -41,6 +41,7 @@ type Traces struct {
 
 	Left     []string // the other rows, in words
 	Existing uint64   // objects, versions and delete markers below the prefix, if there is one
+	Hidden   uint64   // versions with data whose key has no current object
 }
 
 // Limits of what is held in memory.
@@ -157,6 +158,12 @@ func (m *Machine) Traces(ctx context.Context, scope Scope) (*Traces, error) {
 	return a, m.trace(ctx, scope, func(t *tracer) {
 		t.findRemovable(a)
 		a.Left = t.findLeft()
+		eachInScope(t, tableVersions, true, func(bucket []byte, key string, o *metapb.ObjectRow) {
+			_, current, err := t.r.Get(nil, objectKey(bucket, key))
+			if t.fail(err); !current && !o.DeleteMarker {
+				a.Hidden++
+			}
+		})
 		if scope.Prefix == "" {
 			return
 		}

@@ -67,7 +67,7 @@ func TestRootAndTheBucketsOfOtherAccounts(t *testing.T) {
 
 	for name, request := range map[string]string{
 		"undo/diff": `"from":"before"`, "undo/deleted": `"prefix":""`, "undo/plan": `"to":"before"`, "undo/restore": `"undelete":true`,
-		"replicate/add": outsideKeys, "replicate/primary": outsideKeys,
+		"replicate/add": outsideKeys, "replicate/primary": outsideKeys, "origin/set": `"from":"any",` + outsideKeys,
 	} {
 		require.Contains(t, v.ask(v.root, inproc.Denied, name, `{"bucket":"tenants",`+request+`}`), "another account")
 	}
@@ -118,6 +118,38 @@ func TestRulesAreAuthorizedWhenTheyWiden(t *testing.T) {
 	v.s3("PUT", "/bkt/pay/k", "x", "x-amz-server-side-encryption", "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id", "hers")
 	require.Contains(t, v.ask(notHR, inproc.Denied, "replicate/add", `{"bucket":"bkt","prefix":"pay/",`+outsideKeys+`}`), "kms:Decrypt")
 	require.Zero(t, v.calls.Load())
+}
+
+// A Deny binds each effect of a rule or a job, also those that need no Allow.
+func TestDeniesBindTheEffectsOfRulesAndJobs(t *testing.T) {
+	t.Parallel()
+	v := startVictim(t)
+	without := func(action string) stranger {
+		return v.user("no-"+action, statement("Allow", `"s3:*","admin:SetBucketTarget","undo:*"`, "*"), statement("Deny", `"s3:`+action+`"`, "*"))
+	}
+	const outsideBucket = `{"bucket":"bkt",` + outsideKeys + `}`
+	noDelete, noList, noPut, noACL := without("DeleteObject"), without("ListBucket"), without("PutObject"), without("PutObjectAcl")
+	v.ask(noDelete, inproc.Denied, "replicate/add", outsideBucket)
+	v.ask(noDelete, inproc.Denied, "replicate/resync", `{"bucket":"bkt","delete":true}`)
+	v.ask(noList, inproc.Denied, "replicate/verify", victimBucket)
+	v.ask(noPut, inproc.Denied, "replicate/standby", `{"bucket":"empty",`+outsideKeys+`}`)
+	currentOnly := v.user("current-only", statement("Allow", `"s3:GetObject","admin:SetBucketTarget"`, "*"))
+	require.Contains(t, v.ask(currentOnly, inproc.Denied, "replicate/primary", outsideBucket), "s3:GetObjectVersion")
+
+	notify := probe{method: "PUT", target: "/empty?notification", body: "<NotificationConfiguration><QueueConfiguration>" +
+		"<Queue>arn:minio:sqs::outside:webhook</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration></NotificationConfiguration>"}
+	require.Equal(t, inproc.Denied, v.send(notify, noList).summary())
+	require.Equal(t, "200", v.send(notify, noPut).summary())
+	require.Equal(t, "200", v.send(notify, noList).summary(), "a stored rule may stay")
+	require.Zero(t, v.calls.Load())
+
+	v.s3("PUT", "/theirs/page", "x", "x-amz-acl", "public-read")
+	v.admin("snapshot/add", `{"bucket":"theirs","name":"public"}`)
+	v.s3("PUT", "/theirs/page", "y")
+	v.ask(noACL, "200", "undo/restore", `{"bucket":"theirs","to":"public"}`)
+	v.awaitJobs()
+	require.Equal(t, "x", string(v.s3("GET", "/theirs/page", "").body))
+	require.Equal(t, inproc.Denied, v.send(probe{target: "/theirs/page"}, stranger{}).summary())
 }
 
 // Another primary cannot claim a new standby, although its credentials there have s3:*.

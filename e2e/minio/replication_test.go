@@ -142,6 +142,7 @@ func (r *replicated) contents(c *s3.Client) map[string]string {
 	for _, key := range harness.ListKeys(r.t, c, r.bucket) {
 		h := r.head(c, key)
 		delete(h.Metadata, "minikv-replica")
+		delete(h.Metadata, "minikv-replica-position")
 		tagging, err := c.GetObjectTagging(r.t.Context(), &s3.GetObjectTaggingInput{Bucket: &r.bucket, Key: &key})
 		require.NoError(r.t, err, key)
 		tags := map[string]string{}

@@ -7,6 +7,9 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,7 +31,8 @@ func TestInSyncMeansThatTheRemoteHasIt(t *testing.T) {
 	from, to := startSource(t), harness.Start(t, harness.Options{})
 	for name, test := range map[string]func(*testing.T, *replicated){
 		"page": testPageWithStatus200, "timeout": testPassing400, "ceph": testQuotedIfMatch, "class": testClassOfEncrypted,
-		"markers": testMarkersAreRemoved, "tag rules": testDeletesFollowTags, "permissions": testMissingPermissions,
+		"markers": testMarkersAreRemoved, "tag rules": testDeletesFollowTags, "page 404": testPageWithStatus404, "not granted": testActionsThatAreNotGranted,
+		"permissions": testMissingPermissions,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -81,6 +85,46 @@ func testPageWithStatus200(t *testing.T, r *replicated) {
 	down.Store(false)
 	r.wait()
 	r.requireEqual()
+}
+
+func testPageWithStatus404(t *testing.T, r *replicated) {
+	var down atomic.Bool
+	r.intercept(func(*http.Request) (int, string) {
+		if down.Load() {
+			return http.StatusNotFound, "404 page not found"
+		}
+		return 0, ""
+	})
+	r.put(r.here, "deleted", "x")
+	r.add()
+	r.wait()
+	down.Store(true)
+	r.remove(r.here, "deleted")
+	r.until("the outage", func(s ops.Replication) bool { return s.State == ops.ReplicationFailing })
+	down.Store(false)
+	r.wait()
+	r.requireEqual()
+}
+
+// Unlike a Deny, a missing Allow does not show in the response to a read of a missing key.
+func testActionsThatAreNotGranted(t *testing.T, r *replicated) {
+	_, err := r.there.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &r.bucket})
+	require.NoError(t, err)
+	r.put(r.there, "existing", "x")
+	keysWithout := func(name, action string) []string {
+		policy := filepath.Join(t.TempDir(), "policy.json")
+		require.NoError(t, os.WriteFile(policy, fmt.Appendf(nil, `{"Version":"2012-10-17","Statement":{"Effect":"Allow","NotAction":%q,"Resource":"*"}}`, action), 0o600))
+		require.Zero(t, r.to.CLI(t, "policy", "add", name, policy).Code)
+		words := strings.Fields(r.to.CLI(t, "user", "add", name, "--policy", name).Out)
+		at := slices.Index(words, "secret")
+		return []string{"--remote-access-key", words[at-1], "--remote-secret-key=" + words[at+2]}
+	}
+	for _, action := range []string{"GetObject", "GetObjectTagging"} {
+		require.Contains(t, r.replicate(1, "add", append(keysWithout(action, "s3:"+action), r.to.S3)...), "lack s3:"+action+" (")
+	}
+	r.add()
+	set := r.from.CLI(t, append([]string{"remote", "set", r.bucket, "copy"}, keysWithout("no-put", "s3:PutObject")...)...)
+	require.Contains(t, set.Err, "lack s3:PutObject")
 }
 
 func testPassing400(t *testing.T, r *replicated) {

@@ -237,6 +237,33 @@ func TestEraseInACluster(t *testing.T) {
 	s.requireErased(t, c.Nodes...)
 }
 
+func TestEraseNamesARemovedCoordinator(t *testing.T) {
+	testenv.Part(t, "undo")
+	t.Parallel()
+	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
+	leader, followers := c.Roles()
+	plant(t, leader)
+	removed, _ := harness.StatusOf(t, followers[0])
+	undoCLI(t, leader, 0, "raft", "remove", removed.Node)
+	deletePeople(t, leader)
+	require.Contains(t, erasePeople(t, leader, 8), removed.Node+": its coordinator is not a member")
+}
+
+func TestEraseNamesVersionsBehindADeleteMarker(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--soft-delete.period=off"}})
+	makeBucket(t, n.AWS(), "crm", nil)
+	_, err := n.AWS().PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
+		Bucket: new("crm"), VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
+	})
+	require.NoError(t, err)
+	_, err = n.AWS().PutObject(t.Context(), &s3.PutObjectInput{Bucket: new("crm"), Key: new("people/1"), Body: strings.NewReader("x")})
+	require.NoError(t, err)
+	_, err = n.AWS().DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: new("crm"), Key: new("people/1")})
+	require.NoError(t, err)
+	require.Contains(t, erasePeople(t, n, 8), "1 versions of deleted keys")
+}
+
 // The node returns to a leader whose log no longer reaches back to its own.
 func TestEraseNamesANodeThatIsDown(t *testing.T) {
 	eraseWithout(t, func(n *harness.Node) { require.NoError(t, n.Stop()) }, (*harness.Node).Run)
@@ -364,7 +391,8 @@ func TestEraseNamesWhatStays(t *testing.T) {
 
 	removeBucket(t, c, "archive")
 	undoCLI(t, n, 0, "undo", "purge", "archive", "--erase", "--yes")
-	require.Contains(t, undoCLI(t, n, 0, "undo", "purge", "archive", "--erase", "--yes"), "there is no bucket archive")
+	require.Contains(t, undoCLI(t, n, 3, "undo", "purge", "archive", "--erase", "--yes"), "add --gone")
+	require.Contains(t, undoCLI(t, n, 0, "undo", "purge", "archive", "--erase", "--gone", "--yes"), "there is no bucket archive")
 	require.Empty(t, s.found(t, n))
 }
 

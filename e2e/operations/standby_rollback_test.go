@@ -227,7 +227,11 @@ func TestRuleAfterARollback(t *testing.T) {
 	a.replicate(0, "add photos "+remote.S3+"/photos", drKeys...)
 	a.wait()
 	put := func(key, body string) {
-		_, err := a.AWS().PutObject(t.Context(), &s3.PutObjectInput{Bucket: drBucket, Key: &key, Body: strings.NewReader(body)})
+		in := &s3.PutObjectInput{Bucket: drBucket, Key: &key, Body: strings.NewReader(body)}
+		if key == "crowded" { // the mark fits, and the position does not
+			in.Metadata = map[string]string{"a": strings.Repeat("x", 1900)}
+		}
+		_, err := a.AWS().PutObject(t.Context(), in)
 		require.NoError(t, err)
 	}
 	remote.Kill()
@@ -238,14 +242,18 @@ func TestRuleAfterARollback(t *testing.T) {
 	for i := range 50 {
 		put("state", fmt.Sprint("lost ", i))
 	}
+	put("crowded", "lost")
 	a.wait()
 	putBack()
 	a.Run()
 	put("state", "new")
 	a.wait()
+	put("crowded", "new")
+	a.wait()
+	require.Equal(t, "new", string(harness.Get(t, remote.AWS(), "photos", "crowded")))
 	require.Equal(t, "new", string(harness.Get(t, remote.AWS(), "photos", "state")))
 	require.Equal(t, "lost", string(harness.Get(t, remote.AWS(), "photos", "pending")))
-	require.Contains(t, a.replicate(8, "verify photos --deep"), "2 keys compared, 1 differ")
+	require.Contains(t, a.replicate(8, "verify photos --deep"), "3 keys compared, 1 differ")
 }
 
 func TestStandbyPairWithTheLastRelease(t *testing.T) {
@@ -295,6 +303,21 @@ func TestStandbyPairWithTheLastRelease(t *testing.T) {
 	require.ElementsMatch(t, acked, older.bodies("photos"))
 }
 
+func TestStandbyOfAPrimaryFromBeforeThePair(t *testing.T) {
+	testenv.Part(t, "standby")
+	t.Parallel()
+	a, b := startDRSite(t, false), startDRSite(t, false)
+	a.create("photos")
+	putBack := a.archive()
+	b.replicate(0, "standby photos "+a.S3, drKeys...)
+	a.replicate(0, "primary photos --enable-versioning "+b.S3, drKeys...)
+	b.wait()
+	putBack()
+	a.Run()
+	require.Contains(t, b.replicate(8, "status"), "rolled back to a time before the pair")
+	require.Contains(t, b.replicate(0, "promote photos"), "is not part of this pair, and accepts writes")
+}
+
 func TestStandbyDataIsReplacedByADeepResync(t *testing.T) {
 	testenv.Part(t, "standby")
 	t.Parallel()
@@ -332,7 +355,7 @@ func TestStandbyOfAllBuckets(t *testing.T) {
 	require.Contains(t, a.replicate(8, "switch --all"), "nothing was done")
 	a.replicate(2, "switch photos --all")
 	a.create("photos")
-	for i := range 11 {
+	for i := range 49 {
 		a.create(fmt.Sprint("bucket-", i))
 	}
 	require.NotContains(t, a.CLI(t, "status").Out, "without a standby")
@@ -340,13 +363,13 @@ func TestStandbyOfAllBuckets(t *testing.T) {
 	a.create("late")
 	out := a.replicate(8, "primary --all --enable-versioning "+b.S3, drKeys...)
 	require.Contains(t, out, "failed: late: ")
-	require.Contains(t, out, "succeeded: 12, failed: 1")
+	require.Contains(t, out, "succeeded: 50, failed: 1")
 	for _, out := range []string{a.CLI(t, "status").Out, a.replicate(0, "status")} {
 		require.Contains(t, out, "note: buckets without a standby: late\n")
 	}
 	require.Contains(t, a.replicate(8, "status late"), "is not replicated")
 	a.write("first", 1)
-	const all = "buckets: 12, succeeded: 12, failed: 0"
+	const all = "buckets: 50, succeeded: 50, failed: 0"
 	require.Contains(t, a.replicate(0, "switch --all"), all)
 	require.Contains(t, b.replicate(0, "switch --all"), all)
 	require.Contains(t, a.replicate(0, "verify --all --deep"), all)
@@ -357,7 +380,7 @@ func TestStandbyOfAllBuckets(t *testing.T) {
 	b.Run()
 	out = b.replicate(0, "promote --all")
 	require.Contains(t, out, all)
-	require.Equal(t, 12, strings.Count(out, "it is complete up to 20"), out)
+	require.Equal(t, 50, strings.Count(out, "it is complete up to 20"), out)
 	a.Thaw()
 	out = a.replicate(0, "rejoin --all")
 	require.Contains(t, out, all)

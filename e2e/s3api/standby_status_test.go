@@ -3,6 +3,7 @@ package s3api
 import (
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -103,8 +104,16 @@ func TestStandbyUsesItsKMSKeyOfTheSameName(t *testing.T) {
 	require.Zero(t, a.verify().Differences)
 
 	legal := createMasterKey(b.Store, "legal")
+	var missing atomic.Bool
+	watch := proxyFault(func(deliver func() *http.Response, _ int) *http.Response { // the replacement is atomic
+		defer func() { missing.CompareAndSwap(false, keyOf("contract") == "") }()
+		return deliver()
+	})
+	b.fault.Store(&watch)
 	mustOperate(a, ops.ReplicateResync, &ops.ReplicateResyncRequest{ReplicationScope: pairScope})
 	require.Empty(t, a.wait().Notes)
+	b.fault.Store(nil)
+	require.False(t, missing.Load())
 	require.Equal(t, legal, keyOf("contract"))
 
 	// A key that is disabled there must not be replaced by one that more callers may use.
@@ -161,6 +170,10 @@ func TestNotesNameWhatTheStandbyLacks(t *testing.T) {
 	b.write("DELETE", "?encryption", "")
 	b.CreateUser(inproc.Root, "App", readOnly)
 	createMasterKey(b.Store, "payroll")
+	q = a.remote()
+	mustOperate(a, ops.RemoteSet, &ops.RemoteSetRequest{
+		ReplicationScope: ops.ReplicationScope{Bucket: "bkt", Remote: a.stateOf("").Remote}, AccessKey: q.AccessKey, SecretKey: q.SecretKey,
+	})
 	notes := a.switchOver().Notes
 	require.Len(t, notes, 2, "the tags and the access keys: %q", notes)
 }

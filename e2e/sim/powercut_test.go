@@ -197,8 +197,10 @@ func recordCuts(t *testing.T) []*powercut {
 		wg.Go(func() {
 			for n := uint64(1); ; n++ {
 				select {
-				case <-full:
-					return
+				case <-full: // the clones can be complete before anything is staged
+					if a, err := r.workers(ctx); err == nil && len(a.Workers) > 0 {
+						return
+					}
 				default:
 				}
 				key := object.Key(fmt.Sprintf("w%d/%d", w, n%5))
@@ -210,10 +212,6 @@ func recordCuts(t *testing.T) []*powercut {
 		})
 	}
 	wg.Wait()
-	require.Eventually(t, func() bool { // on a fast machine, the writers can end before its first turn
-		a, err := r.workers(ctx)
-		return err == nil && len(a.Workers) > 0
-	}, time.Minute, 10*time.Millisecond, "the mover has not run")
 	require.NoError(t, r.close())
 	return cuts
 }

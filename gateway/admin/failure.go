@@ -18,6 +18,7 @@ var answers = map[errs.Kind]struct {
 	errs.AccessDenied:        {http.StatusForbidden, "AccessDenied"},
 	errs.Precondition:        {http.StatusPreconditionFailed, "PreconditionFailed"},
 	errs.Conflict:            {http.StatusConflict, "OperationAborted"},
+	errs.InvalidBucketState:  {http.StatusConflict, "InvalidBucketState"},
 	errs.LimitExceeded:       {http.StatusRequestEntityTooLarge, "EntityTooLarge"},
 	errs.Unsupported:         {http.StatusNotImplemented, "NotImplemented"},
 	errs.NotLeader:           {http.StatusServiceUnavailable, "ServiceUnavailable"},

@@ -70,6 +70,15 @@ func (r *NotificationRule) filter(name string) string {
 	return ""
 }
 
+// Prefix returns what all keys that the rule matches begin with, however its filter is read.
+func (r *NotificationRule) Prefix() string {
+	prefix := r.filter("prefix")
+	if i := strings.IndexAny(prefix, "*?%+"); i >= 0 {
+		return prefix[:i]
+	}
+	return prefix
+}
+
 // MatchesKey applies the filters. With an ARN of AWS, a value may also be URL-encoded. With one of
 // MinIO, they are a MinIOFilter.
 func (r *NotificationRule) MatchesKey(key string) bool {

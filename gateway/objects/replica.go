@@ -27,7 +27,7 @@ type ReplicaRequest struct {
 	Attributes *metapb.Attributes
 	Seal       *metapb.Seal // how the primary has encrypted it
 	KMSKey     string       // with SSE-KMS: the name of the primary's key; "": its store's own
-	OtherKey   *bool        // is set to true if this store has no key of that name; may be nil
+	SameKey    *bool        // is set to true if this store uses its key of that name; may be nil
 	// Of an object or a part:
 	Body      Body
 	Checksums []*metapb.Checksum // which the body must have
@@ -54,9 +54,14 @@ func refuseWrite(action iam.Action, b *metapb.BucketRow) error {
 	return nil
 }
 
-// mayReplicate checks the permit of a write. Tags need a right of their own.
+// mayReplicate checks the permit of a write. Tags and replacing a version need rights of their
+// own.
 func (o *Objects) mayReplicate(ctx context.Context, r *ReplicaRequest) error {
-	if err := r.must(iam.ReplicateObject); err != nil || len(r.Replica.GetVersion().GetTags()) == 0 {
+	err := r.must(iam.ReplicateObject)
+	if err == nil && r.Replica.GetReplace() {
+		err = o.needsToo(ctx, &r.Permit, nil, iam.ReplicateDelete)
+	}
+	if err != nil || len(r.Replica.GetVersion().GetTags()) == 0 {
 		return err
 	}
 	return o.needsToo(ctx, &r.Permit, nil, iam.ReplicateTags)
@@ -73,11 +78,11 @@ func (o *Objects) sealReplica(ctx context.Context, r *ReplicaRequest) (*sealing,
 		if want.Context, want.BucketKey = r.Seal.Context, r.Seal.BucketKey; r.KMSKey != "" {
 			want.Master = "alias/" + r.KMSKey // of the bucket's account, also if the name looks like an ARN
 			s, err := o.seal(ctx, r.asService(), r.bucket.GetOwner(), o.withDefault(want, r.bucket))
-			if !IsKeyMissing(err) {
-				return s, err
+			if r.SameKey != nil {
+				*r.SameKey = err == nil
 			}
-			if r.OtherKey != nil {
-				*r.OtherKey = true
+			if refusal, ok := errors.AsType[*s3.Error](err); !ok || refusal.Code != s3.CodeKMSNotFound {
+				return s, err
 			}
 		}
 		want.Master = o.defaultOf(r.bucket).Master
@@ -93,12 +98,6 @@ func (r *ReplicaRequest) asService() *Ask {
 	ask := r.ask
 	ask.Who = iam.ReplicationService
 	return &ask
-}
-
-// IsKeyMissing reports whether an error says that a KMS key does not exist.
-func IsKeyMissing(err error) bool {
-	var e *s3.Error
-	return errors.As(err, &e) && e.Code == s3.CodeKMSNotFound
 }
 
 // writeReplica writes the body, and verifies the primary's checksums.

@@ -22,6 +22,7 @@ const (
 	RoleLeaving  = "leaving"
 	RoleStandby  = "standby"
 	RoleDiverged = "diverged"
+	RoleNone     = "none"
 )
 
 // Pair is the part of a bucket in a pair of a primary and a standby.
@@ -75,7 +76,7 @@ type PairAnswer struct {
 	URL        string   `json:"url"`                    // URL of the bucket at the other site
 	Changed    bool     `json:"changed"`                // false if the bucket already had this role
 	Created    bool     `json:"created,omitempty"`      // whether the bucket was created
-	PeerRole   string   `json:"peer_role,omitempty"`    // role of the other site; absent if it has not answered
+	PeerRole   string   `json:"peer_role,omitempty"`    // role of the other site; none if it is not part of the pair; absent if it has not answered
 	ReadOnlyMs int64    `json:"read_only_ms,omitempty"` // how long neither site accepted writes during the switch
 	Notes      []string `json:"notes,omitempty"`        // of primary and switch: differences in the configuration, users and keys
 }

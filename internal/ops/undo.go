@@ -186,6 +186,7 @@ type UndoEraseAnswer struct {
 	Volumes      int      `json:"volumes"`             // number of volumes that were reached
 	Shared       []string `json:"shared,omitempty"`    // of a dry run: the other objects that keep data which the purge would drop
 	Existing     uint64   `json:"existing,omitempty"`  // with a prefix: number of objects, versions and delete markers that exist
+	Hidden       uint64   `json:"hidden,omitempty"`    // versions of deleted keys, which still have their data
 	Undecided    int      `json:"undecided,omitempty"` // number of blobs of failed or running writes, which stay
 }
 

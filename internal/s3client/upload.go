@@ -93,6 +93,9 @@ func (b *Bucket) sendData(ctx context.Context, u *Upload, query url.Values, h ht
 		if err == nil && done.ETag == "" {
 			err = b.Client.Garbled("a response to PUT: it has no ETag", nil)
 		}
+		if err == nil && !usualETag.MatchString(done.ETag) && answer.Get("X-Amz-Request-Id") == "" { // web servers send ETags too
+			_, err = b.List(ListOptions{Prefix: u.Key, PageSize: 1}).Page(ctx)
+		}
 		if err == nil || try >= u.Tries || !Temporary(err) || !Pause(ctx, try) {
 			return done, err
 		}

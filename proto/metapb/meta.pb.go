@@ -22787,6 +22787,7 @@ type Replica struct {
 	Version         *ReplicaVersion        `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`                                         // unset in the commands of an upload before its completion
 	Position        *LogPosition           `protobuf:"bytes,8,opt,name=position,proto3" json:"position,omitempty"`                                       // of the primary, after it has read the version
 	StandbyTimeline uint64                 `protobuf:"varint,9,opt,name=standby_timeline,json=standbyTimeline,proto3" json:"standby_timeline,omitempty"` // with position: the one that the request is meant for
+	Replace         bool                   `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"`                                       // an object takes the place of an unlocked version with its id
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -22882,6 +22883,13 @@ func (x *Replica) GetStandbyTimeline() uint64 {
 		return x.StandbyTimeline
 	}
 	return 0
+}
+
+func (x *Replica) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
 }
 
 // ReplicaVersion is what a standby takes over from the primary's ObjectRow.
@@ -25831,7 +25839,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aLaneRow\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\rR\x04term\x12\x12\n" +
 	"\x04turn\x18\x02 \x01(\x04R\x04turn\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xdb\x02\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xfb\x02\n" +
 	"\aReplica\x12\x18\n" +
 	"\x04pair\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\x04pair\x12\x18\n" +
 	"\x04term\x18\x02 \x01(\rB\x04\x88\xb5\x18\rR\x04term\x12\x1a\n" +
@@ -25841,7 +25849,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x06number\x18\x06 \x01(\x04B\x04\x88\xb5\x18\rR\x06number\x12>\n" +
 	"\aversion\x18\a \x01(\v2\x1e.minikv.meta.v1.ReplicaVersionB\x04\x88\xb5\x18\rR\aversion\x12=\n" +
 	"\bposition\x18\b \x01(\v2\x1b.minikv.meta.v1.LogPositionB\x04\x88\xb5\x18\x10R\bposition\x12/\n" +
-	"\x10standby_timeline\x18\t \x01(\x04B\x04\x88\xb5\x18\x10R\x0fstandbyTimeline\"\x9d\x04\n" +
+	"\x10standby_timeline\x18\t \x01(\x04B\x04\x88\xb5\x18\x10R\x0fstandbyTimeline\x12\x1e\n" +
+	"\areplace\x18\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x10R\areplace\"\x9d\x04\n" +
 	"\x0eReplicaVersion\x12\x1e\n" +
 	"\aversion\x18\x01 \x01(\fB\x04\x88\xb5\x18\rR\aversion\x12'\n" +
 	"\fnull_version\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\vnullVersion\x12)\n" +

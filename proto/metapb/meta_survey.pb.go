@@ -287,6 +287,9 @@ func (s *Survey) inReplica(x *Replica) {
 	if x.StandbyTimeline != 0 {
 		s.needs(16)
 	}
+	if x.Replace {
+		s.needs(16)
+	}
 }
 
 func (s *Survey) inOpenSession(x *OpenSession) {

@@ -3,10 +3,12 @@ package command
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -15,6 +17,7 @@ import (
 	"minikv/cmd/minikv/progress"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
+	"minikv/internal/pace"
 )
 
 // bucketCommand is a command of minikv replicate whose first argument is a bucket, and that takes
@@ -31,8 +34,8 @@ type bucketCommand struct {
 	run func(context.Context, *bucketRun) error
 }
 
-// bucketsAtOnce is high because a promotion mostly waits for a site that does not answer.
-const bucketsAtOnce = 64
+// bucketsAtOnce leaves some of the admin requests that a gateway serves at a time to others.
+const bucketsAtOnce = 24
 
 func (b bucketCommand) add(e *env, c *cobra.Command) {
 	var conn connection
@@ -90,7 +93,9 @@ func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *job) er
 	group.SetLimit(bucketsAtOnce)
 	for _, bucket := range buckets {
 		group.Go(func() error {
-			err := b.run(ctx, &bucketRun{client: cl, bucket: bucket, job: j, printing: &mu, oneOfMany: true})
+			err := whileBusy(ctx, func() error {
+				return b.run(ctx, &bucketRun{client: cl, bucket: bucket, job: j, printing: &mu, oneOfMany: true})
+			})
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
@@ -113,6 +118,16 @@ func (b bucketCommand) runAll(ctx context.Context, cl *client.Client, j *job) er
 		err = replicationError(fmt.Sprintf("the command failed for %d of %d buckets", len(summary.Failed), summary.Buckets))
 	}
 	return err
+}
+
+// whileBusy repeats work for up to a minute while the gateway refuses to begin it.
+func whileBusy(ctx context.Context, work func() error) error {
+	for late := time.Now().Add(time.Minute); ; {
+		err := work()
+		if refusal, ok := errors.AsType[*client.Error](err); !ok || refusal.Code != "SlowDown" || time.Now().After(late) || pace.Sleep(ctx, 200*time.Millisecond) != nil {
+			return err
+		}
+	}
 }
 
 // replicatedBuckets returns a function that lists the buckets with a selected replication.

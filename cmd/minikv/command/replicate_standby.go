@@ -229,6 +229,8 @@ func promoteLines(a *ops.PairAnswer) []string {
 	switch a.PeerRole {
 	case "":
 		return append(lines, a.URL+" has not answered. It may accept writes until it hears of this: keep clients away from it, and run minikv replicate rejoin there")
+	case ops.RoleNone:
+		return append(lines, a.URL+" is not part of this pair, and accepts writes: keep clients away from it, move its objects to another bucket, and run minikv replicate standby there")
 	case ops.RoleDiverged:
 		return append(lines, a.URL+" is read-only; run minikv replicate rejoin there")
 	}

@@ -21,7 +21,7 @@ type purged struct {
 }
 
 func newUndoPurge(e *env) *cobra.Command {
-	var yes, erase bool
+	var yes, erase, gone bool
 	var incomplete error
 	q := new(ops.UndoPurgeRequest)
 	c := &cobra.Command{
@@ -47,16 +47,20 @@ func newUndoPurge(e *env) *cobra.Command {
 	c.Flags().BoolVar(&q.All, "all", false, "purge all buckets of the store")
 	c.Flags().BoolVar(&q.Exact, "exact", false, "only the key that equals PREFIX")
 	c.Flags().BoolVar(&erase, "erase", false, "also remove the objects from the store's files, and wait for that")
+	c.Flags().BoolVar(&gone, "gone", false, "with --erase: accept a deleted bucket of which nothing is kept any more")
 	c.Flags().BoolVar(&yes, "yes", false, "confirm that the objects are permanently erased")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (a purged, err error) {
 		if !yes {
 			return a, usagef("a purge cannot be undone: see what is kept with minikv undo status, and confirm with --yes")
 		}
+		if gone && !erase {
+			return a, usagef("--gone needs --erase")
+		}
 		if q.Bucket, q.Prefix, err = cutBucket(argAt(args, 0)); err != nil {
 			return a, err
 		}
 		if erase {
-			a, err = purgeAndErase(ctx, e, cl, q)
+			a, err = purgeAndErase(ctx, e, cl, q, gone)
 		} else {
 			a.UndoPurgeAnswer, err = ops.Call(ctx, cl, ops.UndoPurge, q, nil)
 		}
@@ -64,7 +68,7 @@ func newUndoPurge(e *env) *cobra.Command {
 		case err != nil:
 		case erase && len(a.Erase.Left) > 0:
 			incomplete = leftOutError{"the erasure is not complete: resolve what is left, and run the command again"}
-		case a.Left > 0:
+		case a.Left > 0, erase && q.Prefix != "" && a.Erase.Hidden > 0:
 			incomplete = leftOutError{"some of the objects are still kept"}
 		case erase && q.Prefix != "" && len(a.Erase.Shared) > 0:
 			incomplete = leftOutError{"other keys still have some of the data: delete and purge them too"}
@@ -76,7 +80,7 @@ func newUndoPurge(e *env) *cobra.Command {
 }
 
 // purgeAndErase purges nothing unless the caller and the store can erase.
-func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPurgeRequest) (a purged, err error) {
+func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPurgeRequest, gone bool) (a purged, err error) {
 	j := newJob(e)
 	defer j.end()
 	j.progress("looking for copies that share the data")
@@ -95,11 +99,15 @@ func purgeAndErase(ctx context.Context, e *env, cl *client.Client, q *ops.UndoPu
 	e.interrupted = "the erasure is not complete; run the command again"
 	j.progress("purging")
 	a.UndoPurgeAnswer, err = ops.Call(ctx, cl, ops.UndoPurge, q, nil)
-	if statusOfAnswer(err) == http.StatusNotFound { // an earlier purge may have removed the last of it
-		a.UndoPurgeAnswer, err = &ops.UndoPurgeAnswer{Notes: []string{"there is no bucket " + q.Bucket + ", and none is kept that was deleted"}}, nil
-	}
-	if err != nil {
+	switch missing := statusOfAnswer(err) == http.StatusNotFound; {
+	case missing && gone:
+		a.UndoPurgeAnswer = &ops.UndoPurgeAnswer{Notes: []string{"there is no bucket " + q.Bucket + ", and none is kept that was deleted"}}
+	case missing:
+		return a, fmt.Errorf("nothing was erased; if the name is right, and the bucket was deleted and purged earlier, add --gone: %w", err)
+	case err != nil:
 		return a, err
+	case a.Objects == 0:
+		a.Notes = append(a.Notes, "soft delete kept nothing under this name, so check its spelling; copies of objects that were removed earlier cannot be found")
 	}
 	request.DryRun = false
 	a.Erase, err = ops.Call(ctx, cl, ops.UndoErase, request, func(event json.RawMessage) error {
@@ -150,6 +158,9 @@ func printPurged(e *env, q *ops.UndoPurgeRequest, a purged) (err error) {
 	}
 	if r.Existing > 0 {
 		line("note: %d objects, versions or delete markers with these keys exist, and stay", r.Existing)
+	}
+	if r.Hidden > 0 {
+		line("stays: %d versions of deleted keys; delete them by their version ids, and run the command again", r.Hidden)
 	}
 	if r.Undecided > 0 {
 		line("note: %d blobs of failed or running writes belong to no object, and stay until garbage collection", r.Undecided)

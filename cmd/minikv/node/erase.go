@@ -108,6 +108,9 @@ func (e eraser) erase(ctx context.Context, call operate.EraseCall) (did operate.
 		if did, err = e.eraseVolumes(ctx); err == nil {
 			did.Left = append(did.Left, e.unreached()...)
 		}
+		if e.coord != nil && call.Index == 0 {
+			did.Left = append(did.Left, "its coordinator is not a member of the Raft group, and keeps old metadata: restart the node without that role, or add it again")
+		}
 	default:
 		err = errs.E(eraseCall, errs.Unsupported, "unknown step %q", call.Step)
 	}

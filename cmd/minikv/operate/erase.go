@@ -27,7 +27,7 @@ const (
 // they may only grow.
 type EraseCall struct {
 	Step  string `json:"step"`
-	Index uint64 `json:"index"` // of the entry after which the purged rows are gone
+	Index uint64 `json:"index"` // of the entry after which the purged rows are gone; 0 for a node without a member of the Raft group
 }
 
 // Erased is what a node has done.
@@ -105,7 +105,7 @@ func (e *erasure) run(ctx context.Context, q *ops.UndoEraseRequest, tell ops.Pro
 	if err != nil {
 		return err
 	}
-	e.index, e.answer.Left, e.answer.Existing = f.Index, f.Left, f.Existing
+	e.index, e.answer.Left, e.answer.Existing, e.answer.Hidden = f.Index, f.Left, f.Existing, f.Hidden
 	nodes, err := e.nodes(ctx)
 	if err != nil {
 		return err

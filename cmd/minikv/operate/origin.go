@@ -122,6 +122,13 @@ func (g *Gateway) setOrigin(ctx context.Context, q *ops.OriginRequest, _ ops.Pro
 	if err != nil {
 		return nil, err
 	}
+	a, err := o.Store.Read(ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: q.Bucket}}})
+	if err != nil && !errs.Is(err, errs.NoSuchBucket) {
+		return nil, err
+	}
+	if b := a.GetBucket(); err == nil && b.Owner != o.Owner && b.Origin == 0 { // it would fill the bucket, and end its history
+		return nil, errs.E(ops.OriginSet.Name, errs.AccessDenied, "the bucket %s belongs to another account, so root cannot give it an origin", q.Bucket)
+	}
 	from := origin.Origin{Endpoint: q.Endpoint, Bucket: q.From, Region: q.Region, AccessKey: q.AccessKey}
 	err = o.Store.Set(ctx, q.Bucket, from, q.SecretKey)
 	if errs.Is(err, errs.NoSuchBucket) {

@@ -117,6 +117,18 @@ func (u undo) mayUseJob(b *metapb.BucketRow, spec *metapb.RestoreSpec) bool {
 	return b != nil && u.may(b) && u.caller().Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, Keys: *u.keys}) == nil
 }
 
+// mayListJob reports whether the caller may learn the names of a job's keys.
+func (u undo) mayListJob(b *metapb.BucketRow, spec *metapb.RestoreSpec) bool {
+	u.keys = &iam.Keys{Prefix: spec.GetPrefix(), Exact: spec.GetExact()}
+	return u.authorizeListing(&iam.Bucket{Name: b.Name, Owner: b.Owner}) == nil
+}
+
+// mayPublish reports whether a restore may bring back public ACLs: no policy denies the caller to
+// set them.
+func (u undo) mayPublish(b *iam.Bucket, deleted bool) bool {
+	return u.caller().Authorize(iam.Work{Bucket: u.binding(b, deleted), Keys: *u.keys, Effects: []iam.Action{iam.PutObjectACL}, OtherAccounts: true}) == nil
+}
+
 // mayConfigure reports whether the caller may change a bucket's configuration by a restore: it
 // needs the right to restore the whole bucket, and the action of the change itself. The store's
 // root has no actions in other accounts, and needs none with allAccounts.

@@ -206,6 +206,7 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 	if t.bucket = withRules(t.Bucket, t.settings.documents); t.bucket.Rules != nil {
 		spec.BlockPublic = t.bucket.Rules.NotPublicACL
 	}
+	spec.BlockPublic = spec.BlockPublic || !u.mayPublish(t.bucket, t.Deleted)
 	if filtered && !t.actors.matched {
 		err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
 			t.actors.add(page)
@@ -371,7 +372,7 @@ func (u undo) jobs(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
 	for _, row := range r.GetRestores().GetJobs() {
 		job := jobOf(row)
 		own := u.mayUseJob(buckets[string(row.BucketId)], row.Spec)
-		if !own {
+		if !own || !u.mayListJob(buckets[string(row.BucketId)], row.Spec) {
 			job.Conflicts = nil
 		}
 		if (own || root) && (len(q.IDs) == 0 || slices.Contains(q.IDs, job.ID)) {

@@ -227,7 +227,7 @@ func (c *call) setDocumentOf(bucket object.Bucket, t *documents.Type, text []byt
 		err = bucketconfig.Prepare(c.HTTP.Context(), c.Port.Identities, bucket, d)
 	}
 	if n, ok := d.(*documents.Notification); ok && err == nil {
-		err = c.Port.Notify.Prepare(c.HTTP.Context(), n, notify.Request{Bucket: permit.Bucket(), SkipTest: true})
+		err = c.Port.Notify.Prepare(c.WithRequester(c.HTTP.Context(), ""), n, notify.Request{Bucket: permit.Bucket(), SkipTest: true, Documents: c.Port.Objects.Documents})
 	}
 	if err != nil {
 		return err

@@ -12,11 +12,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"minikv/gateway/documents"
+	"minikv/gateway/iam"
 	"minikv/gateway/internal/event"
 	"minikv/gateway/internal/notify/sender"
+	"minikv/gateway/objects"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/notifyconfig"
+	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
 
@@ -34,6 +37,8 @@ type Request struct {
 	Bucket     *metapb.BucketRow
 	SkipTest   bool // send no test events
 	ID, HostID string
+	// Documents reads the bucket's present configuration.
+	Documents func(context.Context, objects.Ask) (documents.Set, error)
 }
 
 // Prepare checks the events and the targets of a configuration, sends the test events, and sets
@@ -43,6 +48,9 @@ func (s *Service) Prepare(ctx context.Context, n *documents.Notification, q Requ
 		if err := s.checkEvents(&n.Rules[i], q.Bucket.Name); err != nil {
 			return err
 		}
+	}
+	if err := authorizeNewRules(ctx, n, q); err != nil {
+		return err
 	}
 	for i := range n.Rules {
 		id, err := s.resolve(ctx, &n.Rules[i], q.Bucket)
@@ -70,6 +78,32 @@ func (s *Service) Prepare(ctx context.Context, n *documents.Notification, q Requ
 		}
 	}
 	return tests.Wait()
+}
+
+// authorizeNewRules refuses a new or changed rule if a policy denies the caller to list its keys,
+// which the events would name. As on AWS, it needs no further Allow.
+func authorizeNewRules(ctx context.Context, n *documents.Notification, q Request) error {
+	caller := iam.RequesterOf(ctx)
+	if caller == nil || caller.Who.CanonicalID != q.Bucket.Owner || len(n.Rules) == 0 {
+		return nil
+	}
+	set, err := q.Documents(ctx, objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: object.Bucket(q.Bucket.Name)})
+	if err != nil {
+		return err
+	}
+	stored, _ := set[documents.NotificationName].(*documents.Notification)
+	for _, r := range n.Rules {
+		if stored != nil && slices.ContainsFunc(stored.Rules, func(old documents.NotificationRule) bool {
+			return old.ARN == r.ARN && slices.Equal(old.Events, r.Events) && slices.Equal(old.Filters, r.Filters)
+		}) {
+			continue
+		}
+		bucket := &iam.Bucket{Name: q.Bucket.Name, Owner: q.Bucket.Owner, Rules: documents.RulesOf(set)}
+		if err := caller.Authorize(iam.Work{Bucket: bucket, Keys: iam.Keys{Prefix: r.Prefix()}, Effects: []iam.Action{iam.ListBucket}}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkEvents accepts events that never happen here only beside others: reads, which mc adds by

@@ -22,21 +22,28 @@ import (
 
 // export is a part of a bucket that a worker may send.
 type export struct {
-	prefix string
-	kms    bool // including objects that are encrypted with SSE-KMS
+	prefix  string
+	kms     bool // including objects that are encrypted with SSE-KMS
+	deletes bool // the worker also deletes at the remote
+	history bool // including noncurrent versions
 }
 
 func exportOf(prefix string, rule *documents.ReplicationRule) export {
-	return export{prefix, rule.KMS != documents.Disabled}
+	return export{prefix: prefix, kms: rule.KMS != documents.Disabled, deletes: rule.Deletes() || deletesVersions(rule), history: rule == everything[0]}
 }
 
-// exports returns all that some rules send.
+// exports returns all that some rules send, for work that deletes nothing.
 func (rules ruleSet) exports() (all []export) {
 	for _, rule := range rules {
-		all = append(all, exportOf(rule.Prefix, rule))
+		e := exportOf(rule.Prefix, rule)
+		e.deletes = false
+		all = append(all, e)
 	}
 	return all
 }
+
+// received are the effects of being a standby, which each bucket of a pair can become.
+var received = []iam.Action{iam.PutObject, iam.DeleteObject, iam.DeleteObject.OnVersion()}
 
 // widens returns the parts of a bucket of which rules send or delete more than before did.
 // Removing a rule can do that, too, if one with a lower priority then applies.
@@ -110,21 +117,22 @@ func (s *Service) authorizeExports(ctx context.Context, b *metapb.BucketRow, par
 	if caller == nil || len(parts) == 0 {
 		return nil
 	}
-	var set documents.Set
-	if b.Revision != 0 { // else it has no documents, or is about to be created
-		var err error
-		if set, err = s.objects.Documents(object.WithCaller(ctx, nil), objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: object.Bucket(b.Name)}); err != nil {
-			return err
-		}
-	}
-	work := iam.Work{
-		Bucket:  &iam.Bucket{Name: b.Name, Owner: b.Owner, Rules: documents.RulesOf(set)},
-		Needs:   []iam.Action{iam.GetObject},
-		Effects: append([]iam.Action{iam.GetObject.OnVersion(), iam.GetObjectTagging}, effects...),
+	bucket, set, err := s.policyOf(ctx, b)
+	if err != nil {
+		return err
 	}
 	var encrypted []string
 	for _, part := range parts {
-		work.Prefix = part.prefix
+		work := iam.Work{
+			Bucket: bucket, Keys: iam.Keys{Prefix: part.prefix}, Needs: []iam.Action{iam.GetObject},
+			Effects: append([]iam.Action{iam.GetObject.OnVersion(), iam.GetObjectTagging, iam.ListBucket}, effects...),
+		}
+		if part.history {
+			work.Needs = append(work.Needs, iam.GetObject.OnVersion())
+		}
+		if part.deletes {
+			work.Effects = append(work.Effects, iam.DeleteObject)
+		}
 		if err := caller.Authorize(work); err != nil {
 			return err
 		}
@@ -133,6 +141,14 @@ func (s *Service) authorizeExports(ctx context.Context, b *metapb.BucketRow, par
 		}
 	}
 	return s.authorizeDecryption(ctx, caller, b, set, encrypted)
+}
+
+// policyOf reads what decides about access to a bucket.
+func (s *Service) policyOf(ctx context.Context, b *metapb.BucketRow) (_ *iam.Bucket, set documents.Set, err error) {
+	if b.Revision != 0 { // else it has no documents, or is about to be created
+		set, err = s.objects.Documents(object.WithCaller(ctx, nil), objects.Ask{Who: iam.Service, Action: iam.ListBucket, Bucket: object.Bucket(b.Name)})
+	}
+	return &iam.Bucket{Name: b.Name, Owner: b.Owner, Rules: documents.RulesOf(set)}, set, err
 }
 
 // keyScanMax bounds the versions whose KMS keys one request looks at, to a few seconds.

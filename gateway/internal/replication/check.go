@@ -18,10 +18,14 @@ func (l *link) unusable(what string, err error) error {
 // checkAccess refuses a remote whose bucket is missing, or that does not know the credentials.
 // Without a rule it is unknown which keys they must be allowed to list.
 func (l *link) checkAccess(ctx context.Context) error {
+	if isPeer(l.bucket, l.remote) {
+		_, err := l.describePeer(ctx)
+		return err
+	}
 	if err := l.canList(ctx, nil); err != nil && (s3client.Code(err) != "AccessDenied" || len(l.rules) > 0) {
 		return l.unusable("list", err)
 	}
-	return nil
+	return (&mirror{link: l}).checkMore(ctx, nil)
 }
 
 func (m *mirror) probe(ctx context.Context) error { return m.canList(ctx, m.sourceHeader()) }

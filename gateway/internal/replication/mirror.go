@@ -77,14 +77,13 @@ func (m *mirror) sendObject(ctx context.Context, lane int, c *metapb.ChangeRow) 
 		return err
 	}
 	_, unconditional := m.lacks.Load(featureConditions)
-	repeated := object.StampIndex(c.Stamp) <= m.turn // an earlier holder may have sent it
-	if !repeated && !unconditional && !m.overwrote[lane].Load() && obj.Size <= smallMax && markText(obj.Row) == "" && !uncleanPath(c.Key) {
+	if !m.repeats(c) && !unconditional && !m.overwrote[lane].Load() && obj.Size <= smallMax && markText(obj.Row) == "" && !uncleanPath(c.Key) {
 		if err := m.put(ctx, c.Key, obj, rule, ifAbsent); s3client.Status(err) == 0 {
 			m.overwrote[lane].Store(err != nil)
 			return err
 		}
 	}
-	there, err := m.head(ctx, c.Key, "")
+	there, err := m.headFor(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -102,7 +101,7 @@ func (m *mirror) wrote(there *replica) bool { return there != nil && there.mark.
 // replica from the time that was lost. That may be the only copy of a later write, so only new
 // changes replace it. A change after the beginning of the turn is new, whatever the clock says.
 func (m *mirror) outdated(c *metapb.ChangeRow, there *replica) bool {
-	return there != nil && c.TimeMs <= there.mark.lostMs && object.StampIndex(c.Stamp) <= m.turn
+	return there != nil && c.TimeMs <= there.mark.lostMs && m.repeats(c)
 }
 
 // isEcho reports whether another program has copied a replica back. Sending it again would start a
@@ -176,7 +175,7 @@ func (m *mirror) sendReturned(ctx context.Context, c *metapb.ChangeRow) error {
 	if err != nil {
 		return err
 	}
-	there, err := m.head(ctx, c.Key, "")
+	there, err := m.headFor(ctx, c)
 	switch {
 	case err != nil:
 		return err
@@ -198,7 +197,7 @@ func (m *mirror) sendProperties(ctx context.Context, c *metapb.ChangeRow) error 
 		return feed.Ignored
 	}
 	if c.Latest {
-		there, err := m.head(ctx, c.Key, "")
+		there, err := m.headFor(ctx, c)
 		switch {
 		case err != nil:
 			return err
@@ -260,14 +259,18 @@ func (m *mirror) noteForeignDelete(ctx context.Context, key string) error {
 		return targetError{err}
 	}
 	newest := a.GetListVersions().GetEntries()
-	if len(newest) == 0 || newest[0].Key != key || !newest[0].Row.DeleteMarker || !arrived(newest[0].Row) {
+	asks := (*documents.ReplicationRule).Deletes
+	switch gone := len(newest) == 0 || newest[0].Key != key; {
+	case gone && !m.bucket.Expires: // nothing shows at which site its versions were removed
+		asks = deletesVersions
+	case gone, !newest[0].Row.DeleteMarker, !arrived(newest[0].Row):
 		return nil
 	}
 	there, err := m.head(ctx, key, "")
 	if err != nil || !m.wrote(there) {
 		return err
 	}
-	deletes, err := m.mayDelete(ctx, there, (*documents.ReplicationRule).Deletes)
+	deletes, err := m.mayDelete(ctx, there, asks)
 	if deletes {
 		m.state.omit(key, "it was deleted while the bucket was a standby; minikv replicate resync --delete deletes it at the remote")
 	}
@@ -296,7 +299,7 @@ func (m *mirror) reconcile(ctx context.Context, key string, obj *objects.Object,
 	if err != nil {
 		return err
 	}
-	replace := w.GetOverwrite() || m.wrote(there) && there.mark.lostMs == 0 && there.mark.version < string(obj.Row.Version)
+	replace := w.GetOverwrite() || m.wrote(there) && there.mark.lostMs < obj.Row.ModifiedMs && there.mark.version < string(obj.Row.Version)
 	switch {
 	case replace && (!same || metadataDifference(obj, there) != "" || m.lacksEncryption(obj, there)):
 		return m.write(ctx, key, obj, rule, there)

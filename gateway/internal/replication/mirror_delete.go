@@ -46,12 +46,27 @@ func (m *mirror) sendDelete(ctx context.Context, c *metapb.ChangeRow, asks delet
 	if !slices.ContainsFunc(m.rules.forKey(c.Key), asks) {
 		return feed.Ignored
 	}
-	there, err := m.head(ctx, c.Key, "")
-	if err != nil || there == nil || m.outdated(c, there) || m.wrote(there) && there.mark.changed > string(c.Stamp) {
+	there, err := m.headFor(ctx, c)
+	if err == nil && there == nil {
+		return m.confirmAbsent(ctx, c.Key)
+	}
+	if err != nil || m.outdated(c, there) || m.wrote(there) && there.mark.changed > string(c.Stamp) {
 		return err
 	}
 	return m.remove(ctx, there, asks)
 }
+
+// confirmAbsent lists a key for which HEAD has given 404. That response has no body, so it may be
+// the error page of a proxy.
+func (m *mirror) confirmAbsent(ctx context.Context, key string) error {
+	entries, err := m.there.List(s3client.ListOptions{Prefix: key, PageSize: 2}).Next(ctx)
+	if err == nil && len(entries) > 0 && entries[0].Key == key {
+		return errListed
+	}
+	return err
+}
+
+var errListed = errors.New("the remote lists an object that HEAD does not find")
 
 // remove deletes an object of the remote if its rule asks for that: a version by its id, and the
 // current object if that is still the one that was seen. It never bypasses a lock.

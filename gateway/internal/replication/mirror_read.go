@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"minikv/gateway/iam"
 	"minikv/gateway/objects"
@@ -42,6 +43,34 @@ func (m *mirror) head(ctx context.Context, key, version string) (*replica, error
 	}
 	return there, nil
 }
+
+// headFor is head for the key of a change. A mark without a position cannot show a rollback of this
+// store, so it counts as newer than the change only if that is possible without one: the replica is
+// the current object here, or an earlier turn has sent it after the change was made.
+func (m *mirror) headFor(ctx context.Context, c *metapb.ChangeRow) (*replica, error) {
+	there, err := m.head(ctx, c.Key, "")
+	if err != nil || !m.wrote(there) || there.Header.Get(positionHeader) != "" || there.mark.changed < string(c.Stamp) {
+		return there, err
+	}
+	if m.repeats(c) && (there.Modified.IsZero() || there.Modified.Add(modifiedSlack).UnixMilli() >= c.TimeMs) {
+		return there, nil
+	}
+	obj, err := m.stat(ctx, c.Key, "")
+	same := obj != nil && string(obj.Row.Version) == there.mark.version
+	if err == nil && same {
+		same, err = m.sameContent(ctx, c.Key, obj, there)
+	}
+	if !same {
+		there.mark = mark{source: m.source}
+	}
+	return there, err
+}
+
+// modifiedSlack covers the whole seconds of Last-Modified.
+const modifiedSlack = time.Second
+
+// repeats reports whether an earlier holder of the worker may have sent a change.
+func (m *mirror) repeats(c *metapb.ChangeRow) bool { return object.StampIndex(c.Stamp) <= m.turn }
 
 // uncleanPath reports whether a server that stores files may take a key for another one, or for a
 // folder: it has a backslash, a final slash, or a segment that is empty, "." or "..".
@@ -80,6 +109,9 @@ func (m *mirror) replicasOf(ctx context.Context, key string, version []byte, siz
 			continue
 		}
 		there, err := m.head(ctx, key, v.Version)
+		if err == nil && there == nil && v.Key != "" {
+			err = errListed
+		}
 		if err != nil {
 			return nil, err
 		}

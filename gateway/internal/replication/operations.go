@@ -127,6 +127,9 @@ func (s *Service) Resync(ctx context.Context, q *ops.ReplicateResyncRequest) (*o
 		if q.Delete && !isPeer(c.bucket, r) && !slices.ContainsFunc(c.rulesOf(r), (*documents.ReplicationRule).Deletes) {
 			return invalid("no rule of the remote %s replicates deletions, so nothing is deleted there; leave out --delete, or name another remote with --remote", r.Name)
 		}
+		if q.Delete || isPeer(c.bucket, r) {
+			return s.authorizeExports(ctx, c.bucket, c.rulesOf(r).exports(), iam.DeleteObject)
+		}
 		return s.authorizeExports(ctx, c.bucket, c.rulesOf(r).exports())
 	})
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -86,6 +87,24 @@ func (m *mirror) permissionsFor(ctx context.Context, rule *documents.Replication
 		return m.there.Delete(ctx, key, version, s3client.Condition{}, m.sourceHeader())
 	}
 	onObject("Object", "")
+	// A read of a missing key gives 404 to whoever may list, so it shows only a Deny. A condition
+	// needs s3:GetObject too, and the wrong MD5 keeps a server that ignores it from storing anything.
+	add("s3:GetObject", func() error {
+		if id == "" {
+			return nil
+		}
+		h := http.Header{"If-Match": {`"` + strings.Repeat("0", 32) + `"`}, "Content-Md5": {strings.Repeat("A", 22) + "=="}}
+		maps.Copy(h, test.Common)
+		maps.Copy(h, test.Header)
+		return errorOf(m.there.Change(ctx, s3client.Request{Method: http.MethodPut, Key: key, Header: h}))
+	})
+	add("s3:GetObjectTagging", func() error {
+		some, err := m.there.List(s3client.ListOptions{Prefix: rule.Prefix, PageSize: 1}).Page(ctx)
+		if err != nil || len(some) == 0 {
+			return nil
+		}
+		return errorOf(m.there.Properties(s3client.Entry{Key: some[0].Key}, nil).Tags(ctx))
+	})
 	if m.bucket.Versioning != metapb.Versioning_UNVERSIONED && !m.remote.AllowUnversioned {
 		add("s3:ListBucketVersions", func() error { return errorOf(m.versionsOf(ctx, key)) })
 		onObject("ObjectVersion", "null")

@@ -94,7 +94,7 @@ func (s *Service) Add(ctx context.Context, q *ops.ReplicateAddRequest) (*ops.Rep
 	a := new(ops.ReplicateAdded)
 	return a, s.change(ctx, q.Bucket, func(c *config) error {
 		if q.Endpoint != "" { // before the server calls that address
-			if err := s.authorizeExports(ctx, c.bucket, []export{{prefix: q.Prefix, kms: true}}); err != nil {
+			if err := s.authorizeExports(ctx, c.bucket, []export{{prefix: q.Prefix, kms: true, deletes: !q.NoDeletes}}); err != nil {
 				return err
 			}
 		}

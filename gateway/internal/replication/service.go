@@ -51,6 +51,8 @@ type Service struct {
 	root     string
 	region   string
 
+	silent sync.Map // by endpoint: when an exchange with the other site of a pair last timed out
+
 	mu      sync.Mutex
 	clients map[string]*http.Client // by the certificates that they trust
 	known   map[string]*known       // by bucket id

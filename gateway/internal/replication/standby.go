@@ -69,9 +69,13 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 		}
 		call, cancel := context.WithTimeout(ctx, exchangeWait)
 		a, err := s.peer.Call(call, &standbypb.Request{Operation: standbypb.Operation_MEET, State: local.State(), Report: report})
-		cancel()
+		if cancel(); errors.Is(call.Err(), context.DeadlineExceeded) && ctx.Err() == nil {
+			s.silent.Store(s.remote.Endpoint, time.Now())
+		} else if ctx.Err() == nil {
+			s.silent.Delete(s.remote.Endpoint)
+		}
 		if s3client.Code(err) == sites.CodeOtherPair {
-			err = errors.New("that bucket does not belong to this pair: make it a standby with minikv replicate standby, or run minikv replicate unpair here")
+			err = errLeftPair
 		}
 		if err == nil {
 			err = local.Meet(ctx, a, w)
@@ -82,6 +86,15 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 			return a, err
 		}
 	}
+}
+
+var errLeftPair = errors.New("that bucket does not belong to this pair: it was unpaired, replaced, or rolled back to a time before the pair. " +
+	"Make it a standby with minikv replicate standby once it is empty, or run minikv replicate unpair here")
+
+// isSilent reports whether the last exchange of any bucket with the other site has just timed out.
+func (s *standby) isSilent() bool {
+	at, ok := s.silent.Load(s.remote.Endpoint)
+	return ok && time.Since(at.(time.Time)) < exchangeWait+meetEvery
 }
 
 // errDiverged is why the worker of a diverged bucket waits. Its position must stay where it is,

@@ -96,7 +96,7 @@ func (t *transfer) repair(ctx context.Context, v sites.Version, deep bool) error
 		return err
 	}
 	if wrong {
-		replaced, err := t.replace(ctx, v)
+		replaced, err := t.replace(ctx, v, true)
 		if err == nil && !replaced {
 			t.state.omit(t.key, "the standby has other or damaged data under the same version id, and object lock or its encryption keeps that")
 		}
@@ -124,28 +124,40 @@ func (t *transfer) hasWrongData(ctx context.Context, v sites.Version, deep bool)
 	return d.kind != "", err
 }
 
-// replace removes a version at the standby and sends it again, once it has read all of it here. It
-// reports false if the standby must keep its own.
-func (t *transfer) replace(ctx context.Context, v sites.Version) (bool, error) {
-	if onlyCopy(v.There) || t.unsendable(v.Here, everything[0]) != "" {
+// replace sends a version again. It reports false if the standby keeps its own. Below
+// object.LevelTimelines that takes a removal first, so it is done only if wrong is set, and after
+// all of the object was read here.
+func (t *transfer) replace(ctx context.Context, v sites.Version, wrong bool) (bool, error) {
+	atomic := sites.KeepsTimelines(t.meta) && t.state.peerTimeline.Load() != 0 && !v.Here.DeleteMarker
+	locked := retained(v.There.Lock) || v.There.Lock.GetHold() == object.HoldOn
+	if locked || onlyCopy(v.There) || t.unsendable(v.Here, everything[0]) != "" || !atomic && !wrong {
 		return false, nil
 	}
+	var err error
+	if t.isNew, t.replaces = true, atomic; !atomic {
+		err = t.removeIfSendable(ctx)
+	}
+	if err == nil {
+		err = t.run(ctx)
+	}
+	if s3client.Code(err) == sites.CodeLocked {
+		t.replaces = false
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func (t *transfer) removeIfSendable(ctx context.Context) error {
 	obj, err := t.version(ctx, t.key, t.id, t.null)
 	if err == nil && obj != nil && !obj.Row.DeleteMarker {
 		if err = t.mayTravel(obj.Row); err == nil {
 			_, err = t.digestOf(ctx, t.key, obj)
 		}
 	}
-	if err == nil {
-		err = t.removeVersion(ctx)
+	if err != nil {
+		return err
 	}
-	if s3client.Code(err) == sites.CodeLocked {
-		return false, nil
-	}
-	if t.isNew = true; err == nil {
-		err = t.run(ctx)
-	}
-	return err == nil, err
+	return t.removeVersion(ctx)
 }
 
 func (s *standby) compare(ctx context.Context, key string, deep bool) (found difference, err error) {

@@ -54,33 +54,35 @@ func (s *Service) AnswerList(ctx context.Context, b *metapb.BucketRow, q *standb
 	return a, err
 }
 
-// unmatchedKey returns the name of the KMS key that a version has at the primary, if the standby
-// has encrypted it with another one.
+// unmatchedKey returns the name of the KMS key that a version has at the site where it was written,
+// if the other site has encrypted it with another one.
 func (s *standby) unmatchedKey(ctx context.Context, v sites.Version) (string, error) {
-	theirs := v.There.GetSeal().GetMaster()
-	if v.Here.GetSeal().GetKind() != object.SealedByMaster || theirs == "" {
+	copied := v.There.GetSeal().GetMaster()
+	if v.Here.GetSeal().GetKind() != object.SealedByMaster || copied == "" {
 		return "", nil
 	}
-	ours, err := s.keyName(ctx, v.Here.Seal.Master)
-	if s.sends() != nil {
-		ours, theirs = theirs, ours
+	original, err := s.keyName(ctx, v.Here.Seal.Master)
+	if pairStatus(s.bucket, v.Here) == statusReplica {
+		original, copied = copied, original
 	}
-	if err != nil || ours == kms.DefaultAlias || strings.EqualFold(ours, theirs) {
+	if err != nil || original == kms.DefaultAlias || strings.EqualFold(original, copied) {
 		return "", err
 	}
-	return ours, nil
+	return original, nil
 }
 
-// repairKey sends a version again if the standby has got its KMS key since it stored it. Otherwise
-// it counts a version that has another key there.
+// repairKey sends a version of this site again if the standby has got its KMS key since it stored
+// it. Otherwise it counts a version whose keys differ.
 func (t *transfer) repairKey(ctx context.Context, v sites.Version) (replaced bool, err error) {
 	name, err := t.unmatchedKey(ctx, v)
 	if err != nil || name == "" {
 		return false, err
 	}
-	a, err := t.askPeer(ctx, []identity{{kindKMSKey, name}})
-	if err == nil && len(a.Lacking) == 0 {
-		replaced, err = t.replace(ctx, v)
+	if pairStatus(t.bucket, v.Here) != statusReplica {
+		var a *standbypb.Response
+		if a, err = t.askPeer(ctx, []identity{{kindKMSKey, name}}); err == nil && len(a.Lacking) == 0 {
+			replaced, err = t.replace(ctx, v, false)
+		}
 	}
 	if err == nil && !replaced && t.records() {
 		t.state.otherKey(name)
@@ -88,12 +90,14 @@ func (t *transfer) repairKey(ctx context.Context, v sites.Version) (replaced boo
 	return replaced, err
 }
 
-// otherKeyNotes describes the versions that have another key at the standby, counted by the name of
-// their key at the primary.
+const otherKeyAdvice = "add that key at both sites, and run minikv replicate resync while the site that wrote them is the primary; " +
+	"locked versions keep their key"
+
+// otherKeyNotes describes the versions whose keys differ, counted by the name of their original
+// key.
 func otherKeyNotes(counts map[string]uint64) (notes []string) {
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		notes = append(notes, fmt.Sprintf("versions that the standby has encrypted with another KMS key than %q: %d; "+
-			"add that key there, and run minikv replicate resync at the primary", name, counts[name]))
+		notes = append(notes, fmt.Sprintf("versions that one site has encrypted with another KMS key than %q: %d; %s", name, counts[name], otherKeyAdvice))
 	}
 	return notes
 }

@@ -55,7 +55,11 @@ func (s *Service) Rejoin(ctx context.Context, q *ops.RejoinRequest, notify ops.P
 	if err != nil {
 		return nil, err
 	}
-	if err := s.authorizeExports(ctx, t.Row, everything.exports()); err != nil { // it names and copies versions
+	effects := received
+	if q.DryRun {
+		effects = nil
+	}
+	if err := s.authorizeExports(ctx, t.Row, everything.exports(), effects...); err != nil { // it names and copies versions
 		return nil, err
 	}
 	if _, err := object.ParseBucket(q.SaveIn); q.SaveIn != "" && (err != nil || q.SaveIn == q.Bucket) {
@@ -226,6 +230,9 @@ func (r *rejoin) claim(ctx context.Context, c *config) error {
 		return invalid("it has replication or an origin")
 	case len(docs) > 0:
 		return invalid("its %s configuration would apply to them", docs[0].Name)
+	}
+	if err := iam.RequesterOf(ctx).Authorize(iam.Work{Bucket: &iam.Bucket{Name: b.Name, Owner: b.Owner}, Effects: []iam.Action{iam.PutObject, iam.PutBucketVersioning}}); err != nil {
+		return err
 	}
 	has := func(prefix string) (bool, error) {
 		a, err := r.read(ctx, &metapb.Query{Q: &metapb.Query_ListVersions{ListVersions: &metapb.ListVersionsQuery{Bucket: b.Name, Prefix: prefix, Limit: 1}}})

@@ -3,6 +3,7 @@ package replication
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -30,6 +31,8 @@ type site struct {
 	was   *metapb.PairState   // when the operation began
 	seen  *metapb.PairState   // of the other site, in the last exchange; nil: it has not answered
 	heard *standbypb.Response // of that exchange
+
+	peerLeft bool // the other site has answered that its bucket is not part of this pair
 }
 
 // site reads a bucket that must be part of a pair.
@@ -74,7 +77,7 @@ func (t *site) meet(ctx context.Context) error {
 	}
 	a, err := t.exchange(object.WithCaller(ctx, nil), t.Local, w)
 	if t.heard, t.seen, t.bucket = a, a.GetState(), t.Row; err != nil {
-		t.heard, t.seen = nil, nil
+		t.heard, t.seen, t.peerLeft = nil, nil, errors.Is(err, errLeftPair)
 		return errs.E("replication", errs.Unavailable, "cannot use the other site, %s: %s", t.remote.url(), describe(err))
 	}
 	return nil
@@ -108,8 +111,8 @@ func (t *site) act(ctx context.Context, action metapb.PairAction) error {
 func (t *site) answer() *ops.PairAnswer {
 	a := &ops.PairAnswer{Pair: *ops.PairOf(t.Row.Name, t.Row.Pair), URL: t.remote.url()}
 	a.Changed = t.was.GetRole() != t.State().GetRole() || t.was.GetHandover() != t.State().GetHandover()
-	if t.seen != nil {
-		a.PeerRole = pairing.RoleName(t.seen.Role)
+	if t.seen != nil || t.peerLeft {
+		a.PeerRole = pairing.RoleName(t.seen.GetRole())
 	}
 	return a
 }
@@ -130,7 +133,7 @@ func (l *link) describePeer(ctx context.Context) (*standbypb.Response, error) {
 // before anything of a new pair is stored.
 func (s *Service) pairWith(ctx context.Context, q *ops.RemoteAddRequest, action metapb.PairAction, prepare func(*config, *standbypb.Response) error) (t *site, err error) {
 	err = s.change(ctx, q.Bucket, func(c *config) error {
-		var effects []iam.Action
+		effects := slices.Clone(received)
 		if c.bucket.Versioning != metapb.Versioning_ENABLED {
 			effects = append(effects, iam.PutBucketVersioning)
 		}
@@ -227,7 +230,7 @@ func (s *Service) Standby(ctx context.Context, q *ops.RemoteAddRequest) (*ops.Pa
 		if err := mayCreate(ctx, q.Bucket, owner); err != nil {
 			return nil, err
 		}
-		if err := s.authorizeExports(ctx, &metapb.BucketRow{Name: q.Bucket, Owner: owner}, everything.exports(), iam.PutBucketVersioning); err != nil {
+		if err := s.authorizeExports(ctx, &metapb.BucketRow{Name: q.Bucket, Owner: owner}, everything.exports(), append(slices.Clone(received), iam.PutBucketVersioning)...); err != nil {
 			return nil, err
 		}
 		var l *link
@@ -432,11 +435,7 @@ func (t *site) stay(ctx context.Context, cause error) error {
 	if err != nil || t.State().GetRole() != pairing.Primary {
 		outcome = "See minikv replicate status for its role"
 	}
-	kind := errs.KindOf(cause)
-	if kind == errs.InvalidBucketState { // the admin API has no code for it
-		kind = errs.InvalidRequest
-	}
-	return errs.E("replication.Switch", kind, "cannot switch the bucket %s: %s. %s", t.Row.Name, describe(cause), outcome)
+	return errs.E("replication.Switch", errs.KindOf(cause), "cannot switch the bucket %s: %s. %s", t.Row.Name, describe(cause), outcome)
 }
 
 // Promote makes a bucket the primary, whatever the other site does.
@@ -448,7 +447,9 @@ func (s *Service) Promote(ctx context.Context, q *ops.PromoteRequest) (*ops.Pair
 	if pairing.Unbound(t.State()) {
 		return nil, invalid("the bucket %s has never had a primary; make it writable with minikv replicate unpair", q.Bucket)
 	}
-	_ = t.meet(ctx) // the other site is expected to be down
+	if !t.isSilent() { // or the promotion of many buckets would wait for each of them
+		_ = t.meet(ctx) // the other site is expected to be down
+	}
 	switch own := t.State(); {
 	case pairing.Sends(own):
 		err := t.act(ctx, metapb.PairAction_PAIR_STAY)

@@ -38,6 +38,7 @@ type transfer struct {
 
 	isNew      bool // the standby is unlikely to have it
 	keepLocked bool // the primary may never have had it
+	replaces   bool // the standby has the version, with data that it must give up
 }
 
 // sends returns nil if this site sends, and otherwise what becomes of a change.
@@ -107,7 +108,7 @@ func (t *transfer) run(ctx context.Context) error {
 // request returns a request of the lane.
 func (t *transfer) request(op standbypb.Operation, v *metapb.ReplicaVersion) *standbypb.Request {
 	own := t.bucket.Pair.State
-	return &standbypb.Request{Operation: op, Key: t.key, Replica: &metapb.Replica{
+	return &standbypb.Request{Operation: op, Key: t.key, Replace: t.replaces, Replica: &metapb.Replica{
 		Pair: own.Id, Term: own.Term, Token: own.Token, Lane: uint32(t.lane), Turn: t.turn, Version: v,
 	}}
 }
@@ -161,7 +162,7 @@ func (t *transfer) remove(ctx context.Context) error {
 func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 	row, v := obj.Row, pairing.VersionOf(obj.Row)
 	reason := t.unsendable(row, everything[0])
-	if row.DeleteMarker || !t.isNew || row.Size > smallMax || reason != "" {
+	if !t.replaces && (row.DeleteMarker || !t.isNew || row.Size > smallMax || reason != "") {
 		if _, err := t.apply(ctx, t.request(standbypb.Operation_AMEND, v), nil); s3client.Code(err) != "NoSuchKey" {
 			return err
 		}
@@ -197,7 +198,7 @@ func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 	if err != nil {
 		return ofPair(err)
 	}
-	if t.state.sent(row.Size); a.OtherKey && t.records() {
+	if t.state.sent(row.Size); q.KmsKey != "" && !a.SameKey && t.records() {
 		t.state.otherKey(q.KmsKey)
 	}
 	return nil

@@ -34,12 +34,16 @@ type state struct {
 	ofPrimary  bool  // row is the primary's
 	completeMs int64 // of a standby
 	notes      []string
+
+	// Of a standby whose primary does not report its worker.
+	lacks       bool
+	firstLookMs int64
 }
 
 // load reads the worker's row.
 func (v *state) load(ctx context.Context) (err error) {
 	v.row, v.parked, err = v.workerOf(ctx, v.config, v.remote, keyPageSize)
-	v.ofPrimary, v.completeMs, v.notes = false, v.row.GetReplication().GetCompleteMs(), nil
+	v.ofPrimary, v.lacks, v.completeMs, v.notes = false, false, v.row.GetReplication().GetCompleteMs(), nil
 	return err
 }
 
@@ -98,8 +102,22 @@ func (v *state) confirmPair(ctx context.Context, t *site) error {
 		}
 	case v.isStandby():
 		v.notes = append(v.notes, "the primary runs an older release, which does not report its pending changes: run minikv replicate status there")
+		v.lacks = v.lacksVersion(ctx, t)
 	}
 	return nil
+}
+
+// lacksVersion compares listings for a limited time, and reports whether the other site has a
+// version from before the first look that this one lacks.
+func (v *state) lacksVersion(ctx context.Context, t *site) (lacks bool) {
+	v.firstLookMs = cmp.Or(v.firstLookMs, time.Now().UnixMilli())
+	ctx, cancel := context.WithTimeout(ctx, confirmWait)
+	defer cancel()
+	_ = t.merge(ctx, sites.Range{}, func(x sites.Version) (bool, error) { // the note says that nothing is certain
+		lacks = x.Here == nil && !onlyCopy(x.There) && x.There.ModifiedMs <= v.firstLookMs
+		return !lacks, nil
+	})
+	return lacks
 }
 
 func (v *state) describe() ops.Replication {
@@ -140,7 +158,7 @@ func (v *state) describe() ops.Replication {
 		d.State = ops.ReplicationFailing
 	case d.Parked+d.Omitted+d.Lost > 0:
 		d.State = ops.ReplicationDegraded
-	case d.Pending > 0 || pairing.Incomplete(w.Pair) || object.Walking(w) || object.NeedsWalk(w):
+	case d.Pending > 0 || v.lacks || pairing.Incomplete(w.Pair) || object.Walking(w) || object.NeedsWalk(w):
 		d.State = ops.ReplicationSending
 	case w.Pair == nil && b.Pair.GetState().GetRole() == pairing.Standby:
 		d.State = ops.ReplicationStandby
@@ -161,8 +179,8 @@ func (v *state) pairNotes() (notes []string) {
 			"upgrade it, and run minikv format raise there", object.LevelTimelines))
 	}
 	if r.GetOtherKey() > 0 {
-		notes = append(notes, fmt.Sprintf("versions that a standby has encrypted with another KMS key than the primary: %d; the last one has the key %q. "+
-			"Add the key there, and run minikv replicate resync at the primary", r.OtherKey, r.OtherKeyName))
+		notes = append(notes, fmt.Sprintf("versions that one site has encrypted with another KMS key than the original, such as %q: %d; %s",
+			r.OtherKeyName, r.OtherKey, otherKeyAdvice))
 	}
 	return notes
 }
@@ -288,7 +306,7 @@ func (v *waiting) look(ctx context.Context) (d ops.Replication, sent bool, err e
 	w := v.row
 	d = v.describe()
 	d.Pending = max(d.Pending, actual)
-	sent = object.PositionNumber(w.Position) >= w.Head && !object.Walking(w) && !object.NeedsWalk(w) && (!pairing.Incomplete(w.Pair) || d.Parked+d.Skipped > 0)
+	sent = object.PositionNumber(w.Position) >= w.Head && !v.lacks && !object.Walking(w) && !object.NeedsWalk(w) && (!pairing.Incomplete(w.Pair) || d.Parked+d.Skipped > 0)
 	return d, sent, nil
 }
 

@@ -17,5 +17,7 @@ func (c *call) prepareNotification(n *documents.Notification, bucket *metapb.Buc
 	if skip != "" && skip != "true" && skip != "false" {
 		return s3.InvalidArgument(strings.ToLower(skipValidationHeader), skip, "x-amz-skip-destination-validation must be true or false.")
 	}
-	return c.Port.Notify.Prepare(c.HTTP.Context(), n, notify.Request{Bucket: bucket, SkipTest: skip == "true", ID: c.ID, HostID: c.Port.HostID()})
+	return c.Port.Notify.Prepare(c.WithRequester(c.HTTP.Context(), ""), n, notify.Request{
+		Bucket: bucket, SkipTest: skip == "true", ID: c.ID, HostID: c.Port.HostID(), Documents: c.Port.Objects.Documents,
+	})
 }

@@ -104,7 +104,7 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 	}
 	ctx, o, answer := c.HTTP.Context(), c.Port.Objects, new(standbypb.Response)
 	r := objects.ReplicaRequest{
-		Replica: q.Replica, Attributes: q.Attributes, Seal: q.Seal, KMSKey: q.KmsKey, OtherKey: &answer.OtherKey,
+		Replica: q.Replica, Attributes: q.Attributes, Seal: q.Seal, KMSKey: q.KmsKey, SameKey: &answer.SameKey,
 		Body: body.ObjectBody(&c.Call), Checksums: q.Checksums, Upload: q.UploadId,
 	}
 	r.Body.Check = nil // the request has the checksums
@@ -140,7 +140,7 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 // level.
 func (c *call) addPosition() error {
 	r := c.q.Replica
-	if r.Position, r.StandbyTimeline = nil, 0; c.q.Position == nil {
+	if r.Position, r.StandbyTimeline, r.Replace = nil, 0, false; c.q.Position == nil {
 		return nil
 	}
 	if !sites.KeepsTimelines(c.meta) { // the gateway may not have heard of it yet
@@ -148,7 +148,7 @@ func (c *call) addPosition() error {
 			return err
 		}
 	}
-	r.Position, r.StandbyTimeline = sites.Known(c.q.Position), c.q.StandbyTimeline
+	r.Position, r.StandbyTimeline, r.Replace = sites.Known(c.q.Position), c.q.StandbyTimeline, c.q.Replace
 	return nil
 }
 

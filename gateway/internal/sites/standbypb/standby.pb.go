@@ -212,6 +212,7 @@ type Request struct {
 	StandbyTimeline uint64                 `protobuf:"varint,18,opt,name=standby_timeline,json=standbyTimeline,proto3" json:"standby_timeline,omitempty"` // likewise
 	KmsKey          string                 `protobuf:"bytes,19,opt,name=kms_key,json=kmsKey,proto3" json:"kms_key,omitempty"`                             // of PUT and BEGIN: the name of the primary's key
 	Identities      [][]byte               `protobuf:"bytes,20,rep,name=identities,proto3" json:"identities,omitempty"`                                   // of COMPARE: fingerprints of the sender's users and keys
+	Replace         bool                   `protobuf:"varint,21,opt,name=replace,proto3" json:"replace,omitempty"`                                        // of PUT and COMPLETE, as in Replica; only to a site with positions
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -386,6 +387,13 @@ func (x *Request) GetIdentities() [][]byte {
 	return nil
 }
 
+func (x *Request) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
 type Response struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         *metapb.PairState      `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`                              // of MEET; of DESCRIBE only the role
@@ -396,7 +404,7 @@ type Response struct {
 	Truncated     bool                   `protobuf:"varint,6,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	Report        *Report                `protobuf:"bytes,7,opt,name=report,proto3" json:"report,omitempty"`                                                                                // of MEET
 	Position      *metapb.LogPosition    `protobuf:"bytes,8,opt,name=position,proto3" json:"position,omitempty"`                                                                            // of LIST and all writes: of the receiver, after the request
-	OtherKey      bool                   `protobuf:"varint,9,opt,name=other_key,json=otherKey,proto3" json:"other_key,omitempty"`                                                           // of PUT and BEGIN: the standby has no KMS key of that name
+	SameKey       bool                   `protobuf:"varint,9,opt,name=same_key,json=sameKey,proto3" json:"same_key,omitempty"`                                                              // of PUT and BEGIN: the standby has used its KMS key of that name
 	KmsKeys       []string               `protobuf:"bytes,10,rep,name=kms_keys,json=kmsKeys,proto3" json:"kms_keys,omitempty"`                                                              // of LIST: for each entry, the name of its key; empty without SSE-KMS
 	Lacking       [][]byte               `protobuf:"bytes,11,rep,name=lacking,proto3" json:"lacking,omitempty"`                                                                             // of COMPARE: the identities that the receiver does not have
 	Settings      map[string][]byte      `protobuf:"bytes,12,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of COMPARE: fingerprints of its bucket's configuration, by name
@@ -490,9 +498,9 @@ func (x *Response) GetPosition() *metapb.LogPosition {
 	return nil
 }
 
-func (x *Response) GetOtherKey() bool {
+func (x *Response) GetSameKey() bool {
 	if x != nil {
-		return x.OtherKey
+		return x.SameKey
 	}
 	return false
 }
@@ -530,7 +538,7 @@ const file_standby_proto_rawDesc = "" +
 	"\achecked\x18\x03 \x03(\v2\x1b.minikv.meta.v1.LogPositionR\achecked\x12#\n" +
 	"\rchecked_token\x18\x04 \x01(\fR\fcheckedToken\x121\n" +
 	"\x06worker\x18\x05 \x01(\v2\x19.minikv.meta.v1.WorkerRowR\x06worker\x12\x17\n" +
-	"\atime_ms\x18\x06 \x01(\x03R\x06timeMs\"\xaa\x06\n" +
+	"\atime_ms\x18\x06 \x01(\x03R\x06timeMs\"\xc4\x06\n" +
 	"\aRequest\x12:\n" +
 	"\toperation\x18\x01 \x01(\x0e2\x1c.minikv.standby.v1.OperationR\toperation\x12/\n" +
 	"\x05state\x18\x02 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x121\n" +
@@ -558,7 +566,8 @@ const file_standby_proto_rawDesc = "" +
 	"\akms_key\x18\x13 \x01(\tR\x06kmsKey\x12\x1e\n" +
 	"\n" +
 	"identities\x18\x14 \x03(\fR\n" +
-	"identities\"\xab\x04\n" +
+	"identities\x12\x18\n" +
+	"\areplace\x18\x15 \x01(\bR\areplace\"\xa9\x04\n" +
 	"\bResponse\x12/\n" +
 	"\x05state\x18\x01 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x12\x1f\n" +
 	"\vobject_lock\x18\x02 \x01(\bR\n" +
@@ -568,8 +577,8 @@ const file_standby_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x1c.minikv.meta.v1.VersionEntryR\aentries\x12\x1c\n" +
 	"\ttruncated\x18\x06 \x01(\bR\ttruncated\x121\n" +
 	"\x06report\x18\a \x01(\v2\x19.minikv.standby.v1.ReportR\x06report\x127\n" +
-	"\bposition\x18\b \x01(\v2\x1b.minikv.meta.v1.LogPositionR\bposition\x12\x1b\n" +
-	"\tother_key\x18\t \x01(\bR\botherKey\x12\x19\n" +
+	"\bposition\x18\b \x01(\v2\x1b.minikv.meta.v1.LogPositionR\bposition\x12\x19\n" +
+	"\bsame_key\x18\t \x01(\bR\asameKey\x12\x19\n" +
 	"\bkms_keys\x18\n" +
 	" \x03(\tR\akmsKeys\x12\x18\n" +
 	"\alacking\x18\v \x03(\fR\alacking\x12E\n" +

@@ -1552,6 +1552,7 @@ export type UndoEraseAnswer = {
   volumes: number;
   shared?: Array<string>;
   existing?: number;
+  hidden?: number;
   undecided?: number;
 };
 
