@@ -251,7 +251,7 @@ func testRequestsPerObject(t *testing.T, r *replicated) {
 		r.put(r.here, fmt.Sprint("key/", i), "value")
 	}
 	r.wait()
-	require.EqualValues(t, 100, requests.Load())
+	require.EqualValues(t, 100+1, requests.Load(), "one for each object, and wait looks at the bucket")
 }
 
 func testBadRemotes(t *testing.T, r *replicated) {
