@@ -31,7 +31,7 @@ import (
 
 // These tests search the data directories for what undo purge --erase has removed.
 
-// secrets are random texts in the objects below crm/people/, which no compression hides.
+// secrets are random texts in the objects below crm/people/, which compression hardly changes.
 type secrets struct {
 	markers map[string]string // by what they are in
 	live    map[string]string // the bodies of the other objects
@@ -111,7 +111,8 @@ func (s *secrets) found(t *testing.T, nodes ...*harness.Node) map[string][]strin
 		b, _ := os.ReadFile(path) // it may be gone
 		b = bytes.TrimRight(b, "\x00")
 		for what, marker := range s.markers {
-			if bytes.Contains(b, []byte(marker[4:20])) { // tables share the prefixes of keys
+			// Tables share the prefixes of keys, and compression may replace a few bytes of a marker.
+			if slices.ContainsFunc([]int{2, 10, 18}, func(at int) bool { return bytes.Contains(b, []byte(marker[at:at+8])) }) {
 				found[what] = append(found[what], path)
 			}
 		}
