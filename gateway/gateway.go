@@ -76,6 +76,9 @@ func Open(ctx context.Context, opt Options) (*Gateway, error) {
 	}
 	opt.Region = cmp.Or(opt.Region, "us-east-1")
 	opt.LogInterval = cmp.Or(opt.LogInterval, 5*time.Minute)
+	if opt.Now == nil {
+		opt.Now = time.Now
+	}
 	g := &Gateway{opt: opt, log: cmp.Or(opt.Log, zap.NewNop()), failed: make(chan error, 3)}
 	g.Callers = callers.New(opt.Accounts.directory)
 	if err := g.open(ctx); err != nil {
@@ -144,10 +147,6 @@ func (g *Gateway) S3() http.Handler {
 	}
 	return g.s3
 }
-
-// Operations returns the admin operations that the gateway itself implements. Call it from
-// Backend.Attach.
-func (g *Gateway) Operations() []ops.Handler { return g.replication.Operations() }
 
 // Failed delivers the error of a listener that stops accepting connections before Shutdown.
 func (g *Gateway) Failed() <-chan error { return g.failed }

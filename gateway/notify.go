@@ -12,7 +12,7 @@ import (
 func (g *Gateway) openNotify(meta metadata.Store) {
 	opt := &g.opt
 	g.notify = notify.New(notify.Config{
-		Meta: meta, Accounts: opt.Accounts.directory, Region: opt.Region, Endpoint: opt.S3URL, Allowed: opt.ReachAllow, Log: g.log.Named("notify"),
+		Meta: meta, Accounts: opt.Accounts.directory, Region: opt.Region, Endpoint: opt.S3URL, Reach: opt.outbound(0), Log: g.log.Named("notify"),
 	})
 	g.notify.SetTargets(opt.NotifyTargets)
 	g.onClose(g.notify.Close)

@@ -91,6 +91,11 @@ type Options struct {
 
 	// ReachAllow are the private networks in which origins and OIDC issuers may be called.
 	ReachAllow []netip.Prefix
+	// Dial connects to origins, remotes, notification targets and OIDC issuers, once their address
+	// has been allowed. The default is the operating system's network.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Now is the clock for signatures and for the moments of soft delete. The default is time.Now.
+	Now func() time.Time
 
 	// NotifyTargets can receive bucket notifications.
 	NotifyTargets []notifyconfig.Target

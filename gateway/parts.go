@@ -26,6 +26,11 @@ import (
 // originIdle is how many idle connections to the origins of buckets are kept.
 const originIdle = 64
 
+// outbound returns the options of a client for outside servers that keeps idle connections open.
+func (o *Options) outbound(idle int) reach.Options {
+	return reach.Options{Allowed: o.ReachAllow, Dial: o.Dial, Idle: idle}
+}
+
 // openParts builds the parts that all protocols share.
 func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	opt, directory := &g.opt, g.opt.Accounts.directory
@@ -42,7 +47,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.restWatches = watch.NewPort(g.feed, g.Objects, directory, door.Capacity(opt.REST))
 
 	g.replication = replication.New(replication.Config{
-		Meta: meta, Objects: g.Objects, Keys: g.Keys, Ring: g.Ring, Accounts: directory, Reach: reach.New(reach.Options{Allowed: opt.ReachAllow}),
+		Meta: meta, Objects: g.Objects, Keys: g.Keys, Ring: g.Ring, Accounts: directory, Reach: reach.New(opt.outbound(0)),
 		Root: opt.Accounts.Root().CanonicalID, Region: opt.Region,
 	})
 	g.onClose(g.replication.Close)
@@ -50,7 +55,7 @@ func (g *Gateway) openParts(meta objects.Metadata, backend Backend) error {
 	g.AccessLogs = accesslog.New(accesslog.Config{Objects: g.Objects, Accounts: directory, Every: opt.LogInterval, Log: g.log.Named("access-logs")})
 	g.onClose(g.AccessLogs.Close)
 
-	issuers := reach.New(reach.Options{Allowed: opt.ReachAllow})
+	issuers := reach.New(opt.outbound(0))
 	g.onClose(issuers.Close)
 	g.issuers = oidc.New(issuers)
 	g.Identities = identity.NewWithOptions(meta, g.Ring, directory, identity.Options{
@@ -71,7 +76,7 @@ func (g *Gateway) openObjects(meta objects.Metadata, backend Backend) {
 	if opt.Encrypt {
 		encrypt.Kind = object.SealedByStore
 	}
-	g.Origins = origin.Over(meta, g.Ring, reach.New(reach.Options{Allowed: opt.ReachAllow, Idle: originIdle}))
+	g.Origins = origin.Over(meta, g.Ring, reach.New(opt.outbound(originIdle)))
 	g.Objects = objects.New(g.Origins, backend.Volumes, objects.Options{
 		Origin: g.Origins, Keys: g.Keys, Encrypt: encrypt,
 		BudgetBytes: opt.BodyBudgetBytes, BudgetWait: opt.BodyBudgetWait, InlineMax: opt.InlineMax, Staging: opt.Staging,

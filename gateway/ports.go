@@ -21,7 +21,7 @@ func (g *Gateway) serveREST() {
 	opt, directory := &g.opt, g.opt.Accounts.directory
 	cfg := rest.Config{
 		Bucket: object.Bucket(opt.RESTBucket), Region: opt.Region, Directory: directory, Callers: g.Callers,
-		Verifier: sigv4.NewVerifier(sigv4.Options{Keys: directory, Region: opt.RequiredRegion}),
+		Verifier: sigv4.NewVerifier(sigv4.Options{Keys: directory, Region: opt.RequiredRegion, Clock: opt.Now}),
 		Open:     opt.RESTAnonymousRoot, Root: opt.Accounts.Root(),
 		PlaintextBasic: opt.PlaintextBasic, PublicMetrics: opt.PublicMetrics, TrustedProxies: opt.TrustedProxies,
 		Waiting: opt.Waiting, ComesBack: opt.ComesBack, IdleTimeout: opt.IdleTimeout, Pprof: opt.Pprof,
@@ -55,7 +55,7 @@ func (g *Gateway) serveS3(restBucket string, ready func(context.Context) error) 
 		Objects: g.Objects, Directory: opt.Accounts.directory, Callers: g.Callers, Identity: g.Identities, replication: g.replication,
 		Region: opt.RequiredRegion, Domains: opt.Domains, Websites: opt.Websites, CORS: opt.CORS,
 		Log: g.log.Named("s3"), Audit: opt.Audit, AccessLog: g.AccessLogs, Rates: opt.Rates, Metrics: g.registerer(),
-		IdleTimeout: opt.IdleTimeout, TrustedProxies: opt.TrustedProxies, TLS: opt.TLS,
+		IdleTimeout: opt.IdleTimeout, TrustedProxies: opt.TrustedProxies, TLS: opt.TLS, Now: opt.Now,
 		requests: opt.Requests, operations: g.operations, watches: g.s3Watches, notify: g.notify, meta: g.Origins,
 		Bound: restBucket, Ready: ready, ComesBack: opt.ComesBack,
 		Encrypts: opt.Encrypt, CustomerKeysPlain: opt.CustomerKeysPlain,

@@ -37,7 +37,7 @@ func (n *Node) announce() {
 			last = err.Error()
 			n.log.Warn("cannot send a heartbeat to the leader", zap.Error(err))
 		}
-		if !n.pause(n.ctx, announceEvery) {
+		if !n.pause(n.ctx, n.HeartbeatEvery) {
 			return
 		}
 	}

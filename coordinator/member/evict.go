@@ -42,7 +42,7 @@ func (n *Node) evictAll() {
 		return
 	}
 	running := map[Volume]bool{}
-	for more := true; more; more = n.pause(n.ctx, announceEvery) {
+	for more := true; more; more = n.pause(n.ctx, n.HeartbeatEvery) {
 		now := n.volumes()
 		maps.DeleteFunc(running, func(v Volume, _ bool) bool { return !slices.Contains(now, v) })
 		for _, v := range now {

@@ -28,7 +28,16 @@ type Ports struct {
 
 // Listen takes the ports between nodes. allowed refuses an address on which RPC must not be served.
 func Listen(ctx context.Context, cfg *config.Config, allowed func(net.Addr) error, waiting *Waiting, log *zap.Logger) (*Ports, error) {
-	l := &listening{cfg: cfg, waiting: waiting, log: log}
+	return ListenOn(ctx, new(net.ListenConfig).Listen, cfg, allowed, waiting, log)
+}
+
+// ListenFunc opens a port, as net.ListenConfig.Listen does. The address of its listener is a
+// *net.TCPAddr.
+type ListenFunc = func(ctx context.Context, network, address string) (net.Listener, error)
+
+// ListenOn is Listen on the network of listen.
+func ListenOn(ctx context.Context, listen ListenFunc, cfg *config.Config, allowed func(net.Addr) error, waiting *Waiting, log *zap.Logger) (*Ports, error) {
+	l := &listening{open: listen, cfg: cfg, waiting: waiting, log: log}
 	if err := l.listen(ctx, allowed); err != nil {
 		l.ports.Close()
 		return nil, err
@@ -46,6 +55,7 @@ func (p *Ports) Close() {
 }
 
 type listening struct {
+	open    ListenFunc
 	cfg     *config.Config
 	waiting *Waiting
 	log     *zap.Logger
@@ -101,7 +111,7 @@ func (l *listening) listenAt(ctx context.Context, setting, at string) (net.Liste
 	var told troubles
 	defer l.waiting.set(nil)
 	for {
-		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", at)
+		ln, err := l.open(ctx, "tcp", at)
 		lack := ownNameLack(at, err)
 		switch {
 		case err == nil:

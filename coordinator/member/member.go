@@ -2,7 +2,9 @@ package member
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,6 +70,12 @@ type Parts struct {
 	// Volumes, if not nil, returns the node's current volumes, in place of Volume. Equal values are
 	// the same open volume.
 	Volumes func() []Volume
+
+	// Dial checks whether a coordinator that does not answer listens; nil: through the operating
+	// system.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// HeartbeatEvery is the time between two heartbeats to the leader; 0: one second.
+	HeartbeatEvery time.Duration
 }
 
 func (p *Parts) volumes() []Volume {
@@ -103,6 +111,10 @@ type Node struct {
 func New(cfg *config.Config, at *Ports, parts Parts, waiting *Waiting, log *zap.Logger) *Node {
 	n := &Node{Parts: parts, cfg: cfg, at: at, log: log, name: newName(), waiting: waiting}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.HeartbeatEvery = cmp.Or(n.HeartbeatEvery, announceEvery)
+	if n.Dial == nil {
+		n.Dial = new(net.Dialer).DialContext
+	}
 	return n
 }
 

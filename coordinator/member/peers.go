@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"fmt"
-	"net"
 	"time"
 
 	"go.uber.org/zap"
@@ -68,7 +67,9 @@ func (n *Node) askPeer(addr, name string) (*coordpb.StatusReply, error) {
 	case errs.Is(err, errs.Unavailable) || errs.Is(err, errs.Timeout):
 		// The connection is shared and may be waiting after failures; whether the name exists and
 		// someone listens says more.
-		conn, derr := (&net.Dialer{Timeout: statusMax}).DialContext(n.ctx, "tcp", addr)
+		ctx, cancel := context.WithTimeout(n.ctx, statusMax)
+		defer cancel()
+		conn, derr := n.Dial(ctx, "tcp", addr)
 		if derr != nil {
 			return nil, errs.WrapKind("cluster", errs.Unavailable, derr)
 		}

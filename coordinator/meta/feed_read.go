@@ -145,10 +145,7 @@ func (v *view) describeLag(w *metapb.WorkerRow) error {
 // WorkerLag returns how many changes a bucket's worker in an answer is behind, and the age of the
 // oldest of them.
 func WorkerLag(w *metapb.WorkerRow, nowMs int64) (changes uint64, seconds float64) {
-	if w.OldestMs == 0 {
-		return 0, 0
-	}
-	return w.Head - object.PositionNumber(w.Position), float64(max(0, nowMs-w.OldestMs)) / msPerSecond
+	return object.WorkerLag(w, nowMs)
 }
 
 // describeWorkers adds to the counters the size of the feeds, and the workers that most need

@@ -61,6 +61,9 @@ func within(path string, roots ...string) bool {
 // The three roles never import one another; only the wiring sees them all.
 var roles = []string{"minikv/gateway", "minikv/coordinator", "minikv/volume"}
 
+// wiring assembles a node from the roles. Only the command line and the end-to-end tests import it.
+const wiring = "minikv/internal/node"
+
 // The protocols of a gateway share gateway/internal/request and s3port, and never import one
 // another. Only package gateway, which has their table, imports them.
 var protocols = []string{
@@ -92,7 +95,7 @@ var only = map[string][]string{
 	"github.com/gorilla/mux":              {"minikv/gateway/rest"},
 	"google.golang.org/grpc":              {"minikv/internal/rpc", "minikv/internal/tracing/otlp", "minikv/cmd"},
 	"go.opentelemetry.io":                 {"minikv/internal/tracing"},
-	"minikv/internal/tracing/otlp":        {"minikv/cmd/minikv/node"},
+	"minikv/internal/tracing/otlp":        {wiring},
 	"github.com/aws/aws-sdk-go-v2":        {"minikv/cmd", "minikv/internal/s3client"},
 	"github.com/go-jose/go-jose/v4":       {"minikv/gateway/oidc"},
 	"github.com/nats-io":                  {"minikv/gateway/internal/notify/sender"},
@@ -105,7 +108,7 @@ var only = map[string][]string{
 	"github.com/anishathalye/porcupine":   {"minikv/e2e"},
 	"github.com/rogpeppe/go-internal":     nil,
 	"go.uber.org/goleak":                  nil,
-	"github.com/prometheus/client_golang": {"minikv/internal/telemetry", "minikv/gateway", "minikv/cmd"},
+	"github.com/prometheus/client_golang": {"minikv/internal/telemetry", "minikv/gateway", wiring, "minikv/cmd"},
 }
 
 // TestArchitecture holds the house rules on who may import whom. Tests of a package may import
@@ -135,7 +138,9 @@ func checkLayers(t *testing.T, p pkg) {
 		switch {
 		case within(i, "minikv/cmd", "minikv/e2e") && !within(p.ImportPath, "minikv/cmd", "minikv/e2e"):
 			t.Errorf("%s imports %s: wiring is imported by nothing", p.ImportPath, i)
-		case within(p.ImportPath, "minikv/internal", "minikv/sigv4", "minikv/proto") && within(i, roles...):
+		case within(i, wiring) && !within(p.ImportPath, wiring, "minikv/cmd", "minikv/e2e"):
+			t.Errorf("%s imports %s: imports go downward", p.ImportPath, i)
+		case within(p.ImportPath, "minikv/internal", "minikv/sigv4", "minikv/proto") && !within(p.ImportPath, wiring) && within(i, roles...):
 			t.Errorf("%s imports %s: imports go downward", p.ImportPath, i)
 		case within(i, protocols...) && p.ImportPath != "minikv/gateway":
 			t.Errorf("%s imports %s: only package gateway imports a protocol", p.ImportPath, i)

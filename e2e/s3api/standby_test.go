@@ -120,14 +120,8 @@ func (s *pairSite) pair() {
 	mustOperate(s, ops.ReplicatePrimary, &ops.PrimaryRequest{RemoteAddRequest: q, EnableVersioning: true})
 }
 
-type gatewayOps struct{ ops.Table }
-
-func (g gatewayOps) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
-	return g.Run(ctx, op.Name, request, sink)
-}
-
 func operateAt[Q, A any](t *testing.T, g *gateway.Gateway, op ops.Op[Q, A], q *Q) (*A, error) {
-	return ops.Call(t.Context(), gatewayOps{ops.NewTable(g.Operations()...)}, op, q, nil)
+	return ops.Call(t.Context(), new(ops.Dispatcher).Add(g.Operations()...), op, q, nil)
 }
 
 func mustOperate[Q, A any](s *pairSite, op ops.Op[Q, A], q *Q) *A {
@@ -373,7 +367,7 @@ func TestStandbySurvivesLateRequestsAndInterruptedSwitches(t *testing.T) {
 		meta := &dyingMeta{Metadata: primary.Meta, die: die}
 		meta.left.Store(steps + 1)
 		dying := primary.OpenGateway(func(o *gateway.Options) { o.Node, o.Connect = "", gateway.Connected(meta, primary.Store) })
-		_, _ = ops.Call(ctx, gatewayOps{ops.NewTable(dying.Operations()...)}, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"}, nil)
+		_, _ = ops.Call(ctx, new(ops.Dispatcher).Add(dying.Operations()...), ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"}, nil)
 		die()
 		primary.Expect(inproc.Denied, inproc.Root, "PUT", "/bkt/k", "x")
 		require.Equal(t, ops.RolePrimary, mustOperate(primary, ops.ReplicateSwitch, &ops.SwitchRequest{Bucket: "bkt"}).PeerRole)

@@ -30,9 +30,9 @@ func operate(c *call) error {
 	var err error
 	end := func() {}
 	if spec.Stream {
-		ctx, end, err = c.AuthorizeStream(c.s.cfg.Directory, spec.Right)
+		ctx, end, err = c.AuthorizeStream(c.s.cfg.Directory, spec)
 	} else {
-		ctx, err = c.AuthorizeAdmin(c.s.cfg.Directory, spec.Right)
+		ctx, err = c.AuthorizeAdmin(c.s.cfg.Directory, spec)
 	}
 	if errs.Is(err, errs.SlowDown) {
 		return operateError(err)

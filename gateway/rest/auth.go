@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"minikv/gateway/iam"
+	"minikv/internal/ops"
 	"minikv/sigv4"
 )
 
@@ -75,7 +76,7 @@ func (c *call) operatorOr(action string) error {
 	if err := c.authenticate(); err != nil {
 		return err
 	}
-	_, err := c.AuthorizeAdmin(c.s.cfg.Directory, action)
+	_, err := c.AuthorizeAdmin(c.s.cfg.Directory, ops.Spec{Right: action})
 	return err
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // Each row of the error table that this API can answer: status and JSON code through the front
-// door. The heads that are refused below net/http are tested in cmd/minikv/node.
+// door. The heads that are refused below net/http are tested in internal/node.
 func TestErrorTable(t *testing.T) {
 	f := newFixture(t)
 	require.Equal(t, 200, f.do("PUT", "/k", "hello").StatusCode)

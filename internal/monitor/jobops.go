@@ -28,14 +28,6 @@ var callCancel = newNodeCall("job/cancel", func(m *Monitor, ctx context.Context,
 	return new(m.Jobs.list(q.ID)), nil
 })
 
-// startJob starts a job where its operation runs.
-func (o *operations) startJob(ctx context.Context, q *ops.JobStartRequest, _ ops.Progress) (*ops.JobInfo, error) {
-	if spec, _ := ops.Find(q.Operation); spec.Place == ops.Here {
-		return o.Jobs.Start(q, o.next)
-	}
-	return ops.Call(ctx, o.next, ops.JobStart, q, nil)
-}
-
 func (o *operations) listJobs(ctx context.Context, q *ops.JobListRequest, _ ops.Progress) (*ops.JobListAnswer, error) {
 	replies, missing := callJobs.askEach(ctx, o, o.allNodes(ctx), q)
 	a := &ops.JobListAnswer{Jobs: jobsOf(replies), Missing: missing}

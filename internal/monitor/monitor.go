@@ -63,38 +63,22 @@ func (m *Monitor) Answer(ctx context.Context, name string, request []byte) ([]by
 	return f(m, ctx, request)
 }
 
-// operations answers the operations of this package and passes all others on.
+// operations answers the operations of this package.
 type operations struct {
 	*Monitor
 	cluster Cluster // nil: this process is alone
-	next    ops.Caller
-	table   ops.Table
 }
 
-// Operations adds the operations of this package to those of next. cluster is nil for a single
-// process.
-func (m *Monitor) Operations(cluster Cluster, next ops.Caller) ops.Caller {
-	o := &operations{Monitor: m, cluster: cluster, next: next}
-	o.table = ops.NewTable(
-		ops.JobStart.Handle(o.startJob), ops.JobList.Handle(o.listJobs), ops.JobCancel.Handle(o.cancelJob),
+// Operations returns the handlers of this package. cluster is nil for a single process.
+func (m *Monitor) Operations(cluster Cluster) []ops.Handler {
+	o := &operations{Monitor: m, cluster: cluster}
+	return []ops.Handler{
+		ops.JobList.Handle(o.listJobs), ops.JobCancel.Handle(o.cancelJob),
 		ops.MetricsHistory.Handle(o.history), ops.Settings.Handle(o.settings),
 		ops.NotifyTargets.Handle(o.notifyTargets), ops.NotifyTest.Handle(o.notifyTest),
 		ops.Trace.Handle(o.trace), ops.Top.Handle(o.top),
 		ops.Log.Handle(o.log), ops.LogLevel.Handle(o.setLogLevel), ops.LogLevels.Handle(o.logLevels),
-	)
-	return o
-}
-
-// Operate implements ops.Caller.
-func (o *operations) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
-	if _, ours := o.table[op.Name]; !ours {
-		return o.next.Operate(ctx, op, request, sink)
 	}
-	answer, err := o.table.Run(ctx, op.Name, request, sink)
-	if err != nil && ctx.Err() != nil {
-		err = errs.Wrap(op.Name, context.Cause(ctx)) // says why a stream was ended
-	}
-	return answer, err
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

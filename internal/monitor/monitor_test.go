@@ -54,7 +54,7 @@ func TestSlowReaderLearnsHowManyLinesItLost(t *testing.T) {
 		const sent = 3 * queueLinesMax
 		var got, dropped uint64
 		enough := errors.New("enough")
-		_, err := ops.Call(t.Context(), m.Operations(nil, nil), ops.Trace, &ops.TraceRequest{Follow: true}, func(event json.RawMessage) error {
+		_, err := ops.Call(t.Context(), new(ops.Dispatcher).Add(m.Operations(nil)...), ops.Trace, &ops.TraceRequest{Follow: true}, func(event json.RawMessage) error {
 			var ev ops.TraceEvent
 			require.NoError(t, json.Unmarshal(event, &ev))
 			switch {

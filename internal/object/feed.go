@@ -1,6 +1,10 @@
 package object
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"minikv/proto/metapb"
+)
 
 // positionLen is the length of a FeedPosition in bytes.
 const positionLen = 8 + VersionLen
@@ -25,4 +29,13 @@ func PositionStamp(position []byte) []byte {
 		return nil
 	}
 	return position[8:]
+}
+
+// WorkerLag returns how many changes a bucket's worker in an answer is behind, and the age of the
+// oldest of them.
+func WorkerLag(w *metapb.WorkerRow, nowMs int64) (changes uint64, seconds float64) {
+	if w.OldestMs == 0 {
+		return 0, 0
+	}
+	return w.Head - PositionNumber(w.Position), float64(max(0, nowMs-w.OldestMs)) / 1000
 }

@@ -3,10 +3,16 @@ package ops
 import "time"
 
 // Backup answers a backup of the metadata, in the form of coordinator/backup.
-var Backup = newOp[None, None](Spec{Name: "backup", Kind: Bytes, Timeout: 24 * time.Hour})
+var Backup = newOp[None, None](Spec{
+	Name: "backup", Kind: Bytes, Timeout: 24 * time.Hour,
+	Description: "Streams a backup of the metadata, which `minikv restore` reads.",
+})
 
 // Resume ends the pause that follows a restore.
-var Resume = newOp[ResumeRequest, ResumeAnswer](Spec{Name: "resume", Kind: Do})
+var Resume = newOp[ResumeRequest, ResumeAnswer](Spec{
+	Name: "resume", Kind: Do,
+	Description: "Resumes expiration and garbage collection, which are paused after a restore.",
+})
 
 // ResumeRequest lets objects expire and volumes delete unreferenced blobs again.
 type ResumeRequest struct {

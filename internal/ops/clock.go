@@ -4,8 +4,14 @@ import "time"
 
 // The trusted time, by which objects expire and locks end.
 var (
-	ClockShow   = newOp[None, ClockAnswer](Spec{Name: "clock/show", Kind: Ask, Right: RightServerInfo})
-	ClockAccept = newOp[ClockAcceptRequest, ClockAnswer](Spec{Name: "clock/accept", Kind: Do})
+	ClockShow = newOp[None, ClockAnswer](Spec{
+		Name: "clock/show", Kind: Ask, Right: RightServerInfo,
+		Description: "Returns the leader's clock and the trusted time.",
+	})
+	ClockAccept = newOp[ClockAcceptRequest, ClockAnswer](Spec{
+		Name: "clock/accept", Kind: Do,
+		Description: "Sets the trusted time to the leader's clock.",
+	})
 )
 
 // ClockAcceptRequest sets the trusted time to the leader's clock.

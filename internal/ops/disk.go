@@ -12,10 +12,22 @@ const diskTimeout = 3 * time.Minute
 
 // The disks of all nodes.
 var (
-	DiskList   = newOp[None, DiskListAnswer](Spec{Name: "disk/list", Kind: Ask, Place: Here, Right: RightServerInfo})
-	DiskAdd    = newOp[DiskAddRequest, DiskListAnswer](Spec{Name: "disk/add", Kind: Do, Place: Here, Timeout: diskTimeout})
-	DiskDrain  = newOp[DiskRequest, DiskListAnswer](Spec{Name: "disk/drain", Kind: Do, Place: Here})
-	DiskRemove = newOp[DiskRequest, DiskListAnswer](Spec{Name: "disk/remove", Kind: Do, Place: Here, Timeout: diskTimeout})
+	DiskList = newOp[None, DiskListAnswer](Spec{
+		Name: "disk/list", Kind: Ask, Place: Here, Right: RightServerInfo,
+		Description: "Lists the disks of all nodes, with advice for those that need attention.",
+	})
+	DiskAdd = newOp[DiskAddRequest, DiskListAnswer](Spec{
+		Name: "disk/add", Kind: Do, Place: Here, Timeout: diskTimeout,
+		Description: "Formats an empty directory on a node and starts using it, or uses a failed disk again.",
+	})
+	DiskDrain = newOp[DiskRequest, DiskListAnswer](Spec{
+		Name: "disk/drain", Kind: Do, Place: Here,
+		Description: "Starts moving all data off a disk. It is refused without a spare disk.",
+	})
+	DiskRemove = newOp[DiskRequest, DiskListAnswer](Spec{
+		Name: "disk/remove", Kind: Do, Place: Here, Timeout: diskTimeout,
+		Description: "Permanently removes a disk that holds no data. The disk is not erased.",
+	})
 )
 
 // DiskAddRequest names a directory on a node.

@@ -1,14 +1,15 @@
 // Package ops declares the admin operations: their names, their request and response types, and
-// where each runs. The command line, the gateway's HTTP, the RPC to the leader and the node that
-// does the work all speak it; none of them knows the operations one by one.
+// where each runs. It also has the Dispatcher, which runs them in a node. The command line, the
+// gateway's HTTP, the RPC to the leader and the node that does the work all speak it; none of them
+// knows the operations one by one.
 //
-// A new operation is three small files:
+// A new operation has three parts:
 //
-//	internal/ops/TOPIC.go          var X = newOp[XRequest, XAnswer](Spec{Name: "topic/x", ...}), listed in all, and the two types, in JSON
-//	cmd/minikv/operate/TOPIC.go    X.Handle(func(ctx, *XRequest, Progress) (*XAnswer, error)), listed in New beside it
-//	cmd/minikv/command/TOPIC.go    the command: callOp(ctx, client, ops.X, &request, progress)
+//	declaration   var X = newOp[XRequest, XAnswer](Spec{Name: "topic/x", ...}) and the two types, in this package
+//	handler       X.Handle(func(ctx, *XRequest, Progress) (*XAnswer, error)), among those that its feature gives to the Dispatcher
+//	command       callOp(ctx, client, ops.X, &request, progress), in cmd/minikv/command
 //
-// It also needs a row in e2e/iam/access_control_rows_test.go, or TestAccessControl fails.
+// It also needs a row in TestAccessControl and a call in TestEveryAdminOperation, or they fail.
 //
 // On the wire it is POST /admin/v1/topic/x with the request as JSON (GET as well, when it is an Ask
 // without a request). An Ask or a Do answers one JSON value; a Job answers lines of JSON, {"event":

@@ -1,7 +1,10 @@
 package ops
 
 // FormatRaise raises the metadata to the newest format level that this program knows.
-var FormatRaise = newOp[None, FormatAnswer](Spec{Name: "format/raise", Kind: Do})
+var FormatRaise = newOp[None, FormatAnswer](Spec{
+	Name: "format/raise", Kind: Do, ChangesLayout: true,
+	Description: "Raises the metadata to the newest format level. This cannot be undone.",
+})
 
 // FormatAnswer has the format level of the metadata before and after FormatRaise.
 type FormatAnswer struct {

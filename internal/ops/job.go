@@ -11,9 +11,19 @@ import (
 // Background jobs are long-running operations that continue without a request. A job runs where its
 // operation does: at the leader, or on the gateway that was asked. That node keeps its record.
 var (
-	JobStart  = newOp[JobStartRequest, JobInfo](Spec{Name: "job/start", Kind: Do})
-	JobList   = newOp[JobListRequest, JobListAnswer](Spec{Name: "job/list", Kind: Ask, Place: Here, Right: RightServerInfo})
-	JobCancel = newOp[JobCancelRequest, JobInfo](Spec{Name: "job/cancel", Kind: Do, Place: Here})
+	JobStart = newOp[JobStartRequest, JobInfo](Spec{
+		Name: "job/start", Kind: Do,
+		Description: "Starts an operation as a background job, which continues without the request. It is refused while a job " +
+			"with the same operation and request runs on the same node.",
+	})
+	JobList = newOp[JobListRequest, JobListAnswer](Spec{
+		Name: "job/list", Kind: Ask, Place: Here, Right: RightServerInfo,
+		Description: "Lists the running and recent background jobs of all nodes.",
+	})
+	JobCancel = newOp[JobCancelRequest, JobInfo](Spec{
+		Name: "job/cancel", Kind: Do, Place: Here,
+		Description: "Stops a background job and waits until it has ended.",
+	})
 )
 
 // backgroundOps are the operations that job/start accepts, with a constructor of each one's
@@ -27,6 +37,19 @@ var backgroundOps = []struct {
 	{Repair.Name, func() any { return new(RepairRequest) }},
 	{Compact.Name, func() any { return new(CompactRequest) }},
 	{OriginCopy.Name, func() any { return new(OriginCopyRequest) }},
+}
+
+// placeOf returns where a request runs. A background job starts where its operation runs, and an
+// invalid one is refused by the node that was asked.
+func (s Spec) placeOf(request []byte) Place {
+	if s.Name != JobStart.Name {
+		return s.Place
+	}
+	var q JobStartRequest
+	if decode(s.Name, request, &q) != nil || declared[q.Operation].Place != Leader {
+		return Here
+	}
+	return Leader
 }
 
 // The states of a job.

@@ -3,6 +3,7 @@ package ops
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,12 +15,30 @@ import (
 
 // Live views of all nodes. A stream ends when its client leaves or its node shuts down.
 var (
-	Trace    = newOp[TraceRequest, None](Spec{Name: "trace", Kind: Job, Place: Here, Timeout: JobMax, Stream: true, Right: RightServerTrace})
-	Top      = newOp[TopRequest, None](Spec{Name: "top", Kind: Job, Place: Here, Timeout: JobMax, Stream: true, Right: RightServerTrace})
-	Log      = newOp[LogRequest, None](Spec{Name: "log", Kind: Job, Place: Here, Timeout: JobMax, Stream: true, Right: RightConsoleLog})
-	LogLevel = newOp[LogLevelRequest, LogLevelAnswer](Spec{Name: "log/level", Kind: Do, Place: Here})
+	Trace = newOp[TraceRequest, None](Spec{
+		Name: "trace", Kind: Job, Place: Here, Timeout: JobMax, Stream: true, Right: RightServerTrace,
+		Event:       reflect.TypeFor[TraceEvent](),
+		Description: "Streams the requests of all gateways as they end.",
+	})
+	Top = newOp[TopRequest, None](Spec{
+		Name: "top", Kind: Job, Place: Here, Timeout: JobMax, Stream: true, Right: RightServerTrace,
+		Event:       reflect.TypeFor[TopEvent](),
+		Description: "Streams request rates and latency by operation, bucket, caller and gateway.",
+	})
+	Log = newOp[LogRequest, None](Spec{
+		Name: "log", Kind: Job, Place: Here, Timeout: JobMax, Stream: true, Right: RightConsoleLog,
+		Event:       reflect.TypeFor[LogEvent](),
+		Description: "Streams the log lines of all nodes.",
+	})
+	LogLevel = newOp[LogLevelRequest, LogLevelAnswer](Spec{
+		Name: "log/level", Kind: Do, Place: Here,
+		Description: "Sets the log level of all nodes, or of one, for a limited time.",
+	})
 	// LogLevels is the read-only counterpart of LogLevel.
-	LogLevels = newOp[None, LogLevelAnswer](Spec{Name: "log/levels", Kind: Ask, Place: Here, Right: RightConsoleLog})
+	LogLevels = newOp[None, LogLevelAnswer](Spec{
+		Name: "log/levels", Kind: Ask, Place: Here, Right: RightConsoleLog,
+		Description: "Returns the log level of each node.",
+	})
 )
 
 // filterMax bounds the texts of filters; an object key has up to 1,024 bytes.

@@ -8,8 +8,14 @@ import (
 
 // The node that receives one of these operations asks all others. They work without a leader.
 var (
-	MetricsHistory = newOp[HistoryRequest, HistoryAnswer](Spec{Name: "metrics/history", Kind: Ask, Place: Here, Right: RightPrometheus})
-	Settings       = newOp[None, SettingsAnswer](Spec{Name: "settings", Kind: Ask, Place: Here, Right: RightServerInfo})
+	MetricsHistory = newOp[HistoryRequest, HistoryAnswer](Spec{
+		Name: "metrics/history", Kind: Ask, Place: Here, Right: RightPrometheus,
+		Description: "Returns request rates, latency, space and resource use over time, from the samples that each node keeps.",
+	})
+	Settings = newOp[None, SettingsAnswer](Spec{
+		Name: "settings", Kind: Ask, Place: Here, Right: RightServerInfo,
+		Description: "Returns the value and source of each setting on each node, without secrets.",
+	})
 )
 
 // The policy actions that let a user of root's account call an operation.

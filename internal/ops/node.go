@@ -4,11 +4,27 @@ import "minikv/internal/errs"
 
 // Nodes and what their volumes hold.
 var (
-	NodeList   = newOp[None, NodeListAnswer](Spec{Name: "node/list", Kind: Ask, Right: RightServerInfo})
-	NodeAdd    = newOp[NodeRequest, NodeListAnswer](Spec{Name: "node/add", Kind: Do})
-	NodeDrain  = newOp[NodeRequest, NodeListAnswer](Spec{Name: "node/drain", Kind: Do})
-	NodeRemove = newOp[NodeRequest, NodeListAnswer](Spec{Name: "node/remove", Kind: Do})
-	NodeWeight = newOp[NodeWeightRequest, NodeListAnswer](Spec{Name: "node/set-weight", Kind: Do})
+	NodeList = newOp[None, NodeListAnswer](Spec{
+		Name: "node/list", Kind: Ask, Right: RightServerInfo,
+		Description: "Lists the nodes and their volumes.",
+	})
+	NodeAdd = newOp[NodeRequest, NodeListAnswer](Spec{
+		Name: "node/add", Kind: Do,
+		Description: "Returns a drained, lost or removed node to service.",
+	})
+	NodeDrain = newOp[NodeRequest, NodeListAnswer](Spec{
+		Name: "node/drain", Kind: Do,
+		Description: "Starts moving all shards off a node.",
+	})
+	NodeRemove = newOp[NodeRequest, NodeListAnswer](Spec{
+		Name: "node/remove", Kind: Do,
+		Description: "Permanently removes a node's volumes and coordinator. It is refused while the volumes hold shards, " +
+			"unless `force` is set.",
+	})
+	NodeWeight = newOp[NodeWeightRequest, NodeListAnswer](Spec{
+		Name: "node/set-weight", Kind: Do,
+		Description: "Sets the weight that determines a node's share of the shards. It moves no data.",
+	})
 )
 
 // NodeRequest names a node, or one volume by its number.

@@ -2,8 +2,14 @@ package ops
 
 // Operations on the targets of bucket notifications. The node that receives one asks all gateways.
 var (
-	NotifyTargets = newOp[None, NotifyTargetsAnswer](Spec{Name: "notify/targets", Kind: Ask, Place: Here, Right: RightServerInfo})
-	NotifyTest    = newOp[NotifyTestRequest, NotifyTestAnswer](Spec{Name: "notify/test", Kind: Do, Place: Here})
+	NotifyTargets = newOp[None, NotifyTargetsAnswer](Spec{
+		Name: "notify/targets", Kind: Ask, Place: Here, Right: RightServerInfo,
+		Description: "Returns the notification targets of all gateways, with their ARNs and without secrets.",
+	})
+	NotifyTest = newOp[NotifyTestRequest, NotifyTestAnswer](Spec{
+		Name: "notify/test", Kind: Do, Place: Here,
+		Description: "Sends a test event to a notification target from each gateway.",
+	})
 )
 
 // NotifyTargetsAnswer lists the notification targets of all gateways.

@@ -6,6 +6,8 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -41,8 +43,9 @@ const (
 type Place int
 
 const (
-	Leader Place = iota // on the coordinator that leads
-	Here                // on the node that was asked
+	Leader  Place = iota // on the coordinator that leads
+	Here                 // on the node that was asked
+	Gateway              // on the node that was asked, which must have an open gateway
 )
 
 // Spec says what is known of an operation without its types.
@@ -53,50 +56,41 @@ type Spec struct {
 	Timeout time.Duration // 0: TimeoutDefault
 	Stream  bool          // a Job that reports live events until its client leaves
 	Right   string        // the policy action that lets users of root's account call it; "": root only
+
+	// ChangesLayout has the node that was asked read the layout afterwards, so that its next
+	// request sees the change.
+	ChangesLayout bool
+
+	Description string       // for the reference manual
+	Event       reflect.Type // of the events of a Job
+}
+
+// PerBucket reports whether Right is granted for single buckets. Then the users of every account
+// may call the operation, and its handler authorizes each bucket that it touches.
+func (s Spec) PerBucket() bool {
+	switch s.Right {
+	case RightUndoRead, RightUndoRestore, RightUndoConfigure, RightGetBucketTarget, RightSetBucketTarget:
+		return true
+	}
+	return false
 }
 
 // Repeatable says that doing it twice is doing it once.
 func (s Spec) Repeatable() bool { return s.Kind == Ask }
 
-// all are the operations, by topic.
-var all = []Spec{
-	Status.Spec,
-	DiskList.Spec, DiskAdd.Spec, DiskDrain.Spec, DiskRemove.Spec,
-	NodeList.Spec, NodeAdd.Spec, NodeDrain.Spec, NodeRemove.Spec, NodeWeight.Spec,
-	PoolList.Spec, PoolSetReplication.Spec, PoolAdd.Spec, PoolRemove.Spec,
-	StorageShow.Spec, StorageSet.Spec, StorageUsage.Spec, StorageStat.Spec,
-	RebalanceStart.Spec, RebalancePause.Spec, RebalanceResume.Spec, RebalanceLimit.Spec, RebalanceStatus.Spec, RebalancePlan.Spec,
-	RaftList.Spec, RaftAdd.Spec, RaftRemove.Spec, RaftTransfer.Spec,
-	Verify.Spec, VerifyContents.Spec, Repair.Spec, Compact.Spec,
-	Backup.Spec, Resume.Spec,
-	ClockShow.Spec, ClockAccept.Spec,
-	FormatRaise.Spec,
-	OriginList.Spec, OriginSet.Spec, OriginCopy.Spec, OriginEnd.Spec, OriginRecord.Spec,
-	UndoDeleted.Spec, SnapshotList.Spec,
-	UndoStatus.Spec, UndoDiff.Spec, UndoPlan.Spec, UndoRestore.Spec, UndoJobs.Spec, UndoCancel.Spec, UndoSet.Spec, UndoPurge.Spec,
-	UndoErase.Spec, SnapshotAdd.Spec, SnapshotRemove.Spec,
-	WorkerList.Spec, WorkerSkip.Spec, WorkerAcknowledge.Spec,
-	RemoteAdd.Spec, RemoteSet.Spec, RemoteList.Spec, RemoteRemove.Spec,
-	ReplicateAdd.Spec, ReplicateList.Spec, ReplicateRemove.Spec, ReplicateStatus.Spec, ReplicateWait.Spec, ReplicateVerify.Spec,
-	ReplicateResync.Spec, ReplicateSkip.Spec, ReplicateResume.Spec,
-	NotifyTargets.Spec, NotifyTest.Spec,
-	ReplicateStandby.Spec, ReplicatePrimary.Spec, ReplicateSwitch.Spec, ReplicatePromote.Spec, ReplicateRejoin.Spec, ReplicateUnpair.Spec,
-	JobStart.Spec, JobList.Spec, JobCancel.Spec,
-	MetricsHistory.Spec, Settings.Spec,
-	Trace.Spec, Top.Spec, Log.Spec, LogLevel.Spec, LogLevels.Spec,
-}
+// declared has the operations that newOp has made, by name.
+var declared = map[string]Spec{}
 
 // Find finds an operation by its name.
 func Find(name string) (Spec, bool) {
-	i := slices.IndexFunc(all, func(s Spec) bool { return s.Name == name })
-	if i < 0 {
-		return Spec{}, false
-	}
-	return all[i], true
+	s, ok := declared[name]
+	return s, ok
 }
 
-// All are the operations.
-func All() []Spec { return slices.Clone(all) }
+// All returns the operations in the order of their names.
+func All() []Spec {
+	return slices.SortedFunc(maps.Values(declared), func(a, b Spec) int { return cmp.Compare(a.Name, b.Name) })
+}
 
 // Op is an operation that takes a Q and answers an A, both JSON.
 type Op[Q, A any] struct{ Spec }
@@ -104,8 +98,13 @@ type Op[Q, A any] struct{ Spec }
 // None is a request or an answer that says nothing.
 type None struct{}
 
+// newOp declares an operation.
 func newOp[Q, A any](s Spec) Op[Q, A] {
+	if _, taken := declared[s.Name]; taken {
+		panic("ops: " + s.Name + " is declared twice")
+	}
 	s.Timeout = cmp.Or(s.Timeout, TimeoutDefault)
+	declared[s.Name] = s
 	return Op[Q, A]{s}
 }
 
@@ -119,6 +118,22 @@ type Sink interface {
 // Progress tells of a job; v is marshaled as JSON. Its error ends the job: no one listens any more.
 // It may be called by one goroutine at a time.
 type Progress func(v any) error
+
+// ProgressEvery is the time between two reports of a job's totals.
+const ProgressEvery = time.Second
+
+// Throttled returns a Progress for totals. It drops what comes within ProgressEvery of the last
+// report.
+func (p Progress) Throttled() Progress {
+	var last time.Time
+	return func(v any) error {
+		if time.Since(last) < ProgressEvery {
+			return nil
+		}
+		last = time.Now()
+		return p(v)
+	}
+}
 
 // Handler does an operation.
 type Handler struct {
@@ -204,28 +219,4 @@ func (c chunks) Write(p []byte) (n int, err error) {
 		n += m
 	}
 	return n, nil
-}
-
-// Table holds the handlers of a node.
-type Table map[string]Handler
-
-// NewTable puts handlers together.
-func NewTable(handlers ...Handler) Table {
-	t := Table{}
-	for _, h := range handlers {
-		t[h.Spec.Name] = h
-	}
-	return t
-}
-
-// Run does an operation in this process, with its deadline. errs.Unsupported: this
-// node does not know it.
-func (t Table) Run(ctx context.Context, name string, request []byte, sink Sink) ([]byte, error) {
-	h, ok := t[name]
-	if !ok {
-		return nil, errs.E(name, errs.Unsupported, "this node does not support the operation %q", name)
-	}
-	ctx, cancel := context.WithTimeout(ctx, h.Spec.Timeout)
-	defer cancel()
-	return h.run(ctx, request, sink)
 }

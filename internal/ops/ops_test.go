@@ -18,12 +18,12 @@ func (s *sink) Event(b []byte) error { s.events = append(s.events, string(b)); r
 func (s *sink) Chunk(b []byte) error { s.chunks = append(s.chunks, string(b)); return nil }
 
 func TestRequestsAreRead(t *testing.T) {
-	table := NewTable(RaftAdd.Handle(func(_ context.Context, q *RaftAddRequest, progress Progress) (*RaftMembers, error) {
+	table := new(Dispatcher).Add(RaftAdd.Handle(func(_ context.Context, q *RaftAddRequest, progress Progress) (*RaftMembers, error) {
 		require.NoError(t, progress(map[string]int{"n": 1}))
 		return &RaftMembers{Members: []RaftMember{{Address: q.Address}}}, nil
 	}))
 	var s sink
-	b, err := table.Run(t.Context(), "raft/add", []byte(`{"address":"h:1"}`), &s)
+	b, err := table.run(t.Context(), declared["raft/add"], []byte(`{"address":"h:1"}`), &s)
 	require.NoError(t, err)
 	require.Equal(t, []string{`{"n":1}`}, s.events)
 	var a RaftMembers
@@ -35,10 +35,10 @@ func TestRequestsAreRead(t *testing.T) {
 		`{"address":"h:1"}{}`: errs.Invalid, `{"address":"h:1"`: errs.Invalid, `[]`: errs.Invalid,
 		`{"address":"` + strings.Repeat("x", RequestMax) + `"}`: errs.LimitExceeded,
 	} {
-		_, err := table.Run(t.Context(), "raft/add", []byte(request), &s)
+		_, err := table.run(t.Context(), declared["raft/add"], []byte(request), &s)
 		require.Equal(t, kind, errs.KindOf(err), "%.40s: %v", request, err)
 	}
-	_, err = table.Run(t.Context(), "raft/list", nil, &s)
+	_, err = table.run(t.Context(), declared["raft/list"], nil, &s)
 	require.Equal(t, errs.Unsupported, errs.KindOf(err))
 }
 
@@ -46,10 +46,10 @@ func TestBytesComeInPieces(t *testing.T) {
 	spec := Op[None, None]{Spec{Name: "bytes", Kind: Bytes, Timeout: TimeoutDefault}}
 	var s sink
 	want := strings.Repeat("abc", ChunkMax)
-	_, err := NewTable(spec.HandleBytes(func(_ context.Context, _ *None, w io.Writer) error {
+	_, err := new(Dispatcher).Add(spec.HandleBytes(func(_ context.Context, _ *None, w io.Writer) error {
 		_, err := io.WriteString(w, want)
 		return err
-	})).Run(t.Context(), "bytes", nil, &s)
+	})).run(t.Context(), spec.Spec, nil, &s)
 	require.NoError(t, err)
 	require.Equal(t, want, strings.Join(s.chunks, ""))
 	require.Len(t, s.chunks, 3)

@@ -1,16 +1,38 @@
 package ops
 
-import "minikv/internal/errs"
+import (
+	"reflect"
+
+	"minikv/internal/errs"
+)
 
 // Origins: other stores whose objects buckets show until all of them are here. The node that is
 // asked needs a gateway: it calls the origin, and the bytes pass through it.
 var (
-	OriginList = newOp[None, OriginListAnswer](Spec{Name: "origin/list", Kind: Ask, Place: Here, Right: RightServerInfo})
-	OriginSet  = newOp[OriginRequest, None](Spec{Name: "origin/set", Kind: Do, Place: Here})
-	OriginCopy = newOp[OriginCopyRequest, OriginCopied](Spec{Name: "origin/copy", Kind: Job, Place: Here, Timeout: JobMax})
-	OriginEnd  = newOp[OriginEndRequest, OriginEnded](Spec{Name: "origin/end", Kind: Do, Place: Here, Timeout: JobMax})
+	OriginList = newOp[None, OriginListAnswer](Spec{
+		Name: "origin/list", Kind: Ask, Place: Gateway, Right: RightServerInfo,
+		Description: "Lists the buckets that have an origin: a bucket on another S3 server whose objects they serve until " +
+			"those are copied.",
+	})
+	OriginSet = newOp[OriginRequest, None](Spec{
+		Name: "origin/set", Kind: Do, Place: Gateway,
+		Description: "Sets the origin of a bucket, and creates the bucket if it does not exist.",
+	})
+	OriginCopy = newOp[OriginCopyRequest, OriginCopied](Spec{
+		Name: "origin/copy", Kind: Job, Place: Gateway, Timeout: JobMax,
+		Event:       reflect.TypeFor[OriginCopied](),
+		Description: "Copies the remaining objects from a bucket's origin.",
+	})
+	OriginEnd = newOp[OriginEndRequest, OriginEnded](Spec{
+		Name: "origin/end", Kind: Do, Place: Gateway, Timeout: JobMax,
+		Description: "Stops reading through to a bucket's origin. It is refused while objects exist only there, or while a " +
+			"lost property is not accepted.",
+	})
 
-	OriginRecord = newOp[OriginRecordRequest, None](Spec{Name: "origin/record", Kind: Do, Place: Here})
+	OriginRecord = newOp[OriginRecordRequest, None](Spec{
+		Name: "origin/record", Kind: Do, Place: Gateway,
+		Description: "Records the properties that a bucket lacks compared with its origin. `minikv import` calls it.",
+	})
 )
 
 // Origin of a bucket.

@@ -7,10 +7,22 @@ import (
 
 // Pools, and how their blobs are protected.
 var (
-	PoolList           = newOp[None, PoolListAnswer](Spec{Name: "pool/list", Kind: Ask, Right: RightServerInfo})
-	PoolSetReplication = newOp[PoolReplicationRequest, PoolListAnswer](Spec{Name: "pool/set-replication", Kind: Do})
-	PoolAdd            = newOp[PoolAddRequest, PoolListAnswer](Spec{Name: "pool/add", Kind: Do})
-	PoolRemove         = newOp[PoolRemoveRequest, PoolListAnswer](Spec{Name: "pool/remove", Kind: Do})
+	PoolList = newOp[None, PoolListAnswer](Spec{
+		Name: "pool/list", Kind: Ask, Right: RightServerInfo,
+		Description: "Lists the pools, what each survives, and how much usable space is left.",
+	})
+	PoolSetReplication = newOp[PoolReplicationRequest, PoolListAnswer](Spec{
+		Name: "pool/set-replication", Kind: Do,
+		Description: "Changes the replication factor. The shards are adjusted in the background.",
+	})
+	PoolAdd = newOp[PoolAddRequest, PoolListAnswer](Spec{
+		Name: "pool/add", Kind: Do, ChangesLayout: true,
+		Description: "Creates an erasure-coded pool. Existing objects stay as they are.",
+	})
+	PoolRemove = newOp[PoolRemoveRequest, PoolListAnswer](Spec{
+		Name: "pool/remove", Kind: Do,
+		Description: "Removes an erasure-coded pool that holds no data.",
+	})
 )
 
 // PoolReplicationRequest asks for another number of replicas.

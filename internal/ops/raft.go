@@ -4,10 +4,22 @@ import "minikv/internal/errs"
 
 // The Raft group. Changes answer when the new configuration is committed.
 var (
-	RaftList     = newOp[None, RaftMembers](Spec{Name: "raft/list", Kind: Ask, Right: RightServerInfo})
-	RaftAdd      = newOp[RaftAddRequest, RaftMembers](Spec{Name: "raft/add", Kind: Do})
-	RaftRemove   = newOp[RaftRemoveRequest, RaftMembers](Spec{Name: "raft/remove", Kind: Do})
-	RaftTransfer = newOp[RaftTransferRequest, RaftTransferAnswer](Spec{Name: "raft/transfer", Kind: Do})
+	RaftList = newOp[None, RaftMembers](Spec{
+		Name: "raft/list", Kind: Ask, Right: RightServerInfo,
+		Description: "Lists the members of the Raft group.",
+	})
+	RaftAdd = newOp[RaftAddRequest, RaftMembers](Spec{
+		Name: "raft/add", Kind: Do,
+		Description: "Adds a running coordinator to the Raft group. It becomes a voter once it has caught up with the log.",
+	})
+	RaftRemove = newOp[RaftRemoveRequest, RaftMembers](Spec{
+		Name: "raft/remove", Kind: Do,
+		Description: "Removes a coordinator from the Raft group.",
+	})
+	RaftTransfer = newOp[RaftTransferRequest, RaftTransferAnswer](Spec{
+		Name: "raft/transfer", Kind: Do,
+		Description: "Transfers Raft leadership to another voter.",
+	})
 )
 
 // RaftMembers are the members after an operation.

@@ -8,12 +8,30 @@ import (
 
 // Moves of shards.
 var (
-	RebalanceStart  = newOp[None, RebalanceAnswer](Spec{Name: "rebalance/start", Kind: Do})
-	RebalancePause  = newOp[None, RebalanceAnswer](Spec{Name: "rebalance/pause", Kind: Do})
-	RebalanceResume = newOp[None, RebalanceAnswer](Spec{Name: "rebalance/resume", Kind: Do})
-	RebalanceLimit  = newOp[RebalanceLimitRequest, RebalanceAnswer](Spec{Name: "rebalance/limit", Kind: Do})
-	RebalanceStatus = newOp[None, RebalanceAnswer](Spec{Name: "rebalance/status", Kind: Ask, Right: RightServerInfo})
-	RebalancePlan   = newOp[None, RebalancePlanAnswer](Spec{Name: "rebalance/plan", Kind: Ask, Right: RightServerInfo, Timeout: 2 * time.Minute})
+	RebalanceStart = newOp[None, RebalanceAnswer](Spec{
+		Name: "rebalance/start", Kind: Do,
+		Description: "Starts evening out the volumes, without waiting for automatic rebalancing.",
+	})
+	RebalancePause = newOp[None, RebalanceAnswer](Spec{
+		Name: "rebalance/pause", Kind: Do,
+		Description: "Pauses all shard moves, including those off drained and lost volumes.",
+	})
+	RebalanceResume = newOp[None, RebalanceAnswer](Spec{
+		Name: "rebalance/resume", Kind: Do,
+		Description: "Resumes paused shard moves.",
+	})
+	RebalanceLimit = newOp[RebalanceLimitRequest, RebalanceAnswer](Spec{
+		Name: "rebalance/limit", Kind: Do,
+		Description: "Sets the bandwidth limit of all shard moves together.",
+	})
+	RebalanceStatus = newOp[None, RebalanceAnswer](Spec{
+		Name: "rebalance/status", Kind: Ask, Right: RightServerInfo,
+		Description: "Returns the progress of shard moves.",
+	})
+	RebalancePlan = newOp[None, RebalancePlanAnswer](Spec{
+		Name: "rebalance/plan", Kind: Ask, Right: RightServerInfo, Timeout: 2 * time.Minute,
+		Description: "Returns the shard moves that would even out the volumes, without starting them.",
+	})
 )
 
 // RebalanceLimitRequest bounds how fast moves copy.

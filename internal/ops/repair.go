@@ -1,15 +1,35 @@
 package ops
 
-import "minikv/internal/errs"
+import (
+	"reflect"
+
+	"minikv/internal/errs"
+)
 
 // Finding out what is wrong with the data, and mending it.
 var (
-	Verify = newOp[VerifyRequest, VerifyAnswer](Spec{Name: "verify", Kind: Job, Timeout: JobMax})
+	Verify = newOp[VerifyRequest, VerifyAnswer](Spec{
+		Name: "verify", Kind: Job, Timeout: JobMax,
+		Event:       reflect.TypeFor[VerifyEvent](),
+		Description: "Checks that the data of every object exists and that every volume holds the blobs that it should.",
+	})
 	// VerifyContents reads on the node that is asked, which needs a gateway: the bytes of a large
 	// cluster do not pass through the leader, and buckets can be shared out between gateways.
-	VerifyContents = newOp[ContentsRequest, ContentsAnswer](Spec{Name: "verify/contents", Kind: Job, Place: Here, Timeout: JobMax})
-	Repair         = newOp[RepairRequest, RepairAnswer](Spec{Name: "repair", Kind: Job, Timeout: JobMax})
-	Compact        = newOp[CompactRequest, CompactAnswer](Spec{Name: "compact", Kind: Job, Timeout: JobMax})
+	VerifyContents = newOp[ContentsRequest, ContentsAnswer](Spec{
+		Name: "verify/contents", Kind: Job, Place: Gateway, Timeout: JobMax,
+		Event:       reflect.TypeFor[ContentsEvent](),
+		Description: "Reads every object through the gateway, and compares its data with its ETag and checksums.",
+	})
+	Repair = newOp[RepairRequest, RepairAnswer](Spec{
+		Name: "repair", Kind: Job, Timeout: JobMax,
+		Event:       reflect.TypeFor[RepairEvent](),
+		Description: "Repairs all replicas that are known to be missing or damaged.",
+	})
+	Compact = newOp[CompactRequest, CompactAnswer](Spec{
+		Name: "compact", Kind: Job, Timeout: JobMax,
+		Event:       reflect.TypeFor[CompactVolume](),
+		Description: "Rewrites the segments that contain enough deleted data, and frees their disk space.",
+	})
 )
 
 // VerifyRequest says how far a verification goes.

@@ -1,6 +1,10 @@
 package ops
 
-import "minikv/internal/errs"
+import (
+	"reflect"
+
+	"minikv/internal/errs"
+)
 
 // The policy actions of bucket replication. They apply to the buckets of the caller's own account.
 const (
@@ -10,20 +14,61 @@ const (
 
 // Bucket replication. The node that is asked needs a gateway, which calls the remotes.
 var (
-	RemoteAdd    = newOp[RemoteAddRequest, Remote](Spec{Name: "remote/add", Kind: Do, Place: Here, Right: RightSetBucketTarget})
-	RemoteSet    = newOp[RemoteSetRequest, Remote](Spec{Name: "remote/set", Kind: Do, Place: Here, Right: RightSetBucketTarget})
-	RemoteList   = newOp[ReplicationScope, RemoteListAnswer](Spec{Name: "remote/list", Kind: Ask, Place: Here, Right: RightGetBucketTarget})
-	RemoteRemove = newOp[ReplicationScope, None](Spec{Name: "remote/remove", Kind: Do, Place: Here, Right: RightSetBucketTarget})
+	RemoteAdd = newOp[RemoteAddRequest, Remote](Spec{
+		Name: "remote/add", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Adds a remote to a bucket: a bucket on another S3 server that replication rules can name.",
+	})
+	RemoteSet = newOp[RemoteSetRequest, Remote](Spec{
+		Name: "remote/set", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Changes the credentials, the bandwidth limit or other settings of a remote.",
+	})
+	RemoteList = newOp[ReplicationScope, RemoteListAnswer](Spec{
+		Name: "remote/list", Kind: Ask, Place: Gateway, Right: RightGetBucketTarget,
+		Description: "Lists remotes, without their secret keys.",
+	})
+	RemoteRemove = newOp[ReplicationScope, None](Spec{
+		Name: "remote/remove", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Removes a remote that no rule names.",
+	})
 
-	ReplicateAdd    = newOp[ReplicateAddRequest, ReplicateAdded](Spec{Name: "replicate/add", Kind: Do, Place: Here, Right: RightSetBucketTarget})
-	ReplicateList   = newOp[ReplicationScope, ReplicationRules](Spec{Name: "replicate/list", Kind: Ask, Place: Here, Right: RightGetBucketTarget})
-	ReplicateRemove = newOp[ReplicateRemoveRequest, ReplicationRules](Spec{Name: "replicate/remove", Kind: Do, Place: Here, Right: RightSetBucketTarget})
-	ReplicateStatus = newOp[ReplicationScope, ReplicationAnswer](Spec{Name: "replicate/status", Kind: Ask, Place: Here, Right: RightGetBucketTarget})
-	ReplicateWait   = newOp[ReplicateWaitRequest, ReplicationAnswer](Spec{Name: "replicate/wait", Kind: Job, Place: Here, Timeout: JobMax, Right: RightGetBucketTarget})
-	ReplicateVerify = newOp[ReplicateVerifyRequest, ReplicaReport](Spec{Name: "replicate/verify", Kind: Job, Place: Here, Timeout: JobMax, Right: RightSetBucketTarget})
-	ReplicateResync = newOp[ReplicateResyncRequest, ReplicationAnswer](Spec{Name: "replicate/resync", Kind: Do, Place: Here, Right: RightSetBucketTarget})
-	ReplicateSkip   = newOp[ReplicateSkipRequest, ReplicateSkipped](Spec{Name: "replicate/skip", Kind: Do, Place: Here, Right: RightSetBucketTarget})
-	ReplicateResume = newOp[ReplicationScope, ReplicationAnswer](Spec{Name: "replicate/resume", Kind: Do, Place: Here, Right: RightSetBucketTarget})
+	ReplicateAdd = newOp[ReplicateAddRequest, ReplicateAdded](Spec{
+		Name: "replicate/add", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Adds a replication rule, and with an endpoint also its remote.",
+	})
+	ReplicateList = newOp[ReplicationScope, ReplicationRules](Spec{
+		Name: "replicate/list", Kind: Ask, Place: Gateway, Right: RightGetBucketTarget,
+		Description: "Lists replication rules.",
+	})
+	ReplicateRemove = newOp[ReplicateRemoveRequest, ReplicationRules](Spec{
+		Name: "replicate/remove", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Removes replication rules, and the remotes that only they have used.",
+	})
+	ReplicateStatus = newOp[ReplicationScope, ReplicationAnswer](Spec{
+		Name: "replicate/status", Kind: Ask, Place: Gateway, Right: RightGetBucketTarget,
+		Description: "Returns the state, the lag and the parked keys of each replication.",
+	})
+	ReplicateWait = newOp[ReplicateWaitRequest, ReplicationAnswer](Spec{
+		Name: "replicate/wait", Kind: Job, Place: Gateway, Timeout: JobMax, Right: RightGetBucketTarget,
+		Event:       reflect.TypeFor[Replication](),
+		Description: "Waits until the changes so far have been replicated, or waiting does not help.",
+	})
+	ReplicateVerify = newOp[ReplicateVerifyRequest, ReplicaReport](Spec{
+		Name: "replicate/verify", Kind: Job, Place: Gateway, Timeout: JobMax, Right: RightSetBucketTarget,
+		Event:       reflect.TypeFor[ReplicaEvent](),
+		Description: "Compares a bucket with its remotes, and reports the keys that differ.",
+	})
+	ReplicateResync = newOp[ReplicateResyncRequest, ReplicationAnswer](Spec{
+		Name: "replicate/resync", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Starts a scan that overwrites the objects that differ at a remote.",
+	})
+	ReplicateSkip = newOp[ReplicateSkipRequest, ReplicateSkipped](Spec{
+		Name: "replicate/skip", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Gives up parked changes.",
+	})
+	ReplicateResume = newOp[ReplicationScope, ReplicationAnswer](Spec{
+		Name: "replicate/resume", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Resumes replication, which is paused after a restore.",
+	})
 )
 
 // ReplicationScope names a bucket and one of its remotes.

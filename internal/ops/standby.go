@@ -1,6 +1,8 @@
 package ops
 
 import (
+	"reflect"
+
 	"minikv/internal/errs"
 	"minikv/internal/pairing"
 	"minikv/proto/metapb"
@@ -8,12 +10,31 @@ import (
 
 // A bucket and its standby in another store. Each operation acts on the site that is asked.
 var (
-	ReplicateStandby = newOp[RemoteAddRequest, PairAnswer](Spec{Name: "replicate/standby", Kind: Do, Place: Here, Right: RightSetBucketTarget})
-	ReplicatePrimary = newOp[PrimaryRequest, PairAnswer](Spec{Name: "replicate/primary", Kind: Do, Place: Here, Right: RightSetBucketTarget})
-	ReplicateSwitch  = newOp[SwitchRequest, PairAnswer](Spec{Name: "replicate/switch", Kind: Do, Place: Here, Timeout: JobMax, Right: RightSetBucketTarget})
-	ReplicatePromote = newOp[PromoteRequest, PairAnswer](Spec{Name: "replicate/promote", Kind: Do, Place: Here, Right: RightSetBucketTarget})
-	ReplicateRejoin  = newOp[RejoinRequest, RejoinAnswer](Spec{Name: "replicate/rejoin", Kind: Job, Place: Here, Timeout: JobMax, Right: RightSetBucketTarget})
-	ReplicateUnpair  = newOp[UnpairRequest, PairAnswer](Spec{Name: "replicate/unpair", Kind: Do, Place: Here, Right: RightSetBucketTarget})
+	ReplicateStandby = newOp[RemoteAddRequest, PairAnswer](Spec{
+		Name: "replicate/standby", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Makes a new or empty bucket the read-only standby of a bucket in another minikv store.",
+	})
+	ReplicatePrimary = newOp[PrimaryRequest, PairAnswer](Spec{
+		Name: "replicate/primary", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Makes a bucket the primary of a new standby, and begins to send all its versions.",
+	})
+	ReplicateSwitch = newOp[SwitchRequest, PairAnswer](Spec{
+		Name: "replicate/switch", Kind: Do, Place: Gateway, Timeout: JobMax, Right: RightSetBucketTarget,
+		Description: "Makes the standby the primary and this bucket its standby, without losing a write.",
+	})
+	ReplicatePromote = newOp[PromoteRequest, PairAnswer](Spec{
+		Name: "replicate/promote", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Makes this standby the primary without the other site.",
+	})
+	ReplicateRejoin = newOp[RejoinRequest, RejoinAnswer](Spec{
+		Name: "replicate/rejoin", Kind: Job, Place: Gateway, Timeout: JobMax, Right: RightSetBucketTarget,
+		Event:       reflect.TypeFor[RejoinEvent](),
+		Description: "Lists and saves the writes of a diverged bucket that the primary lacks, and makes the bucket a standby.",
+	})
+	ReplicateUnpair = newOp[UnpairRequest, PairAnswer](Spec{
+		Name: "replicate/unpair", Kind: Do, Place: Gateway, Right: RightSetBucketTarget,
+		Description: "Makes a primary or a standby an ordinary bucket.",
+	})
 )
 
 // The roles of a bucket in a pair.

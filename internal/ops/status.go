@@ -4,7 +4,11 @@ import "time"
 
 // Status asks the node for the state of the whole store, as it sees it. It answers
 // without a leader too.
-var Status = newOp[None, StatusAnswer](Spec{Name: "status", Kind: Ask, Place: Here, Timeout: 10 * time.Second, Right: RightServerInfo})
+var Status = newOp[None, StatusAnswer](Spec{
+	Name: "status", Kind: Ask, Place: Here, Timeout: 10 * time.Second, Right: RightServerInfo,
+	Description: "Returns the health of the store and the state of its nodes, coordinators and volumes. It also works " +
+		"while there is no leader.",
+})
 
 // Health is a verdict.
 type Health string

@@ -1,11 +1,26 @@
 package ops
 
+import "reflect"
+
 // Operations on how objects are stored: erasure coding and compression.
 var (
-	StorageShow  = newOp[StorageShowRequest, StorageAnswer](Spec{Name: "storage/show", Kind: Ask, Place: Here})
-	StorageSet   = newOp[StorageSetRequest, StorageAnswer](Spec{Name: "storage/set", Kind: Do, Place: Here})
-	StorageUsage = newOp[StorageUsageRequest, StorageUsageAnswer](Spec{Name: "storage/usage", Kind: Job, Place: Here, Timeout: JobMax})
-	StorageStat  = newOp[StorageStatRequest, StorageUsageAnswer](Spec{Name: "storage/stat", Kind: Ask, Place: Here})
+	StorageShow = newOp[StorageShowRequest, StorageAnswer](Spec{
+		Name: "storage/show", Kind: Ask, Place: Gateway,
+		Description: "Returns the erasure code and compression that new objects get.",
+	})
+	StorageSet = newOp[StorageSetRequest, StorageAnswer](Spec{
+		Name: "storage/set", Kind: Do, Place: Gateway,
+		Description: "Sets the erasure code or compression for new objects of a bucket or the store.",
+	})
+	StorageUsage = newOp[StorageUsageRequest, StorageUsageAnswer](Spec{
+		Name: "storage/usage", Kind: Job, Place: Gateway, Timeout: JobMax,
+		Event:       reflect.TypeFor[StorageUsageAnswer](),
+		Description: "Adds up how the objects of a bucket are stored, and what compression saves.",
+	})
+	StorageStat = newOp[StorageStatRequest, StorageUsageAnswer](Spec{
+		Name: "storage/stat", Kind: Ask, Place: Gateway,
+		Description: "Returns how one object is stored.",
+	})
 )
 
 // StorageShowRequest names a bucket.

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"reflect"
 	"strconv"
 	"time"
 
@@ -16,19 +17,59 @@ const (
 
 // Operations of soft delete and point-in-time restore.
 var (
-	UndoStatus     = newOp[UndoStatusRequest, UndoStatusAnswer](Spec{Name: "undo/status", Kind: Ask, Place: Here, Right: RightUndoRead})
-	UndoDeleted    = newOp[DeletedRequest, DeletedAnswer](Spec{Name: "undo/deleted", Kind: Ask, Place: Here, Right: RightUndoRead})
-	UndoDiff       = newOp[DiffRequest, DiffAnswer](Spec{Name: "undo/diff", Kind: Ask, Place: Here, Right: RightUndoRead})
-	UndoPlan       = newOp[RestoreRequest, RestorePlan](Spec{Name: "undo/plan", Kind: Ask, Place: Here, Right: RightUndoRead, Timeout: time.Hour})
-	UndoJobs       = newOp[RestoreJobsRequest, RestoreJobs](Spec{Name: "undo/jobs", Kind: Ask, Place: Here, Right: RightUndoRead})
-	UndoRestore    = newOp[RestoreRequest, RestoreJobs](Spec{Name: "undo/restore", Kind: Do, Place: Here, Right: RightUndoRestore, Timeout: time.Hour})
-	UndoCancel     = newOp[RestoreJobsRequest, RestoreJobs](Spec{Name: "undo/cancel", Kind: Do, Place: Here, Right: RightUndoRestore})
-	UndoSet        = newOp[UndoSetRequest, UndoStatusAnswer](Spec{Name: "undo/set", Kind: Do, Place: Here, Right: RightUndoConfigure})
-	UndoPurge      = newOp[UndoPurgeRequest, UndoPurgeAnswer](Spec{Name: "undo/purge", Kind: Do, Place: Here, Right: RightUndoConfigure, Timeout: time.Hour})
-	UndoErase      = newOp[UndoEraseRequest, UndoEraseAnswer](Spec{Name: "undo/erase", Kind: Job, Timeout: JobMax})
-	SnapshotList   = newOp[SnapshotListRequest, SnapshotListAnswer](Spec{Name: "snapshot/list", Kind: Ask, Place: Here, Right: RightUndoRead})
-	SnapshotAdd    = newOp[SnapshotRequest, Snapshot](Spec{Name: "snapshot/add", Kind: Do, Place: Here, Right: RightUndoConfigure})
-	SnapshotRemove = newOp[SnapshotRequest, Snapshot](Spec{Name: "snapshot/remove", Kind: Do, Place: Here, Right: RightUndoConfigure})
+	UndoStatus = newOp[UndoStatusRequest, UndoStatusAnswer](Spec{
+		Name: "undo/status", Kind: Ask, Place: Gateway, Right: RightUndoRead,
+		Description: "Returns the soft delete periods and what is kept, for a page of the buckets, deleted ones included.",
+	})
+	UndoDeleted = newOp[DeletedRequest, DeletedAnswer](Spec{
+		Name: "undo/deleted", Kind: Ask, Place: Gateway, Right: RightUndoRead,
+		Description: "Returns a page of the deleted objects under a prefix that an undelete would bring back.",
+	})
+	UndoDiff = newOp[DiffRequest, DiffAnswer](Spec{
+		Name: "undo/diff", Kind: Ask, Place: Gateway, Right: RightUndoRead,
+		Description: "Returns a page of the keys that differ between two moments of a bucket.",
+	})
+	UndoPlan = newOp[RestoreRequest, RestorePlan](Spec{
+		Name: "undo/plan", Kind: Ask, Place: Gateway, Right: RightUndoRead, Timeout: time.Hour,
+		Description: "Returns what a point-in-time restore or an undelete would do, without changing anything.",
+	})
+	UndoJobs = newOp[RestoreJobsRequest, RestoreJobs](Spec{
+		Name: "undo/jobs", Kind: Ask, Place: Gateway, Right: RightUndoRead,
+		Description: "Returns restore jobs and their progress.",
+	})
+	UndoRestore = newOp[RestoreRequest, RestoreJobs](Spec{
+		Name: "undo/restore", Kind: Do, Place: Gateway, Right: RightUndoRestore, Timeout: time.Hour,
+		Description: "Starts a point-in-time restore or an undelete, with one job for each bucket.",
+	})
+	UndoCancel = newOp[RestoreJobsRequest, RestoreJobs](Spec{
+		Name: "undo/cancel", Kind: Do, Place: Gateway, Right: RightUndoRestore,
+		Description: "Stops restore jobs. What they have done stays.",
+	})
+	UndoSet = newOp[UndoSetRequest, UndoStatusAnswer](Spec{
+		Name: "undo/set", Kind: Do, Place: Gateway, Right: RightUndoConfigure,
+		Description: "Sets the soft delete period of a bucket, or the store's default.",
+	})
+	UndoPurge = newOp[UndoPurgeRequest, UndoPurgeAnswer](Spec{
+		Name: "undo/purge", Kind: Do, Place: Gateway, Right: RightUndoConfigure, Timeout: time.Hour,
+		Description: "Erases what soft delete keeps, except for snapshots. This cannot be undone.",
+	})
+	UndoErase = newOp[UndoEraseRequest, UndoEraseAnswer](Spec{
+		Name: "undo/erase", Kind: Job, Timeout: JobMax,
+		Event:       reflect.TypeFor[UndoEraseEvent](),
+		Description: "Removes the objects that `undo/purge` has dropped from the files of all coordinators and volumes.",
+	})
+	SnapshotList = newOp[SnapshotListRequest, SnapshotListAnswer](Spec{
+		Name: "snapshot/list", Kind: Ask, Place: Gateway, Right: RightUndoRead,
+		Description: "Returns the snapshots of a bucket.",
+	})
+	SnapshotAdd = newOp[SnapshotRequest, Snapshot](Spec{
+		Name: "snapshot/add", Kind: Do, Place: Gateway, Right: RightUndoConfigure,
+		Description: "Creates a named snapshot of a bucket.",
+	})
+	SnapshotRemove = newOp[SnapshotRequest, Snapshot](Spec{
+		Name: "snapshot/remove", Kind: Do, Place: Gateway, Right: RightUndoConfigure,
+		Description: "Removes a snapshot of a bucket.",
+	})
 )
 
 // UndoStatusRequest asks for a page of what buckets keep.

@@ -1,11 +1,30 @@
 package ops
 
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
 // Operations on the workers of buckets, which deliver changes to notification and replication
 // targets.
 var (
-	WorkerList        = newOp[WorkerRequest, WorkersAnswer](Spec{Name: "worker/list", Kind: Ask, Place: Here, Right: RightServerInfo})
-	WorkerSkip        = newOp[WorkerRequest, WorkersAnswer](Spec{Name: "worker/skip", Kind: Do, Place: Here})
-	WorkerAcknowledge = newOp[WorkerRequest, WorkersAnswer](Spec{Name: "worker/acknowledge", Kind: Do, Place: Here})
+	WorkerList = newOp[WorkerRequest, WorkersAnswer](Spec{
+		Name: "worker/list", Kind: Ask, Place: Gateway, Right: RightServerInfo,
+		Description: "Returns the notification and replication workers of buckets, with their lag, errors and losses.",
+	})
+	WorkerSkip = newOp[WorkerRequest, WorkersAnswer](Spec{
+		Name: "worker/skip", Kind: Do, Place: Gateway,
+		Description: "Gives up the oldest change that a failing worker has not delivered, or all of them.",
+	})
+	WorkerAcknowledge = newOp[WorkerRequest, WorkersAnswer](Spec{
+		Name: "worker/acknowledge", Kind: Do, Place: Gateway,
+		Description: "Acknowledges that changes were lost, so that they no longer degrade the store.",
+	})
 )
 
 // WorkerRequest selects workers of buckets.
@@ -44,4 +63,29 @@ type BucketWorker struct {
 	Parked     uint64  `json:"parked,omitempty"`  // of replication: changes that are retried apart from the others
 	Omitted    uint64  `json:"omitted,omitempty"` // of replication: objects that were left out
 	Pair       *Pair   `json:"pair,omitempty"`    // the role of the bucket, if the worker sends to the other site of its pair
+}
+
+// DescribeWorkers describes the workers of buckets, by bucket and name.
+func DescribeWorkers(rows []*metapb.WorkerRow) []BucketWorker {
+	all := make([]BucketWorker, len(rows))
+	for i, w := range rows {
+		changes, seconds := object.WorkerLag(w, time.Now().UnixMilli())
+		all[i] = BucketWorker{
+			Bucket: w.Bucket, Worker: w.Name, Node: w.Node, LagChanges: changes, LagSeconds: seconds,
+			Error: w.Error, Lost: w.Lost, Skipped: w.Skipped,
+			Parked: w.Replication.GetParked(), Omitted: w.Replication.GetOmitted(),
+		}
+		if _, replicates := object.RemoteOf(w.Name); replicates && w.Restored {
+			all[i].Error = object.ReplicationPaused
+		}
+		if w.Pair != nil {
+			if all[i].Pair = PairOf(w.Bucket, w.Pair); all[i].Pair.Role == RoleStandby {
+				all[i].Pair.CompleteMs = w.Replication.GetCompleteMs()
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b BucketWorker) int {
+		return cmp.Or(strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.Worker, b.Worker))
+	})
+	return all
 }

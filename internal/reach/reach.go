@@ -29,6 +29,9 @@ const (
 	idleDefault    = 4
 )
 
+// Dialer opens a network connection, as net.Dialer.DialContext does.
+type Dialer = func(ctx context.Context, network, address string) (net.Conn, error)
+
 // Options of a Client. The zero value calls public servers.
 type Options struct {
 	Allowed []netip.Prefix // addresses that may be called though they are not public
@@ -39,7 +42,7 @@ type Options struct {
 
 	// Lookup finds the addresses of a name, and Dial connects to one. nil: those of the system.
 	Lookup func(ctx context.Context, host string) ([]netip.Addr, error)
-	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
+	Dial   Dialer
 }
 
 // Client makes requests. Safe for concurrent use.

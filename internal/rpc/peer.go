@@ -57,9 +57,18 @@ func NewPool(security *secure.Config) (*Pool, error) {
 	if err := security.Check(); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	d := &net.Dialer{Timeout: dialTimeout}
-	dial := func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
-	return &Pool{security: security, dial: dial, lookup: lookupHost, peers: map[peerKey]*Peer{}}, nil
+	p := &Pool{security: security, lookup: lookupHost, peers: map[peerKey]*Peer{}}
+	p.SetDialer(new(net.Dialer).DialContext)
+	return p, nil
+}
+
+// SetDialer replaces the operating system's network. Call it before the first call.
+func (p *Pool) SetDialer(dial func(ctx context.Context, network, address string) (net.Conn, error)) {
+	p.dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		return dial(ctx, "tcp", addr)
+	}
 }
 
 // Peer is the peer at host:port, who must be as expected.

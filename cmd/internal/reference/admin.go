@@ -55,15 +55,18 @@ func storeSection(p *page, s *schema) {
 		"keepalives, and finally `{\"result\": ...}` with the response or `{\"error\": ...}`. A stream " +
 		"without such a final line was cut short.")
 	for _, op := range ops.All() {
-		text, described := storeOperations[op.Name]
+		text := op.Description
 		sig, found := s.operation(op.Name)
-		if !described || !found {
-			p.failf("%s has no description or no newOp call: add it to storeOperations", op.Name)
+		if text == "" || !found {
+			p.failf("%s has no description or no newOp call", op.Name)
 			continue
 		}
 		p.heading(3, "POST /admin/v1/"+op.Name)
-		if op.Place == ops.Here {
+		switch op.Place {
+		case ops.Here:
 			text += " Runs on the node that receives the request."
+		case ops.Gateway:
+			text += " Runs on the gateway that receives the request."
 		}
 		if op.Kind == ops.Ask || op.Kind == ops.Bytes {
 			text += " Also available as `GET`."
@@ -83,17 +86,13 @@ func storeSection(p *page, s *schema) {
 			response = "Response: " + s.typeName(sig.response) + "."
 		}
 		if op.Kind == ops.Job {
-			event := s.ops.Types.Scope().Lookup(jobEvents[op.Name])
-			if event == nil {
-				p.failf("%s has no event type: add it to jobEvents", op.Name)
+			if op.Event == nil {
+				p.failf("%s has no event type", op.Name)
 				continue
 			}
-			response += " Long-running, with events of type " + s.typeName(event.Type()) + "."
+			response += " Long-running, with events of type " + s.typeName(s.event(op)) + "."
 		}
 		p.text(response)
-	}
-	if len(storeOperations) > len(ops.All()) {
-		p.failf("storeOperations describes an operation that does not exist")
 	}
 }
 

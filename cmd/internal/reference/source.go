@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 
+	"minikv/internal/ops"
+
 	"golang.org/x/tools/go/packages"
 )
 
@@ -74,6 +76,11 @@ func (s *source) operation(name string) (found signature, ok bool) {
 		}
 	})
 	return found, ok
+}
+
+// event returns the type of the events of a long-running operation.
+func (s *source) event(op ops.Spec) types.Type {
+	return s.ops.Types.Scope().Lookup(op.Event.Name()).Type()
 }
 
 // verb finds the call verb(name, handler) in package identity. Some names are computed, as in

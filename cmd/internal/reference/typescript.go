@@ -22,8 +22,8 @@ func typeScript(p *page) {
 	for _, op := range ops.All() {
 		sig, _ := s.operation(op.Name)
 		fmt.Fprintf(p, "  %q: { request: %s; response: %s };\n", op.Name, s.tsType(sig.request), s.tsType(sig.response))
-		if event := s.ops.Types.Scope().Lookup(jobEvents[op.Name]); event != nil {
-			s.tsType(event.Type())
+		if op.Event != nil {
+			s.tsType(s.event(op))
 		}
 	}
 	p.WriteString("}\n")

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"minikv/cmd/minikv/datadir"
 	"minikv/coordinator"
 	"minikv/coordinator/backup"
 	"minikv/internal/disks"
+	"minikv/internal/node/datadir"
 	"minikv/internal/ops"
 	"minikv/internal/vfs"
 )

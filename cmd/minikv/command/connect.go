@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"minikv/cmd/minikv/client"
-	"minikv/cmd/minikv/datadir"
 	"minikv/internal/config"
 	"minikv/internal/errs"
+	"minikv/internal/node/datadir"
 )
 
 const (

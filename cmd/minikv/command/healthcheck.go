@@ -19,8 +19,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"minikv/cmd/minikv/client"
-	"minikv/cmd/minikv/node"
 	"minikv/internal/config"
+	"minikv/internal/node"
 )
 
 // healthTimeout is shorter than what containers and probes usually wait.

@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"minikv/cmd/minikv/datadir"
-	"minikv/cmd/minikv/node"
 	"minikv/cmd/minikv/progress"
 	"minikv/coordinator"
 	"minikv/coordinator/backup"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/internal/config"
+	"minikv/internal/node"
+	"minikv/internal/node/datadir"
 	"minikv/internal/vfs"
 )
 

@@ -9,8 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"minikv/cmd/minikv/node"
 	"minikv/internal/config"
+	"minikv/internal/node"
+	"minikv/internal/node/process"
 )
 
 func newServe(e *env) *cobra.Command {
@@ -57,10 +58,10 @@ func newServe(e *env) *cobra.Command {
 			return usageError{err}
 		}
 		ctx, reloads := hangups(cmd.Context())
-		err = node.Run(ctx, cfg, node.Options{
-			Out: e.out, Log: e.err, Reloads: reloads,
+		err = node.Run(ctx, node.Options{
+			Config: cfg, Fatal: process.Exit, Log: e.err, Reloads: reloads,
 			Reload: func() (*config.Config, error) { return config.Load(cmd.Flags(), os.Environ()) },
-		})
+		}, e.out)
 		var setting node.SettingError
 		if errors.As(err, &setting) {
 			return usageError{err}

@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"minikv/cmd/minikv/datadir"
 	"minikv/cmd/minikv/progress"
 	"minikv/coordinator"
 	"minikv/coordinator/consensus"
+	"minikv/internal/node/datadir"
 	"minikv/internal/vfs"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"minikv/cmd/minikv/datadir"
 	"minikv/internal/config"
 	"minikv/internal/disks"
+	"minikv/internal/node/datadir"
 	"minikv/internal/vfs"
 )
 

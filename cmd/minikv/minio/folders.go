@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"minikv/cmd/minikv/datadir"
+	"minikv/internal/node/datadir"
 	"minikv/internal/object"
 	"minikv/internal/s3client"
 	"minikv/internal/vfs"

@@ -1,133 +1,94 @@
-// Package operate implements the admin operations: each operation of internal/ops that this node or
-// the leader executes. Status is asked of every node; all others change or read what the leader
-// has.
+// Package operate forwards to the admin operations of a node.
 //
-// Each topic is a file with a function that gives its handlers, listed in New. Handlers with Place
-// Leader are called only while this process's coordinator leads, and their context ends when it no
-// longer does; whatever they keep must be in the metadata.
+// Deprecated: it only keeps programs working that were written against earlier releases.
 package operate
 
 import (
-	"cmp"
 	"context"
-	"slices"
+	"encoding/json"
+	"sync/atomic"
 	"time"
 
-	"minikv/coordinator"
-	"minikv/internal/config"
+	"minikv/gateway"
+	"minikv/gateway/objects"
+	"minikv/gateway/origin"
 	"minikv/internal/errs"
-	"minikv/internal/monitor"
+	"minikv/internal/node/admin"
 	"minikv/internal/ops"
-	"minikv/internal/pace"
-	"minikv/proto/coordpb"
 )
 
-// Parts of the node.
-type Parts struct {
-	Config      *config.Config
-	View        View
-	Volumes     Volumes
-	Disks       Disks
-	Erasers     Erasers
-	Jobs        *monitor.Jobs
-	Scrubs      Scrubs                   // nil: this process is alone
-	Coordinator *coordinator.Coordinator // of this process; nil: none
-	Layout      LayoutCache              // of this node's gateway; nil: there can be no pools
-	// Remote has the leader do what this process can't; nil: this process is alone.
-	Remote interface {
-		ops.Caller
-		StatusOf(ctx context.Context, addr string) (*coordpb.StatusReply, error)
-	}
-}
+// Alone is deprecated.
+const Alone = admin.Alone
 
-// LayoutCache is a node's copy of the cluster layout.
-type LayoutCache interface {
-	Refresh(context.Context) error
-}
+// NodeUp is deprecated.
+const NodeUp = admin.NodeUp
 
-// Operator has operations done: here, or at the coordinator that leads.
-type Operator struct {
-	table  ops.Table
-	coord  *coordinator.Coordinator // of this process; nil: none
-	remote ops.Caller               // nil: this process is alone
-	layout LayoutCache              // may be nil
-}
-
-var _ ops.Caller = (*Operator)(nil)
-
-// New makes the operator of a node.
-func New(p Parts) *Operator {
-	o := &Operator{coord: p.Coordinator, layout: p.Layout}
-	group := raftGroup{coord: p.Coordinator, cfg: p.Config}
-	if p.Remote != nil {
-		o.remote, group.statusOf = p.Remote, p.Remote.StatusOf
-	}
-	all := statusOps(p.View, p.Config, o.moves)
-	all = append(all, diskOps(p.View, p.Disks, o, o.moves)...)
-	if p.Coordinator != nil {
-		all = slices.Concat(all, nodeOps(p.Coordinator, p.View), poolOps(p.Coordinator, p.View), repairOps(p.Coordinator, p.Volumes, metadataCheck{p.Coordinator, p.Config, p.Scrubs}),
-			group.handlers(), backupOps(p.Coordinator), clockOps(p.Coordinator), formatOps(p.Coordinator))
-		all = append(all, eraseOp(p), ops.JobStart.Handle(func(_ context.Context, q *ops.JobStartRequest, _ ops.Progress) (*ops.JobInfo, error) {
-			return p.Jobs.Start(q, o.Leading())
-		}))
-	}
-	o.table = ops.NewTable(all...)
-	return o
-}
-
-// Leading does operations only while the coordinator of this process leads; others ask it to.
-func (o *Operator) Leading() ops.Caller { return leadingHere{o} }
-
-// Times of looking for the leader of an operation.
-const (
-	operateFind  = 5 * time.Second
-	operateEvery = 100 * time.Millisecond
+// The types have moved.
+type (
+	Disks   = admin.Disks
+	Parts   = admin.Parts
+	View    = admin.View
+	Volumes = admin.Volumes
 )
 
-// Operate does an operation where it belongs. What found no leader is tried again for some seconds.
-func (o *Operator) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
-	if op.Place == ops.Here {
-		return o.table.Run(ctx, op.Name, request, sink)
-	}
-	for began := (time.Time{}); ; {
-		answer, err := o.once(ctx, op, request, sink)
-		if err == nil && op.Name == ops.PoolAdd.Name && o.layout != nil {
-			// The next upload to this node is to use the pool. If this fails, the node learns of it
-			// with its next heartbeat, as the other nodes do.
-			_ = o.layout.Refresh(ctx)
-		}
-		if began = cmp.Or(began, time.Now()); !errs.Is(err, errs.NotProposed) || time.Since(began) > operateFind {
-			return answer, err
-		}
-		if pace.Sleep(ctx, operateEvery) != nil {
-			return nil, err
-		}
-	}
+// New is deprecated.
+func New(p Parts) *Operator { return admin.New(p) }
+
+// Operator runs each operation on this node or at the leader.
+type Operator = ops.Dispatcher
+
+// Origins are the origins of buckets, and who owns the buckets that are made for them.
+type Origins struct {
+	Store         *origin.Store
+	Owner, Region string
 }
 
-func (o *Operator) once(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
-	if o.coord != nil && (o.coord.Leads() == nil || o.remote == nil) {
-		return leadingHere{o}.Operate(ctx, op, request, sink)
-	}
-	answer, err := o.remote.Operate(ctx, op, request, sink)
-	if err == nil && op.Name == ops.FormatRaise.Name {
-		err = checkRaised(answer)
-	}
-	return answer, err
+// Gateway runs the operations of a node's gateway, and passes all others on.
+type Gateway struct {
+	rest    ops.Caller
+	own     ops.Dispatcher
+	objects atomic.Pointer[gateway.ObjectOperations] // nil before Serves
+	notes   atomic.Pointer[func() []string]
 }
 
-// leadingHere does operations of the leader in this process, or none.
-type leadingHere struct{ *Operator }
+// NewGateway returns a Gateway that passes operations on to rest.
+func NewGateway(rest ops.Caller) *Gateway { return &Gateway{rest: rest} }
 
-func (l leadingHere) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
-	leading, cancel, err := l.coord.WhileLeading(ctx)
-	if err != nil {
-		return nil, errs.WrapKind(op.Name, errs.NotProposed, err)
+// Serves names the parts of the gateway.
+func (g *Gateway) Serves(o *objects.Objects, from Origins) {
+	operations := &gateway.ObjectOperations{Objects: o, Origins: from.Store, Root: from.Owner, Region: from.Region, Now: time.Now}
+	g.own.Add(operations.Handlers()...)
+	g.objects.Store(operations)
+}
+
+// Adds adds the operations that the gateway implements itself.
+func (g *Gateway) Adds(handlers []ops.Handler) { g.own.Add(handlers...) }
+
+// Notes names a source of notes for the answers of the status operation.
+func (g *Gateway) Notes(source func() []string) { g.notes.Store(&source) }
+
+// Operate runs an operation and returns its answer.
+func (g *Gateway) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
+	if op.Place == ops.Gateway {
+		return g.own.Operate(ctx, op, request, sink)
 	}
-	defer cancel()
-	answer, err := l.table.Run(leading, op.Name, request, sink)
-	if err != nil && leading.Err() != nil && ctx.Err() == nil && !errs.Is(err, errs.NotProposed) {
-		err = errs.WrapKind(op.Name, errs.IndeterminateResult, errs.E(op.Name, errs.NotLeader, "this coordinator lost leadership during the request"))
+	answer, err := g.rest.Operate(ctx, op, request, sink)
+	o := g.objects.Load()
+	if err == nil && o != nil && op.ChangesLayout {
+		_ = o.Origins.RefreshLayout(ctx) // else the gateway learns of the change later
 	}
-	return answer, err
+	if err != nil || op.Name != ops.Status.Name {
+		return answer, err
+	}
+	st := new(ops.StatusAnswer)
+	if err := json.Unmarshal(answer, st); err != nil {
+		return nil, errs.Wrap(op.Name, err)
+	}
+	if source := g.notes.Load(); source != nil {
+		st.Notes = append(st.Notes, (*source)()...)
+	}
+	if o != nil {
+		o.AddNotes(ctx, st)
+	}
+	return json.Marshal(st)
 }

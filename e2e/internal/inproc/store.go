@@ -1,11 +1,12 @@
-// Package inproc starts a whole store in the test's own process, from the S3 port to a disk in
-// memory, and sends signed requests to it. The race detector sees all of the store.
+// Package inproc opens nodes in the test's own process, where the race detector sees all of them.
+// A Store is one node on a loopback port, with helpers that send signed requests to it. A Node or a
+// Cluster is on a network in memory, and can be killed.
 package inproc
 
 import (
+	"cmp"
 	"context"
 	"net"
-	"net/netip"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -15,33 +16,29 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest"
 
 	"minikv/coordinator"
-	"minikv/coordinator/kv"
 	"minikv/gateway"
 	"minikv/gateway/iam"
 	"minikv/gateway/keyring"
 	"minikv/gateway/kms"
 	"minikv/gateway/objects"
 	"minikv/gateway/origin"
-	"minikv/internal/metaclient"
+	"minikv/internal/node"
 	"minikv/internal/object"
 	"minikv/internal/vfs"
-	"minikv/proto/metapb"
 	"minikv/volume"
-	"minikv/volume/store"
 )
 
-// Store is a gateway over a real coordinator in this process, on a loopback port, and a
-// real volume in memory.
+// Store is a node with one disk in memory, on a loopback port. Staging, compression, soft delete
+// and the workers are off, unless a test turns them on.
 type Store struct {
 	T       testing.TB
 	URL     string
+	Node    *node.Node
 	Blobs   *CountingVolume
 	Gateway *gateway.Gateway
-	options gateway.Options // of the gateway, without its listener
+	options gateway.Options // of further gateways
 	instead objects.Volume  // of volume; nil: none
 
 	Meta      objects.Metadata
@@ -87,44 +84,55 @@ func StartWithDay(t testing.TB, instead objects.Volume, day time.Duration, chang
 // StartAtLevel also sets the format level of the new store; 0: the newest.
 func StartAtLevel(t testing.TB, level uint32, instead objects.Volume, day time.Duration, change ...func(*gateway.Options)) *Store {
 	t.Helper()
-	log := zaptest.NewLogger(t, zaptest.Level(zap.ErrorLevel))
-	cfg := coordinator.Config{
-		FS: vfs.NewMem(), Dir: "/meta", Log: log, Fatal: func(err error) { t.Errorf("fatal: %v", err) },
-		Pool:         coordinator.Pool{Shards: 16},
-		Volumes:      []*metapb.VolumeRow{{Number: 1, Id: make([]byte, 16)}},
-		BallastBytes: -1, Day: day, FoundLevel: level,
-		Space: func() (free, total uint64, err error) { return 1 << 40, 1 << 40, nil },
-		KV:    kv.Options{CacheBytes: 1 << 20, MemTableBytes: 256 << 10},
-	}
-	cfg.Raft.SegmentBytes = 1 << 20
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	cfg, err := loadConfig([]string{
+		"--s3=127.0.0.1:0", "--rest=127.0.0.1:0", "--console.address=off", "--shutdown-delay=0s", "--log-level=error",
+		"--staging.mode=off", "--inline.max=0", "--compression=off", "--soft-delete.period=off",
+	}, nil)
+	require.NoError(t, err)
+	cfg.LifecycleDay, cfg.ShutdownTimeout = cmp.Or(day, cfg.LifecycleDay), 0
+	p, accounts := &Store{T: t, instead: instead}, gateway.NewAccounts(Users, nil)
+	ctx, cancel := context.WithTimeout(t.Context(), openMax)
 	defer cancel()
-	coord, err := coordinator.Open(ctx, cfg)
+	p.Node, err = node.Open(ctx, node.Options{
+		Config: cfg, FS: vfs.NewMem(), Log: t.Output(), Fatal: func(err error) { t.Errorf("fatal: %v", err) },
+		AdjustCoordinator: func(c *coordinator.Config) {
+			useLittleMemory(c)
+			c.FoundLevel = level
+		},
+		AdjustGateway: func(o *gateway.Options) {
+			o.Accounts, o.Node, o.RESTBucket, o.Connect = accounts, "", "", p.countingBlobs(o.Connect)
+			// A fixed key file, so that the data directory need not be asked for one.
+			o.RingSlots = []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}}
+			for _, c := range change {
+				c(o)
+			}
+			p.options = *o
+		},
+	})
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = coord.Close() })
-	require.NoError(t, coord.WaitReady(ctx))
-	meta, err := metaclient.New(ctx, coord, metaclient.Config{RetryFor: time.Minute})
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = meta.Close() })
-	vol, err := volume.Open("/volume", volume.Config{Store: store.Options{FS: vfs.NewMem(), Reserve: -1, Ballast: -1}})
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = vol.Close() })
-	p := &Store{T: t, Blobs: &CountingVolume{Server: vol}, instead: instead, Meta: meta}
-	accounts := gateway.NewAccounts(Users, nil)
-	p.options = gateway.Options{
-		Accounts: accounts, Connect: gateway.Connected(meta, p), Log: log, LifecycleDay: day,
-		// A key file: deriving a key from a cluster secret takes longer than most tests.
-		RingSlots:  []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}},
-		ReachAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")},
-	}
-	for _, c := range change {
-		c(&p.options)
-	}
-	l, url := listen(t)
-	g := p.OpenGateway(func(o *gateway.Options) { o.S3 = l })
-	p.URL, p.Gateway, p.Directory = url, g, accounts.Directory()
+	g := p.Node.Gateway()
+	t.Cleanup(func() {
+		require.NoError(t, p.Node.Close())
+		require.Empty(t, g.Failed(), "a listener failed")
+	})
+	p.URL, p.Gateway, p.Directory, p.Meta = "http://"+p.Node.S3Addr().String(), g, accounts.Directory(), g.Origins.Metadata
+	o := &p.options
+	o.Connect, o.S3, o.REST, o.Metrics, o.Requests = gateway.Connected(p.Meta, p), nil, nil, nil, nil
 	p.Objects, p.Origins, p.Ring, p.Keys = g.Objects, g.Origins, g.Ring, g.Keys
 	return p
+}
+
+// countingBlobs puts p.Blobs between the node's gateway and its volume.
+func (p *Store) countingBlobs(connect func(context.Context) (gateway.Backend, error)) func(context.Context) (gateway.Backend, error) {
+	return func(ctx context.Context) (gateway.Backend, error) {
+		b, err := connect(ctx)
+		if err != nil {
+			return b, err
+		}
+		own, _ := b.Volumes.Volume(1)
+		p.Blobs, b.Volumes = &CountingVolume{Server: own.(*volume.Server)}, p
+		return b, nil
+	}
 }
 
 // listen opens a loopback port and returns it with its URL.

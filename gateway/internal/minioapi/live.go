@@ -167,7 +167,7 @@ func notices(nodes *ops.StreamNodes, dropped *ops.StreamDropped) (all []ops.Miss
 
 // stream runs a live operation and writes the entries that convert makes of each event.
 func stream[Q, E any](c *call, op ops.Op[Q, ops.None], q *Q, convert func(*E) []any) error {
-	ctx, end, err := c.AuthorizeStream(c.Port.Directory, op.Right)
+	ctx, end, err := c.AuthorizeStream(c.Port.Directory, op.Spec)
 	if err != nil {
 		return err
 	}

@@ -67,11 +67,11 @@ func (c *call) remoteCall(name, query string, body []byte) error {
 	case err != nil:
 		return s3.NewError(s3.CodeInvalidArgument, "Cannot parse the query string.")
 	}
-	right := ops.RightSetBucketTarget
+	op := ops.RemoteSet.Spec
 	if c.HTTP.Method == http.MethodGet {
-		right = ops.RightGetBucketTarget
+		op = ops.RemoteList.Spec
 	}
-	ctx, err := c.AuthorizeAdmin(c.Port.Directory, right)
+	ctx, err := c.AuthorizeAdmin(c.Port.Directory, op)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
-	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -27,15 +26,16 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/notifyconfig"
 	"minikv/internal/ops"
+	"minikv/internal/reach"
 )
 
 // Config of a Service.
 type Config struct {
 	Meta     metadata.Store
 	Accounts *iam.Directory
-	Region   string         // of buckets that name none
-	Endpoint string         // the public URL of the S3 API; may be empty
-	Allowed  []netip.Prefix // private networks that any target may be in
+	Region   string        // of buckets that name none
+	Endpoint string        // the public URL of the S3 API; may be empty
+	Reach    reach.Options // which targets may be called, and how
 	Log      *zap.Logger
 }
 
@@ -101,7 +101,7 @@ func (s *Service) replace(defined []notifyconfig.Target) {
 	old, next := s.senders(), make([]*sender.Sender, len(defined))
 	for i, t := range defined {
 		if next[i] = s.target(t.ID()); next[i] == nil || !reflect.DeepEqual(next[i].Target, t) {
-			next[i] = sender.New(t, s.Allowed)
+			next[i] = sender.New(t, s.Reach)
 			s.Log.Info("notification target", zap.String("arn", minioARN(&t)), zap.String("address", t.Address()))
 		}
 	}

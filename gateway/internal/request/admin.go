@@ -8,7 +8,6 @@ import (
 
 	"minikv/gateway/callers"
 	"minikv/gateway/iam"
-	"minikv/gateway/iam/policy"
 	"minikv/gateway/s3"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
@@ -18,22 +17,21 @@ import (
 const recheckEvery = 5 * time.Second
 
 // AuthorizeAdmin authorizes an admin operation of an authenticated request: for root, and for users
-// of root's account whose policies allow the action. An empty action is for root alone. The context
-// that it returns limits the operation to what the caller may see.
-func (r *Request) AuthorizeAdmin(accounts *iam.Directory, action string) (context.Context, error) {
-	ctx := r.HTTP.Context()
+// of root's account whose policies allow its right. Without a right it is for root alone. The
+// context that it returns limits the operation to what the caller may see.
+func (r *Request) AuthorizeAdmin(accounts *iam.Directory, op ops.Spec) (context.Context, error) {
+	ctx, action := r.HTTP.Context(), op.Right
 	if err := r.Found.Renew(ctx); err != nil { // what follows need not read the metadata
 		return nil, err
 	}
 	r.Publish()
-	perBucket := policy.IsUndo(action) || action == ops.RightGetBucketTarget || action == ops.RightSetBucketTarget
-	if perBucket { // the operation asks for each bucket
+	if op.PerBucket() { // the operation asks for each bucket
 		ctx = r.WithRequester(ctx, action)
 	}
 	if r.Account.Operator() {
 		return ctx, nil
 	}
-	if perBucket && r.Account.Owns() {
+	if op.PerBucket() && r.Account.Owns() {
 		return ops.WithViewer(ctx, r.Account.CanonicalID), nil
 	}
 	if root := accounts.Configured(r.Account.CanonicalID); action == "" || root == nil || !root.Root {
@@ -58,9 +56,9 @@ func (r *Request) decideAdmin(action string) iam.Decision {
 
 // AuthorizeStream is AuthorizeAdmin for a live stream. The context also ends at shutdown, and when
 // the caller's credentials or permissions do. The caller must call end.
-func (r *Request) AuthorizeStream(accounts *iam.Directory, action string) (ctx context.Context, end func(), err error) {
+func (r *Request) AuthorizeStream(accounts *iam.Directory, op ops.Spec) (ctx context.Context, end func(), err error) {
 	r.stream = true
-	if ctx, err = r.AuthorizeAdmin(accounts, action); err != nil {
+	if ctx, err = r.AuthorizeAdmin(accounts, op); err != nil {
 		return nil, nil, err
 	}
 	if r.pipeline.Monitor == nil {
@@ -76,8 +74,8 @@ func (r *Request) AuthorizeStream(accounts *iam.Directory, action string) (ctx c
 		for ctx.Err() == nil {
 			select {
 			case <-time.After(recheckEvery):
-				if !r.stillAllowed(ctx, accounts, action) {
-					cancel(errs.E("stream", errs.AccessDenied, "the credentials have expired or no longer allow %s", action))
+				if !r.stillAllowed(ctx, accounts, op.Right) {
+					cancel(errs.E("stream", errs.AccessDenied, "the credentials have expired or no longer allow %s", op.Right))
 				}
 			case <-ctx.Done():
 			}

@@ -140,8 +140,11 @@ func (s *layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn
 	if s.cfg.Resolve != nil {
 		addr = s.cfg.Resolve(addr)
 	}
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	dial := s.cfg.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	conn, err := dial(ctx, "tcp", addr)
 	if err != nil {
 		return nil, errs.WrapKind(op, errs.Unavailable, err)
 	}

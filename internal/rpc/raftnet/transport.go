@@ -31,6 +31,8 @@ type Config struct {
 	Advertise   string        // host:port that others are told; empty: the listener's
 	// Resolve turns an address of Raft's configuration into one to dial; nil: as it is.
 	Resolve func(addr string) string
+	// Dial connects to other coordinators; nil: through the operating system.
+	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
 	Log     *zap.Logger
 	Timeout time.Duration // of one request; 0: 10 s
 }

@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -82,9 +81,10 @@ type session struct {
 	err   error
 }
 
-// New returns a Sender. allowed are the private networks that any target may be in.
-func New(t notifyconfig.Target, allowed []netip.Prefix) *Sender {
-	return &Sender{Target: t, guard: reach.New(reach.Options{Allowed: allowed, Private: t.FromMinIO})}
+// New returns a Sender. opt names the private networks that any target may be in.
+func New(t notifyconfig.Target, opt reach.Options) *Sender {
+	opt.Private = t.FromMinIO
+	return &Sender{Target: t, guard: reach.New(opt)}
 }
 
 // Send delivers a message. Its error has none of the target's secrets.

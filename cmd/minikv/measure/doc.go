@@ -1,2 +1,0 @@
-// Package measure has the metrics collectors of coordinators and volumes.
-package measure

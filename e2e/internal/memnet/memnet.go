@@ -1,0 +1,214 @@
+// Package memnet is a TCP network in memory, whose hosts can be cut off. It has no names: addresses
+// are IP:PORT.
+package memnet
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"syscall"
+
+	"google.golang.org/grpc/test/bufconn"
+)
+
+const (
+	bufferBytes   = 64 << 10 // of each direction of a connection
+	backlog       = 128      // connections that wait for Accept
+	firstFreePort = 32768
+)
+
+// Network connects its hosts. The zero value is an empty network. Safe for concurrent use.
+type Network struct {
+	mu        sync.Mutex // guards the network and all its hosts
+	hosts     int
+	listeners map[netip.AddrPort]*listener
+}
+
+// Host is one machine of a Network.
+type Host struct {
+	IP netip.Addr
+
+	network *Network
+	ports   uint16 // how many free ports were given out
+	cut     bool
+	conns   map[*conn]bool
+}
+
+// NewHost adds a host. Its address is in 127.0.0.0/8, so that code which bypasses this network by
+// mistake cannot reach another machine.
+func (n *Network) NewHost() *Host {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.hosts++
+	return &Host{IP: netip.AddrFrom4([4]byte{127, 77, byte(n.hosts >> 8), byte(n.hosts)}), network: n, conns: map[*conn]bool{}}
+}
+
+// Address returns the address of one of the host's ports.
+func (h *Host) Address(port uint16) string { return netip.AddrPortFrom(h.IP, port).String() }
+
+// freePort returns a port that nobody listens on. The caller holds the network's lock.
+func (h *Host) freePort() netip.AddrPort {
+	for {
+		h.ports++
+		if at := netip.AddrPortFrom(h.IP, firstFreePort|h.ports); h.network.listeners[at] == nil {
+			return at
+		}
+	}
+}
+
+// Listen opens a port of the host, or a free one for port 0.
+func (h *Host) Listen(_ context.Context, _, address string) (net.Listener, error) {
+	at, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return nil, fmt.Errorf("memnet: %w", err)
+	}
+	n := h.network
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case at.Addr() != h.IP:
+		return nil, failure("listen", at, syscall.EADDRNOTAVAIL)
+	case at.Port() == 0:
+		at = h.freePort()
+	case n.listeners[at] != nil:
+		return nil, failure("listen", at, syscall.EADDRINUSE)
+	}
+	l := &listener{host: h, at: at, waiting: make(chan *conn, backlog), closed: make(chan struct{})}
+	if n.listeners == nil {
+		n.listeners = map[netip.AddrPort]*listener{}
+	}
+	n.listeners[at] = l
+	return l, nil
+}
+
+// Dial connects from the host to a port of any host.
+func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+	to, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return nil, fmt.Errorf("memnet: %w", err)
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, failure("dial", to, err)
+	}
+	near, far, err := pipe()
+	if err != nil {
+		return nil, err
+	}
+	n := h.network
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	l := n.listeners[to]
+	switch {
+	case h.cut:
+		return nil, failure("dial", to, syscall.ENETUNREACH)
+	case l == nil || l.host.cut || len(l.waiting) == backlog:
+		return nil, failure("dial", to, syscall.ECONNREFUSED)
+	}
+	from := h.freePort()
+	client, server := &conn{near, h, from, to}, &conn{far, l.host, to, from}
+	h.conns[client], l.host.conns[server] = true, true
+	l.waiting <- server
+	return client, nil
+}
+
+// Client returns an HTTP client on the host.
+func (h *Host) Client() *http.Client {
+	return &http.Client{Transport: &http.Transport{DialContext: h.Dial}}
+}
+
+// Cut closes the host's connections, and refuses new ones in both directions until Reconnect.
+func (h *Host) Cut() {
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	h.cut = true
+	for c := range h.conns {
+		_ = c.Conn.Close() // it cannot fail
+	}
+	clear(h.conns)
+}
+
+// Reconnect ends a Cut.
+func (h *Host) Reconnect() {
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	h.cut = false
+}
+
+func failure(op string, at netip.AddrPort, err error) error {
+	return &net.OpError{Op: op, Net: "tcp", Addr: net.TCPAddrFromAddrPort(at), Err: err}
+}
+
+// pipe returns the two ends of a buffered connection. Those of net.Pipe have no buffer, so they
+// block when both sides write first.
+func pipe() (near, far net.Conn, err error) {
+	l := bufconn.Listen(bufferBytes)
+	defer l.Close()
+	accepted := make(chan net.Conn, 1)
+	go func() {
+		c, _ := l.Accept() // it fails only if Dial does
+		accepted <- c
+	}()
+	if near, err = l.Dial(); err != nil {
+		return nil, nil, err
+	}
+	return near, <-accepted, nil
+}
+
+type conn struct {
+	net.Conn
+	host          *Host
+	local, remote netip.AddrPort
+}
+
+func (c *conn) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(c.local) }
+func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
+
+func (c *conn) Close() error {
+	c.host.network.mu.Lock()
+	defer c.host.network.mu.Unlock()
+	delete(c.host.conns, c)
+	return c.Conn.Close()
+}
+
+type listener struct {
+	host    *Host
+	at      netip.AddrPort
+	waiting chan *conn
+	closed  chan struct{}
+}
+
+func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.at) }
+
+func (l *listener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.waiting:
+		return c, nil
+	case <-l.closed:
+		return nil, failure("accept", l.at, net.ErrClosed)
+	}
+}
+
+func (l *listener) Close() error {
+	n := l.host.network
+	n.mu.Lock()
+	open := n.listeners[l.at] == l
+	if open {
+		delete(n.listeners, l.at)
+		close(l.closed)
+	}
+	n.mu.Unlock()
+	if !open {
+		return failure("close", l.at, net.ErrClosed)
+	}
+	for {
+		select {
+		case c := <-l.waiting:
+			_ = c.Close() // it cannot fail
+		default:
+			return nil
+		}
+	}
+}

@@ -1,0 +1,42 @@
+package adminops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"minikv/gateway/objects"
+	"minikv/internal/findings"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+)
+
+func (g *Operations) contents(ctx context.Context, q *ops.ContentsRequest, tell ops.Progress) (*ops.ContentsAnswer, error) {
+	p := pace.New(nil, q.BytesPerSecond)
+	totals := tell.Throttled()
+	found, unread := findings.Set{}, map[string]bool{}
+	did, err := g.Objects.VerifyContents(ctx, objects.ContentsOptions{Bucket: q.Bucket, Pace: func(ctx context.Context, n int64) error { return p.Wait(ctx, n, nil) }},
+		func(w objects.WrongContent) error {
+			if name := findings.Contents + w.Bucket; w.Kind == "unread" { // the read has reported the replicas
+				unread[name] = true
+			} else {
+				found.Add(name, fmt.Sprintf("%s/%s: %s", w.Bucket, w.Key, w.Text))
+			}
+			return tell(ops.ContentsEvent{Wrong: &ops.WrongContent{Bucket: w.Bucket, Key: w.Key, Version: w.Version, Kind: w.Kind, Text: w.Text}})
+		},
+		func(c objects.Contents) error { return totals(ops.ContentsEvent{Progress: contentsAnswer(c)}) })
+	complete := err == nil
+	err = cmp.Or(err, found.Record(ctx, findings.Store{Read: g.Origins.Read, Do: g.Origins.Do}, func(name string) bool {
+		bucket, ours := strings.CutPrefix(name, findings.Contents)
+		return complete && ours && !unread[name] && (q.Bucket == "" || q.Bucket == bucket)
+	}))
+	if err != nil {
+		return nil, err
+	}
+	return contentsAnswer(did), nil
+}
+
+func contentsAnswer(c objects.Contents) *ops.ContentsAnswer {
+	return &ops.ContentsAnswer{Buckets: c.Buckets, Objects: c.Objects, Bytes: c.Bytes, Wrong: c.Wrong, Unread: c.Unread, Changed: c.Changed, Sealed: c.Sealed}
+}

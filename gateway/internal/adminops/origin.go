@@ -1,0 +1,118 @@
+package adminops
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/objects"
+	"minikv/gateway/origin"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+func (g *Operations) originOps() []ops.Handler {
+	return []ops.Handler{
+		ops.OriginList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.OriginListAnswer, error) {
+			all, err := g.Origins.Buckets(ctx)
+			a := &ops.OriginListAnswer{Origins: make([]ops.Origin, len(all))}
+			for i, b := range all {
+				a.Origins[i] = ops.Origin{Bucket: b.Name, Endpoint: b.Endpoint, From: b.Bucket, Region: b.Region, SinceMs: b.SinceMs}
+			}
+			return a, err
+		}),
+		ops.OriginSet.Handle(g.setOrigin),
+		ops.OriginRecord.Handle(func(ctx context.Context, q *ops.OriginRecordRequest, _ ops.Progress) (*ops.None, error) {
+			var lost []origin.Loss
+			for _, l := range q.Losses {
+				lost = append(lost, origin.Loss(l))
+			}
+			return new(ops.None), g.Origins.Record(ctx, q.Bucket, lost, q.Repaired...)
+		}),
+		ops.OriginCopy.Handle(func(ctx context.Context, q *ops.OriginCopyRequest, tell ops.Progress) (*ops.OriginCopied, error) {
+			totals := tell.Throttled()
+			did, lost, err := g.Origins.CopyReporting(ctx, q.Bucket, func(c origin.Copied) error { return totals(originCopied(c, nil)) })
+			if err != nil {
+				return nil, err
+			}
+			return originCopied(did, lost), nil
+		}),
+		ops.OriginEnd.Handle(func(ctx context.Context, q *ops.OriginEndRequest, _ ops.Progress) (*ops.OriginEnded, error) {
+			lost, err := g.Origins.EndAccepting(ctx, q.Bucket, q.Force, q.AcceptLoss)
+			if errs.Is(err, errs.Conflict) && len(lost) > 0 {
+				err = lacking(q.Bucket, lost)
+			}
+			return &ops.OriginEnded{Losses: originLosses(lost)}, err
+		}),
+	}
+}
+
+func originCopied(c origin.Copied, lost []origin.Loss) *ops.OriginCopied {
+	return &ops.OriginCopied{
+		Objects: c.Objects, Bytes: c.Bytes, Failed: c.Failed, Key: c.Key, Cause: c.Cause, OtherETags: c.OtherETags, Losses: originLosses(lost),
+	}
+}
+
+func originLosses(lost []origin.Loss) (all []ops.OriginLoss) {
+	for _, l := range lost {
+		all = append(all, ops.OriginLoss(l))
+	}
+	return all
+}
+
+// lacking is the refusal to end an origin because of losses.
+func lacking(bucket string, lost []origin.Loss) error {
+	var names, reasons []string
+	for _, l := range lost {
+		if !l.Accepted {
+			names, reasons = append(names, l.Property), append(reasons, l.Property+": "+l.Reason)
+		}
+	}
+	return errs.E(ops.OriginEnd.Name, errs.Conflict, "the bucket %s %s; %s. To end the origin anyway, add --accept-loss %s",
+		bucket, ops.OriginLacks, strings.Join(reasons, "; "), strings.Join(names, ","))
+}
+
+// setOrigin makes the bucket if it is missing.
+func (g *Operations) setOrigin(ctx context.Context, q *ops.OriginRequest, _ ops.Progress) (*ops.None, error) {
+	bucket, err := object.ParseBucket(q.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	a, err := g.Origins.Read(ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: q.Bucket}}})
+	if err != nil && !errs.Is(err, errs.NoSuchBucket) {
+		return nil, err
+	}
+	if b := a.GetBucket(); err == nil && b.Owner != g.Root && b.Origin == 0 { // it would fill the bucket, and end its history
+		return nil, errs.E(ops.OriginSet.Name, errs.AccessDenied, "the bucket %s belongs to another account, so root cannot give it an origin", q.Bucket)
+	}
+	from := origin.Origin{Endpoint: q.Endpoint, Bucket: q.From, Region: q.Region, AccessKey: q.AccessKey}
+	err = g.Origins.Set(ctx, q.Bucket, from, q.SecretKey)
+	if errs.Is(err, errs.NoSuchBucket) {
+		ask := objects.Ask{Who: iam.Service, Action: iam.CreateBucket, Bucket: bucket}
+		if _, err := g.Objects.CreateBucket(ctx, ask, &metapb.CreateBucket{Owner: g.Root, Region: g.Region}, nil); err != nil {
+			return nil, err
+		}
+		err = g.Origins.Set(ctx, q.Bucket, from, q.SecretKey)
+	}
+	return new(ops.None), err
+}
+
+// originsWait bounds what noteOrigins adds to the time of a status.
+const originsWait = time.Second
+
+// noteOrigins adds to a status which buckets show another store, if that is known in time.
+func (g *Operations) noteOrigins(ctx context.Context, st *ops.StatusAnswer) {
+	ctx, cancel := context.WithTimeout(ctx, originsWait)
+	defer cancel()
+	all, err := g.Origins.Buckets(ctx)
+	if err != nil {
+		return // the status says why the metadata cannot be read
+	}
+	for _, b := range all {
+		st.Notes = append(st.Notes, fmt.Sprintf("bucket %s reads through to %s/%s: run minikv origin copy, then minikv origin end", b.Name, b.Endpoint, b.Bucket))
+	}
+}

@@ -1,0 +1,143 @@
+package adminops
+
+import (
+	"context"
+	"slices"
+
+	"minikv/gateway/metadata"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// workerCall is one request about the workers of buckets.
+type workerCall struct {
+	*ops.WorkerRequest
+	ctx    context.Context
+	meta   metadata.Store
+	op     string
+	root   string // the owner of root's buckets
+	answer *ops.WorkersAnswer
+}
+
+func (g *Operations) workerOps() []ops.Handler {
+	handle := func(op ops.Op[ops.WorkerRequest, ops.WorkersAnswer], do func(workerCall) (uint64, error)) ops.Handler {
+		return op.Handle(func(ctx context.Context, q *ops.WorkerRequest, _ ops.Progress) (*ops.WorkersAnswer, error) {
+			c := workerCall{WorkerRequest: q, ctx: ctx, meta: g.Origins, op: op.Name, root: g.Root, answer: new(ops.WorkersAnswer)}
+			changes, err := do(c)
+			if err != nil {
+				return nil, err
+			}
+			rows, err := c.selected()
+			c.answer.Workers, c.answer.Changes = ops.DescribeWorkers(rows), changes
+			return c.answer, err
+		})
+	}
+	return []ops.Handler{
+		handle(ops.WorkerList, workerCall.list), handle(ops.WorkerSkip, workerCall.skip), handle(ops.WorkerAcknowledge, workerCall.acknowledge),
+	}
+}
+
+// selected reads the workers that the request names, including those of deleted buckets.
+func (c workerCall) selected() ([]*metapb.WorkerRow, error) {
+	if err := c.meta.RefreshLayout(c.ctx); err != nil {
+		return nil, err
+	}
+	var rows []*metapb.WorkerRow
+	if c.meta.Layout().GetCluster().GetLevel() >= object.LevelChanges {
+		a, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_Workers{Workers: &metapb.WorkersQuery{}}})
+		if err != nil {
+			return nil, err
+		}
+		rows = slices.DeleteFunc(a.GetWorkers().GetWorkers(), func(w *metapb.WorkerRow) bool {
+			return len(w.BucketId) == 0 || c.Bucket != "" && w.Bucket != c.Bucket || c.Worker != "" && w.Name != c.Worker
+		})
+	}
+	if len(rows) > 0 {
+		return rows, nil
+	}
+	if c.Bucket != "" {
+		if _, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: c.Bucket}}}); err != nil {
+			return nil, err
+		}
+	}
+	if c.Worker != "" {
+		return nil, errs.E(c.op, errs.NoSuchKey, "there is no worker %q; minikv worker ls shows the names", c.Worker)
+	}
+	return nil, nil
+}
+
+func (c workerCall) list() (uint64, error) {
+	if c.All {
+		return 0, errs.E(c.op, errs.Invalid, "all has no meaning here: leave it out")
+	}
+	rows, err := c.selected()
+	for _, w := range rows {
+		if err == nil && w.Error != "" {
+			err = c.nameOldest(w)
+		}
+	}
+	return 0, err
+}
+
+// nameOldest adds the oldest change that a worker has not delivered to the answer. Only root
+// learns it, for its own buckets, because the rights to manage workers do not include listing.
+func (c workerCall) nameOldest(w *metapb.WorkerRow) error {
+	a, err := c.meta.Read(c.ctx, &metapb.Query{Q: &metapb.Query_Changes{Changes: &metapb.ChangesQuery{BucketId: w.BucketId, Worker: w.Name, Limit: 1}}})
+	for _, change := range a.GetChanges().GetChanges() {
+		if ops.Viewer(c.ctx) == "" && c.root == a.GetChanges().GetBucket().GetOwner() {
+			c.answer.Oldest = append(c.answer.Oldest, ops.PendingChange{Bucket: w.Bucket, Worker: w.Name, Key: change.Key, TimeMs: change.TimeMs})
+		}
+	}
+	return err
+}
+
+func (c workerCall) skip() (skipped uint64, err error) {
+	if c.Bucket == "" || c.Worker == "" {
+		return 0, errs.E(c.op, errs.Invalid, "name the bucket and the worker; minikv worker ls shows them")
+	}
+	rows, err := c.selected()
+	for _, w := range rows { // a deleted bucket comes before a new one with its name
+		at := object.PositionNumber(w.Position)
+		if at == w.Head || skipped > 0 && !c.All {
+			continue
+		}
+		if !c.All && w.Error == "" { // its position may only not be recorded yet
+			return 0, errs.E(c.op, errs.Conflict, "the worker %s does not fail, so nothing was skipped; --all skips its changes anyway", w.Name)
+		}
+		if err := c.nameOldest(w); err != nil {
+			return 0, err
+		}
+		now, err := c.update(w, &metapb.UpdateWorker{Skip: at + 1, SkipAll: c.All})
+		if err != nil {
+			return 0, err
+		}
+		skipped += now.Skipped - w.Skipped
+	}
+	return skipped, err
+}
+
+func (c workerCall) acknowledge() (lost uint64, err error) {
+	if (c.Bucket == "") != c.All {
+		return 0, errs.E(c.op, errs.Invalid, "name either a bucket or --all")
+	}
+	rows, err := c.selected()
+	for _, w := range rows {
+		if w.Lost == 0 {
+			continue
+		}
+		now, err := c.update(w, &metapb.UpdateWorker{Acknowledge: true})
+		if err != nil {
+			return 0, err
+		}
+		lost += w.Lost + now.LostTotal - w.LostTotal
+	}
+	return lost, err
+}
+
+func (c workerCall) update(w *metapb.WorkerRow, op *metapb.UpdateWorker) (*metapb.WorkerRow, error) {
+	op.BucketId, op.Name = w.BucketId, w.Name
+	res, err := c.meta.Do(c.ctx, &metapb.Command{Op: &metapb.Command_UpdateWorker{UpdateWorker: op}})
+	return res.GetWorker(), err
+}

@@ -1,0 +1,411 @@
+package softdelete
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"minikv/gateway/iam"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// Bounds of the changes that a plan names.
+const (
+	planChangesMax = 1000 // of a bucket
+	planTotalMax   = 5000
+)
+
+// target is the restore of one bucket.
+type target struct {
+	*metapb.MomentAnswer
+	spec     *metapb.RestoreSpec
+	settings settings
+	bucket   *iam.Bucket // with the rules of those settings
+	actors   *actors     // whom the pages of its plan have named so far
+}
+
+// restoreReport is what the answer to a restore says besides its plans or jobs.
+type restoreReport struct {
+	ops.RestoreReport
+	actors actors
+}
+
+// eachTarget calls f for the bucket of a request, or for all buckets. In that case it returns the
+// buckets that can't be restored, instead of failing.
+func (u undo) eachTarget(q *ops.RestoreRequest, f func(target) error) (out restoreReport, err error) {
+	to, err := u.moment(q.To)
+	until, badUntil := u.moment(q.Until)
+	if err = cmp.Or(err, badUntil); err == nil && to == "" && q.To != "" {
+		err = u.fail(errs.Invalid, "the moment to return to must be in the past")
+	}
+	if err != nil {
+		return out, err
+	}
+	for _, text := range []string{q.To, q.Until} {
+		if t, err := time.Parse(time.RFC3339, text); err == nil && t.Nanosecond() > 0 {
+			out.Notes = append(out.Notes, fmt.Sprintf("%s means the beginning of its second, %s", text, t.Format(time.RFC3339)))
+		}
+	}
+	h, err := u.history(q.Bucket)
+	if err == nil {
+		err = u.meta.RefreshLayout(u.ctx) // for the format level
+	}
+	if err != nil {
+		return out, err
+	}
+	for rest := h.Buckets; len(rest) > 0; {
+		name, n := rest[0].Bucket.Name, 1
+		for n < len(rest) && rest[n].Bucket.Name == name {
+			n++
+		}
+		err := u.restoreName(q, rest[:n], to, until, &out, f)
+		if q.Bucket == "" && slices.Contains([]errs.Kind{errs.Conflict, errs.NoSuchBucket, errs.AccessDenied, errs.LimitExceeded}, errs.KindOf(err)) {
+			out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: errs.Message(err)})
+		} else if err != nil {
+			return out, err
+		}
+		rest = rest[n:]
+	}
+	if out.Unmatched = q.Filtered() && !out.actors.matched; out.Unmatched {
+		out.Callers = out.actors.callers()
+	}
+	return out, nil
+}
+
+// restoreName calls f for one of the buckets that have had a name, and reports what that leaves
+// out.
+func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, until string, out *restoreReport, f func(target) error) error {
+	name := named[0].Bucket.Name
+	t, err := u.target(q, named, to, until)
+	if err != nil {
+		return err
+	}
+	for _, b := range named {
+		switch order, oldest := bytes.Compare(b.Bucket.Id, t.Bucket.Id), hex.EncodeToString(b.Floor.GetStamp()); {
+		case order == 0 && q.Undelete && to == "" && shortened(b, u.now):
+			out.Notes = append(out.Notes, fmt.Sprintf("lack of space has pushed out what was deleted in %s before %s", name, timeText(b.Floor.TimeMs)))
+		case order < 0 && b.DeletedMs > t.At.TimeMs && b.Kept.GetKeptRows() > 0 && (q.Undelete || q.Filtered()):
+			earlier := *q
+			earlier.Bucket = "" // so that it has no spec without objects that return
+			e, err := u.target(&earlier, named, oldest, until)
+			if err != nil {
+				return err
+			}
+			if e.spec != nil {
+				out.actors.matched = true
+				out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: fmt.Sprintf("an earlier bucket of this name was deleted "+
+					"at %s; while the name is free, minikv undelete %s --since %s brings it back", timeText(b.DeletedMs), name, oldest)})
+			}
+		}
+	}
+	if t.settings.expired {
+		out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: "that caller has changed the lifecycle rules, and rules have " +
+			"deleted objects: repeat the command with --lifecycle instead of the caller to bring them back"})
+	}
+	if t.actors != nil && q.Filtered() && q.To != "" && t.Complete && t.NotKept != "" && !t.Deleted && t.bucket.Rules.Public() {
+		// The history does not say who has created a bucket, and with which ACL.
+		if what := "was created after the moment, and stays public"; t.actors.matched {
+			out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: "it " + what})
+		} else {
+			out.Notes = append(out.Notes, name+" "+what)
+		}
+	}
+	if t.actors != nil {
+		out.actors.merge(t.actors, u.authorizeListing(u.binding(t.bucket, t.Deleted)) == nil)
+	}
+	switch {
+	case t.spec == nil:
+		if !t.Deleted { // no object changes, but a setting may remain
+			out.Settings = append(out.Settings, t.settings.changes...)
+		}
+		return nil
+	case t.Deleted && named[len(named)-1].DeletedMs == 0:
+		return u.fail(errs.Conflict, "bucket %q was deleted, and another bucket has its name by now: delete that one, or copy the objects "+
+			"from the alias %s", name, object.Alias(name, to))
+	}
+	if err := u.checkOwner(t); err != nil {
+		return err
+	}
+	if err := u.authorizeRestore(t, q); err != nil {
+		return err
+	}
+	if err := f(t); err != nil {
+		return conflictOfState(err)
+	}
+	out.Settings = append(out.Settings, t.settings.changes...)
+	if t.Deleted && t.bucket.Rules.Public() {
+		out.Notes = append(out.Notes, fmt.Sprintf("%s returns with a public policy or ACL", name))
+	}
+	if q.Lifecycle && t.settings.expires {
+		out.Notes = append(out.Notes, fmt.Sprintf("%s still has lifecycle rules, which may expire the objects again", name))
+	}
+	return nil
+}
+
+// checkOwner refuses to bring back a deleted bucket whose account was removed: nobody could use it.
+func (u undo) checkOwner(t target) error {
+	if !t.Deleted || !iam.IsStored(t.Bucket.Owner) {
+		return nil
+	}
+	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Caller{Caller: &metapb.CallerQuery{Id: t.Bucket.Owner}}})
+	if err == nil && a.GetCaller().GetCaller() == nil {
+		err = u.fail(errs.Conflict, "bucket %q cannot be restored, because its account was removed; minikv undo purge %[1]s erases it", t.Bucket.Name)
+	}
+	return err
+}
+
+func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+
+// target resolves the moments of a request for a bucket. It has no spec if a restore of all buckets
+// does not concern this one.
+func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, until string) (t target, err error) {
+	bucket := named[0].Bucket.Name
+	if t.MomentAnswer, err = u.find(bucket, to); err != nil {
+		return t, err
+	}
+	spec := &metapb.RestoreSpec{Prefix: q.Prefix, To: t.At.Stamp, AccessKey: q.AccessKey, User: q.User, Undelete: q.Undelete, Exact: q.Exact}
+	if q.Lifecycle {
+		spec.User = object.LifecycleUser
+	}
+	filtered, gone := q.Filtered(), t.Deleted && t.NotKept != "" && deletedBefore(named, t)
+	switch {
+	case t.Snapshot && (filtered || q.Undelete || until != ""):
+		return t, u.fail(errs.Invalid, "a snapshot is restored as a whole, for all keys and users and up to now: give a time instead")
+	case t.Off && !t.Snapshot:
+		return t, u.off(bucket)
+	case t.NotKept == "", q.Undelete && to == "", (q.Undelete || filtered) && t.Complete && !gone:
+	case q.Bucket == "" && (t.Complete || gone): // it did not exist then
+		return t, nil
+	case gone:
+		return t, u.fail(errs.Conflict, "%s: give an earlier moment", t.NotKept)
+	case !q.Partial && !q.Undelete:
+		return t, u.fail(errs.Conflict, "%s; a partial restore (--partial) brings back what is still kept", t.NotKept)
+	default:
+		spec.Partial = true
+	}
+	if until != "" {
+		end, err := u.find(bucket, until)
+		if err != nil {
+			return t, err
+		}
+		if spec.Until = end.At.Stamp; t.At.TimeMs > end.At.TimeMs && end.At.TimeMs != 0 {
+			return t, u.fail(errs.Invalid, "the end %s is before the moment %s", q.Until, q.To)
+		}
+	}
+	t.spec, t.actors = spec, new(actors)
+	if t.settings, err = u.planSettings(q, t); err != nil {
+		return t, err
+	}
+	if t.bucket = withRules(t.Bucket, t.settings.documents); t.bucket.Rules != nil {
+		spec.BlockPublic = t.bucket.Rules.NotPublicACL
+	}
+	spec.BlockPublic = spec.BlockPublic || !u.mayPublish(t.bucket, t.Deleted)
+	if filtered && !t.actors.matched {
+		err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
+			t.actors.add(page)
+			return !t.actors.matched
+		})
+		if err != nil {
+			return t, err
+		}
+	}
+	// A deleted bucket that a caller's rules have emptied returns without them, for the next restore.
+	if t.Deleted && t.settings.expired || !t.Deleted && len(t.settings.reverted) > 0 {
+		return t, nil
+	}
+	if q.Bucket == "" && (!t.Deleted || q.Undelete || t.NotKept != "") || t.Deleted && filtered {
+		if idle, err := u.idle(t); err != nil || idle {
+			t.spec = nil
+			return t, err
+		}
+	}
+	return t, nil
+}
+
+// deletedBefore is for a deleted bucket that can't be shown as of its moment. It reports whether
+// the moment is too late for that, instead of too early.
+func deletedBefore(named []*metapb.BucketHistory, t target) bool {
+	return slices.ContainsFunc(named, func(b *metapb.BucketHistory) bool {
+		return bytes.Equal(b.Bucket.Id, t.Bucket.Id) && bytes.Compare(b.Floor.GetStamp(), t.At.Stamp) <= 0 && b.Floor.GetTimeMs() <= cmp.Or(t.At.TimeMs, math.MaxInt64)
+	})
+}
+
+// idle reports whether a restore is known to change nothing, and so needs no job. Of a bucket that
+// exists it reads one page. Only objects that return are a reason to create a deleted one again.
+func (u undo) idle(t target) (idle bool, err error) {
+	err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
+		idle = len(page.Changes) == 0 && page.Step.Done && (t.Deleted || !t.spec.Partial)
+		return len(page.Changes) == 0 && t.Deleted
+	})
+	return idle, err
+}
+
+// eachPage reads what a restore would do, until f returns false.
+func (u undo) eachPage(t target, f func(*metapb.RestorePlanAnswer) bool) error {
+	q := &metapb.RestorePlanQuery{Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: t.spec}
+	for {
+		page, err := u.readPlan(q)
+		if err != nil || !f(page) || page.Step.Done {
+			return err
+		}
+		q.After = page.Step.Cursor
+	}
+}
+
+func (u undo) readPlan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, error) {
+	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_RestorePlan{RestorePlan: q}})
+	page := a.GetRestorePlan()
+	if err == nil && page.Impossible != "" {
+		err = u.fail(errs.Conflict, "%s", page.Impossible)
+	}
+	return page, err
+}
+
+// planOf goes through all that the restore of a bucket would do, and names the first changes.
+func (u undo) planOf(t target, changes int) (*ops.BucketPlan, error) {
+	p := &ops.BucketPlan{
+		Bucket: t.Bucket.Name, Recreate: t.Deleted, Partial: t.spec.Partial, Retention: t.settings.lock != nil, Lifecycle: t.settings.expires,
+		Changes: []ops.Change{},
+	}
+	return p, u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
+		addCounts(&p.Counts, page.Counts)
+		p.Changes = appendChanges(p.Changes, page.Changes[:min(len(page.Changes), changes-len(p.Changes))])
+		return true
+	})
+}
+
+func addCounts(to *ops.RestoreCounts, n *metapb.RestoreCounts) {
+	to.Examined += n.GetExamined()
+	to.Undeleted += n.GetUndeleted()
+	to.Reverted += n.GetReverted()
+	to.Deleted += n.GetDeleted()
+	to.Versions += n.GetVersions()
+	to.Conflicts += n.GetConflicts()
+	to.Public += n.GetPublic()
+	to.Unencrypted += n.GetUnencrypted()
+}
+
+func (u undo) plan(q *ops.RestoreRequest) (a *ops.RestorePlan, err error) {
+	a, left := &ops.RestorePlan{Buckets: []ops.BucketPlan{}}, planTotalMax
+	u.keys = &iam.Keys{Prefix: q.Prefix, Exact: q.Exact}
+	out, err := u.eachTarget(q, func(t target) error {
+		named := min(left, planChangesMax)
+		if u.authorizeListing(u.binding(t.bucket, t.Deleted)) != nil { // the plan then has only counts
+			named = 0
+		}
+		p, err := u.planOf(t, named)
+		if err == nil {
+			a.Buckets, left = append(a.Buckets, *p), left-len(p.Changes)
+		}
+		return err
+	})
+	a.RestoreReport = out.RestoreReport
+	return a, err
+}
+
+func (u undo) restore(q *ops.RestoreRequest) (a *ops.RestoreJobs, err error) {
+	a, u.keys = &ops.RestoreJobs{Jobs: []ops.RestoreJob{}}, &iam.Keys{Prefix: q.Prefix, Exact: q.Exact}
+	out, err := u.eachTarget(q, func(t target) error {
+		op := &metapb.StartRestore{Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: t.spec, Settings: t.settings.reverted}
+		if len(op.Settings) > 0 {
+			op.Revision = t.Bucket.Revision
+		}
+		r, err := u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_StartRestore{StartRestore: op}})
+		if err == nil {
+			a.Jobs = append(a.Jobs, jobOf(r.GetRestore()))
+		}
+		return err
+	})
+	a.RestoreReport = out.RestoreReport
+	return a, err
+}
+
+func jobOf(row *metapb.RestoreRow) ops.RestoreJob {
+	job := ops.RestoreJob{
+		ID: hex.EncodeToString(row.Id), Bucket: row.Bucket, Prefix: row.Spec.GetPrefix(), Error: row.Error, Conflicts: row.Conflicts,
+		Incomplete: row.Incomplete, StartedMs: row.StartedMs, EndedMs: row.EndedMs,
+	}
+	addCounts(&job.Counts, row.Counts)
+	switch {
+	case row.Canceled:
+		job.State = "canceled"
+	case row.EndedMs == 0 && row.Error == "":
+		job.State = "running"
+	case row.EndedMs == 0:
+		job.State = "waiting"
+	case row.Error != "":
+		job.State = "failed"
+	default:
+		job.State = "done"
+	}
+	return job
+}
+
+// jobs lists the jobs on the keys that the caller may use. Root also sees those of buckets that are
+// gone, and those of other accounts without their keys.
+func (u undo) jobs(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
+	h, err := readHistory(u.ctx, u.meta, &metapb.HistoryQuery{NowMs: u.now.UnixMilli()})
+	if err != nil {
+		return nil, err
+	}
+	buckets, root := map[string]*metapb.BucketRow{}, ops.Viewer(u.ctx) == ""
+	for _, b := range h.Buckets {
+		buckets[string(b.Bucket.Id)] = b.Bucket
+	}
+	asked := new(metapb.RestoresQuery)
+	for _, text := range q.IDs {
+		id, _ := hex.DecodeString(text) // a malformed one is reported below
+		asked.Ids = append(asked.Ids, id)
+	}
+	r, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Restores{Restores: asked}})
+	if err != nil {
+		return nil, err
+	}
+	a := &ops.RestoreJobs{Jobs: []ops.RestoreJob{}}
+	for _, row := range r.GetRestores().GetJobs() {
+		job := jobOf(row)
+		own := u.mayUseJob(buckets[string(row.BucketId)], row.Spec)
+		if !own || !u.mayListJob(buckets[string(row.BucketId)], row.Spec) {
+			job.Conflicts = nil
+		}
+		if (own || root) && (len(q.IDs) == 0 || slices.Contains(q.IDs, job.ID)) {
+			a.Jobs = append(a.Jobs, job)
+		}
+	}
+	if len(a.Jobs) == 0 && !u.mayName("*") && !slices.ContainsFunc(h.Buckets, func(b *metapb.BucketHistory) bool { return u.may(b.Bucket) }) {
+		return nil, u.denied("")
+	}
+	for _, id := range q.IDs {
+		if !slices.ContainsFunc(a.Jobs, func(j ops.RestoreJob) bool { return j.ID == id }) {
+			return nil, u.fail(errs.NoSuchKey, "there is no restore job %q; minikv undo jobs lists them", id)
+		}
+	}
+	return a, nil
+}
+
+func (u undo) cancel(q *ops.RestoreJobsRequest) (*ops.RestoreJobs, error) {
+	if len(q.IDs) == 0 {
+		return nil, u.fail(errs.Invalid, "the request names no job")
+	}
+	a, err := u.jobs(q)
+	if err != nil {
+		return nil, err
+	}
+	for i, job := range a.Jobs {
+		id, _ := object.ParseMoment(job.ID)
+		r, err := u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_InterruptRestore{InterruptRestore: &metapb.InterruptRestore{Job: id.Stamp, End: true}}})
+		if err != nil {
+			return nil, err
+		}
+		a.Jobs[i] = jobOf(r.GetRestore())
+		a.Jobs[i].Conflicts = job.Conflicts // as far as the caller may see them
+	}
+	return a, nil
+}

@@ -1,0 +1,190 @@
+package softdelete
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/gateway/documents"
+	"minikv/gateway/iam"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// This file decides which changes of a bucket's configuration a restore reverts.
+
+// settings is the configuration of a bucket as a restore will leave it.
+type settings struct {
+	documents documents.Set
+	lock      *metapb.LockDefault
+	expires   bool
+	reverted  []*metapb.PastSettingRef
+	changes   []ops.SettingChange // all that the restore selects, reverted or not
+	expired   bool                // the caller changed the lifecycle rules, and rules have deleted objects
+}
+
+// revertsSettings reports whether a restore concerns the configuration: it reverts what one caller
+// did, or it returns a deleted bucket to a moment.
+func revertsSettings(q *ops.RestoreRequest, t target) bool {
+	return q.AccessKey != "" || q.User != "" || t.Deleted && !q.Undelete
+}
+
+// policyFirst orders the changes. The policy decides who may make the others.
+func policyFirst(a, b *metapb.SettingChange) int {
+	name := func(c *metapb.SettingChange) string { return strings.TrimPrefix(c.Was.Name, "policy") }
+	return strings.Compare(name(a), name(b))
+}
+
+// planSettings finds the configuration that the objects of a restore return to.
+func (u undo) planSettings(q *ops.RestoreRequest, t target) (s settings, err error) {
+	s.lock, s.expires = t.Bucket.Lock, t.Bucket.Expires
+	if s.documents, err = documentsOf(t.MomentAnswer); err != nil || !revertsSettings(q, t) {
+		return s, err
+	}
+	if q.To != "" && q.Filtered() && !t.SettingsKnown && t.Bucket.Revision != 0 {
+		s.changes = append(s.changes, ops.SettingChange{Bucket: t.Bucket.Name, Setting: "configuration", Remains: fmt.Sprintf(
+			"it may have changed since the moment, and only format level %d records by whom: check the policy and the lifecycle rules", object.LevelSettings)})
+	}
+	if u.meta.Layout().GetCluster().GetLevel() < object.LevelSettings {
+		return s, nil
+	}
+	spec, byCaller := proto.CloneOf(t.spec), q.Filtered() && !q.Lifecycle
+	if q.Lifecycle {
+		spec.User = ""
+	}
+	page, err := u.readPlan(&metapb.RestorePlanQuery{Bucket: t.Bucket.Name, BucketId: t.Bucket.Id, Spec: spec, Settings: true})
+	if err != nil {
+		return s, err
+	}
+	if byCaller {
+		t.actors.add(page)
+	}
+	for _, c := range slices.SortedFunc(slices.Values(page.Settings), policyFirst) {
+		if c.Was.Name == lifecycleName && byCaller {
+			if s.expired, err = u.rulesHaveDeleted(t); err != nil {
+				return s, err
+			}
+		}
+		if c.Same {
+			continue
+		}
+		change := ops.SettingChange{Bucket: t.Bucket.Name, Setting: c.Was.Name, TimeMs: c.TimeMs}
+		change.AccessKey, change.User = object.CutActor(c.By)
+		if change.Remains = whyItRemains(q, t, c); change.Remains == "" {
+			change.Remains = u.whyNotAllowed(q, t, s.documents, c.Was)
+		}
+		if change.Remains == "" {
+			if change.Remains, err = s.revert(t.Bucket, c, page.Settings); err != nil {
+				return s, err
+			}
+		}
+		s.changes = append(s.changes, change)
+	}
+	return s, nil
+}
+
+const lifecycleName = "lifecycle"
+
+// rulesHaveDeleted reports whether a restore like t would bring back objects if it selected the
+// changes of lifecycle rules.
+func (u undo) rulesHaveDeleted(t target) (some bool, err error) {
+	t.spec = proto.CloneOf(t.spec)
+	t.spec.AccessKey, t.spec.User = "", object.LifecycleUser
+	err = u.eachPage(t, func(page *metapb.RestorePlanAnswer) bool {
+		some = page.Counts.GetUndeleted()+page.Counts.GetVersions() > 0
+		return !some
+	})
+	return some, err
+}
+
+// commandsOfSettings name the commands for the settings that a restore leaves to a person. Setting
+// them checks other stores and pools, or erases history.
+var commandsOfSettings = map[string]string{
+	object.ReplicationDocument: "minikv replicate", object.RemotesDocument: "minikv remote", object.OriginDocument: "minikv origin",
+	object.SettingStorage: "minikv storage", object.SettingSoftDelete: "minikv undo set",
+}
+
+// whyItRemains explains why nobody's restore reverts a change. It is empty if one can.
+func whyItRemains(q *ops.RestoreRequest, t target, c *metapb.SettingChange) string {
+	b, was := t.Bucket, c.Was
+	switch {
+	case c.Conflict:
+		return "somebody else has changed it later"
+	case commandsOfSettings[was.Name] != "":
+		return "a restore does not revert it: correct it with " + commandsOfSettings[was.Name]
+	case q.Undelete && q.To == "" && !t.Deleted: // that would reach back through the whole period
+		return "an undelete reverts it only with --since"
+	case was.Name != object.SettingVersioning:
+	case was.Versioning == metapb.Versioning_UNVERSIONED:
+		return "versioning cannot be turned off again"
+	case was.Versioning == metapb.Versioning_SUSPENDED && (b.ObjectLock || b.Pair != nil):
+		return "versioning cannot be suspended in a bucket with object lock or a standby"
+	}
+	return ""
+}
+
+// whyNotAllowed explains why the caller may not bring back a setting, under the documents that the
+// bucket will have by then. It is empty if the caller may.
+func (u undo) whyNotAllowed(q *ops.RestoreRequest, t target, set documents.Set, was *metapb.Setting) string {
+	b := u.binding(withRules(t.Bucket, set), t.Deleted)
+	var action iam.Action
+	switch kind := documents.TypeOf(was.Name); {
+	case was.Name == object.SettingQuota && u.maySetQuota(b, q.AllAccounts):
+		return ""
+	case was.Name == object.SettingQuota:
+		return "reverting it needs admin:SetBucketQuota, and undo:Restore on the whole bucket"
+	case was.Name == object.SettingVersioning:
+		action = iam.PutBucketVersioning
+	case was.Name == object.SettingObjectLock:
+		action = iam.PutBucketObjectLock
+	case kind == nil:
+		return "this version of minikv does not know it"
+	case len(was.Document) == 0:
+		action = kind.Remove()
+	default:
+		action = kind.Write
+	}
+	if !u.mayConfigure(b, action, q.AllAccounts) {
+		return fmt.Sprintf("reverting it needs %s, and undo:Restore on the whole bucket", action)
+	}
+	return ""
+}
+
+// revert adds a change to those that the restore reverts, and returns what remains of it.
+func (s *settings) revert(b *metapb.BucketRow, c *metapb.SettingChange, all []*metapb.SettingChange) (remains string, err error) {
+	if c.Buried {
+		remains = "only the last changes are reverted: somebody else has changed it after an earlier one"
+	}
+	switch was := c.Was; {
+	case was.Name == object.SettingObjectLock:
+		if !was.ObjectLock {
+			remains = "object lock cannot be turned off again; only its default retention is removed"
+		}
+		s.lock = was.Lock
+	case documents.TypeOf(was.Name) == nil:
+	case len(was.Document) == 0:
+		delete(s.documents, was.Name)
+	default:
+		old := documents.Set{}
+		if err := old.Stored(was.Name, was.Document); err != nil {
+			return "", err
+		}
+		if c.Buried && documents.RulesOf(old).Public() {
+			return "somebody else has changed it after an earlier change, and left it public", nil
+		}
+		// A block of public access binds the earlier document, unless it is reverted too.
+		blockGoes := slices.ContainsFunc(all, func(c *metapb.SettingChange) bool { return c.Was.Name == "publicAccessBlock" && !c.Conflict })
+		if !blockGoes && documents.Allowed(old[was.Name], withRules(b, s.documents).Rules) != nil {
+			return "the bucket's public access block or ownership controls do not allow the earlier one", nil
+		}
+		s.documents[was.Name] = old[was.Name]
+	}
+	if c.Was.Name == lifecycleName {
+		s.expires = c.Was.Expires
+	}
+	s.reverted = append(s.reverted, &metapb.PastSettingRef{Name: c.Was.Name, At: c.At})
+	return remains, nil
+}

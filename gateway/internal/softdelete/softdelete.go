@@ -1,0 +1,364 @@
+// Package softdelete implements the admin operations of soft delete: periods, snapshots,
+// differences, point-in-time restores and purges. It authorizes each bucket and key itself.
+package softdelete
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/metadata"
+	"minikv/internal/errs"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/units"
+	"minikv/proto/metapb"
+)
+
+// undo does the operations of soft delete for one request.
+type undo struct {
+	ctx  context.Context
+	meta metadata.Store
+	now  time.Time
+	spec ops.Spec
+	keys *iam.Keys // that the request concerns; nil: whole buckets
+}
+
+func handle[Q, A any](s store, op ops.Op[Q, A], f func(undo, *Q) (*A, error)) ops.Handler {
+	return op.Handle(func(ctx context.Context, q *Q, _ ops.Progress) (*A, error) {
+		return f(undo{ctx: ctx, meta: s.meta, now: s.now(), spec: op.Spec}, q)
+	})
+}
+
+// store is what all requests share.
+type store struct {
+	meta metadata.Store
+	now  func() time.Time
+}
+
+// Operations returns the handlers of this package.
+func Operations(meta metadata.Store, now func() time.Time) []ops.Handler {
+	s := store{meta, now}
+	return []ops.Handler{
+		handle(s, ops.UndoStatus, undo.status), handle(s, ops.UndoSet, undo.set), handle(s, ops.UndoPurge, undo.purge),
+		handle(s, ops.UndoDiff, undo.diff), handle(s, ops.SnapshotAdd, undo.addSnapshot), handle(s, ops.SnapshotRemove, undo.removeSnapshot),
+		handle(s, ops.UndoPlan, undo.plan), handle(s, ops.UndoRestore, undo.restore), handle(s, ops.UndoJobs, undo.jobs),
+		handle(s, ops.UndoCancel, undo.cancel), handle(s, ops.UndoDeleted, undo.deleted), handle(s, ops.SnapshotList, undo.snapshots),
+	}
+}
+
+func (u undo) fail(kind errs.Kind, format string, args ...any) error {
+	return errs.E(u.spec.Name, kind, format, args...)
+}
+
+// inUse reports whether the store has the format level of soft delete. A command of that level
+// would raise it, even if the command is refused.
+func (u undo) inUse() (bool, error) {
+	err := u.meta.RefreshLayout(u.ctx)
+	return u.meta.Layout().GetCluster().GetLevel() >= object.LevelSoftDelete, err
+}
+
+// mayRaise refuses the first use of soft delete in an upgraded store to everybody but root: it
+// raises the format level for good.
+func (u undo) mayRaise() error {
+	if inUse, err := u.inUse(); err != nil || inUse || ops.Viewer(u.ctx) == "" {
+		return err
+	}
+	return u.fail(errs.AccessDenied, "the store's format level has no soft delete: root must run minikv format raise or minikv undo set first")
+}
+
+// readHistory reads all pages of a query.
+func readHistory(ctx context.Context, meta metadata.Store, q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error) {
+	all := new(metapb.HistoryAnswer)
+	for {
+		a, err := meta.Read(ctx, &metapb.Query{Q: &metapb.Query_History{History: q}})
+		if err != nil {
+			return nil, err
+		}
+		page := a.GetHistory()
+		if all.KeepS, all.Buckets = page.GetKeepS(), append(all.Buckets, page.GetBuckets()...); len(page.GetNext()) == 0 {
+			return all, nil
+		}
+		q = &metapb.HistoryQuery{KeptOnly: q.KeptOnly, NowMs: q.NowMs, After: page.Next}
+	}
+}
+
+// moment translates what a person may write into what object.ParseMoment reads: a time in RFC 3339,
+// or how long ago it was, as in "90m". Empty and "now" give the empty string.
+func (u undo) moment(text string) (string, error) {
+	t, err := time.Parse(time.RFC3339, strings.ToUpper(text))
+	if m, notMoment := object.ParseMoment(strings.ToLower(text)); notMoment == nil {
+		if t = m.Time; t.IsZero() {
+			return strings.ToLower(text), nil
+		}
+	} else if text == "" || text == "now" {
+		return "", nil
+	} else if ago, notAgo := units.ParseDuration(strings.TrimSuffix(text, " ago")); notAgo == nil && ago >= 0 {
+		t = u.now.Add(-ago)
+	} else if err != nil {
+		return "", u.fail(errs.Invalid, "%q is not a moment: give a time such as 2026-12-25T18:30:00Z, a duration such as 90m "+
+			"for that long ago, the name of a snapshot, or the id of a restore job", text)
+	}
+	if t.After(u.now) || t.Unix() <= 0 {
+		return "", u.fail(errs.Invalid, "%s is in the future, or before 1970; the server's time is %s", text, u.now.UTC().Format(time.RFC3339))
+	}
+	return t.UTC().Format(object.MomentLayout), nil
+}
+
+// history reads what the buckets keep that the caller may use: those that have had a name, or all.
+func (u undo) history(bucket string) (*metapb.HistoryAnswer, error) {
+	if bucket != "" && !u.mayName(bucket) {
+		return nil, u.denied(bucket)
+	}
+	h, err := readHistory(u.ctx, u.meta, &metapb.HistoryQuery{Bucket: bucket, NowMs: u.now.UnixMilli()})
+	if err != nil {
+		return nil, err
+	}
+	h.Buckets = slices.DeleteFunc(h.Buckets, func(b *metapb.BucketHistory) bool { return !u.may(b.Bucket) })
+	if len(h.Buckets) == 0 && (bucket != "" || !u.mayName("*")) {
+		return nil, u.denied(bucket)
+	}
+	return h, nil
+}
+
+// existing returns a bucket that is not deleted, if the caller may use it.
+func (u undo) existing(bucket string) (*metapb.BucketHistory, error) {
+	if bucket == "" {
+		return nil, u.fail(errs.Invalid, "the request names no bucket")
+	}
+	h, err := u.history(bucket)
+	if err != nil {
+		return nil, err
+	}
+	b := h.Buckets[len(h.Buckets)-1]
+	if b.DeletedMs != 0 {
+		return nil, u.fail(errs.NoSuchBucket, "bucket %q was deleted; minikv undelete brings it back", bucket)
+	}
+	return b, nil
+}
+
+// find resolves a moment of a bucket that the caller may use.
+func (u undo) find(bucket, moment string) (*metapb.MomentAnswer, error) {
+	if !u.mayName(bucket) {
+		return nil, u.denied(bucket)
+	}
+	if bucket == "" {
+		return nil, u.fail(errs.Invalid, "the request names no bucket")
+	}
+	a, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Moment{Moment: &metapb.MomentQuery{Bucket: bucket, Moment: moment}}})
+	if err == nil && !u.may(a.GetMoment().GetBucket()) {
+		err = u.denied(bucket)
+	} else if errs.Is(err, errs.NoSuchBucket) { // another account must not learn which snapshots there are
+		if _, notOwn := u.history(bucket); notOwn != nil {
+			err = notOwn
+		}
+	}
+	return a.GetMoment(), err
+}
+
+// shortened reports whether a bucket has lost to lack of space what its period still covers.
+func shortened(b *metapb.BucketHistory, now time.Time) bool {
+	begin := now.UnixMilli() - int64(b.KeepS)*1000
+	return b.KeepS > 0 && b.CutMs > begin && b.Floor.GetTimeMs() > begin
+}
+
+// statusPage is the number of buckets from which on a status ends with the next name.
+const statusPage = 1000
+
+func (u undo) status(q *ops.UndoStatusRequest) (*ops.UndoStatusAnswer, error) {
+	h, err := u.history(q.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	a := &ops.UndoStatusAnswer{DefaultSeconds: h.KeepS, Buckets: []ops.BucketState{}}
+	for _, b := range h.Buckets {
+		if b.Bucket.Name <= q.After || q.Deleted && b.DeletedMs == 0 {
+			continue
+		}
+		if n := len(a.Buckets); n >= statusPage && a.Buckets[n-1].Bucket != b.Bucket.Name {
+			a.Next = a.Buckets[n-1].Bucket
+			break
+		}
+		s := ops.BucketState{
+			Bucket: b.Bucket.Name, Seconds: b.KeepS, Own: b.Bucket.KeepS != nil, Objects: b.Kept.GetKeptRows(), Bytes: b.Kept.GetKeptBytes(),
+			MetadataBytes: b.Kept.GetKeptMetadataBytes(), SnapshotBytes: b.Kept.GetSnapshotBytes(), Shortened: shortened(b, u.now),
+			DeletedMs: b.DeletedMs, SnapshotCount: b.Bucket.Snapshots, Origin: b.Bucket.Origin != 0,
+		}
+		if b.KeepS > 0 {
+			s.OldestMs, s.Oldest = b.Floor.GetTimeMs(), hex.EncodeToString(b.Floor.GetStamp())
+		}
+		a.Buckets = append(a.Buckets, s)
+	}
+	return a, nil
+}
+
+func (u undo) snapshots(q *ops.SnapshotListRequest) (*ops.SnapshotListAnswer, error) {
+	b, err := u.existing(q.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	a := &ops.SnapshotListAnswer{Snapshots: []ops.Snapshot{}}
+	for _, row := range b.Snapshots {
+		a.Snapshots = append(a.Snapshots, *snapshotOf(q.Bucket, row))
+	}
+	return a, nil
+}
+
+func snapshotOf(bucket string, row *metapb.SnapshotRow) *ops.Snapshot {
+	return &ops.Snapshot{Name: row.Name, Alias: object.Alias(bucket, row.Name), TimeMs: row.At.GetTimeMs()}
+}
+
+func (u undo) addSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
+	at, err := u.moment(q.At)
+	if err != nil {
+		return nil, err
+	}
+	b, err := u.existing(q.Bucket)
+	if err = cmp.Or(err, object.CheckSnapshotName(q.Name), u.mayRaise()); err != nil {
+		return nil, err
+	}
+	switch { // the command would be refused, but still raise the format level
+	case b.Bucket.Origin != 0:
+		return nil, u.fail(errs.Conflict, "bucket %q can have no snapshot while it has an origin", q.Bucket)
+	case at != "" && b.KeepS == 0 && len(b.Snapshots) == 0:
+		return nil, u.fail(errs.Conflict, "soft delete is off for bucket %q, so a snapshot can only be taken of the present", q.Bucket)
+	}
+	return u.setSnapshot(&metapb.SetSnapshot{Bucket: q.Bucket, Name: q.Name, Moment: at})
+}
+
+func (u undo) removeSnapshot(q *ops.SnapshotRequest) (*ops.Snapshot, error) {
+	b, err := u.existing(q.Bucket)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.At != "":
+		return nil, u.fail(errs.Invalid, "a snapshot is removed by its name alone")
+	case !slices.ContainsFunc(b.Snapshots, func(s *metapb.SnapshotRow) bool { return s.Name == q.Name }):
+		return nil, u.fail(errs.NoSuchKey, "bucket %q has no snapshot %q", q.Bucket, q.Name)
+	}
+	if err := u.authorizeErasure(b.Bucket); err != nil {
+		return nil, err
+	}
+	return u.setSnapshot(&metapb.SetSnapshot{Bucket: q.Bucket, Name: q.Name, Remove: true})
+}
+
+func (u undo) setSnapshot(op *metapb.SetSnapshot) (*ops.Snapshot, error) {
+	r, err := u.meta.Do(u.ctx, &metapb.Command{Op: &metapb.Command_SetSnapshot{SetSnapshot: op}})
+	if err != nil {
+		return nil, conflictOfState(err)
+	}
+	return snapshotOf(op.Bucket, r.GetSnapshot()), nil
+}
+
+// conflictOfState gives a refusal because of a bucket's state the kind that the admin API knows.
+func conflictOfState(err error) error {
+	if errs.Is(err, errs.InvalidBucketState) {
+		return errs.E("undo", errs.Conflict, "%s", errs.Message(err))
+	}
+	return err
+}
+
+func (u undo) diff(q *ops.DiffRequest) (*ops.DiffAnswer, error) {
+	from, err := u.moment(q.From)
+	to, badTo := u.moment(q.To)
+	if err = cmp.Or(err, badTo); err == nil && from == "" {
+		err = u.fail(errs.Invalid, "a diff needs a first moment that is in the past")
+	}
+	if err == nil {
+		_, err = u.findToList(q.Bucket, q.Prefix, from)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Diff{Diff: &metapb.DiffQuery{
+		Bucket: q.Bucket, Prefix: q.Prefix, From: from, To: to, After: q.After,
+	}}})
+	if err != nil {
+		return nil, err
+	}
+	page := r.GetDiff()
+	a := &ops.DiffAnswer{Changes: appendChanges([]ops.Change{}, page.Changes)}
+	if page.Next != "" {
+		a.Next = &ops.DiffRequest{Bucket: q.Bucket, Prefix: q.Prefix, From: from, To: cmp.Or(to, page.Pinned), After: page.Next}
+	}
+	return a, nil
+}
+
+func (u undo) deleted(q *ops.DeletedRequest) (*ops.DeletedAnswer, error) {
+	m, err := u.findToList(q.Bucket, q.Prefix, "")
+	if err != nil {
+		return nil, err
+	}
+	if m.Off {
+		return nil, u.off(q.Bucket)
+	}
+	r, err := u.meta.Read(u.ctx, &metapb.Query{Q: &metapb.Query_Deleted{Deleted: &metapb.DeletedQuery{
+		Bucket: q.Bucket, BucketId: m.Bucket.Id, Prefix: q.Prefix, Delimiter: q.Delimiter, After: q.Token, Limit: q.Limit,
+	}}})
+	if err != nil {
+		return nil, err
+	}
+	a := &ops.DeletedAnswer{Objects: []ops.DeletedObject{}, Prefixes: []string{}, Next: r.GetDiff().GetNext()}
+	for _, c := range r.GetDiff().GetChanges() {
+		if c.Kind == object.ChangeFolder {
+			a.Prefixes = append(a.Prefixes, c.Key)
+			continue
+		}
+		key, user := object.CutActor(c.By)
+		a.Objects = append(a.Objects, ops.DeletedObject{
+			Key: c.Key, Size: c.Size, DeletedMs: c.TimeMs, AccessKey: key, User: user, Lifecycle: c.By == object.LifecycleActor,
+			Alias: object.Alias(q.Bucket, hex.EncodeToString(c.Before)),
+		})
+	}
+	return a, nil
+}
+
+func (u undo) off(bucket string) error {
+	return u.fail(errs.Conflict, "soft delete is off for bucket %q; minikv undo set turns it on for future changes", bucket)
+}
+
+var changeKinds = map[uint32]string{
+	object.ChangeAdded: "added", object.ChangeModified: "modified", object.ChangeDeleted: "deleted",
+	object.ChangeVersions: "versions", object.ChangeConflict: "conflict",
+}
+
+func appendChanges(dst []ops.Change, changes []*metapb.Change) []ops.Change {
+	for _, c := range changes {
+		key, user := object.CutActor(c.By)
+		dst = append(dst, ops.Change{
+			Key: c.Key, Kind: changeKinds[c.Kind], Size: c.Size, TimeMs: c.TimeMs, AccessKey: key, User: user, Lifecycle: c.By == object.LifecycleActor,
+		})
+	}
+	return dst
+}
+
+// shortenedWait bounds what NoteShortened adds to the time of a status.
+const shortenedWait = 2 * time.Second
+
+// NoteShortened adds to a status that lack of space has cut soft delete periods short.
+func NoteShortened(ctx context.Context, meta metadata.Store, now time.Time, st *ops.StatusAnswer) {
+	if st.SoftDelete == nil || st.SoftDelete.Evicted == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, shortenedWait)
+	defer cancel()
+	newest := int64(0)
+	h, err := readHistory(ctx, meta, &metapb.HistoryQuery{KeptOnly: true, NowMs: now.UnixMilli()})
+	if err != nil {
+		return // the status says why the metadata cannot be read
+	}
+	for _, b := range h.Buckets {
+		if shortened(b, now) {
+			st.SoftDelete.Shortened, newest = st.SoftDelete.Shortened+1, max(newest, b.Floor.TimeMs)
+		}
+	}
+	if n := st.SoftDelete.Shortened; n > 0 {
+		st.Notes = append(st.Notes, fmt.Sprintf("writes at the space limit, or a full disk, have cut the soft delete period of %d buckets short, "+
+			"at worst to %s: see minikv undo status, and raise soft-delete.limit or use snapshots", n, time.UnixMilli(newest).UTC().Format(time.RFC3339)))
+	}
+}

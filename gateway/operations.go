@@ -1,0 +1,32 @@
+package gateway
+
+import (
+	"context"
+
+	"minikv/gateway/internal/adminops"
+	"minikv/internal/ops"
+)
+
+// ObjectOperations are the admin operations that need only the object layer of a gateway: soft
+// delete, storage rules, origins, workers and the verification of contents. Gateway.Operations
+// includes them.
+type ObjectOperations = adminops.Operations
+
+func (g *Gateway) objectOperations() *ObjectOperations {
+	return &ObjectOperations{
+		Objects: g.Objects, Origins: g.Origins, Root: g.opt.Accounts.Root().CanonicalID, Region: g.opt.Region, Now: g.opt.Now,
+	}
+}
+
+// Operations returns the admin operations that the gateway implements. Call it from Backend.Attach,
+// or later.
+func (g *Gateway) Operations() []ops.Handler {
+	return append(g.objectOperations().Handlers(), g.replication.Operations()...)
+}
+
+// AddStatusNotes adds what the features of the gateway have to report to the answer of the status
+// operation.
+func (g *Gateway) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
+	st.Notes = append(st.Notes, g.AccessLogs.Refusals()...)
+	g.objectOperations().AddNotes(ctx, st)
+}

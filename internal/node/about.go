@@ -1,0 +1,114 @@
+package node
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"minikv/gateway/iam"
+	"minikv/gateway/keyring"
+	"minikv/internal/buildinfo"
+	"minikv/internal/config"
+	"minikv/internal/monitor"
+	"minikv/internal/rpc/secure"
+	"minikv/proto/coordpb"
+)
+
+// about is what a node knows of itself, to be told to others.
+type about struct {
+	id       []byte // of the data directory; nil: a process alone
+	start    []byte // of this process
+	started  time.Time
+	now      func() time.Time // the node's wall clock
+	version  string
+	s3, rest string // host:port, as listened on; empty: none
+	certs    *certificates
+	monitor  *monitor.Monitor
+	disks    *ownDisks
+
+	users atomic.Pointer[[]iam.User] // root first
+	ring  atomic.Pointer[keyring.Ring]
+}
+
+func newAbout(id []byte, s3, rest string, users []iam.User, own *certificates) *about {
+	a := &about{id: id, start: make([]byte, 16), started: time.Now(), now: time.Now, s3: s3, rest: rest, certs: own}
+	a.setUsers(users)
+	rand.Read(a.start) // never fails
+	a.version, _ = buildinfo.Get()
+	return a
+}
+
+func (a *about) setUsers(users []iam.User) { a.users.Store(&users) }
+
+// info is what the leader is told.
+func (a *about) info(roles []string) *coordpb.NodeInfo {
+	trouble := ""
+	if ring := a.ring.Load(); ring != nil {
+		trouble = ring.Trouble()
+	}
+	info := &coordpb.NodeInfo{
+		Ring: trouble,
+		Id:   a.id, Roles: roles, Version: a.version, UptimeMs: time.Since(a.started).Milliseconds(), S3: a.s3, Rest: a.rest,
+		Certificates: a.certs.wire(),
+		Start:        a.start, ClockMs: a.now().UnixMilli(),
+	}
+	a.disks.describe(info)
+	return info
+}
+
+// shared are the settings that must be the same on all nodes of a role, as fingerprints: gateways
+// that differ answer clients differently, and coordinators do other things when another one leads.
+// Those of the founding count until there is a cluster.
+func (a *about) shared(cfg *config.Config, secret secure.Secret, founded bool) (all []*coordpb.Fingerprint) {
+	add := func(setting, value string) {
+		all = append(all, &coordpb.Fingerprint{Setting: setting, Mac: secret.Fingerprint(setting, []byte(value))})
+	}
+	if cfg.Has(config.RoleGateway) {
+		users := *a.users.Load()
+		root := users[0]
+		add("root-user", root.AccessKey)
+		add("root-password", root.SecretKey)
+		add("users", usersText(users[1:]))
+		add("region", cfg.Region)
+		add("rest-bucket", cfg.RESTBucket)
+	}
+	if !cfg.Has(config.RoleCoordinator) {
+		return all
+	}
+	add("epoch.interval", cfg.EpochInterval.String())
+	add("lifecycle.day", cfg.LifecycleDay.String())
+	add("epoch.lag", fmt.Sprint(cfg.HorizonLag))
+	add("queue.delay", cfg.QueueDelay.String())
+	if cfg.SoftDeleteLimit > 0 { // older programs have no such setting
+		add("soft-delete.limit", fmt.Sprint(cfg.SoftDeleteLimit))
+	}
+	add("down-after", cfg.DownAfter.String())
+	add("out-after", cfg.OutAfter.String())
+	add("repair.rate", fmt.Sprint(cfg.RepairRate))
+	add("compare.interval", cfg.CompareInterval.String())
+	if _, founds := cfg.Founding(); founds && !founded {
+		add("replication", fmt.Sprint(cfg.Replication))
+		add("cluster-volumes", fmt.Sprint(cfg.ClusterVolumes))
+		add("shards", fmt.Sprint(cfg.Shards))
+		add("blob.size", fmt.Sprint(cfg.BlobSize))
+	}
+	return all
+}
+
+// usersText is an unambiguous text of all that users are, in the order of their access keys.
+func usersText(users []iam.User) string {
+	users = slices.Clone(users)
+	slices.SortFunc(users, func(a, b iam.User) int { return strings.Compare(a.AccessKey, b.AccessKey) })
+	var b []byte
+	for i := range users {
+		u := &users[i]
+		for _, s := range []string{u.AccessKey, u.SecretKey, u.CanonicalID, u.AccountID, u.DisplayName, u.Email} {
+			b = append(binary.AppendUvarint(b, uint64(len(s))), s...)
+		}
+	}
+	return string(b)
+}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/config"
+	"minikv/internal/node/datadir"
+)
+
+// TestNobodyTakesRootsKey: the stored one, which the settings do not know.
+func TestNobodyTakesRootsKey(t *testing.T) {
+	cfg := testConfig(t)
+	cfg.RootUser, cfg.RootPassword = "", ""
+	require.NoError(t, start(t, cfg).end())
+	stored, err := datadir.StoredCredentials(cfg.Data)
+	require.NoError(t, err)
+	run := func(change func(c *config.Config)) error {
+		c := *cfg
+		change(&c)
+		return runQuietly(t.Context(), t, &c)
+	}
+	var refused SettingError
+	require.ErrorAs(t, run(func(c *config.Config) { c.RootUserOld, c.RootPasswordOld = stored.AccessKey, "another-secret" }), &refused)
+	require.ErrorAs(t, run(func(c *config.Config) {
+		c.Users = []config.User{{AccessKey: "alice", SecretKey: "alice-secret", CanonicalID: "a", AccountID: "123456789012",
+			OldAccessKey: stored.AccessKey, OldSecretKey: "another-secret"}}
+	}), &refused)
+}
+
+// TestAnAddressEndsAtTheSpace: scripts take the second word of the lines that say
+// where the ports are.
+func TestAnAddressEndsAtTheSpace(t *testing.T) {
+	for at, want := range map[string]string{"[::]:9000": "127.0.0.1:9000", "0.0.0.0:9000": "127.0.0.1:9000", "10.0.0.1:9000": "10.0.0.1:9000"} {
+		addr, err := net.ResolveTCPAddr("tcp", at)
+		require.NoError(t, err)
+		first, _, _ := strings.Cut(served(addr), " ")
+		require.Equal(t, want, first)
+	}
+}

@@ -1,0 +1,44 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"minikv/coordinator"
+	"minikv/internal/ops"
+)
+
+func backupOps(c *coordinator.Coordinator) []ops.Handler {
+	return []ops.Handler{
+		ops.Backup.HandleBytes(func(ctx context.Context, _ *ops.None, w io.Writer) error {
+			return elsewhere(c.Backup(ctx, w))
+		}),
+		ops.Resume.Handle(func(ctx context.Context, q *ops.ResumeRequest, _ ops.Progress) (*ops.ResumeAnswer, error) {
+			err := c.ResumeExpiry(ctx)
+			if err == nil && !q.KeepUnreferenced {
+				err = c.ResumeCollection(ctx)
+			}
+			return &ops.ResumeAnswer{CollectionPaused: c.LastLayout().GetCluster().GetKeep()}, err
+		}),
+	}
+}
+
+// expiryNotes reports why objects do not expire or blobs are not collected on time.
+func expiryNotes(a *ops.StatusAnswer, now time.Time) (notes []string) {
+	if a.ExpiryPaused {
+		notes = append(notes,
+			"the store was restored: nothing expires (lifecycle rules, TTLs, incomplete uploads) until you run minikv resume",
+			"the restore brought back the access keys, users, KMS keys, sessions (temporary credentials), policies and lifecycle rules of the "+
+				"backup, and lost the retentions and legal holds that were set after it: check them first")
+	}
+	if a.CollectionPaused {
+		notes = append(notes, "the store was restored: unreferenced blobs, such as those written after the backup, are kept until you run minikv resume")
+	}
+	if l := a.Lifecycle; l != nil && l.Bucket != "" && now.Sub(time.UnixMilli(l.StartedMs)) > 24*time.Hour {
+		notes = append(notes, fmt.Sprintf("lifecycle rules are behind schedule: the pass that began %s has not finished, and is at bucket %s",
+			time.UnixMilli(l.StartedMs).UTC().Format("2006-01-02 15:04 MST"), l.Bucket))
+	}
+	return notes
+}

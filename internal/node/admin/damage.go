@@ -1,0 +1,126 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/layout"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
+)
+
+// describeDamage says what the missing replicas and pieces mean for their objects. It has a time
+// limit of its own, because a volume that hangs has used up that of the status.
+func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []*coordpb.StatusReply) {
+	if a.Counts == nil || a.Counts.UnderReplicated == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusMax)
+	defer cancel()
+	q := &metapb.StatsQuery{Damage: true}
+	for _, volume := range a.Volumes {
+		if !volume.Up {
+			q.Away = append(q.Away, volume.Number)
+		}
+	}
+	s, err := queryStats(ctx, v, q)
+	d := s.GetDamage()
+	if err != nil || d == nil { // the leader runs an older version
+		return
+	}
+	a.Counts.UnderReplicated = s.Missing
+	a.Damage = &ops.StatusDamage{
+		Repairable: s.Missing - min(s.Missing, d.UnrepairableRows), Volumes: d.Volumes, Unreadable: d.Unreadable, UnreadableKept: d.UnreadableKept,
+		Partial: d.More, RepairFailed: slices.ContainsFunc(replies, func(r *coordpb.StatusReply) bool { return r.Ready && r.Unrepairable > 0 }),
+	}
+	for _, p := range d.Pools {
+		a.Damage.Pools = append(a.Damage.Pools, ops.StatusPoolDamage{Pool: p.Pool, Survives: int(p.Spare)})
+	}
+}
+
+// survivesDamage lowers the number of disks that a pool may lose to that of its most damaged blob.
+// The replicated pool has the small blobs of every pool.
+func survivesDamage(a *ops.StatusAnswer, pool uint32, volumes int) int {
+	if a.Damage != nil {
+		for _, p := range a.Damage.Pools {
+			if p.Pool == pool || p.Pool == 0 {
+				volumes = min(volumes, p.Survives)
+			}
+		}
+	}
+	return volumes
+}
+
+// judgeDamage reports the replicas and pieces that reads, the scrub or a verification have found
+// missing or damaged.
+func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
+	const missing = "%d replicas are missing and will be repaired%s"
+	d := a.Damage
+	if d == nil {
+		if a.Counts != nil && a.Counts.UnderReplicated > 0 {
+			r.addWithRemedy(ops.ProblemReplicasMissing, "minikv repair", missing, a.Counts.UnderReplicated, "")
+		}
+		return
+	}
+	if d.Unreadable > 0 {
+		judgeUnreadable(a, l, r)
+	}
+	if d.UnreadableKept > 0 {
+		a.Notes = append(a.Notes, fmt.Sprintf("%s of deleted objects cannot be read: do not undelete those objects", counted(int(d.UnreadableKept), "blob")))
+	}
+	if d.Repairable == 0 {
+		return
+	}
+	remedy, detail := "minikv repair", ""
+	if len(d.Volumes) > 0 && !slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Up && !v.Full && slices.Contains(d.Volumes, v.Number) }) {
+		remedy, detail = "", " once their volumes are back and have space"
+	} else if len(d.Pools) > 0 && !d.Partial {
+		worst := slices.MinFunc(d.Pools, func(a, b ops.StatusPoolDamage) int { return a.Survives - b.Survives })
+		detail = "; until then, some data " + toleranceText(worst.Survives)
+	}
+	r.addWithRemedy(ops.ProblemReplicasMissing, remedy, missing, d.Repairable, detail)
+}
+
+// judgeUnreadable reports blobs with too few intact replicas or pieces. They are lost only if
+// repair has failed, and no volume that may have them is still to be asked.
+func judgeUnreadable(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
+	blobs := counted(int(a.Damage.Unreadable), "blob")
+	if a.Damage.Partial {
+		blobs = "at least " + blobs
+	}
+	mayReturn := func(row *metapb.VolumeRow) bool {
+		return row.State != meta.VolumeRemoved && !meta.DeclaredLost(row) &&
+			slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Number == row.Number && !v.Up })
+	}
+	returned := slices.IndexFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Up && lastCopies(a.Rebalance, v.Number) > 0 })
+	switch {
+	case slices.ContainsFunc(l.GetVolumes(), mayReturn):
+		r.add(ops.ProblemDataUnreadable, "%s cannot be read or repaired from the reachable volumes: bring the other volumes back", blobs)
+	case !a.Damage.RepairFailed || a.Searching:
+		r.addWithRemedy(ops.ProblemDataUnreadable, "minikv repair", "%s cannot be read; repair is looking for intact copies on all volumes", blobs)
+	case returned >= 0: // repair may have failed before its return
+		r.addWithRemedy(ops.ProblemDataLost, "minikv repair", "repair has found no intact data of %s, but volume %d is back and may have it: run minikv repair. "+
+			"If that does not help, minikv verify --deep names the objects: upload them again or delete them", blobs, a.Volumes[returned].Number)
+	default:
+		purge := ""
+		if a.Level < object.LevelRecovery && a.SoftDelete != nil && a.SoftDelete.Objects > 0 {
+			purge = "; below format level 15, deleted ones count until minikv undo purge"
+		}
+		r.add(ops.ProblemDataLost, "the data of %s is lost: no volume has enough of it intact for a repair. minikv verify --deep names the objects: "+
+			"upload them again or delete them, with their versions and snapshots%s", blobs, purge)
+	}
+}
+
+// noteWeakReplicas says so if a pool's code survives more than the replicas that stand in for it.
+func noteWeakReplicas(a *ops.StatusAnswer, l *metapb.Layout) {
+	for _, p := range layout.Coded(l) {
+		if code := object.Code(p.Pool); code.Pieces()-code.Data() >= int(a.Replicas) {
+			a.Notes = append(a.Notes, fmt.Sprintf("small objects of the pool %v, and those written while it lacked disks, have %s and survive "+
+				"fewer failures than its code: see minikv pool list", code, counted(int(a.Replicas), "replica")))
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package admin
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/coordinator"
+	"minikv/coordinator/upkeep"
+	"minikv/internal/findings"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/vfs"
+	"minikv/proto/metapb"
+)
+
+// Data is called lost only after repair has failed with every volume there.
+func TestDamageHasACodeForEachOutlook(t *testing.T) {
+	l := &metapb.Layout{Volumes: []*metapb.VolumeRow{{Number: 1}}}
+	for name, c := range map[string]struct {
+		damage       ops.StatusDamage
+		up           bool
+		code, remedy string
+	}{
+		"repairable":           {ops.StatusDamage{Repairable: 1, Volumes: []uint32{1}}, true, "replicas-missing", "minikv repair"},
+		"its volume is down":   {ops.StatusDamage{Repairable: 1, Volumes: []uint32{1}}, false, "replicas-missing", ""},
+		"not tried yet":        {ops.StatusDamage{Unreadable: 1}, true, "data-unreadable", "minikv repair"},
+		"a volume may have it": {ops.StatusDamage{Unreadable: 1, RepairFailed: true}, false, "data-unreadable", ""},
+		"lost":                 {ops.StatusDamage{Unreadable: 1, RepairFailed: true}, true, "data-lost", ""},
+	} {
+		r := new(report)
+		judgeDamage(&ops.StatusAnswer{Damage: &c.damage, Volumes: []ops.StatusVolume{{Number: 1, Up: c.up}}}, l, r)
+		require.Len(t, r.problems, 1, name)
+		require.Equal(t, []string{c.code, c.remedy}, []string{string(r.problems[0].Code), r.problems[0].Remedy}, name)
+	}
+}
+
+// What a verification has found shows until its check passes, and raises no format level.
+func TestFindingsStayUntilTheirCheckPasses(t *testing.T) {
+	for level, shown := range map[uint32]int{object.LevelLimits: 0, object.LevelPools: 1} {
+		c, err := coordinator.Open(t.Context(), coordinator.Config{
+			FS: vfs.NewMem(), Dir: "/c", Fatal: func(err error) { t.Error(err) }, FoundLevel: level, BallastBytes: -1,
+			Pool: coordinator.Pool{Shards: 16}, Volumes: []*metapb.VolumeRow{{Number: 1, Id: make([]byte, 16)}},
+		})
+		require.NoError(t, err)
+		t.Cleanup(func() { c.Close() })
+		require.NoError(t, c.WaitReady(t.Context()))
+		store := findings.Store{Read: c.Read, Do: func(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
+			return upkeep.Propose(ctx, c, "test", cmd)
+		}}
+		record := func(f findings.Set, passed string) []ops.Problem {
+			require.NoError(t, f.Record(t.Context(), store, func(name string) bool { return name == passed }))
+			r := new(report)
+			judgeWorkers(&ops.StatusAnswer{FailingWorkers: statusWorkers(c.Counts().Failing)}, r)
+			return r.problems
+		}
+		found := findings.Set{}
+		found.Add(findings.Checksums, "object a")
+		require.Len(t, record(found, findings.Checksums), shown)
+		for _, p := range record(findings.Set{}, findings.References) {
+			require.Equal(t, []string{"objects-wrong", "minikv verify --deep"}, []string{string(p.Code), p.Remedy})
+			shown--
+		}
+		require.Zero(t, shown)
+		require.Empty(t, record(findings.Set{}, findings.Checksums))
+		l, err := c.Layout(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, level, l.Cluster.Level)
+	}
+}
+
+// Repair tries again only after a pause, during which the operator must not be told to delete
+// objects that a returned volume has.
+func TestLostDataPointsToAVolumeThatIsBack(t *testing.T) {
+	a := &ops.StatusAnswer{
+		Damage:    &ops.StatusDamage{Unreadable: 8, RepairFailed: true},
+		Volumes:   []ops.StatusVolume{{Number: 4, Up: true}},
+		Rebalance: &ops.RebalanceAnswer{Volumes: []ops.RebalanceVolume{{Volume: 4, LastCopies: 8}}},
+	}
+	r := new(report)
+	judgeDamage(a, &metapb.Layout{}, r)
+	require.Len(t, r.problems, 1)
+	require.Equal(t, "minikv repair", r.problems[0].Remedy)
+	require.Contains(t, r.problems[0].Message, "volume 4 is back")
+}

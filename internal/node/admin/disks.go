@@ -1,0 +1,231 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+)
+
+// diskPollEvery is how often an operation looks whether a change of a disk has taken effect.
+const diskPollEvery = 100 * time.Millisecond
+
+// Disks changes the disks of any node.
+type Disks interface {
+	AddDisk(ctx context.Context, node, path string, replaces uint32) error
+	RemoveDisk(ctx context.Context, node, id string) error
+}
+
+// diskSettleMax is how long an answer waits for the heartbeats that show a change.
+const diskSettleMax = 15 * time.Second
+
+type diskOperator struct {
+	view   View
+	disks  Disks
+	leader ops.Caller
+	moves  func(context.Context) *ops.RebalanceAnswer
+}
+
+func diskOps(v View, disks Disks, leader ops.Caller, moves func(context.Context) *ops.RebalanceAnswer) []ops.Handler {
+	d := diskOperator{v, disks, leader, moves}
+	return []ops.Handler{
+		ops.DiskList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.DiskListAnswer, error) {
+			return d.list(ctx)
+		}),
+		ops.DiskAdd.Handle(d.add), ops.DiskDrain.Handle(d.drain), ops.DiskRemove.Handle(d.remove),
+	}
+}
+
+func (d diskOperator) list(ctx context.Context) (*ops.DiskListAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*statusMax)
+	defer cancel()
+	known, err := d.view.Nodes(ctx)
+	if err != nil {
+		return nil, errs.Wrap(ops.DiskList.Name, err)
+	}
+	layout := d.view.CurrentLayout(ctx)
+	short, stop := context.WithTimeout(ctx, 2*statusMax)
+	defer stop()
+	moves := d.moves(short)
+	return &ops.DiskListAnswer{Disks: describeDisks(known, layout, statusVolumes(short, d.view, layout), moves)}, nil
+}
+
+// listWhen lists the disks once done says so, or after diskSettleMax.
+func (d diskOperator) listWhen(ctx context.Context, done func([]ops.Disk) bool) (*ops.DiskListAnswer, error) {
+	for began := time.Now(); ; {
+		a, err := d.list(ctx)
+		if err != nil || done(a.Disks) || time.Since(began) > diskSettleMax || pace.Sleep(ctx, 2*diskPollEvery) != nil {
+			return a, err
+		}
+	}
+}
+
+// find returns the disk with a number or an id.
+func (d diskOperator) find(ctx context.Context, op, name string) (ops.Disk, error) {
+	a, err := d.list(ctx)
+	if err != nil {
+		return ops.Disk{}, err
+	}
+	for _, disk := range a.Disks {
+		if disk.ID == name || disk.Number != 0 && strconv.Itoa(int(disk.Number)) == name {
+			return disk, nil
+		}
+	}
+	return ops.Disk{}, errs.E(op, errs.Invalid, "there is no disk %q; allowed: a number or an ID from minikv disk list", name)
+}
+
+func volumeName(disk ops.Disk) string { return fmt.Sprintf("#%d", disk.Number) }
+
+func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Progress) (*ops.DiskListAnswer, error) {
+	op, dir := ops.DiskAdd.Name, path.Clean(r.Path)
+	node := r.Node
+	var old ops.Disk
+	var held uint64
+	if r.Replace != 0 {
+		var err error
+		old, err = d.find(ctx, op, strconv.Itoa(int(r.Replace)))
+		switch {
+		case err != nil:
+			return nil, err
+		case node != "" && node != old.Node:
+			return nil, errs.E(op, errs.Invalid, "disk %d is on node %s, not on %s: add the new disk without --replace, and drain the old one", old.Number, old.Node, node)
+		case old.ReplacedBy != 0:
+			return nil, errs.E(op, errs.Conflict, "disk %d is already being replaced by disk %d", old.Number, old.ReplacedBy)
+		}
+		if err := d.checkReplaced(ctx, old, dir); err != nil {
+			return nil, err
+		}
+		node, held = old.Node, d.bytesOf(ctx, old.Number)
+	}
+	if node == "" {
+		node, _ = d.view.Self()
+	}
+	if err := d.disks.AddDisk(ctx, node, dir, r.Replace); err != nil {
+		return nil, errs.Wrap(op, err)
+	}
+	added := func(x ops.Disk) bool {
+		return x.Node == node && x.Path == dir && (x.Health == ops.DiskPending || x.Health == ops.DiskUp && x.Number != 0)
+	}
+	a, err := d.listWhen(ctx, func(all []ops.Disk) bool {
+		return slices.ContainsFunc(all, added) && !slices.ContainsFunc(all, func(x ops.Disk) bool { // until its data is on the move
+			return x.Number == r.Replace && x.ReplacedBy != 0 && x.State == meta.VolumeStateText(meta.VolumeIn)
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(a.Disks, added); i >= 0 && r.Replace != 0 {
+		a.Warnings = sizeWarnings(old, a.Disks[i], held)
+	}
+	return a, nil
+}
+
+// bytesOf returns the size of a volume's shards, or 0 if the leader cannot measure them soon.
+func (d diskOperator) bytesOf(ctx context.Context, volume uint32) uint64 {
+	ctx, cancel := context.WithTimeout(ctx, 5*statusMax)
+	defer cancel()
+	if plan, err := ops.Call(ctx, d.leader, ops.RebalancePlan, &ops.None{}, nil); err == nil {
+		for _, v := range plan.Volumes {
+			if v.Volume == volume {
+				return uint64(v.Bytes)
+			}
+		}
+	}
+	return 0
+}
+
+// sizeWarnings warns of a replacement that is too small for the held bytes of the old disk, or
+// smaller than that disk.
+func sizeWarnings(old, next ops.Disk, held uint64) []string {
+	const rest = "Data that does not fit goes to the other disks if they can take it; otherwise its rebuild is blocked until you add a disk"
+	switch room := next.Free + next.Used; {
+	case next.Capacity == 0:
+	case room < held:
+		return []string{fmt.Sprintf("disk %d is too small: it has space for %s, but disk %d held %s. %s", next.Number, ops.BytesText(room), old.Number,
+			ops.BytesText(held), rest)}
+	case next.Capacity < old.Capacity-old.Capacity/64:
+		return []string{fmt.Sprintf("disk %d (%s) is smaller than disk %d (%s). %s", next.Number, ops.BytesText(next.Capacity), old.Number,
+			ops.BytesText(old.Capacity), rest)}
+	}
+	return nil
+}
+
+// checkReplaced refuses to replace a working disk by one at the path of another disk that is out of
+// use: the number is probably mistyped.
+func (d diskOperator) checkReplaced(ctx context.Context, old ops.Disk, dir string) error {
+	a, err := d.list(ctx)
+	if err != nil || old.Health != ops.DiskUp {
+		return err
+	}
+	for _, x := range a.Disks {
+		if x.Node == old.Node && x.Path == dir && x.Number != 0 && x.ReplacedBy == 0 && (x.Health == ops.DiskMissing || x.Health == ops.DiskFailed) {
+			return errs.E(ops.DiskAdd.Name, errs.Conflict, "disk %d works, and %s is the path of disk %d, which is out of use: use --replace %[3]d, "+
+				"or mount the new disk at another path", old.Number, dir, x.Number)
+		}
+	}
+	return nil
+}
+
+func (d diskOperator) drain(ctx context.Context, r *ops.DiskRequest, _ ops.Progress) (*ops.DiskListAnswer, error) {
+	op := ops.DiskDrain.Name
+	disk, err := d.find(ctx, op, r.Disk)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Force:
+		return nil, errs.E(op, errs.Invalid, "force is only for %s", ops.DiskRemove.Name)
+	case disk.Number == 0 || disk.State == meta.VolumeStateText(meta.VolumeRemoved):
+		return nil, errs.E(op, errs.Conflict, "disk %s holds no data: remove it with minikv disk remove %[1]s", r.Disk)
+	}
+	_, err = ops.Call(ctx, d.leader, ops.NodeDrain, &ops.NodeRequest{Node: volumeName(disk)}, nil)
+	if errs.Is(err, errs.Conflict) {
+		why, _, _ := strings.Cut(errs.Message(err), ": add ")
+		return nil, errs.E(op, errs.Conflict, "draining disk %d needs a spare disk: %s. Add one with minikv disk add PATH", disk.Number, why)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d.list(ctx)
+}
+
+func (d diskOperator) remove(ctx context.Context, r *ops.DiskRequest, _ ops.Progress) (*ops.DiskListAnswer, error) {
+	op := ops.DiskRemove.Name
+	disk, err := d.find(ctx, op, r.Disk)
+	if err != nil {
+		return nil, err
+	}
+	if disk.Shards > 0 && !r.Force {
+		how := fmt.Sprintf("run minikv disk drain %d --wait first", disk.Number)
+		if disk.Health != ops.DiskUp || disk.State != meta.VolumeStateText(meta.VolumeIn) {
+			how = disk.Advice
+		}
+		return nil, errs.E(op, errs.Conflict, "disk %d still holds %d shards: %s", disk.Number, disk.Shards, how)
+	}
+	removed := new(ops.NodeListAnswer)
+	if disk.Number != 0 && disk.State != meta.VolumeStateText(meta.VolumeRemoved) {
+		if removed, err = ops.Call(ctx, d.leader, ops.NodeRemove, &ops.NodeRequest{Node: volumeName(disk), Force: r.Force}, nil); err != nil {
+			return nil, err
+		}
+	}
+	if disk.ID != "" {
+		if err := d.disks.RemoveDisk(ctx, disk.Node, disk.ID); err != nil {
+			return nil, errs.E(op, errs.KindOf(err), "the store no longer uses the volume of disk %s, but node %s has not released the disk: %s. Repeat the command",
+				r.Disk, disk.Node, errs.Message(err))
+		}
+	}
+	a, err := d.listWhen(ctx, func(all []ops.Disk) bool {
+		return disk.ID == "" || !slices.ContainsFunc(all, func(x ops.Disk) bool { return x.ID == disk.ID })
+	})
+	if err == nil {
+		a.Lost = removed.Lost
+	}
+	return a, err
+}

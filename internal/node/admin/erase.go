@@ -1,0 +1,269 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+)
+
+// The steps of an erasure on a node.
+const (
+	EraseProbe    = "probe"    // only answer
+	EraseCatchUp  = "catch-up" // wait until the coordinator has applied the index
+	EraseMetadata = "metadata"
+	EraseVolumes  = "volumes"
+)
+
+// EraseCall asks a node for a step. It and Erased travel between nodes of different versions, so
+// they may only grow.
+type EraseCall struct {
+	Step  string `json:"step"`
+	Index uint64 `json:"index"` // of the entry after which the purged rows are gone; 0 for a node without a member of the Raft group
+}
+
+// Erased is what a node has done.
+type Erased struct {
+	Coordinator string   `json:"coordinator,omitempty"` // id of the coordinator whose files were replaced
+	Volumes     []uint32 `json:"volumes,omitempty"`     // whose segments were looked at, successfully or not
+	Left        []string `json:"left,omitempty"`
+	Undecided   int      `json:"undecided,omitempty"` // blobs of writes that have failed or are in progress
+}
+
+// Erasers reaches the nodes that have files.
+type Erasers interface {
+	// EraseAt has the node at an RPC address do a step; "" is this node.
+	EraseAt(ctx context.Context, address string, call EraseCall) (Erased, error)
+	// IsHere reports whether an RPC address is that of this node.
+	IsHere(address string) bool
+	// RootID is the owner of root's buckets, or "" if this node does not know it.
+	RootID() string
+}
+
+// A step may take hours, so a node that hangs is recognized by probes.
+const (
+	eraseProbeEvery = 5 * time.Second
+	eraseProbeMax   = 10 * time.Second
+)
+
+// eraseNode is a node with a coordinator or volumes.
+type eraseNode struct {
+	name, address string // the address is "" for this node
+	coordinator   string
+	volumes       []uint32
+	down          bool
+}
+
+// erasure is one run of ops.UndoErase.
+type erasure struct {
+	Parts
+	index uint64
+
+	mu     sync.Mutex // guards answer
+	answer ops.UndoEraseAnswer
+}
+
+func eraseOp(p Parts) ops.Handler {
+	return ops.UndoErase.Handle(func(ctx context.Context, q *ops.UndoEraseRequest, tell ops.Progress) (*ops.UndoEraseAnswer, error) {
+		e := &erasure{Parts: p}
+		err := e.run(ctx, q, tell)
+		slices.Sort(e.answer.Left)
+		e.answer.Left = slices.Compact(e.answer.Left)
+		return &e.answer, err
+	})
+}
+
+func (e *erasure) run(ctx context.Context, q *ops.UndoEraseRequest, tell ops.Progress) error {
+	c, scope := e.Coordinator, meta.Scope{Bucket: q.Bucket, Prefix: q.Prefix, Exact: q.Exact}
+	l, err := c.Layout(ctx)
+	if err != nil {
+		return err
+	}
+	if e.answer.Paused = l.GetCluster().GetKeep(); e.answer.Paused {
+		e.answer.Left = []string{"the store was restored from a backup, and deletes nothing until you run minikv resume"}
+		return nil
+	}
+	if q.DryRun {
+		e.answer.Shared, err = c.Sharers(ctx, scope, e.Erasers.RootID())
+		return err
+	}
+	step := func(format string, args ...any) error {
+		return cmp.Or(ctx.Err(), tell(ops.UndoEraseEvent{Step: fmt.Sprintf(format, args...)}))
+	}
+	if err := step("waiting for reads, and deleting the data"); err != nil {
+		return err
+	}
+	f, err := c.Forget(ctx, scope)
+	if err != nil {
+		return err
+	}
+	e.index, e.answer.Left, e.answer.Existing, e.answer.Hidden = f.Index, f.Left, f.Existing, f.Hidden
+	nodes, err := e.nodes(ctx)
+	if err != nil {
+		return err
+	}
+	e.onAll(ctx, nodes, EraseCatchUp) // so that no follower needs a snapshot when the leader shortens its log
+	if err := e.eraseMetadata(ctx, nodes, step); err != nil {
+		return err
+	}
+	if err := step("rewriting the segments of the volumes"); err != nil {
+		return err
+	}
+	e.onAll(ctx, nodes, EraseVolumes)
+	return ctx.Err()
+}
+
+// nodes returns this node first.
+func (e *erasure) nodes(ctx context.Context) ([]*eraseNode, error) {
+	members, err := e.Coordinator.Members()
+	if err != nil {
+		return nil, err
+	}
+	l, err := e.Coordinator.Layout(ctx)
+	if err != nil {
+		return nil, err
+	}
+	self, _ := e.View.Self()
+	nodes := []*eraseNode{{name: self}}
+	at := func(address string) *eraseNode {
+		if e.Erasers.IsHere(address) {
+			return nodes[0]
+		}
+		if i := slices.IndexFunc(nodes, func(n *eraseNode) bool { return n.address == address }); i >= 0 {
+			return nodes[i]
+		}
+		nodes = append(nodes, &eraseNode{name: nodeAt(e.Config, address), address: address})
+		return nodes[len(nodes)-1]
+	}
+	for _, m := range members {
+		if m.ID == e.Coordinator.ID() {
+			nodes[0].coordinator = m.ID
+		} else if n := at(m.At()); n.coordinator == "" && n != nodes[0] {
+			n.coordinator = m.ID
+		} else {
+			e.left(n, "the former coordinator %s is still a member: see minikv raft list", m.ID)
+		}
+	}
+	for _, v := range l.GetVolumes() {
+		if v.State != meta.VolumeRemoved {
+			n := at(v.Address)
+			n.name, n.volumes = cmp.Or(v.Node, n.name), append(n.volumes, v.Number)
+		}
+	}
+	return nodes, nil
+}
+
+// eraseMetadata goes through the coordinators one at a time. The leader is the first, so that it
+// has no old snapshot left to send to the others.
+func (e *erasure) eraseMetadata(ctx context.Context, nodes []*eraseNode, step func(string, ...any) error) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	wg.Go(func() { e.Coordinator.KeepAppending(ctx) })
+	for _, n := range nodes {
+		if n.coordinator == "" || n.down {
+			continue
+		}
+		if err := step("rewriting the metadata%s", e.on(n)); err != nil {
+			return err
+		}
+		e.do(ctx, n, EraseMetadata)
+	}
+	return nil
+}
+
+func (e *erasure) onAll(ctx context.Context, nodes []*eraseNode, step string) {
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		if !n.down {
+			wg.Go(func() { e.do(ctx, n, step) })
+		}
+	}
+	wg.Wait()
+}
+
+// do has a node do a step, and counts only what the node confirms.
+func (e *erasure) do(ctx context.Context, n *eraseNode, step string) {
+	call := EraseCall{Step: step}
+	if n.coordinator != "" {
+		call.Index = e.index
+	}
+	did, err := e.ask(ctx, n, call)
+	switch {
+	case errs.Is(err, errs.Unsupported):
+		n.down = true
+		e.left(n, "nothing is erased, because its version of minikv cannot do that: upgrade it")
+	case err != nil:
+		n.down = step == EraseCatchUp
+		e.left(n, "%s: %s", map[string]string{
+			EraseCatchUp: "nothing is erased", EraseMetadata: "the metadata is not erased", EraseVolumes: "the volumes are not erased",
+		}[step], errs.Plain(err))
+	case step == EraseMetadata && did.Coordinator != n.coordinator:
+		e.left(n, "the coordinator %s is not there", n.coordinator)
+	case step == EraseVolumes:
+		for _, v := range n.volumes {
+			if !slices.Contains(did.Volumes, v) {
+				e.left(n, "volume %d is not reachable", v)
+			}
+		}
+	}
+	for _, text := range did.Left {
+		e.left(n, "%s", text)
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.answer.Undecided += did.Undecided; did.Coordinator != "" {
+		e.answer.Coordinators++
+	}
+	e.answer.Volumes += len(did.Volumes)
+}
+
+// ask gives up on a node that stops answering probes.
+func (e *erasure) ask(ctx context.Context, n *eraseNode, call EraseCall) (Erased, error) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	silent := errs.E("", errs.Unavailable, "the node does not answer at %s", n.address)
+	wg.Go(func() {
+		for n.address != "" && pace.Sleep(ctx, eraseProbeEvery) == nil {
+			short, stop := context.WithTimeout(ctx, eraseProbeMax)
+			if _, err := e.Erasers.EraseAt(short, n.address, EraseCall{Step: EraseProbe}); err != nil {
+				cancel(silent)
+			}
+			stop()
+		}
+	})
+	did, err := e.Erasers.EraseAt(ctx, n.address, call)
+	if err != nil && (context.Cause(ctx) == silent || n.address != "" && call.Step == EraseCatchUp && errs.Is(err, errs.Unavailable)) {
+		err = silent
+	}
+	return did, err
+}
+
+// on names a node of a cluster.
+func (e *erasure) on(n *eraseNode) string {
+	if e.Remote == nil {
+		return ""
+	}
+	return " on " + n.name
+}
+
+func (e *erasure) left(n *eraseNode, format string, args ...any) {
+	text := strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")
+	if e.Remote != nil {
+		text = n.name + ": " + text
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.answer.Left = append(e.answer.Left, text)
+}

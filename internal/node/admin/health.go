@@ -1,0 +1,377 @@
+package admin
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/coordinator/member"
+	"minikv/internal/config"
+	"minikv/internal/errs"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// lagMax is how many entries a coordinator may be behind before that is worth a word.
+const lagMax = 8192
+
+// report collects the problems of a status.
+type report struct{ problems []ops.Problem }
+
+// add reports a problem that no command resolves.
+func (r *report) add(kind ops.ProblemKind, format string, args ...any) {
+	r.addWithRemedy(kind, "", format, args...)
+}
+
+// addWithRemedy reports a problem with the command that resolves it, or "" if there is none.
+// Scripts run the command as it is: it has no placeholders, and errs.ShellWord quotes its
+// arguments.
+func (r *report) addWithRemedy(kind ops.ProblemKind, remedy, format string, args ...any) {
+	r.problems = append(r.problems, ops.Problem{Code: kind.Code, Health: kind.Health, Message: fmt.Sprintf(format, args...), Remedy: remedy})
+}
+
+// conclude sets the problems of a status, their messages as its reasons, and its health.
+func (r *report) conclude(a *ops.StatusAnswer) {
+	a.Health, a.Reasons, a.Problems = ops.Healthy, []string{}, append([]ops.Problem{}, r.problems...)
+	for _, p := range r.problems {
+		a.Reasons = append(a.Reasons, p.Message)
+		if a.Health != ops.Unavailable {
+			a.Health = p.Health
+		}
+	}
+}
+
+// judge finds the problems of a status, and sets its health.
+func judge(a *ops.StatusAnswer, l *metapb.Layout) {
+	r := new(report)
+	for _, lack := range a.Waiting {
+		r.add(ops.ProblemClusterWaiting, "waiting for the cluster: %s", lack)
+	}
+	if a.Leader != "" && a.Cluster == "" && len(a.Waiting) == 0 { // what it waits for is looked up only now and then
+		r.add(ops.ProblemClusterUninitialized, "the cluster is not initialized yet: nothing can be read or written")
+	}
+	if a.Searching {
+		r.add(ops.ProblemRestoreSearching, "the store was restored, and is searching its volumes for the data: some objects may be unreadable until it is done")
+	}
+	judgeCoordinators(a, r)
+	judgeReplicas(a, r)
+	judgeMetadata(a, r)
+	judgeNodes(a, r)
+	judgeCopies(a, r)
+	judgeClocks(a, r)
+	judgeDisks(a, r)
+	judgeVolumes(a, l, r)
+	judgeShards(a, l, r)
+	judgePools(a, l, r)
+	judgeMoves(a, l, r)
+	judgeFailureDomains(a, l, r)
+	judgeRoom(a, r)
+	judgeWorkers(a, r)
+	judgeBucketWorkers(a, r)
+	judgeDamage(a, l, r)
+	if a.Searching {
+		r.awaitSearch()
+	}
+	r.conclude(a)
+}
+
+// awaitSearch withholds the remedies that give up a volume. Until the search of a restored store
+// has ended, they follow from the shard table of the backup.
+func (r *report) awaitSearch() {
+	kinds := []ops.ProblemKind{
+		ops.ProblemVolumeGone, ops.ProblemVolumeUnreachable, ops.ProblemShardsUnreadable, ops.ProblemShardsReadOnly,
+		ops.ProblemNoWritableShard, ops.ProblemPoolUnreadable, ops.ProblemPoolDegraded,
+	}
+	for i := range r.problems {
+		if p := &r.problems[i]; slices.ContainsFunc(kinds, func(k ops.ProblemKind) bool { return k.Code == p.Code }) {
+			p.Remedy, p.Message = "", p.Message+". The backup may be outdated here: remove no volume, and declare none lost, until the search has ended"
+		}
+	}
+}
+
+// untilFree says what a full disk waits for; nothing of nodes that do not tell.
+func untilFree(lacking uint64) string {
+	if lacking == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" until %s more are free", ops.BytesText(lacking))
+}
+
+// judgeRoom says what comes back by itself where a disk is full.
+func judgeRoom(a *ops.StatusAnswer, r *report) {
+	full := slices.ContainsFunc(a.Coordinators, func(c ops.StatusCoordinator) bool { return c.StorageFull }) ||
+		slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Full })
+	if !full || a.Counts == nil {
+		return
+	}
+	if text := ops.ComesBack(a.Counts.QueuedBytes, time.UnixMilli(a.Counts.QueuedDueMs)); text != "" {
+		r.add(ops.ProblemSpacePending, "%s", text)
+	}
+}
+
+func judgeCoordinators(a *ops.StatusAnswer, r *report) {
+	var commit uint64
+	for _, c := range a.Coordinators {
+		if c.State == "leader" {
+			commit = max(commit, c.CommitIndex)
+		}
+	}
+	switch {
+	case a.Leader == "":
+		r.add(ops.ProblemNoLeader, "the cluster has no leader: nothing can be read or written%s", lostMajority(a))
+	case a.Counts == nil:
+		r.add(ops.ProblemLeaderUnreachable, "the leader %s is unreachable", a.Leader)
+	}
+	for _, c := range a.Coordinators {
+		switch {
+		case !c.Up:
+			r.add(ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, because(c.Cause))
+		case !c.Voter && c.Address == "" && c.AppliedIndex > 0 && a.Leader != "": // it was removed, and its node goes on
+			a.Notes = append(a.Notes, removedCoordinatorNote(a, c.Node))
+		case !c.Voter:
+			r.add(ops.ProblemCoordinatorNotVoter, "coordinator %s is not a voter yet", c.Node)
+		case a.Leader != "" && c.State != "leader" && (c.State == "candidate" || c.CommitIndex == 0 && commit > 0):
+			// Its node may have come back at another address. Who stops the next one now stops the cluster.
+			r.add(ops.ProblemCoordinatorNoContact, "coordinator %s has no contact with the leader %s yet", c.Node, a.Leader)
+		case commit > c.AppliedIndex+lagMax:
+			r.add(ops.ProblemCoordinatorBehind, "coordinator %s is %d entries behind", c.Node, commit-c.AppliedIndex)
+		}
+		switch {
+		case c.StorageFull && c.State == "leader":
+			note, remedy := leaderSuccessor(a)
+			r.addWithRemedy(ops.ProblemLeaderFull, remedy, "the disk of the leader %s is full: writes are refused%s%s", c.Node, untilFree(c.SpaceLacking), note)
+		case c.StorageFull:
+			r.add(ops.ProblemCoordinatorFull, "the disk of coordinator %s is full%s; it will not lead while another voter has free space", c.Node, untilFree(c.SpaceLacking))
+		}
+	}
+}
+
+// removedCoordinatorNote says how a removed coordinator returns. minikv node add brings back only
+// the volumes of its node.
+func removedCoordinatorNote(a *ops.StatusAnswer, node string) string {
+	command := "minikv raft add with its RPC address"
+	if i := slices.IndexFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == node && n.Address != "" }); i >= 0 {
+		command = "minikv raft add " + errs.ShellWord(a.Nodes[i].Address)
+	}
+	return fmt.Sprintf("coordinator %s is running, but was removed and does not vote: to use it again, run %s", node, command)
+}
+
+// leaderSuccessor says whether another coordinator can take over from a leader with a full disk,
+// and returns the command that makes it the leader.
+func leaderSuccessor(a *ops.StatusAnswer) (note, remedy string) {
+	if len(a.Coordinators) < 2 {
+		return "", ""
+	}
+	for _, c := range a.Coordinators {
+		if c.Up && c.Voter && !c.StorageFull {
+			remedy = "minikv raft transfer " + errs.ShellWord(c.Node)
+			return fmt.Sprintf("; %s has free space: if leadership does not move within seconds, run %s", c.Node, remedy), remedy
+		}
+	}
+	return "; no other reachable voter has free space", ""
+}
+
+// lostMajority says what helps when too few coordinators are left to elect a leader.
+func lostMajority(a *ops.StatusAnswer) string {
+	voters, up := 0, 0
+	for _, c := range a.Coordinators {
+		if c.Voter {
+			voters++
+			if c.Up {
+				up++
+			}
+		}
+	}
+	if voters < 2 || up > voters/2 {
+		return ""
+	}
+	return fmt.Sprintf("; %d of %d coordinators are reachable, but a quorum needs a majority: start the others. If their data is permanently lost, "+
+		"minikv restore --from-coordinator recovers the store from a remaining one", up, voters)
+}
+
+// judgeNodes tells of nodes that neither a coordinator nor a volume tells of, and of what an
+// operator has set in two ways.
+func judgeNodes(a *ops.StatusAnswer, r *report) {
+	for _, n := range a.Nodes {
+		judgeCertificates(&n, time.Now(), r)
+		if n.Keyring != "" {
+			r.add(ops.ProblemKeyringLocked, "gateway %s rejects the access keys of stored users and cannot decrypt objects: %s", n.Node, n.Keyring)
+		}
+		if !n.Up && slices.Equal(n.Roles, []string{config.RoleGateway}) {
+			r.add(ops.ProblemGatewaySilent, "gateway %s has sent no heartbeat for %.0f s", n.Node, n.Silent)
+		}
+	}
+	for _, d := range a.Differences {
+		var groups []string
+		for _, g := range d.Groups {
+			groups = append(groups, strings.Join(g, ", "))
+		}
+		r.add(ops.ProblemSettingsDiffer, "nodes have different values of %s: %s", d.Setting, strings.Join(groups, " | "))
+	}
+}
+
+// successor is another volume of the node of a volume, one that is up: the node has come back with
+// another data directory.
+func successor(a *ops.StatusAnswer, of *ops.StatusVolume) (number uint32) {
+	for _, v := range a.Volumes {
+		if v.Node == of.Node && v.Number != of.Number && v.Up {
+			number = v.Number
+		}
+	}
+	return number
+}
+
+// judgeUnreachable reports a volume that does not answer, unless nobody needs it any more.
+func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume, r *report) {
+	name, giveUp := fmt.Sprintf("volume %d on %s", v.Number, v.Node), giveUpCommand(a, l, v.Number)
+	unneeded := v.Shards == 0 && a.Counts != nil && a.Counts.UnderReplicated == 0
+	next := successor(a, v)
+	switch lost := declaredLost(l, v.Number); {
+	case lost && v.Shards > 0:
+		r.add(ops.ProblemVolumeLost, "%s was declared lost, with %d shards to rebuild%s", name, v.Shards, outlook(a.Rebalance))
+	case lost && lastCopies(a.Rebalance, v.Number) > 0:
+		r.add(ops.ProblemVolumeLost, "%s has the only copy of %d blobs; minikv verify names their objects. If it can be read again, bring it back; "+
+			"to give them up, run %s --force", name, lastCopies(a.Rebalance, v.Number), removeCommand(a, v.Number))
+	case lost, unneeded && next > 0:
+	case unneeded && slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == v.Node && n.Up }): // it may have just joined
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, because(v.Cause))
+	case unneeded:
+		remedy := removeCommand(a, v.Number)
+		if !slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return w.Node == v.Node && w.Shards > 0 }) {
+			remedy = "minikv node remove " + errs.ShellWord(v.Node)
+		}
+		r.addWithRemedy(ops.ProblemVolumeUnreachable, remedy, "%s is unreachable%s; no data depends on it: remove it with %s", name, because(v.Cause), remedy)
+	case next > 0 && a.Leader != "" && (next > v.Number || hasSeveralDisks(a.Disks, v.Node)): // only the leader knows the disks of a node
+		why, way := fmt.Sprintf("restarted with a different data directory, which has volume %d", next), "Bring it back: other volumes cannot replace it"
+		if hasSeveralDisks(a.Disks, v.Node) {
+			why = "no longer has its disk"
+		}
+		if giveUp != "" {
+			way = "To rebuild its data from the other volumes now, run " + giveUp
+		}
+		r.addWithRemedy(ops.ProblemVolumeGone, giveUp, "volume %d is gone: %s %s. %s", v.Number, v.Node, why, way)
+	case giveUp != "":
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s. Start its node; if it is permanently lost, run %s", name, because(v.Cause), giveUp)
+	default:
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, because(v.Cause))
+	}
+}
+
+func judgeVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
+	for _, v := range a.Volumes {
+		switch {
+		case reportedByDisk(a, v.Number):
+		case !v.Up:
+			judgeUnreachable(a, l, &v, r)
+		case v.Full:
+			r.add(ops.ProblemVolumeFull, "volume %d on %s is full: it accepts no new blobs%s", v.Number, v.Node, untilFree(v.SpaceLacking))
+		}
+		if v.Damaged > 0 {
+			r.addWithRemedy(ops.ProblemVolumeDamaged, "minikv verify --deep --repair", "%d damaged ranges of volume %d on %s cannot be read: "+
+				"run minikv verify --deep --repair to find out what they held", v.Damaged, v.Number, v.Node)
+		}
+	}
+}
+
+// judgeShards counts the shards that cannot be read, or not be written.
+func judgeShards(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
+	up, roomy := map[uint32]bool{}, map[uint32]bool{}
+	for _, v := range a.Volumes {
+		up[v.Number], roomy[v.Number] = v.Up, v.Up && !v.Full
+	}
+	unread, unwritten, silent, awaited, few := 0, 0, 0, 0, 0
+	for _, s := range l.GetShards() {
+		if len(s.Members) < int(a.Replicas) {
+			few++
+		}
+		readable, writable, answer := false, 0, 0
+		for _, m := range s.Members {
+			readable = readable || up[m]
+			if up[m] {
+				answer++
+			}
+			if roomy[m] {
+				writable++
+			}
+		}
+		for _, m := range s.Leaving {
+			readable = readable || up[m]
+		}
+		if !readable {
+			unread++
+		}
+		if writable < len(s.Members)/2+1 {
+			unwritten++
+		}
+		if answer < len(s.Members)/2+1 {
+			silent++
+			if slices.ContainsFunc(s.Members, func(m uint32) bool { return !up[m] && !declaredLost(l, m) }) {
+				awaited++
+			}
+		}
+	}
+	if unread > 0 {
+		r.add(ops.ProblemShardsUnreadable, "%d of %d shards have no reachable volume: their objects cannot be read. "+
+			"Start the volumes that are down; if they are permanently lost, run minikv restore --lost-volumes", unread, len(l.GetShards()))
+	}
+	if few > 0 {
+		r.add(ops.ProblemShardsUnderReplicated, "%d of %d shards still have fewer than %d replicas%s", few, len(l.GetShards()), a.Replicas, outlook(a.Rebalance))
+	}
+	if unwritten == 0 {
+		return
+	}
+	kind := ops.ProblemShardsReadOnly // writes go to other shards
+	if unwritten == len(l.GetShards()) {
+		kind = ops.ProblemNoWritableShard
+	}
+	way := ""
+	switch {
+	case silent <= unread:
+	case awaited > 0:
+		way = ". Bring those volumes back. If they are permanently lost, replace their disks with minikv disk add --replace, or remove them with " +
+			"minikv node remove --force: the shards are then rebuilt from their last replicas"
+	default:
+		way = ". They accept writes again once they are rebuilt" + outlook(a.Rebalance)
+	}
+	r.add(kind, "%d of %d shards accept no writes: most of their volumes are unreachable or full%s", unwritten, len(l.GetShards()), way)
+}
+
+// judgeReplicas tells of coordinators whose metadata differ, or that have what the others have
+// lost.
+func judgeReplicas(a *ops.StatusAnswer, r *report) {
+	var same []string
+	for _, c := range a.Coordinators {
+		if c.Metadata == "same" {
+			same = append(same, c.Node)
+		}
+	}
+	for _, c := range a.Coordinators {
+		if c.KeptFrom > 0 {
+			r.add(ops.ProblemCoordinatorHalted, "coordinator %s has acknowledged writes that the others have lost, and has halted to preserve them: "+
+				"see \"Acknowledged writes that were lost\" in docs/guides/backup.md", c.Node)
+		}
+		if c.LostEntries > 0 {
+			r.add(ops.ProblemWritesLost, "the coordinators have lost acknowledged writes, at least %d entries of the Raft log: start the coordinators that are down, "+
+				"and see \"Acknowledged writes that were lost\" in docs/guides/backup.md", c.LostEntries)
+		}
+		if c.Metadata == "differs" {
+			r.add(ops.ProblemMetadataDiffers, "the metadata of coordinator %s differs from that of %s: %s", c.Node, strings.Join(same, ", "), c.Remedy)
+		}
+	}
+}
+
+func judgeCopies(a *ops.StatusAnswer, r *report) {
+	for _, x := range a.Copies {
+		r.add(ops.ProblemDataDirectoryCopied, "%s and %s run with copies of the same data directory; the second is rejected: stop it permanently", x.First, x.Second)
+	}
+}
+
+func judgeClocks(a *ops.StatusAnswer, r *report) {
+	for _, n := range a.Nodes {
+		if d := time.Duration(n.ClockAhead * float64(time.Second)); n.Up && math.Abs(n.ClockAhead) >= member.ClockWorth.Seconds() {
+			r.add(ops.ProblemClockSkew, "%s's clock is %s the other nodes'", n.Node, member.AheadText(d))
+		}
+	}
+}

@@ -1,0 +1,30 @@
+package admin
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/coordinator/meta"
+	"minikv/coordinator/rebalance"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// A node that was removed by force and has returned is the target that the rebuild lacks.
+func TestBlockedRebuildPointsToARemovedVolumeThatRuns(t *testing.T) {
+	l := &metapb.Layout{
+		Volumes: []*metapb.VolumeRow{{Number: 3, State: meta.VolumeRemoved}},
+		Shards:  []*metapb.ShardRow{{Members: []uint32{3}}},
+	}
+	for up, remedy := range map[bool]string{false: "", true: "minikv node add 3"} {
+		r := new(report)
+		judgeMoves(&ops.StatusAnswer{
+			Replicas:  3,
+			Volumes:   []ops.StatusVolume{{Number: 3, Node: "n3", Up: up, Shards: 1}},
+			Rebalance: &ops.RebalanceAnswer{Blocks: []ops.RebalanceBlock{{Cause: rebalance.CauseNoTarget, Moves: 1, Rebuilds: 1}}},
+		}, l, r)
+		require.Len(t, r.problems, 1)
+		require.Equal(t, remedy, r.problems[0].Remedy)
+	}
+}

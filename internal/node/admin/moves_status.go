@@ -1,0 +1,160 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+
+	"minikv/coordinator/meta"
+	"minikv/coordinator/rebalance"
+	"minikv/internal/errs"
+	"minikv/internal/layout"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+const (
+	movesPaused  = "paused"
+	resumeRemedy = "minikv rebalance resume"
+)
+
+// obstacle says what keeps the moves from finishing by themselves, or returns "". moves may be nil.
+func obstacle(moves *ops.RebalanceAnswer) string {
+	switch {
+	case moves == nil:
+		return "no moves run without a leader"
+	case moves.State == movesPaused:
+		return "moves are paused: run " + resumeRemedy
+	}
+	for _, b := range moves.Blocks {
+		if b.Cause != rebalance.CauseMeasuring {
+			return "moves are blocked: " + b.Detail
+		}
+	}
+	return ""
+}
+
+// outlook ends a sentence about data that has to move. It advises to wait only if that helps.
+func outlook(moves *ops.RebalanceAnswer) string {
+	if why := obstacle(moves); why != "" {
+		return ", but " + why
+	}
+	return ": wait, or see minikv rebalance status"
+}
+
+// lastCopies is the number of blobs that keep an empty volume from being removed.
+func lastCopies(moves *ops.RebalanceAnswer, volume uint32) int64 {
+	if moves != nil {
+		for _, v := range moves.Volumes {
+			if v.Volume == volume {
+				return v.LastCopies
+			}
+		}
+	}
+	return 0
+}
+
+// reachable returns a function that reports whether a volume serves reads.
+func reachable(a *ops.StatusAnswer, l *metapb.Layout) func(volume uint32) bool {
+	up := map[uint32]bool{}
+	for _, v := range a.Volumes {
+		up[v.Number] = v.Up
+	}
+	for _, v := range l.GetVolumes() {
+		up[v.Number] = up[v.Number] && v.State != meta.VolumeRemoved
+	}
+	return func(volume uint32) bool { return up[volume] }
+}
+
+func declaredLost(l *metapb.Layout, volume uint32) bool {
+	return slices.ContainsFunc(l.GetVolumes(), func(v *metapb.VolumeRow) bool { return v.Number == volume && meta.DeclaredLost(v) })
+}
+
+// removeCommand returns the command that removes one volume.
+func removeCommand(a *ops.StatusAnswer, volume uint32) string {
+	return "minikv node remove " + volumeArgument(a, volume)
+}
+
+// volumeArgument returns the shell word by which minikv node names a volume.
+func volumeArgument(a *ops.StatusAnswer, volume uint32) string {
+	name := fmt.Sprint(volume)
+	if slices.ContainsFunc(a.Volumes, func(v ops.StatusVolume) bool { return v.Node == name }) {
+		name = "#" + name
+	}
+	return errs.ShellWord(name)
+}
+
+// giveUpCommand returns the command that declares an unreachable volume lost, or "" if it would be
+// refused: without a leader, or because some data is on none of the reachable volumes.
+func giveUpCommand(a *ops.StatusAnswer, l *metapb.Layout, volume uint32) string {
+	up := reachable(a, l)
+	if a.Leader == "" || slices.ContainsFunc(l.GetPools(), func(p *metapb.PoolRow) bool { return layout.HealthOf(l, p.Pool, up, nil).Unreadable > 0 }) {
+		return ""
+	}
+	return removeCommand(a, volume) + " --force"
+}
+
+// judgeMoves reports rebuilds that do not finish by themselves. Other moves that wait cost no
+// redundancy, and stay notes.
+func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
+	up, moves := reachable(a, l), a.Rebalance
+	lacks := func(row *metapb.ShardRow) bool {
+		return !layout.IsSlot(row.Shard) && len(row.Members) < int(a.Replicas) || slices.ContainsFunc(row.Members, func(v uint32) bool { return !up(v) })
+	}
+	if moves == nil || !slices.ContainsFunc(layout.All(l), lacks) {
+		return
+	}
+	if moves.State == movesPaused && moves.Rebuilds > 0 {
+		r.addWithRemedy(ops.ProblemRebuildPaused, resumeRemedy, "%d shard moves would restore redundancy, but %s", moves.Rebuilds, obstacle(moves))
+	}
+	for _, b := range moves.Blocks {
+		if b.Rebuilds == 0 || b.Cause == rebalance.CauseMeasuring {
+			continue
+		}
+		remedy := ""
+		if i := slices.IndexFunc(a.Volumes, func(v ops.StatusVolume) bool {
+			return !v.Up && v.Shards > 0 && !declaredLost(l, v.Number) && !reportedByDisk(a, v.Number)
+		}); i >= 0 && b.Cause == rebalance.CauseUnconfirmed {
+			remedy = giveUpCommand(a, l, a.Volumes[i].Number)
+		}
+		text := rebalance.Block{Cause: rebalance.Cause{Detail: b.Detail}, Moves: b.Moves}.String()
+		a.Notes = slices.DeleteFunc(a.Notes, func(note string) bool { return note == text })
+		if i := slices.IndexFunc(a.Volumes, func(v ops.StatusVolume) bool {
+			return v.Up && v.Shards > 0 && slices.ContainsFunc(l.GetVolumes(), func(row *metapb.VolumeRow) bool {
+				return row.Number == v.Number && row.State == meta.VolumeRemoved
+			})
+		}); i >= 0 && b.Cause == rebalance.CauseNoTarget {
+			remedy = "minikv node add " + volumeArgument(a, a.Volumes[i].Number)
+			text += fmt.Sprintf(". Volume %d on %s was removed, but is running: to use it again, run %s", a.Volumes[i].Number, a.Volumes[i].Node, remedy)
+		}
+		r.addWithRemedy(ops.ProblemRebuildBlocked, remedy, "%s", text)
+	}
+}
+
+// roomyPercent is the fill up to which a disk surely accepts the moves of a rebalancing.
+const roomyPercent = 85
+
+// judgeFailureDomains reports data that a zone or node would take with it, although the store has
+// enough of them to prevent that.
+func judgeFailureDomains(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
+	crowded, moves := layout.Crowded(l, meta.TakesShards), a.Rebalance
+	if crowded == 0 || moves == nil {
+		return
+	}
+	roomy := func(row *metapb.VolumeRow) bool {
+		return meta.TakesShards(row) && !slices.ContainsFunc(moves.Volumes, func(v ops.RebalanceVolume) bool {
+			return v.Volume == row.Number && v.DiskPercent > roomyPercent
+		})
+	}
+	remedy, way := "", ". Rebalancing spreads them"+outlook(moves)
+	switch {
+	case moves.State == movesPaused:
+		remedy = resumeRemedy
+	case moves.Moving+moves.Planned+moves.Blocked > 0:
+	case layout.Crowded(l, roomy) == 0:
+		way = ". The disks of the other zones or nodes are too full to take them: add a disk there, or free disk space"
+	default:
+		remedy = "minikv rebalance start"
+		way = ". Run " + remedy + " to spread them now"
+	}
+	r.addWithRemedy(ops.ProblemFailureDomainShared, remedy, "%d shards or groups have too many of their replicas or pieces in one zone or on one node%s", crowded, way)
+}

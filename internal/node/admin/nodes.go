@@ -1,0 +1,162 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/coordinator"
+	"minikv/coordinator/meta"
+	"minikv/coordinator/rebalance"
+	"minikv/internal/config"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// nodeOps are the operations on nodes and moves; coord leads while they run, and v sees the
+// volumes.
+func nodeOps(coord *coordinator.Coordinator, v View) []ops.Handler {
+	n := nodeOperator{coord, v}
+	change := func(f func(context.Context, *ops.NodeRequest) error) func(context.Context, *ops.NodeRequest, ops.Progress) (*ops.NodeListAnswer, error) {
+		return func(ctx context.Context, r *ops.NodeRequest, _ ops.Progress) (*ops.NodeListAnswer, error) {
+			if err := f(ctx, r); err != nil {
+				return nil, err
+			}
+			return n.list(ctx)
+		}
+	}
+	set := func(s *metapb.SetRebalance) func(context.Context, *ops.None, ops.Progress) (*ops.RebalanceAnswer, error) {
+		return func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.RebalanceAnswer, error) {
+			return n.rebalance(ctx, s)
+		}
+	}
+	return []ops.Handler{
+		ops.NodeList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.NodeListAnswer, error) {
+			return n.list(ctx)
+		}),
+		ops.NodeAdd.Handle(change(func(ctx context.Context, r *ops.NodeRequest) error { return coord.AddNode(ctx, r.Node) })),
+		ops.NodeDrain.Handle(change(func(ctx context.Context, r *ops.NodeRequest) error { return coord.DrainNode(ctx, r.Node) })),
+		ops.NodeRemove.Handle(n.remove),
+		ops.NodeWeight.Handle(n.setWeight),
+		ops.RebalanceStatus.Handle(set(&metapb.SetRebalance{})),
+		ops.RebalancePlan.Handle(n.plan),
+		ops.RebalanceStart.Handle(set(&metapb.SetRebalance{Running: proto.Bool(true), Paused: proto.Bool(false)})),
+		ops.RebalancePause.Handle(set(&metapb.SetRebalance{Paused: proto.Bool(true)})),
+		ops.RebalanceResume.Handle(set(&metapb.SetRebalance{Paused: proto.Bool(false)})),
+		ops.RebalanceLimit.Handle(func(ctx context.Context, r *ops.RebalanceLimitRequest, _ ops.Progress) (*ops.RebalanceAnswer, error) {
+			return n.rebalance(ctx, &metapb.SetRebalance{BytesPerSecond: &r.BytesPerSecond})
+		}),
+	}
+}
+
+type nodeOperator struct {
+	coord *coordinator.Coordinator
+	view  View
+}
+
+func (n nodeOperator) setWeight(ctx context.Context, r *ops.NodeWeightRequest, _ ops.Progress) (a *ops.NodeListAnswer, err error) {
+	change := ""
+	if r.Weight != nil && *r.Weight == 0 {
+		if change, err = n.coord.NarrowPool(ctx, r.Node); err != nil {
+			return nil, err
+		}
+	}
+	if err := n.coord.SetWeight(ctx, r.Node, r.Weight); err != nil {
+		return nil, err
+	}
+	if a, err = n.list(ctx); err == nil && change != "" {
+		a.Warnings = []string{change}
+	}
+	return a, err
+}
+
+// remove forgets a node, and says what only it had.
+func (n nodeOperator) remove(ctx context.Context, r *ops.NodeRequest, _ ops.Progress) (*ops.NodeListAnswer, error) {
+	lost, err := n.coord.RemoveNode(ctx, r.Node, r.Force)
+	if err != nil {
+		return nil, err
+	}
+	a, err := n.list(ctx)
+	if err == nil && lost.Count > 0 {
+		a.Lost = &ops.LostBlobs{Blobs: lost.Count}
+		for _, id := range lost.Some {
+			a.Lost.Some = append(a.Lost.Some, id.String())
+		}
+	}
+	return a, err
+}
+
+func (n nodeOperator) list(ctx context.Context) (*ops.NodeListAnswer, error) {
+	all, err := n.coord.Volumes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	total := 0.0
+	for _, v := range all {
+		if v.Row.State == meta.VolumeIn {
+			total += rebalance.VolumeOf(v.Row).Weight
+		}
+	}
+	a := &ops.NodeListAnswer{Nodes: n.nodes(ctx, all), Volumes: []ops.NodeVolume{}}
+	for _, v := range all {
+		x := ops.NodeVolume{
+			Volume: v.Row.Number, ID: hex.EncodeToString(v.Row.Id), Node: cmp.Or(v.Row.Node, Alone), Zone: v.Row.Zone, Address: v.Row.Address,
+			State: meta.VolumeStateText(v.Row.State), Health: string(v.Health), SilentMs: v.Silent.Milliseconds(), Shards: v.Shards,
+			Joining: v.Joining, Kept: v.Kept, Capacity: v.Row.Capacity, Missing: v.Missing,
+			WeightSet: v.Row.Weight,
+		}
+		if v.Row.State == meta.VolumeIn && total > 0 {
+			x.Weight = rebalance.VolumeOf(v.Row).Weight / total
+		}
+		if v.Last != nil {
+			x.Free, x.Used, x.Blobs, x.Full = v.Last.DiskFree, v.Last.Used, v.Last.Blobs, v.Last.Full
+		} else if st, err := n.view.VolumeStats(ctx, v.Row.Number); err == nil { // in a process alone volumes tell nobody
+			x.Free, x.Used, x.Blobs, x.Full = st.DiskFree, st.SegmentBytes, st.Blobs, st.Full
+		}
+		a.Volumes = append(a.Volumes, x)
+	}
+	noteSuccessors(a.Volumes)
+	if known, err := n.view.Nodes(ctx); err == nil && slices.ContainsFunc(a.Volumes, func(v ops.NodeVolume) bool { return v.Note != "" }) {
+		moves, _ := n.rebalance(ctx, &metapb.SetRebalance{})
+		noteDisks(a.Volumes, describeDisks(known, n.view.CurrentLayout(ctx), nil, moves))
+	}
+	return a, nil
+}
+
+// nodes are those that the leader has heard of and those of the volumes.
+func (n nodeOperator) nodes(ctx context.Context, volumes []coordinator.VolumeStatus) []ops.StatusNode {
+	list := nodeList{}
+	known, err := n.view.Nodes(ctx)
+	if err == nil { // else it no longer leads
+		for _, k := range known.Nodes {
+			x := knownNode(k)
+			list[k.Node] = &x
+		}
+	}
+	for _, v := range volumes {
+		if v.Row.State != meta.VolumeRemoved || v.Shards > 0 {
+			list.role(cmp.Or(v.Row.Node, Alone), v.Row.Address, config.RoleVolume, "", v.Health == coordinator.Up)
+		}
+	}
+	return list.sorted()
+}
+
+// noteSuccessors notes which volumes are silent while their node has another one that is up: it
+// came back with another data directory.
+func noteSuccessors(all []ops.NodeVolume) {
+	for i := range all {
+		v := &all[i]
+		if v.Health == string(coordinator.Up) || v.State == meta.VolumeStateText(meta.VolumeRemoved) {
+			continue
+		}
+		for _, w := range all {
+			if w.Node == v.Node && w.Health == string(coordinator.Up) && w.Volume != v.Volume {
+				v.Note = fmt.Sprintf("gone: %s restarted with a different data directory, which has volume %d", v.Node, w.Volume)
+			}
+		}
+	}
+}

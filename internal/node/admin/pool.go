@@ -1,0 +1,148 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"minikv/coordinator"
+	"minikv/coordinator/consensus"
+	"minikv/coordinator/meta"
+	"minikv/internal/layout"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/proto/metapb"
+)
+
+// poolOps are the operations on pools; coord leads while they run.
+func poolOps(coord *coordinator.Coordinator, v View) []ops.Handler {
+	return []ops.Handler{
+		ops.PoolList.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.PoolListAnswer, error) {
+			return poolList(ctx, coord, v)
+		}),
+		ops.PoolSetReplication.Handle(func(ctx context.Context, q *ops.PoolReplicationRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
+			warnings, err := coord.SetReplication(ctx, coordinator.ReplicationChange{
+				Pool: q.Pool, Replication: q.Replication, Fewer: q.Yes, Crowded: q.Force,
+			})
+			if err != nil {
+				return nil, err
+			}
+			a, err := poolList(ctx, coord, v)
+			if err == nil {
+				a.Warnings = warnings
+			}
+			return a, err
+		}),
+		ops.PoolAdd.Handle(func(ctx context.Context, q *ops.PoolAddRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
+			code, warnings, err := coord.AddPool(ctx, coordinator.PoolRequest{Code: q.Code, Default: q.Default, Confirmed: q.Yes})
+			if err != nil {
+				return nil, err
+			}
+			a, err := poolList(ctx, coord, v)
+			if err != nil {
+				return nil, err
+			}
+			if a.Warnings = warnings; !slices.ContainsFunc(a.Pools, func(p ops.Pool) bool { return p.Pool == uint32(code) && p.Default }) {
+				a.Warnings = append(a.Warnings, fmt.Sprintf("to store new objects in the pool, run minikv storage set [BUCKET] --code %v", code))
+			}
+			return a, nil
+		}),
+		ops.PoolRemove.Handle(func(ctx context.Context, q *ops.PoolRemoveRequest, _ ops.Progress) (*ops.PoolListAnswer, error) {
+			if err := coord.RemovePool(ctx, q.Code); err != nil {
+				return nil, err
+			}
+			return poolList(ctx, coord, v)
+		}),
+	}
+}
+
+func poolList(ctx context.Context, coord *coordinator.Coordinator, v View) (*ops.PoolListAnswer, error) {
+	l, reports, err := coord.Pools(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a := &ops.PoolListAnswer{Pools: []ops.Pool{}}
+	if code := coordinator.SuggestCode(l); code != 0 {
+		a.Suggested = code.String()
+	}
+	survival := func(s layout.Survival) ops.PoolSurvival {
+		return ops.PoolSurvival{Disks: s.Volumes, Nodes: s.Nodes, Zones: s.Zones, Text: survivalText(s, l)}
+	}
+	for _, r := range reports {
+		code, replicas := object.Code(r.Row.Pool), &reports[0]
+		x := poolOf(r.Row, slices.DeleteFunc(slices.Clone(layout.All(l)), func(s *metapb.ShardRow) bool { return layout.PoolOf(s.Shard) != r.Row.Pool }))
+		x.Code, x.Default, x.Overhead = code.String(), l.GetCluster().GetDefaultPool() == r.Row.Pool, layout.Overhead(r.Row)
+		x.Stripes, x.Bytes, x.UsableBytes, x.Degraded = r.Stats.GetStripes(), r.Stats.GetBytes(), r.Usable, r.Present.Degraded
+		x.Whole, x.Present = survival(r.Whole), survival(r.Present.Survival)
+		a.Pools = append(a.Pools, x)
+		if r.Whole != r.Code {
+			a.Notes = append(a.Notes, fmt.Sprintf("The code %v alone %s, but small blobs and the ends of large objects have only %s; "+
+				"%s.", code, survivalText(r.Code, l), counted(int(replicas.Row.Replication), "replica"), replicationAdvice(&r, replicas)))
+		}
+		if code != 0 && !hasSpare(l, code) {
+			a.Notes = append(a.Notes, fmt.Sprintf("The pool %v has no spare disk: it is rebuilt only after a lost disk is replaced, "+
+				"and new objects are stored as replicas while a disk is away.", code))
+		}
+	}
+	if note := coordinatorNote(coord, l); note != "" {
+		a.Notes = append(a.Notes, note)
+	}
+	return a, limitByMetadata(ctx, a, l, coord, v)
+}
+
+// replicationAdvice says how the replicated pool comes to survive as much as a coded one.
+func replicationAdvice(coded, replicas *coordinator.PoolReport) string {
+	if need := coded.Code.Volumes + 1; need > int(replicas.Row.Replication) {
+		return fmt.Sprintf("minikv pool set-replication %d changes that", need)
+	}
+	return "they survive as much once minikv rebalance status shows no moves"
+}
+
+// coordinatorNote says how many coordinators a store of several nodes can lose.
+func coordinatorNote(coord *coordinator.Coordinator, l *metapb.Layout) string {
+	members, err := coord.Members()
+	voters := len(slices.DeleteFunc(members, func(m consensus.Member) bool { return !m.Voter }))
+	switch {
+	case err != nil:
+	case voters > 1:
+		return fmt.Sprintf("The store stops serving when %d of its %d coordinators are lost, whatever its pools survive.", voters-voters/2, voters)
+	case slices.ContainsFunc(l.GetVolumes(), func(v *metapb.VolumeRow) bool { return v.Node != l.Volumes[0].Node }):
+		return "The store stops serving when its only coordinator is lost, whatever its pools survive."
+	}
+	return ""
+}
+
+// poolOf counts how far a pool's shards are.
+func poolOf(p *metapb.PoolRow, shards []*metapb.ShardRow) ops.Pool {
+	x := ops.Pool{Pool: p.Pool, Replication: p.Replication, Shards: p.Shards, BlobSize: p.BlobSize, State: "steady"}
+	for i, row := range shards {
+		n := len(row.Members)
+		if i == 0 {
+			x.MembersMin = n
+		}
+		x.MembersMin, x.MembersMax = min(x.MembersMin, n), max(x.MembersMax, n)
+		switch want := int(p.Replication); {
+		case n < want:
+			x.TooFew++
+		case n > want:
+			x.TooMany++
+		}
+		if meta.Moving(row) {
+			x.Moving++
+		}
+		for _, v := range row.Leaving {
+			if !slices.Contains(row.Members, v) {
+				x.Kept++
+			}
+		}
+	}
+	switch {
+	case x.TooFew > 0 && x.TooMany > 0:
+		x.State = "changing"
+	case x.TooFew > 0:
+		x.State = "raising"
+	case x.TooMany > 0:
+		x.State = "lowering"
+	}
+	return x
+}

@@ -1,0 +1,259 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"minikv/coordinator/member"
+	"minikv/coordinator/meta"
+	"minikv/internal/buildinfo"
+	"minikv/internal/config"
+	"minikv/internal/layout"
+	"minikv/internal/ops"
+	"minikv/internal/rpc"
+	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
+	"minikv/proto/volumepb"
+)
+
+// View is what a status is put together from.
+type View interface {
+	Self() (node string, roles []string)
+	Stats(ctx context.Context) (*metapb.StatsAnswer, error)
+	CurrentLayout(ctx context.Context) *metapb.Layout
+	Coordinators(ctx context.Context) []*coordpb.StatusReply
+	VolumeStats(ctx context.Context, number uint32) (*volumepb.StatsReply, error)
+	Nodes(ctx context.Context) (*coordpb.NodesReply, error) // as the leader knows them
+	Waiting() []string                                      // for what there to be a cluster
+	WhySilent(coordinator string) error                     // when its address was last asked; nil: it answered
+	Certificates() []*coordpb.Certificate                   // of this node, which no leader needs to tell
+}
+
+// StatsQuerier is an optional interface of a View. Without it, the status says how many replicas
+// are missing, but not what that means for their objects.
+type StatsQuerier interface {
+	QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error)
+}
+
+func queryStats(ctx context.Context, v View, q *metapb.StatsQuery) (*metapb.StatsAnswer, error) {
+	if querier, ok := v.(StatsQuerier); ok {
+		return querier.QueryStats(ctx, q)
+	}
+	return v.Stats(ctx)
+}
+
+func statusOp(p Parts, moves func(context.Context) *ops.RebalanceAnswer) ops.Handler {
+	return ops.Status.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StatusAnswer, error) {
+		a := statusNow(ctx, p.View, p.Config, moves)
+		if p.Notes != nil {
+			p.Notes(ctx, a)
+		}
+		return a, nil
+	})
+}
+
+// statusMax bounds one question for a status.
+const statusMax = time.Second
+
+// statusNow asks everyone at once; who does not answer in time is down.
+func statusNow(ctx context.Context, v View, cfg *config.Config, askMoves func(context.Context) *ops.RebalanceAnswer) *ops.StatusAnswer {
+	ctx, cancel := context.WithTimeout(ctx, 2*statusMax)
+	defer cancel()
+	layout := v.CurrentLayout(ctx)
+	a := &ops.StatusAnswer{Fsync: cfg.Fsync, Coordinators: []ops.StatusCoordinator{}, Nodes: []ops.StatusNode{}}
+	a.Version, _ = buildinfo.Get()
+	a.Node, _ = v.Self()
+	describeLayout(a, layout)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if s, err := queryStats(ctx, v, &metapb.StatsQuery{}); err == nil {
+			a.Counts, a.Lifecycle, a.ExpiryPaused = statusCounts(s), statusLifecycle(s.Walk), meta.ExpiryPaused(s)
+			a.Pools = statusPools(layout, s)
+			a.FailingWorkers, a.SoftDelete = statusWorkers(s.Failing), statusSoftDelete(layout.GetCluster(), s)
+			a.BucketWorkers = ops.DescribeWorkers(s.BucketWorkers)
+			a.WithoutStandby = withoutStandby(ctx, v, a.BucketWorkers)
+		}
+	})
+	var replies []*coordpb.StatusReply
+	wg.Go(func() {
+		replies = v.Coordinators(ctx)
+		a.Coordinators = statusCoordinators(replies, cfg)
+	})
+	wg.Go(func() { a.Volumes = statusVolumes(ctx, v, layout) })
+	var moves *ops.RebalanceAnswer
+	wg.Go(func() { moves = askMoves(ctx) })
+	var known *coordpb.NodesReply
+	wg.Go(func() { known, _ = v.Nodes(ctx) })
+	ownRing := "" // the leader hears of it only with the next heartbeat
+	if r, ok := v.(interface{ RingTrouble(context.Context) string }); ok {
+		wg.Go(func() { ownRing = r.RingTrouble(ctx) })
+	}
+	wg.Wait()
+	for _, c := range a.Coordinators {
+		if c.State == "leader" && c.Term >= a.Term {
+			a.Leader, a.Term = c.Node, c.Term
+		}
+	}
+	a.Nodes = statusNodes(a, v, known)
+	if i := slices.IndexFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == a.Node }); i >= 0 && ownRing != "" {
+		a.Nodes[i].Keyring = ownRing
+	}
+	explain(a, v, cfg)
+	describeStaging(a, layout.GetCluster(), cfg)
+	describeCompression(a, cfg)
+	a.CollectionPaused = layout.GetCluster().GetKeep()
+	a.Notes = append(a.Notes, expiryNotes(a, time.Now())...)
+	for _, r := range replies {
+		a.Searching = a.Searching || r.Searching && a.CollectionPaused
+		if r.ClockWarning != "" {
+			a.Notes = append(a.Notes, r.ClockWarning)
+		}
+	}
+	a.Differences = statusDifferences(known)
+	a.Copies = statusCopies(known)
+	describeMoves(a, moves)
+	if known != nil {
+		a.Disks = describeDisks(known, layout, a.Volumes, moves)
+	}
+	a.InDoubt = statusInDoubt(a, replies, known)
+	a.Waiting = v.Waiting()
+	for _, r := range replies {
+		if h := r.GetHeld(); h != nil && r.Ready && a.Counts != nil {
+			a.Counts.QueuedBytes, a.Counts.QueuedDueMs = h.DeletedBytes, h.DeletedDueMs
+			a.Counts.UploadBytes, a.Counts.UploadOldestMs, a.Counts.HeldMore = h.UploadBytes, h.UploadOldestMs, h.More
+		}
+	}
+	describeDamage(ctx, a, v, replies)
+	noteWeakReplicas(a, layout)
+	judge(a, layout)
+	return a
+}
+
+func describeLayout(a *ops.StatusAnswer, l *metapb.Layout) {
+	a.Cluster = hex.EncodeToString(l.GetCluster().GetId())
+	a.Epoch, a.Horizon, a.Level = l.GetCluster().GetEpoch(), l.GetCluster().GetHorizon(), l.GetCluster().GetLevel()
+	if len(l.GetPools()) > 0 {
+		p := l.Pools[0]
+		a.Shards, a.Replicas, a.BlobBytes = p.Shards, p.Replication, p.BlobSize
+	}
+}
+
+func statusCounts(s *metapb.StatsAnswer) *ops.StatusCounts {
+	return &ops.StatusCounts{
+		Buckets: s.Buckets, Objects: s.Objects, Bytes: s.Bytes, InlineObjects: s.InlineObjects, InlineBytes: s.InlineBytes, Uploads: s.Uploads,
+		StagedObjects: s.StagedObjects, StagedBytes: s.StagedBytes,
+		UnderReplicated: s.Missing, Queued: s.Queued, Sessions: s.Sessions,
+	}
+}
+
+func statusSoftDelete(c *metapb.ClusterRow, s *metapb.StatsAnswer) *ops.StatusSoftDelete {
+	return &ops.StatusSoftDelete{
+		DefaultSeconds: c.GetKeepS(), Objects: s.KeptRows, Bytes: s.KeptBytes, MetadataBytes: s.KeptMetadataBytes,
+		SnapshotBytes: s.SnapshotBytes, RestoreJobs: s.Restoring, Evicted: s.PushedOut,
+	}
+}
+
+func statusLifecycle(w *metapb.WalkRow) *ops.StatusLifecycle {
+	if w == nil {
+		return nil
+	}
+	expired := func(e *metapb.Expired) ops.StatusExpired {
+		return ops.StatusExpired{
+			Objects: e.GetObjects(), Versions: e.GetVersions(), Markers: e.GetMarkers(), Uploads: e.GetUploads(),
+			Bytes: e.GetBytes(), Kept: e.GetKept(),
+		}
+	}
+	return &ops.StatusLifecycle{
+		Bucket: w.Walk.GetBucket(), StartedMs: w.Walk.GetStartedMs(), EndedMs: w.Walk.GetEndedMs(),
+		Run: expired(w.Run), All: expired(w.All),
+	}
+}
+
+// statusCoordinators are those that answered, and the members of the group that did not.
+func statusCoordinators(replies []*coordpb.StatusReply, cfg *config.Config) []ops.StatusCoordinator {
+	all := []ops.StatusCoordinator{}
+	best := member.Newest(replies)
+	for _, r := range replies {
+		all = append(all, ops.StatusCoordinator{
+			Node: r.Node, Incarnation: r.Incarnation, State: strings.ToLower(r.State), Up: true, Term: r.Term, CommitIndex: r.CommitIndex,
+			AppliedIndex: r.AppliedIndex, LastIndex: r.LastIndex, SnapshotIndex: r.SnapshotIndex, StorageFull: r.StorageFull, SpaceLacking: r.SpaceLacking, Version: r.Version,
+			KeptFrom: r.KeptFrom, LostEntries: r.LostEntries, Damage: r.Damage, RepairFailed: r.RepairFailed,
+		})
+		if c := &all[len(all)-1]; c.State == "leader" && !r.Ready {
+			c.State = "candidate" // it was elected and has not applied what came before
+		}
+	}
+	for _, m := range best.GetServers() {
+		i := slices.IndexFunc(all, func(c ops.StatusCoordinator) bool { return c.Incarnation == m.Incarnation })
+		if i < 0 {
+			all = append(all, ops.StatusCoordinator{Node: nodeAt(cfg, m.Address), Incarnation: m.Incarnation, State: "down"})
+			i = len(all) - 1
+		}
+		all[i].Address, all[i].Voter = m.Address, m.Voter
+	}
+	if len(all) > 1 {
+		member.Compare(replies).Describe(all)
+	}
+	slices.SortFunc(all, func(a, b ops.StatusCoordinator) int {
+		return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Incarnation, b.Incarnation))
+	})
+	return all
+}
+
+// nodeAt is the name of the node at an address, as far as the configuration tells.
+func nodeAt(cfg *config.Config, addr string) string {
+	for _, p := range cfg.Cluster {
+		if p.Address == addr {
+			return p.Name
+		}
+	}
+	return addr
+}
+
+func statusVolumes(ctx context.Context, v View, l *metapb.Layout) []ops.StatusVolume {
+	shards := map[uint32]uint32{}
+	for _, s := range layout.All(l) {
+		for _, m := range s.Members {
+			shards[m]++
+		}
+	}
+	rows := slices.DeleteFunc(slices.Clone(l.GetVolumes()), func(row *metapb.VolumeRow) bool {
+		return row.State == meta.VolumeRemoved && shards[row.Number] == 0 // nobody's business any more
+	})
+	all := make([]ops.StatusVolume, len(rows))
+	var wg sync.WaitGroup
+	for i, row := range rows {
+		wg.Go(func() {
+			s := ops.StatusVolume{
+				Number: row.Number, ID: hex.EncodeToString(row.Id), Node: cmp.Or(row.Node, Alone), Zone: row.Zone, Address: row.Address,
+				State: "down", Shards: shards[row.Number], Capacity: row.Capacity,
+			}
+			st, err := v.VolumeStats(ctx, row.Number)
+			if s.Cause = rpc.WhySilent(err); err == nil {
+				s.Up, s.State, s.Full, s.SpaceLacking = true, "up", st.Full, st.Lacking
+				switch {
+				case row.State != meta.VolumeIn:
+					s.State = meta.VolumeStateText(row.State)
+				case st.Full:
+					s.State = "full"
+				}
+				s.Blobs, s.Bytes, s.Used, s.Free, s.Damaged = st.Blobs, st.Bytes, st.SegmentBytes, st.DiskFree, st.Damaged
+				s.InDoubt, s.InDoubtEpoch, s.InDoubtSeconds = st.InDoubt, st.InDoubtEpoch, seconds(st.InDoubtSeenMs)
+				if st.DiskTotal > 0 {
+					s.Capacity = st.DiskTotal
+				}
+			}
+			all[i] = s
+		})
+	}
+	wg.Wait()
+	return all
+}
+
+// Alone is the name of the only node of a process without a cluster.
+const Alone = "local"

@@ -1,0 +1,215 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/coordinator"
+	"minikv/coordinator/member"
+	"minikv/internal/config"
+	"minikv/internal/errs"
+	"minikv/internal/metaclient"
+	"minikv/internal/node/admin"
+	"minikv/internal/object"
+	"minikv/proto/metapb"
+)
+
+// A single process is a cluster of one node that has no ports. With several disks, it moves shards
+// and watches its volumes as a cluster does.
+//
+// With one disk it sends itself no heartbeats, and so never registers its volume. The volume's row
+// keeps an empty address, which means "always up" to every release: with an address, a release that
+// sends no heartbeats would take its only volume for down after a downgrade.
+
+// volumeNumber is that of the volume of a node with one disk.
+const volumeNumber = 1
+
+// aloneAddress is the address of the volumes of a single process with several disks.
+const aloneAddress = "in-process"
+
+// startTimeout bounds the wait for the coordinator, which may have a log to replay.
+const startTimeout = 10 * time.Minute
+
+func (b *backend) alone() bool { return !b.cfg.Clustered() }
+
+// oneDisk reports whether the whole store is this process and one disk.
+func (b *backend) oneDisk() bool { return b.alone() && b.set == nil }
+
+// openAlone opens the volumes and the coordinator of a single process, and waits until that
+// answers. After a failure, the caller closes the backend.
+func (b *backend) openAlone(ctx context.Context) (err error) {
+	sole := new(struct{ member.Coordinator })
+	b.ports, b.leader = &member.Ports{RPCAddress: aloneAddress}, member.NewLeader(sole)
+	b.volumes = &volumes{cfg: b.cfg, log: b.log, leader: b.leader, address: aloneAddress, clients: map[uint32]volumeAt{}}
+	named := *b.cfg
+	named.Node = admin.Alone
+	b.member = member.New(&named, b.ports, member.Parts{
+		Leader: b.leader, Layout: b.volumes, Volumes: b.members, Info: b.nodeInfo, Heard: b.heard, Fatal: b.fatal,
+		HeartbeatEvery: b.opt.Intervals.Heartbeat,
+	}, &b.awaiting, b.log)
+	openVolumes := b.openSeveralDisks
+	if b.oneDisk() {
+		openVolumes = b.openOnlyDisk
+	}
+	cc, err := openVolumes()
+	if err != nil {
+		return err
+	}
+	cc.Unread = b.front.unreadAt
+	if err = b.openOwnCoordinator(ctx, cc); err != nil {
+		return err
+	}
+	stored := b.coord.LastLayout() // before any volume registers
+	sole.Coordinator = b.coord
+	b.leader.Own(b.coord)
+	if err = lonely(b.coord, b.dir.Path); err != nil {
+		return err
+	}
+	if b.set != nil && !b.set.Record().Metadata { // a new store has all its copies before the first write
+		b.set.SetCopiesWanted(b.copiesWanted(foundingLayout(&cc)))
+	}
+	if err = b.watchDisks(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	if err = b.coord.WaitReady(ctx); err != nil {
+		return err
+	}
+	l, err := b.leader.Layout(ctx)
+	if err != nil {
+		return err
+	}
+	if b.oneDisk() {
+		if err = b.startOnlyVolume(l); err != nil {
+			return err
+		}
+	} else if want := replicasAfterRestore(stored, b.own(), b.cfg.Replication); want > 0 {
+		b.tasks.Go(func() { b.raiseReplication(stored.Pools[0].Replication, want) })
+	}
+	checkPolicy(b.nodeLog, b.cfg, l)
+	checkFixed(b.nodeLog, b.cfg, l)
+	b.openOperations()
+	b.report = metaclient.NewReports(b.leader, b.nodeLog.Named("reports"))
+	return nil
+}
+
+// openOnlyDisk opens the volume of a store with one disk, and returns the settings of its
+// coordinator.
+func (b *backend) openOnlyDisk() (cc coordinator.Config, err error) {
+	old, err := b.dir.HasVolume(volumeNumber)
+	if err != nil {
+		return cc, err
+	}
+	v, err := openVolume(b.cfg, b.opt.files(), b.dir.Volume(volumeNumber), b.volumeLog)
+	if err != nil {
+		return cc, err
+	}
+	b.addVolume(v)
+	cc = b.baseCoordinatorConfig()
+	cc.Pool.Replication, cc.Volumes, cc.Blobs, cc.Care = 1, []*metapb.VolumeRow{v.row()}, v, b.care()
+	cc.VolumeFull = func() bool { return v.Stats().Full }
+	return cc, v.checkMetadata(b.dir, old)
+}
+
+// startOnlyVolume lets that volume serve, if it is the one that the metadata names.
+func (b *backend) startOnlyVolume(l *metapb.Layout) error {
+	v := b.own()[0]
+	if err := v.check(l, v.dir); err != nil {
+		return err
+	}
+	if err := b.dir.Found(); err != nil { // on a full disk what is stored is served all the same
+		b.nodeLog.Warn("cannot write the FOUNDED marker", zap.Error(err))
+	}
+	b.Found(l)
+	v.Start(runs{b.leader})
+	v.number.Store(volumeNumber)
+	b.about.disks.single(v, true)
+	return nil
+}
+
+// openSeveralDisks opens the volumes of a single process with several disks, and returns the
+// settings of its coordinator.
+func (b *backend) openSeveralDisks() (cc coordinator.Config, err error) {
+	if err := b.openDisks(); err != nil {
+		return cc, err
+	}
+	cc = b.coordinatorConfig()
+	err = b.foundWithOwnVolumes(&cc)
+	return cc, err
+}
+
+// foundWithOwnVolumes says what a new store is created with.
+func (b *backend) foundWithOwnVolumes(cc *coordinator.Config) error {
+	for i, v := range b.own() {
+		told := ownVolume{b.volumes, v}.Told()
+		if told.Blobs > 0 && !b.set.Record().Metadata {
+			return errs.E("node.Open", errs.Conflict, "%s holds %d blobs, but no disk has the store's metadata: restore a backup (minikv restore). "+
+				"For a cluster node, set --node", v.dir, told.Blobs)
+		}
+		cc.Volumes = append(cc.Volumes, &metapb.VolumeRow{
+			Number: uint32(i + 1), Id: told.Incarnation, Node: admin.Alone, Zone: b.cfg.Zone, Address: aloneAddress, Capacity: told.DiskTotal,
+			Format: told.Format,
+		})
+	}
+	cc.Pool.Replication = uint32(min(b.cfg.Replication, len(cc.Volumes)))
+	cc.Code = b.cfg.Disks.Code
+	return nil
+}
+
+// lonely refuses a coordinator that needs others, which a process alone never hears.
+func lonely(c *coordinator.Coordinator, data string) error {
+	members, err := c.Members()
+	if err != nil {
+		return err
+	}
+	voters := 0
+	for _, m := range members {
+		if m.Voter {
+			voters++
+		}
+	}
+	if voters < 2 {
+		return nil
+	}
+	return badSetting("%s belongs to a node of a cluster with %d coordinators: start it with --node and --cluster or --join, as before. "+
+		"If the other nodes are permanently lost, see minikv restore --help", data, voters)
+}
+
+// checkPolicy tells when the running policy is not the one the store was founded with. A single
+// process may change it.
+func checkPolicy(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
+	if was := l.GetCluster().GetFsync(); was != cfg.Fsync {
+		log.Warn("the fsync policy differs from the one this store was created with", zap.String("was", was), zap.String("now", cfg.Fsync))
+	}
+	if cfg.Fsync != "always" {
+		log.Warn("acknowledged writes can be lost when the power fails", zap.String("fsync", cfg.Fsync))
+	}
+}
+
+// checkFixed tells of settings that were fixed when the store was made and are others now.
+// Defaults ask for nothing.
+func checkFixed(log *zap.Logger, cfg *config.Config, l *metapb.Layout) {
+	pools := l.GetPools()
+	if len(pools) == 0 {
+		return
+	}
+	if code, used := cfg.Disks.Code, object.Code(l.GetCluster().GetDefaultPool()); code != config.CodeAuto &&
+		(code == config.CodeOff && used != 0 || code != config.CodeOff && code != used.String()) {
+		log.Warn("ignoring a setting that applies only to a new store; see minikv pool list and minikv pool add", zap.String("setting", "code"), zap.String("asked", code))
+	}
+	usual := config.Default()
+	for _, f := range []struct {
+		key                string
+		asked, usual, used int64
+	}{
+		{"shards", int64(cfg.Shards), int64(usual.Shards), int64(pools[0].GetShards())},
+		{"blob.size", cfg.BlobSize, usual.BlobSize, int64(pools[0].GetBlobSize())},
+	} {
+		if f.asked != f.used && f.asked != f.usual {
+			log.Warn("ignoring a setting that was fixed when the store was created", zap.String("setting", f.key), zap.Int64("asked", f.asked), zap.Int64("used", f.used))
+		}
+	}
+}

@@ -1,0 +1,21 @@
+package node
+
+import (
+	"minikv/gateway/audit"
+	"minikv/internal/reach"
+)
+
+// openAudit opens the audit log, if the settings name a place for it.
+func (n *Node) openAudit() (err error) {
+	if n.cfg.AuditFile == "" && n.cfg.AuditWebhook == "" && n.cfg.AuditBucket == "" {
+		return nil
+	}
+	n.audit, err = audit.Open(audit.Options{File: n.cfg.AuditFile, Log: n.log, Hook: audit.HookOptions{
+		URL: n.cfg.AuditWebhook, Token: n.cfg.AuditWebhookToken, Client: reach.New(reach.Options{Allowed: n.cfg.ReachAllow, Dial: n.opt.DialOutside}),
+	}})
+	if err != nil {
+		return badSetting("audit.file: %w", err)
+	}
+	n.onClose("the audit log", n.audit.Close)
+	return nil
+}

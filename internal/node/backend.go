@@ -1,0 +1,346 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/coordinator"
+	"minikv/coordinator/member"
+	"minikv/gateway"
+	"minikv/gateway/objects"
+	"minikv/internal/config"
+	"minikv/internal/disks"
+	"minikv/internal/errs"
+	"minikv/internal/metaclient"
+	"minikv/internal/node/admin"
+	"minikv/internal/node/datadir"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/rpc"
+	"minikv/internal/rpc/secure"
+	"minikv/internal/telemetry"
+	"minikv/proto/coordpb"
+)
+
+// backend is what the gateway of a node stands on: the coordinator and the volumes of this process,
+// and the connections to those of other nodes. A single process is a cluster of one node without
+// ports. Package member has the node's life among the others.
+type backend struct {
+	*volumes
+	cfg       *config.Config
+	opt       *Options
+	dir       *datadir.Dir
+	fatal     func(error)
+	nodeLog   *zap.Logger // without a name
+	log       *zap.Logger
+	volumeLog *zap.Logger
+	set       *disks.Set // nil: the node has one disk
+
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	tasks  sync.WaitGroup // that end with ctx
+
+	security *secure.Config
+	ports    *member.Ports
+	pool     *rpc.Pool
+	server   *rpc.Server
+	serving  chan error
+	served   atomic.Pointer[[]rpc.LocalVolume] // the open volumes, for server
+	remote   *rpc.CoordinatorClient
+	leader   *member.Leader
+	coord    *coordinator.Coordinator // nil: not here
+	peers    *peers
+	relay    *rpc.Relay
+	bad      atomic.Uint64
+	front    front
+	report   *metaclient.Reports
+
+	operations *ops.Dispatcher
+	gateway    atomic.Pointer[gateway.Gateway] // nil: none yet, or never
+
+	about    *about
+	awaiting member.Waiting
+	member   *member.Node
+}
+
+var (
+	_ objects.Metadata       = (*metaclient.Client)(nil)
+	_ metaclient.Coordinator = (*member.Leader)(nil)
+)
+
+func newBackend(n *Node, self *about) *backend {
+	b := &backend{
+		cfg: n.cfg, opt: &n.opt, dir: n.dir, set: n.dir.Disks, fatal: n.fatal, about: self,
+		nodeLog: n.log, log: n.log.Named("cluster"), volumeLog: n.log.Named("volume"),
+	}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	return b
+}
+
+// openInCluster starts the roles of a cluster's node; enter makes it one of the cluster. After a
+// failure, the caller closes the backend.
+func (b *backend) openInCluster(ctx context.Context, calls *telemetry.Calls) (err error) {
+	cfg := b.cfg
+	b.peers, b.relay = &peers{b: b}, rpc.NewRelay(b.ctx)
+	if err = b.secure(); err != nil {
+		return err
+	}
+	if b.ports, err = member.ListenOn(ctx, b.opt.Listen, cfg, b.security.CheckListener, &b.awaiting, b.log); err != nil {
+		return err
+	}
+	if b.pool, err = rpc.NewPool(b.security); err != nil {
+		return err
+	}
+	if b.opt.DialNode != nil {
+		b.pool.SetDialer(b.opt.DialNode)
+	}
+	b.pool.Observe = func(peer, method string, took time.Duration, err error, traceID string) {
+		kind := ""
+		if err != nil {
+			kind = errs.KindOf(err).String()
+		}
+		calls.Ended(peer, method, took, kind, traceID)
+	}
+	b.remote = rpc.NewCoordinatorClient(b.pool, rpc.CoordinatorConfig{}, cfg.Coordinators()...)
+	b.leader = member.NewLeader(b.remote)
+	b.volumes = &volumes{cfg: cfg, log: b.log, leader: b.leader, pool: b.pool, address: b.ports.RPCAddress, clients: map[uint32]volumeAt{}}
+	b.member = member.New(cfg, b.ports, member.Parts{
+		Leader: b.leader, Others: b.remote, Layout: b.volumes, Volumes: b.members, Status: b.coordinatorReply, Info: b.nodeInfo, Heard: b.heard,
+		Fatal: b.fatal, Dial: b.opt.DialNode, HeartbeatEvery: b.opt.Intervals.Heartbeat,
+	}, &b.awaiting, b.log)
+	if err = b.openVolumes(); err != nil {
+		return err
+	}
+	if cfg.Has(config.RoleCoordinator) {
+		if err = b.openCoordinator(ctx); err != nil {
+			return err
+		}
+		b.member.Group = b.coord
+		b.leader.Own(b.coord)
+		b.remote.SendTerm(b.coord.CurrentTerm)
+	}
+	if err = b.watchDisks(); err != nil {
+		return err
+	}
+	if err = b.serve(); err != nil {
+		return err
+	}
+	b.report = metaclient.NewReports(b.leader, b.nodeLog.Named("reports"))
+	return nil
+}
+
+func (b *backend) openVolumes() error {
+	switch {
+	case !b.cfg.Has(config.RoleVolume):
+		return nil
+	case b.set != nil:
+		return b.openDisks()
+	}
+	v, err := openVolume(b.cfg, b.opt.files(), b.dir.Volume(volumeNumber), b.volumeLog)
+	if err != nil {
+		return err
+	}
+	b.addVolume(v)
+	b.about.disks.single(v, b.cfg.Has(config.RoleCoordinator))
+	if b.cfg.Disks.NamesCode() && v.Stats().Blobs == 0 {
+		return v.RaiseFormat() // a new cluster places its pool only on volumes that accept pieces
+	}
+	return nil
+}
+
+// watchDisks follows the failures of several disks and their changes, until Close.
+func (b *backend) watchDisks() error {
+	if b.set == nil {
+		return nil
+	}
+	err := b.set.Watch()
+	if err == nil && b.cfg.Has(config.RoleVolume) {
+		b.tasks.Go(b.followDisks)
+		b.tasks.Go(b.settleDisks)
+	}
+	return err
+}
+
+// openOperations makes the dispatcher of the admin operations. The monitor and the gateway add
+// theirs when they open.
+func (b *backend) openOperations() {
+	name, _ := b.Self()
+	p := admin.Parts{
+		Config: b.cfg, View: b, Volumes: b.care(), Coordinator: b.coord, Jobs: b.about.monitor.Jobs,
+		Disks: allDisks{own: b.about.disks, name: name, others: b.peers}, Layout: b.volumes, Erasers: b.eraser(),
+		Notes: func(ctx context.Context, st *ops.StatusAnswer) {
+			if g := b.gateway.Load(); g != nil {
+				g.AddStatusNotes(ctx, st)
+			}
+		},
+	}
+	if !b.alone() {
+		p.Remote, p.Scrubs = b.remote, b
+	}
+	b.operations = admin.New(p)
+}
+
+// setVolumes replaces the open volumes of this node. One goroutine at a time calls it.
+func (b *backend) setVolumes(all []*volumePart) {
+	served := make([]rpc.LocalVolume, len(all))
+	for i, v := range all {
+		served[i] = rpc.LocalVolume{Volume: v.blobs(), Care: &careHere{v, b.care()}, Number: v.number.Load, Incarnation: v.incarnation(), Stats: v.statsReply}
+	}
+	b.local.Store(&all)
+	b.served.Store(&served)
+}
+
+// serve answers other nodes.
+func (b *backend) serve() (err error) {
+	if b.server, err = rpc.NewServer(rpc.ServerConfig{Security: b.security, Log: b.log}); err != nil {
+		return err
+	}
+	b.openOperations()
+	self := rpc.LocalNode{Name: b.cfg.Node, Handler: b.eraser().answering(b.answeringScrub(b.about.disks.answering(b.about.monitor.Answer)))}
+	if b.coord != nil {
+		self.Relay = b.relay
+		rpc.RegisterCoordinator(b.server, rpc.LocalCoordinator{
+			Coordinator: b.coord, Status: b.coordinatorReply, Confirm: b.coord.Confirm, Members: b.coord, Reports: b.coord, Leader: b.leaderAddress,
+			Admin: b.operations.Leading(), ConfirmedBy: b.coord.ConfirmedBy,
+		})
+	}
+	rpc.RegisterNode(b.server, self)
+	if b.cfg.Has(config.RoleVolume) {
+		rpc.RegisterChangingVolumes(b.server, func() []rpc.LocalVolume { return *b.served.Load() })
+	}
+	b.serving = make(chan error, 1)
+	go func() {
+		err := b.server.Serve(b.ports.RPC)
+		if err != nil && b.ctx.Err() == nil {
+			b.fatal(err)
+		}
+		b.serving <- nil
+	}()
+	return nil
+}
+
+// enter makes this node one of the cluster, and its gateway ready.
+func (b *backend) enter(ctx context.Context) error {
+	if !b.oneDisk() {
+		if err := b.member.Enter(ctx); err != nil || !b.cfg.Has(config.RoleGateway) {
+			return err
+		}
+	}
+	mc := metaclient.Config{Log: b.log.Named("meta"), RenewEvery: b.cfg.EpochInterval / 2}
+	if !b.alone() {
+		mc.MajorityUp = b.remote.MajorityUp
+	}
+	m, err := metaclient.New(ctx, b.leader, mc)
+	if err == nil {
+		b.meta.Store(m)
+	}
+	return err
+}
+
+// Waiting is what keeps this node from serving; empty: nothing that it knows of.
+func (b *backend) Waiting() []string { return b.awaiting.Get() }
+
+// heard takes in what the leader says of the store.
+func (b *backend) heard(r *coordpb.JoinReply) {
+	b.front.heard(r)
+	if b.coord != nil {
+		b.coord.HeardOfReaders(r)
+	}
+}
+
+// nodeInfo is what this node tells of itself.
+func (b *backend) nodeInfo() *coordpb.NodeInfo {
+	i := b.about.info(b.cfg.Roles)
+	if b.cfg.ClusterSecretOld == "" && !b.alone() { // else those of other nodes may be made with the other secret
+		i.Settings = b.about.shared(b.cfg, b.security.Secret, b.layout.Load() != nil)
+	}
+	if b.coord != nil {
+		i.Coordinator = b.coord.ID()
+	}
+	i.Unresolved, i.Unread = uint64(b.unresolved()), b.front.unread(b.cfg.Has(config.RoleGateway))
+	if e := b.front.newest.Load(); e != nil {
+		i.Decided, i.DecidedIn = e.index, e.cluster
+	}
+	return i
+}
+
+// Close stops in an order that keeps what others rely on until the end: leadership is handed over
+// first.
+func (b *backend) Close() error {
+	b.cancel()
+	if b.member == nil { // it got no further than its ports
+		if b.ports != nil {
+			b.ports.Close()
+		}
+		return nil
+	}
+	b.member.Stop()
+	b.tasks.Wait()
+	if b.report != nil {
+		b.report.Close()
+	}
+	var all []error
+	if m := b.meta.Load(); m != nil {
+		all = append(all, errs.Wrap("metaclient", m.Close()))
+	}
+	if !b.alone() {
+		b.leave()
+	}
+	for _, v := range b.own() {
+		v.Stop()
+	}
+	if b.server != nil {
+		all = append(all, errs.Wrap("rpc", b.server.Stop(context.Background())))
+		if b.serving != nil {
+			<-b.serving
+		}
+	}
+	if b.coord != nil {
+		all = append(all, errs.Wrap("coordinator", b.coord.Close()))
+	}
+	if b.pool != nil {
+		all = append(all, errs.Wrap("rpc", b.pool.Close()))
+	}
+	b.ports.Close() // their servers have, as a rule
+	closed := make([]error, len(b.own()))
+	var wg sync.WaitGroup
+	for i, v := range b.own() {
+		wg.Go(func() { closed[i] = errs.Wrap("volume", v.Close()) })
+	}
+	wg.Wait()
+	return errors.Join(append(all, closed...)...)
+}
+
+// leave hands leadership over, and tells whoever leads then that this node ends.
+func (b *backend) leave() {
+	led := b.leader.IsHere()
+	if b.coord != nil {
+		if err := b.coord.StepDown(); err != nil {
+			b.log.Warn("cannot transfer leadership", zap.Error(err))
+		}
+	}
+	b.member.Leave(led)
+}
+
+func (b *backend) metadata() objects.Metadata {
+	if m := b.meta.Load(); m != nil {
+		return m
+	}
+	return nil
+}
+
+// badReplica counts and logs a replica that failed.
+func (b *backend) badReplica(volume uint32, blob object.BlobID, err error) {
+	b.bad.Add(1)
+	b.report.Bad(volume, blob, err)
+	level := zap.DebugLevel
+	if b.oneDisk() && !errs.Is(err, errs.StorageFull) { // there is no other replica; the volume logs a full disk once
+		level = zap.WarnLevel
+	}
+	b.nodeLog.Log(level, "a replica failed", zap.Uint32("volume", volume), zap.Stringer("blob", blob), zap.Error(err))
+}

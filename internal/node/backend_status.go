@@ -1,0 +1,223 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"strconv"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"minikv/internal/config"
+	"minikv/internal/errs"
+	"minikv/internal/node/admin"
+	"minikv/internal/node/collectors"
+	"minikv/internal/telemetry"
+	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
+	"minikv/proto/volumepb"
+)
+
+func (v *volumePart) incarnation() string {
+	id := v.ID()
+	return hex.EncodeToString(id[:])
+}
+
+func (v *volumePart) statsReply() *volumepb.StatsReply {
+	st, doubt, load := v.Stats(), v.InDoubt(), v.Load()
+	counted := int64(-1)
+	if !doubt.At.IsZero() {
+		counted = time.Since(doubt.At).Milliseconds()
+	}
+	return &volumepb.StatsReply{
+		InDoubt: uint64(doubt.Blobs), InDoubtEpoch: doubt.Oldest, InDoubtSeenMs: counted,
+		DiskFree: uint64(st.FreeBytes), Full: st.Full, Lacking: uint64(st.Lacking), Blobs: uint64(st.Blobs), Bytes: uint64(st.Bytes), Segments: uint64(st.Segments),
+		SegmentBytes: uint64(st.SegmentBytes), IndexBytes: uint64(st.IndexBytes), Damaged: uint64(st.Damaged), Horizon: st.Horizon,
+		Prepares: uint64(st.Prepares), Deletes: uint64(st.Deletes), Reads: uint64(st.Reads), ReadErrors: uint64(st.ReadErrors),
+		Groups: uint64(st.Groups), Syncs: uint64(st.Syncs), BytesWritten: uint64(st.BytesWritten), WriteFailures: uint64(st.WriteFailures),
+		Load: &volumepb.DiskLoad{
+			OpenNs: int64(load.Open), BusyNs: int64(load.Busy),
+			Reads: load.Reads.Count, ReadNs: int64(load.Reads.Time), ReadBytes: load.Reads.Bytes,
+			Writes: load.Writes.Count, WriteNs: int64(load.Writes.Time), WriteBytes: load.Writes.Bytes,
+		},
+	}
+}
+
+// readyMax bounds the question whether this node can serve.
+const readyMax = 2 * time.Second
+
+// ready says whether a leader answers, without which nothing can be read or decided, and whether a
+// gateway can check signatures.
+func (b *backend) ready(ctx context.Context) error {
+	if b.oneDisk() {
+		return b.coord.Ready()
+	}
+	if b.cfg.Has(config.RoleGateway) {
+		if err := b.member.CheckClock(); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, readyMax)
+	defer cancel()
+	_, err := b.Stats(ctx)
+	return err
+}
+
+func (b *backend) Stats(ctx context.Context) (*metapb.StatsAnswer, error) {
+	a, err := b.leader.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
+	return a.GetStats(), err
+}
+
+// status shows the cluster as it is seen from this node.
+func (b *backend) status(ctx context.Context) (map[string]any, error) {
+	counts, err := b.Stats(ctx)
+	if err != nil {
+		return nil, errs.Wrap("status", err)
+	}
+	if b.oneDisk() {
+		return map[string]any{
+			"coordinator": coordinatorStatus(b.coord.Status(), b.Known()), "volumes": map[string]any{"1": b.own()[0].status()}, "counts": countsStatus(counts),
+		}, nil
+	}
+	out := map[string]any{
+		"node": cmp.Or(b.cfg.Node, admin.Alone), "roles": b.cfg.Roles, "counts": countsStatus(counts), "volumes": b.volumesStatus(ctx),
+		"under_replicated": counts.GetMissing(),
+	}
+	coordinators := map[string]any{}
+	var best uint64
+	for _, s := range b.Coordinators(ctx) {
+		coordinators[s.Node] = map[string]any{
+			"state": s.State, "term": s.Term, "applied_index": s.AppliedIndex, "last_index": s.LastIndex,
+			"snapshot_index": s.SnapshotIndex, "storage_full": s.StorageFull, "incarnation": s.Incarnation,
+		}
+		if s.Ready && s.Term >= best {
+			best = s.Term
+			out["leader"], out["term"] = s.Node, s.Term
+		}
+	}
+	out["coordinators"] = coordinators
+	if b.alone() { // as with one disk
+		out["coordinator"] = coordinatorStatus(b.coord.Status(), b.Known())
+	}
+	return out, nil
+}
+
+// volumesMax bounds one question to all volumes.
+const volumesMax = time.Second
+
+func (b *backend) volumesStatus(ctx context.Context) map[string]any {
+	ctx, cancel := context.WithTimeout(ctx, volumesMax)
+	defer cancel()
+	rows := b.Known().GetVolumes()
+	all := make([]map[string]any, len(rows))
+	var wg sync.WaitGroup
+	for i, row := range rows {
+		wg.Go(func() {
+			st, err := b.VolumeStats(ctx, row.Number)
+			all[i] = map[string]any{"node": row.Node, "address": row.Address, "up": err == nil}
+			if err == nil {
+				all[i]["blobs"], all[i]["bytes"], all[i]["free_bytes"], all[i]["full"] = st.Blobs, st.Bytes, st.DiskFree, st.Full
+			}
+		})
+	}
+	wg.Wait()
+	out := map[string]any{}
+	for i, row := range rows {
+		out[strconv.Itoa(int(row.Number))] = all[i]
+	}
+	return out
+}
+
+func (b *backend) Coordinators(ctx context.Context) []*coordpb.StatusReply {
+	if b.alone() {
+		return []*coordpb.StatusReply{b.coordinatorReply()}
+	}
+	return b.member.Coordinators(ctx)
+}
+
+func (b *backend) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
+	if b.alone() { // which need not wait for its own heartbeat
+		return &coordpb.NodesReply{Nodes: []*coordpb.KnownNode{{Node: admin.Alone, Zone: b.cfg.Zone, Info: b.nodeInfo()}}}, nil
+	}
+	return b.leader.Nodes(ctx)
+}
+
+func (b *backend) unresolved() int {
+	if m := b.meta.Load(); m != nil {
+		return m.Unresolved()
+	}
+	return 0
+}
+
+// samples are the numbers for metrics.
+func (b *backend) samples() []telemetry.Sample {
+	out := []telemetry.Sample{
+		telemetry.GatewayCommandsUnresolved.Sample(float64(b.unresolved())),
+		telemetry.GatewayBadReplicas.Sample(float64(b.bad.Load())),
+	}
+	if b.coord != nil {
+		out = append(out, collectors.Coordinator(b.coord)...)
+	}
+	if !b.oneDisk() { // these come from heartbeats
+		out = append(append(out, b.member.Samples()...), b.volumeInfo()...)
+		if b.coord != nil {
+			out = append(out, collectors.Cluster(b.coord)...)
+		}
+	}
+	for _, v := range b.own() {
+		if number := v.number.Load(); number != 0 || b.set == nil { // several would have the same label
+			out = append(out, collectors.Volume(v.Server, number)...)
+		}
+	}
+	return out
+}
+
+func (b *backend) Self() (string, []string) { return cmp.Or(b.cfg.Node, admin.Alone), b.cfg.Roles }
+
+func (b *backend) CurrentLayout(ctx context.Context) *metapb.Layout {
+	l, err := b.leader.Layout(ctx)
+	if err != nil {
+		l = b.lastLayout()
+	}
+	if rows := l.GetVolumes(); b.oneDisk() && len(rows) == 1 && rows[0].Node == "" { // it has never registered
+		l = proto.CloneOf(l)
+		l.Volumes[0].Node = admin.Alone
+	}
+	return l
+}
+
+// lastLayout is the newest one that this node has heard of.
+func (b *backend) lastLayout() *metapb.Layout {
+	l := b.Known()
+	if b.coord != nil {
+		if own := b.coord.LastLayout(); own.GetCluster().GetLayoutIndex() > l.GetCluster().GetLayoutIndex() {
+			return own
+		}
+	}
+	return l
+}
+
+// WhySilent is why a coordinator did not answer when it was last asked.
+func (b *backend) WhySilent(addr string) error { return b.member.WhySilent(addr) }
+
+// Certificates are those of this node.
+func (b *backend) Certificates() []*coordpb.Certificate { return b.about.certs.wire() }
+
+// volumeInfo joins the addresses of calls with the numbers of volumes.
+func (b *backend) volumeInfo() (out []telemetry.Sample) {
+	for _, v := range b.layout.Load().GetVolumes() {
+		out = append(out, telemetry.VolumeInfo.Sample(1, strconv.Itoa(int(v.Number)), v.Node, v.Address))
+	}
+	return out
+}
+
+var _ admin.StatsQuerier = (*backend)(nil)
+
+// QueryStats reads the counts of the metadata, after the bad replicas that reads have found here.
+func (b *backend) QueryStats(ctx context.Context, q *metapb.StatsQuery) (*metapb.StatsAnswer, error) {
+	b.report.Flush(ctx)
+	a, err := b.leader.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: q}})
+	return a.GetStats(), err
+}

@@ -1,0 +1,2 @@
+// Package collectors has the metrics collectors of coordinators and volumes.
+package collectors

@@ -1,0 +1,37 @@
+package collectors
+
+import (
+	"time"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/pairing"
+	"minikv/internal/telemetry"
+	"minikv/proto/metapb"
+)
+
+// feedSamples describe the change feeds and their workers. A deleted bucket whose workers are not
+// done counts together with a new bucket of its name, since labels must be unique.
+func feedSamples(n *metapb.StatsAnswer) []telemetry.Sample {
+	type name struct{ bucket, worker string }
+	type state struct{ changes, seconds, failing, lost float64 }
+	states := map[name]state{}
+	for _, w := range n.BucketWorkers {
+		changes, seconds := meta.WorkerLag(w, time.Now().UnixMilli())
+		s := states[name{w.Bucket, w.Name}]
+		states[name{w.Bucket, w.Name}] = state{
+			s.changes + float64(changes), max(s.seconds, seconds), max(s.failing, one(w.Error != "" || w.Restored && w.Replication != nil)), s.lost + float64(w.Lost),
+		}
+	}
+	out := []telemetry.Sample{telemetry.FeedChanges.Sample(float64(n.FeedChanges)), telemetry.FeedBytes.Sample(float64(n.FeedBytes))}
+	for _, w := range n.BucketWorkers {
+		if w.Pair != nil {
+			out = append(out, telemetry.ReplicationRole.Sample(1, w.Bucket, pairing.RoleName(w.Pair.State.Role)))
+		}
+	}
+	for k, s := range states {
+		out = append(out,
+			telemetry.WorkerLagChanges.Sample(s.changes, k.bucket, k.worker), telemetry.WorkerLagSeconds.Sample(s.seconds, k.bucket, k.worker),
+			telemetry.WorkerFailing.Sample(s.failing, k.bucket, k.worker), telemetry.WorkerLost.Sample(s.lost, k.bucket, k.worker))
+	}
+	return out
+}

@@ -1,0 +1,29 @@
+package collectors
+
+import (
+	"minikv/internal/object"
+	"minikv/internal/telemetry"
+	"minikv/proto/metapb"
+)
+
+// replicationSamples describe the workers that replicate. Of a deleted bucket and a new one with
+// its name, the newer one counts, since labels must be unique.
+func replicationSamples(n *metapb.StatsAnswer) (out []telemetry.Sample) {
+	newest := map[[2]string]*metapb.WorkerRow{}
+	for _, w := range n.BucketWorkers {
+		labels := [2]string{w.Bucket, w.Name}
+		if _, replicates := object.RemoteOf(w.Name); replicates && string(w.BucketId) > string(newest[labels].GetBucketId()) {
+			newest[labels] = w
+		}
+	}
+	for _, w := range newest {
+		s := w.Replication
+		out = append(out,
+			telemetry.ReplicationParked.Sample(float64(s.GetParked()), w.Bucket, w.Name),
+			telemetry.ReplicationOmitted.Sample(float64(s.GetOmitted()), w.Bucket, w.Name),
+			telemetry.ReplicationScanning.Sample(one(object.Walking(w)), w.Bucket, w.Name),
+			telemetry.ReplicationSentObjects.Sample(float64(s.GetSentObjects()), w.Bucket, w.Name),
+			telemetry.ReplicationSentBytes.Sample(float64(s.GetSentBytes()), w.Bucket, w.Name))
+	}
+	return out
+}

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"context"
+
+	"minikv/coordinator"
+	"minikv/coordinator/rebalance"
+	"minikv/internal/node/process"
+	"minikv/internal/rpc/raftnet"
+)
+
+// baseCoordinatorConfig is what a coordinator alone and one of several have in common.
+func (b *backend) baseCoordinatorConfig() coordinator.Config {
+	cfg := b.cfg
+	cc := coordinator.Config{
+		FS: b.opt.files(), Dir: b.dir.Coordinator(), Log: b.nodeLog.Named("coordinator"), Fatal: b.fatal, Clock: nodeClock{opt: b.opt}, Fsync: cfg.Fsync,
+		Pool:          coordinator.Pool{Shards: uint32(cfg.Shards), BlobSize: uint32(cfg.BlobSize)},
+		EpochInterval: cfg.EpochInterval, Day: cfg.LifecycleDay, HorizonLag: uint64(cfg.HorizonLag), QueueDelay: orNone(cfg.QueueDelay),
+		BallastBytes: orNone(cfg.Ballast), SoftDelete: cfg.SoftDelete, SoftDeleteLimit: uint64(cfg.SoftDeleteLimit),
+		ChangesKeep: cfg.ChangesKeep, ChangesUnsent: cfg.ChangesUnsent, ChangesLimit: uint64(cfg.ChangesLimit),
+		ScrubRegularly: true, ScrubFiles: b.dir.ScrubFiles,
+	}
+	caches := process.CachesForLimit()
+	cc.KV.MemTableBytes, cc.KV.CacheBytes, cc.Raft.LogCacheBytes = uint64(caches.MemTable), caches.Blocks, int(caches.Log)
+	if cfg.VolumeReserve > 0 {
+		cc.MinFree = func(uint64) uint64 { return uint64(cfg.VolumeReserve) }
+	}
+	cc.Raft.ElectionTimeout = b.opt.Intervals.Election
+	return cc
+}
+
+// orNone turns 0, which other packages take for their default, into their "none".
+func orNone[T ~int64](v T) T {
+	if v == 0 {
+		return -1
+	}
+	return v
+}
+
+// coordinatorConfig is that of a coordinator that moves shards and watches volumes.
+func (b *backend) coordinatorConfig() coordinator.Config {
+	cc := b.baseCoordinatorConfig()
+	cc.DownAfter, cc.OutAfter = b.cfg.DownAfter, b.cfg.OutAfter
+	cc.Blobs, cc.Moves, cc.Care, cc.RepairRate, cc.CompareEvery = b.volumes, b.volumes, b.care(), orNone(b.cfg.RepairRate), b.cfg.CompareInterval
+	cc.Spread, cc.Probe = b.cfg.RebalanceAuto, b.VolumeStats
+	cc.Balance = rebalance.Policy{
+		Delay: b.cfg.RebalanceDelay, SlowWindow: b.cfg.RebalanceSlowWindow, LoadWindow: b.cfg.RebalanceLoadWindow, Load: b.cfg.RebalanceLoad,
+	}
+	return cc
+}
+
+// openCoordinator opens the coordinator of a cluster's node.
+func (b *backend) openCoordinator(ctx context.Context) (err error) {
+	cc := b.coordinatorConfig()
+	cc.Pool.Replication = uint32(b.cfg.Replication)
+	cc.FoundWith = b.cfg.ClusterVolumes
+	if cc.FoundWith == 0 {
+		cc.FoundWith = max(b.cfg.Replication, len(b.cfg.Cluster))
+		cc.FoundWithNodes = cc.FoundWith
+	}
+	if b.cfg.Disks.NamesCode() { // auto keeps replicas in a cluster
+		cc.Code = b.cfg.Disks.Code
+	}
+	cc.LevelOf, cc.StatusOf = b.member.LevelOf, b.member.StatusOf
+	cc.Raft.Transport = raftnet.Opener(b.ports.Raft, raftnet.Config{
+		Security: b.security, Advertise: raftnet.JoinAddresses(b.ports.RPCAddress, b.ports.RaftAddress),
+		Dial: b.opt.DialNode, Log: b.nodeLog.Named("raft"),
+	})
+	cc.Raft.Confirmer = raftnet.Confirmer{Client: b.remote, Address: raftnet.RPCAddress}
+	cc.BackupOfLeader = b.backupOfLeader
+	return b.openOrReplaceCoordinator(ctx, cc)
+}

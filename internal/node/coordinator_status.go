@@ -1,0 +1,61 @@
+package node
+
+import (
+	"cmp"
+	"encoding/hex"
+
+	"minikv/coordinator/consensus"
+	"minikv/coordinator/meta"
+	"minikv/internal/buildinfo"
+	"minikv/internal/node/admin"
+	"minikv/internal/rpc/raftnet"
+	"minikv/proto/coordpb"
+)
+
+// coordinatorReply is this node's coordinator as it tells others. An empty one names
+// itself as its only server.
+func (b *backend) coordinatorReply() *coordpb.StatusReply {
+	st := b.coord.Status()
+	version, _ := buildinfo.Get()
+	r := &coordpb.StatusReply{
+		Node: cmp.Or(b.cfg.Node, admin.Alone), Incarnation: st.ID, State: st.State, Ready: b.coord.Leads() == nil, Formed: b.coord.Formed(), Term: st.Term,
+		Leader: st.Leader, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, LastIndex: st.LastIndex,
+		SnapshotIndex: st.SnapshotIndex, StorageFull: st.StorageFull, Version: version,
+		Cluster: hex.EncodeToString(b.coord.ClusterID()), RaftAddress: b.ports.RaftAddress, Waiting: st.Waiting,
+		ProposalsQueued: st.Queued, ProposalsInFlight: st.InFlight, ProposalsUnknown: st.Unknown,
+		Level: meta.Level, Digests: digestsReply(st.Digests), SpaceLacking: st.Lacking, Held: b.coord.Held(), KeptFrom: st.KeptFrom,
+		LostEntries: st.LostEntries, ClockWarning: st.ClockWarning, Searching: st.Searching,
+	}
+	withDamage(r, b.coord)
+	if b.alone() {
+		r.Servers = []*coordpb.Server{{Incarnation: st.ID, Voter: true}}
+		return r
+	}
+	r.Relays, r.Relayed = true, b.relay.Gateways()
+	if !r.Formed {
+		r.Servers = []*coordpb.Server{{Incarnation: st.ID, Address: b.ports.RPCAddress, RaftAddress: b.ports.RaftAddress}}
+		return r
+	}
+	members, err := b.coord.Members()
+	if err != nil {
+		return r
+	}
+	for _, m := range members {
+		rpcAddr, raftAddr, _ := raftnet.SplitAddress(m.Address)
+		r.Servers = append(r.Servers, &coordpb.Server{Incarnation: m.ID, Address: rpcAddr, RaftAddress: raftAddr, Voter: m.Voter})
+		if m.ID == st.Leader {
+			r.LeaderAddress = rpcAddr
+		}
+	}
+	return r
+}
+
+func (b *backend) leaderAddress() string { return b.coordinatorReply().LeaderAddress }
+
+func digestsReply(all []consensus.Digest) []*coordpb.Digest {
+	out := make([]*coordpb.Digest, len(all))
+	for i, d := range all {
+		out[i] = &coordpb.Digest{Index: d.Index, Hash: d.Hash[:]}
+	}
+	return out
+}

@@ -1,0 +1,249 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/coordinator"
+	"minikv/coordinator/meta"
+	"minikv/internal/disks"
+	"minikv/internal/errs"
+	"minikv/internal/node/datadir"
+	"minikv/internal/pace"
+	"minikv/proto/metapb"
+)
+
+// openDisk opens the volume of a disk. If that fails, the disk is taken out of use.
+func (b *backend) openDisk(d *disks.Disk) (v *volumePart, err error) {
+	defer func() {
+		if err != nil {
+			d.FS.Fail(err)
+		}
+	}()
+	dir, recorded := datadir.VolumeOn(d), b.set.VolumeOf(d.ID)
+	if names, _ := d.FS.List(dir); recorded != "" && len(names) == 0 { // a new volume would hide the loss
+		return nil, cmp.Or(d.FS.Err(), fmt.Errorf("%s is missing or empty", dir))
+	}
+	if v, err = openVolume(b.cfg, d.FS, dir, b.volumeLog.With(zap.String("disk", d.Path))); err != nil {
+		return nil, err
+	}
+	v.disk = d
+	if recorded != "" && recorded != v.incarnation() {
+		err = fmt.Errorf("%s is volume %s, but this disk had volume %s", dir, v.incarnation(), recorded)
+	} else {
+		err = errors.Join(v.RaiseFormat(), b.set.SetVolume(d.ID, v.incarnation()))
+	}
+	if err != nil {
+		return nil, errors.Join(err, v.Close())
+	}
+	return v, nil
+}
+
+// openDisks opens the volumes of all disks at once. It fails only for what no disk can cause.
+func (b *backend) openDisks() error {
+	b.setVolumes(nil)
+	all := b.set.InUse()
+	opened, failures := make([]*volumePart, len(all)), make([]error, len(all))
+	var wg sync.WaitGroup
+	for i, d := range all {
+		wg.Go(func() { opened[i], failures[i] = b.openDisk(d) })
+	}
+	wg.Wait()
+	for _, v := range opened {
+		if v != nil {
+			b.addVolume(v)
+		}
+	}
+	if b.set.Record().Metadata || !b.alone() && len(b.own()) > 0 { // else it is a new store, which needs all
+		failures = slices.DeleteFunc(failures, func(err error) bool { return !errs.Is(err, errs.Unsupported) })
+	}
+	return errors.Join(failures...)
+}
+
+// addVolume starts serving a volume.
+func (b *backend) addVolume(v *volumePart) {
+	ctx, cancel := context.WithCancel(b.ctx)
+	v.stopReports = cancel
+	b.tasks.Go(func() { reportVolume(ctx, b.leader, v, b.opt.Intervals.Reports, b.log.Named("reports")) })
+	b.setVolumes(append(slices.Clone(b.own()), v))
+}
+
+// followDisks closes the volumes of disks that fail, and opens those of disks that come, until the
+// node closes.
+func (b *backend) followDisks() {
+	type opening struct {
+		disk   *disks.Disk
+		volume *volumePart // nil: it has failed
+	}
+	opened := make(chan opening, 1)
+	busy := map[*disks.Disk]bool{}
+	t := time.NewTicker(b.opt.Intervals.Disks)
+	defer t.Stop()
+	for {
+		select {
+		case o := <-opened:
+			if delete(busy, o.disk); o.volume != nil {
+				b.addVolume(o.volume)
+			}
+		case <-t.C:
+		case <-b.ctx.Done():
+			for range busy {
+				if o := <-opened; o.volume != nil {
+					b.addVolume(o.volume) // for Close
+				}
+			}
+			return
+		}
+		b.dropFailedVolumes()
+		for _, d := range b.set.InUse() {
+			if !busy[d] && !slices.ContainsFunc(b.own(), func(v *volumePart) bool { return v.disk == d }) {
+				busy[d] = true
+				go func() {
+					v, _ := b.openDisk(d) // the set logs the failure
+					opened <- opening{d, v}
+				}()
+			}
+		}
+	}
+}
+
+func (b *backend) dropFailedVolumes() {
+	for _, v := range b.own() {
+		if v.failed() {
+			b.setVolumes(slices.DeleteFunc(slices.Clone(b.own()), func(x *volumePart) bool { return x == v }))
+			v.stopReports()
+			b.tasks.Go(func() { _ = v.Close() }) // it can write nothing
+		}
+	}
+}
+
+// settleDisks keeps the disks in step with the layout, until the node closes.
+func (b *backend) settleDisks() {
+	for pace.Sleep(b.ctx, b.opt.Intervals.Disks) == nil {
+		l := b.Known()
+		if b.coord != nil && l != nil {
+			b.set.SetCopiesWanted(b.copiesWanted(l))
+		}
+		for _, v := range b.own() {
+			if row := volumeRow(l, v.number.Load()); row != nil {
+				b.set.SetRank(v.disk.ID, rankOf(row, v))
+			}
+		}
+		for _, e := range b.set.Record().Disks {
+			if e.Added && rowWithID(l, e.Volume) != nil {
+				if err := b.settleAdded(b.Known(), e); err != nil && b.ctx.Err() == nil {
+					b.log.Warn("cannot finish adding a disk", zap.String("disk", e.Path), zap.Error(err))
+					_ = pace.Sleep(b.ctx, b.cfg.Disks.Timeout) // the loop sees the end
+				}
+			}
+		}
+	}
+}
+
+func rankOf(row *metapb.VolumeRow, v *volumePart) disks.Rank {
+	switch {
+	case row.State != meta.VolumeIn || v.Stats().Full:
+		return disks.Avoided
+	case !meta.TakesShards(row):
+		return disks.Preferred
+	}
+	return disks.Normal
+}
+
+func rowWithID(l *metapb.Layout, id string) *metapb.VolumeRow {
+	for _, row := range l.GetVolumes() {
+		if hex.EncodeToString(row.Id) == id {
+			return row
+		}
+	}
+	return nil
+}
+
+// settleAdded does what follows from a new disk: the disk that it replaces is released once the
+// leader has removed its volume, and a store that lacked disks gets another replica.
+func (b *backend) settleAdded(l *metapb.Layout, e disks.Entry) error {
+	if old := volumeRow(l, e.Replaces); old != nil {
+		if old.State != meta.VolumeRemoved {
+			return nil
+		}
+		for _, o := range b.set.Record().Disks {
+			if o.Volume == hex.EncodeToString(old.Id) {
+				if err := b.set.Remove(o.ID); err != nil {
+					return err
+				}
+			}
+		}
+	} else if b.alone() {
+		if err := b.addReplica(l); err != nil {
+			return err
+		}
+	}
+	return b.set.Settle(e.ID)
+}
+
+// addReplica raises the replication of a single process by one, if it had no more replicas only
+// because it had no more disks.
+func (b *backend) addReplica(l *metapb.Layout) error {
+	settled := 0
+	for _, e := range b.set.Record().Disks {
+		if row := rowWithID(l, e.Volume); !e.Added && row != nil && meta.TakesShards(row) {
+			settled++
+		}
+	}
+	if have := int(l.Pools[0].Replication); have != settled || have >= b.cfg.Replication {
+		return nil
+	}
+	if _, err := b.coord.SetReplication(b.ctx, coordinator.ReplicationChange{Replication: uint32(settled + 1), Crowded: true}); err != nil {
+		return err
+	}
+	return b.Refresh(b.ctx)
+}
+
+// replicationLevel is the format level that a change of the replication needs.
+const replicationLevel = 2
+
+// replicasAfterRestore returns the replication that addReplica has given a single process since the
+// backup from which it was just restored, or 0 if that of the backup stands.
+func replicasAfterRestore(stored *metapb.Layout, own []*volumePart, configured int) uint32 {
+	if !stored.GetCluster().GetKeep() || stored.Cluster.Level < replicationLevel {
+		return 0
+	}
+	known := 0
+	for _, row := range stored.Volumes {
+		if meta.TakesShards(row) {
+			known++
+		}
+	}
+	usable := 0
+	for _, v := range own {
+		if row := rowWithID(stored, v.incarnation()); row == nil || meta.TakesShards(row) {
+			usable++
+		}
+	}
+	have, want := int(stored.Pools[0].Replication), min(configured, usable)
+	if have != known || have >= want {
+		return 0
+	}
+	return uint32(want)
+}
+
+// raiseReplication raises the replication once enough volumes have registered, unless an operator
+// changes it first.
+func (b *backend) raiseReplication(from, to uint32) {
+	for pace.Sleep(b.ctx, b.opt.Intervals.Disks) == nil {
+		if l := b.coord.LastLayout(); l != nil && l.Pools[0].Replication != from {
+			return
+		}
+		if _, err := b.coord.SetReplication(b.ctx, coordinator.ReplicationChange{Replication: to, Crowded: true}); err == nil {
+			return
+		}
+	}
+}

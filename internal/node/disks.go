@@ -1,0 +1,231 @@
+package node
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+
+	"minikv/coordinator"
+	"minikv/internal/disks"
+	"minikv/internal/errs"
+	"minikv/internal/monitor"
+	"minikv/internal/node/datadir"
+	"minikv/internal/ops"
+	"minikv/internal/telemetry"
+	"minikv/proto/coordpb"
+)
+
+// openDataDirectories opens the data directory, or all disks.
+func (n *Node) openDataDirectories() (err error) {
+	set, mounts := n.cfg.Disks, disks.ReadMounts
+	if n.opt.FS != nil { // the mounts of the process say nothing about it
+		mounts = nil
+	}
+	n.dir, err = datadir.OpenDisks(n.cfg.DataPaths(), disks.Options{
+		FS: n.opt.files(), Mounts: mounts, Timeout: set.Timeout, Shared: set.Shared, Lost: set.Lost, MetadataOptional: n.cfg.Clustered(),
+		Logf: n.log.Named("disks").Sugar().Warnf, Fatal: n.fatal, CheckNew: n.checkCode,
+	})
+	if err != nil {
+		return err
+	}
+	n.disks = &ownDisks{dir: n.dir}
+	n.onClose("the data directory", n.disks.close)
+	for _, st := range n.dir.Unused {
+		n.log.Sugar().Warnf("%s is not used: %v. The store has one disk; minikv disk add gives it more", st.Path, st.Cause)
+	}
+	return nil
+}
+
+// checkCode refuses to create a store whose disks cannot hold the erasure code. A new cluster
+// waits for the disks of its other nodes instead.
+func (n *Node) checkCode(disks int) error {
+	if n.cfg.Clustered() {
+		return nil
+	}
+	if err := coordinator.CheckCode(n.cfg.Disks.Code, disks); err != nil {
+		return badSetting("code: %s", errs.Message(err))
+	}
+	return nil
+}
+
+// ownDisks reports and changes the disks of this process, be they one or several.
+type ownDisks struct {
+	dir *datadir.Dir
+
+	mu          sync.Mutex
+	volume      []byte     // id of the volume of a process with one disk; nil: it has none
+	coordinator bool       // that process has one
+	growing     *disks.Set // the disks of its next start; nil: none was added
+}
+
+// single tells what a process with one disk has on it.
+func (o *ownDisks) single(v *volumePart, coordinator bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.coordinator = coordinator; v != nil {
+		id := v.ID()
+		o.volume = id[:]
+	}
+}
+
+func (o *ownDisks) close() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.growing != nil {
+		_ = o.growing.Close() // without a mirror it writes nothing
+	}
+	return o.dir.Close()
+}
+
+// set returns the disks that can be changed.
+func (o *ownDisks) set() (_ *disks.Set, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch {
+	case o.dir.Disks != nil:
+		return o.dir.Disks, nil
+	case o.volume == nil:
+		return nil, errs.E("", errs.Invalid, "this node has no volume, so it cannot use more disks: name another one with --node")
+	case o.growing == nil:
+		o.growing, err = o.dir.Grow(hex.EncodeToString(o.volume))
+	}
+	return o.growing, err
+}
+
+// describe adds the disks to a heartbeat.
+func (o *ownDisks) describe(info *coordpb.NodeInfo) {
+	if set := o.dir.Disks; set != nil {
+		for _, st := range set.Status() {
+			info.Disks = append(info.Disks, nodeDisk(st))
+		}
+		info.MetadataCopiesWanted = uint32(set.CopiesWanted())
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.volume == nil {
+		return
+	}
+	info.Disks = []*coordpb.NodeDisk{{Path: o.dir.Path, Volume: o.volume, State: ops.DiskUp, Metadata: o.coordinator}}
+	if o.growing != nil {
+		for _, st := range o.growing.Status()[1:] {
+			info.Disks = append(info.Disks, &coordpb.NodeDisk{Id: st.ID, Path: st.Path, State: ops.DiskPending})
+		}
+	}
+	for _, st := range o.dir.Unused {
+		if !slices.ContainsFunc(info.Disks, func(d *coordpb.NodeDisk) bool { return d.Path == st.Path }) {
+			info.Disks = append(info.Disks, nodeDisk(st))
+		}
+	}
+}
+
+func nodeDisk(st disks.Status) *coordpb.NodeDisk {
+	d := &coordpb.NodeDisk{Id: st.ID, Path: st.Path, State: ops.DiskUp, Metadata: st.Current && st.InUse, Replaces: st.Replaces, Unlisted: !st.Listed}
+	d.Volume, _ = hex.DecodeString(st.Volume) // SetVolume got it from an encoder
+	d.Warning = strings.ToValidUTF8(st.Warning, "?")
+	switch {
+	case st.InUse:
+		return d
+	case st.ID == "":
+		d.State = ops.DiskUnused
+	case st.Missing:
+		d.State = ops.DiskMissing
+	default:
+		d.State = ops.DiskFailed
+	}
+	d.DeclaredLost, d.ReadOnly = errors.Is(st.Cause, disks.ErrDeclaredLost), strings.Contains(st.Cause.Error(), syscall.EROFS.Error())
+	d.Path, d.Cause = strings.ToValidUTF8(d.Path, "?"), strings.ToValidUTF8(fmt.Sprintf("%.500s", errs.Plain(st.Cause)), "?")
+	return d
+}
+
+func (o *ownDisks) samples() (out []telemetry.Sample) {
+	set := o.dir.Disks
+	if set == nil {
+		return nil
+	}
+	copies := 0
+	for _, st := range set.Status() {
+		if st.ID == "" {
+			continue
+		}
+		up := 0.0
+		if st.InUse {
+			if up = 1; st.Current {
+				copies++
+			}
+		}
+		out = append(out, telemetry.DiskUp.Sample(up, st.ID, st.Path), telemetry.DiskFailures.Sample(float64(st.Failures), st.ID, st.Path))
+	}
+	return append(out, telemetry.DiskMetadataCopies.Sample(float64(copies)), telemetry.DiskMetadataCopiesWanted.Sample(float64(set.CopiesWanted())))
+}
+
+// diskCall is the name of the call with which a node changes the disks of another one.
+const diskCall = "disk/change"
+
+// diskChange travels between nodes of different versions, so it may only grow.
+type diskChange struct {
+	Add      string `json:"add,omitempty"` // path
+	Replaces uint32 `json:"replaces,omitempty"`
+	Remove   string `json:"remove,omitempty"` // id
+}
+
+func (o *ownDisks) change(c diskChange) error {
+	set, err := o.set()
+	if err != nil {
+		return err
+	}
+	if c.Remove != "" {
+		return set.Remove(c.Remove)
+	}
+	_, err = set.Add(c.Add, c.Replaces)
+	return err
+}
+
+// answering adds diskCall to the calls of other nodes that next answers.
+func (o *ownDisks) answering(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
+	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
+		if name != diskCall {
+			return next(ctx, name, request)
+		}
+		var c diskChange
+		if err := json.Unmarshal(request, &c); err != nil {
+			return nil, errs.E(name, errs.Invalid, "cannot parse the request: %v", err)
+		}
+		return []byte("{}"), o.change(c)
+	}
+}
+
+// allDisks implements admin.Disks.
+type allDisks struct {
+	own    *ownDisks
+	name   string // of this node
+	others *peers // nil: this process is alone
+}
+
+func (a allDisks) AddDisk(ctx context.Context, node, path string, replaces uint32) error {
+	return a.change(ctx, node, diskChange{Add: path, Replaces: replaces})
+}
+
+func (a allDisks) RemoveDisk(ctx context.Context, node, id string) error {
+	return a.change(ctx, node, diskChange{Remove: id})
+}
+
+func (a allDisks) change(ctx context.Context, node string, c diskChange) error {
+	if node == a.name {
+		return a.own.change(c)
+	}
+	if a.others == nil || !slices.ContainsFunc(a.others.Peers(ctx, 0), func(p monitor.Peer) bool { return p.Name == node }) {
+		return errs.E("", errs.Invalid, "there is no node %q; allowed: a name from minikv node list", node)
+	}
+	request, err := json.Marshal(c)
+	if err == nil {
+		_, err = a.others.Ask(ctx, node, diskCall, request)
+	}
+	return err
+}

@@ -1,0 +1,200 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"minikv/coordinator"
+	"minikv/internal/disks"
+	"minikv/internal/errs"
+	"minikv/internal/layout"
+	"minikv/internal/node/admin"
+	"minikv/internal/object"
+	"minikv/internal/rpc"
+	"minikv/internal/vfs"
+	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
+)
+
+// eraseCall is the name of the call with which the leader has a node erase purged data.
+const eraseCall = "undo/erase"
+
+// eraser does the steps of an erasure on this node, and implements admin.Erasers.
+type eraser struct {
+	about   *about
+	fs      vfs.FS                   // of a process with one disk
+	coord   *coordinator.Coordinator // nil: not here
+	volumes func() []*volumePart
+	leader  interface {
+		RunStates(ctx context.Context, bases []object.RunBase) (*metapb.RunStatesAnswer, error)
+		Layout(ctx context.Context) (*metapb.Layout, error)
+	}
+	pool    *rpc.Pool // nil: this process is alone
+	address string
+}
+
+func (b *backend) eraser() eraser {
+	return eraser{about: b.about, fs: b.opt.files(), coord: b.coord, volumes: b.own, leader: b.leader, pool: b.pool, address: b.ports.RPCAddress}
+}
+
+func (e eraser) IsHere(address string) bool { return e.pool == nil || address == e.address }
+
+func (e eraser) RootID() string {
+	if users := *e.about.users.Load(); len(users) > 0 {
+		return users[0].CanonicalID
+	}
+	return ""
+}
+
+func (e eraser) EraseAt(ctx context.Context, address string, call admin.EraseCall) (did admin.Erased, err error) {
+	if address == "" {
+		return e.erase(ctx, call)
+	}
+	request, err := json.Marshal(call)
+	if err != nil {
+		return did, err
+	}
+	answer, err := e.pool.AskNode(ctx, address, &coordpb.NodeCall{Name: eraseCall, Body: request})
+	if err == nil {
+		err = json.Unmarshal(answer, &did)
+	}
+	return did, err
+}
+
+// answering adds eraseCall to the calls of other nodes that next answers.
+func (e eraser) answering(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
+	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
+		if name != eraseCall {
+			return next(ctx, name, request)
+		}
+		var call admin.EraseCall
+		if err := json.Unmarshal(request, &call); err != nil {
+			return nil, errs.E(name, errs.Invalid, "cannot parse the request: %v", err)
+		}
+		did, err := e.erase(ctx, call)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(did)
+	}
+}
+
+func (e eraser) erase(ctx context.Context, call admin.EraseCall) (did admin.Erased, err error) {
+	switch call.Step {
+	case admin.EraseProbe:
+	case admin.EraseCatchUp:
+		if e.coord != nil {
+			err = e.coord.AwaitApplied(ctx, call.Index)
+		}
+	case admin.EraseMetadata:
+		if e.coord == nil {
+			break
+		}
+		if err = e.coord.EraseFiles(ctx, call.Index); err == nil && e.about.disks.dir.Disks != nil {
+			err = e.about.disks.dir.Disks.RemoveStaleCopies()
+		}
+		if err == nil {
+			did.Coordinator, did.Left = e.coord.ID(), e.unreached()
+		}
+	case admin.EraseVolumes:
+		if did, err = e.eraseVolumes(ctx); err == nil {
+			did.Left = append(did.Left, e.unreached()...)
+		}
+		if e.coord != nil && call.Index == 0 {
+			did.Left = append(did.Left, "its coordinator is not a member of the Raft group, and keeps old metadata: restart the node without that role, or add it again")
+		}
+	default:
+		err = errs.E(eraseCall, errs.Unsupported, "unknown step %q", call.Step)
+	}
+	return did, err
+}
+
+func (e eraser) eraseVolumes(ctx context.Context) (did admin.Erased, err error) {
+	l, err := e.leader.Layout(ctx)
+	if err != nil {
+		return did, err
+	}
+	if l.GetCluster().GetKeep() {
+		return did, errs.E(eraseCall, errs.Conflict, "the store is paused after a restore")
+	}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, v := range e.volumes() {
+		id := v.ID()
+		i := slices.IndexFunc(l.GetVolumes(), func(row *metapb.VolumeRow) bool { return string(row.Id) == string(id[:]) || len(row.Id) == 0 })
+		if i < 0 || v.failed() {
+			continue // the leader names the volumes that it misses
+		}
+		number := l.Volumes[i].Number
+		wg.Go(func() {
+			left, undecided, err := e.eraseVolume(ctx, v, number, l)
+			if err != nil {
+				left = []string{fmt.Sprintf("volume %d is not erased: %s", number, errs.Plain(err))}
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if !v.failed() {
+				did.Volumes, did.Left, did.Undecided = append(did.Volumes, number), append(did.Left, left...), did.Undecided+undecided
+			}
+		})
+	}
+	wg.Wait()
+	return did, nil
+}
+
+func (e eraser) eraseVolume(ctx context.Context, v *volumePart, number uint32, l *metapb.Layout) (left []string, undecided int, err error) {
+	strays := 0
+	err = v.DropForgotten(ctx, runs{e.leader}, func(id object.BlobID) {
+		if s := layout.Of(l, id); s != nil && slices.Contains(slices.Concat(s.Members, s.Joining, s.Leaving), number) {
+			undecided++
+		} else {
+			strays++
+		}
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+	if left, err = v.Erase(ctx); strays > 0 {
+		left = append(left, fmt.Sprintf("volume %d has %d unreferenced blobs of shards that have moved away, until garbage collection deletes them", number, strays))
+	}
+	return left, undecided, err
+}
+
+// unreached names the disks that are out of use, and the directories that nothing here rewrites.
+// The copies of the metadata among them were kept because they may have writes that the store
+// lacks, which only an operator can rule out.
+func (e eraser) unreached() (left []string) {
+	look := func(fs vfs.FS, path string) {
+		names, err := fs.List(path)
+		if err != nil {
+			left = append(left, fmt.Sprintf("cannot read %s: %s", path, errs.Plain(err)))
+		}
+		for _, name := range names {
+			switch full := filepath.Join(path, name); {
+			case strings.HasPrefix(name, disks.MetadataDir+"."), name == disks.MetadataDir && e.coord == nil:
+				left = append(left, full+" is an old copy of the metadata: remove it once you are sure that the store lacks nothing")
+			case strings.HasPrefix(name, "volume-") && !slices.ContainsFunc(e.volumes(), func(v *volumePart) bool { return v.dir == full }):
+				left = append(left, full+" is a volume that is not in use")
+			}
+		}
+	}
+	dir := e.about.disks.dir
+	if dir.Disks == nil {
+		look(e.fs, dir.Path)
+		return left
+	}
+	for _, d := range dir.Disks.InUse() {
+		look(d.FS, d.Path)
+	}
+	for _, st := range dir.Disks.Status() {
+		if !st.InUse && st.ID != "" {
+			left = append(left, fmt.Sprintf("the disk %s is not reachable: bring it back, or remove it with minikv disk remove and destroy it", st.Path))
+		}
+	}
+	return left
+}

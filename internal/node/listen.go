@@ -1,0 +1,66 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+
+	"go.uber.org/zap"
+
+	"minikv/gateway/door"
+	"minikv/internal/certs"
+	"minikv/internal/config"
+	"minikv/internal/node/process"
+)
+
+// listen takes the ports, so that a busy one is known before anything else happens. Nothing
+// is accepted yet (N1).
+func (n *Node) listen() error {
+	s3Max, restMax := process.ConnectionShares(process.Descriptors())
+	for _, l := range []struct {
+		key, addr string
+		max       int
+		into      *net.Listener
+	}{{"s3", n.cfg.S3, s3Max, &n.s3L}, {"rest", n.cfg.REST, restMax, &n.restL}, {"console.address", n.cfg.Console.Address, restMax, &n.consoleL}} {
+		if l.key != "rest" && !n.cfg.Has(config.RoleGateway) || l.key == "console.address" && !n.cfg.Console.HasPort() {
+			continue
+		}
+		inner, err := n.opt.Listen(context.Background(), "tcp", l.addr)
+		if err != nil {
+			return config.PortError(l.key, err)
+		}
+		limits := door.Limits{Total: l.max, PerAddress: n.cfg.ConnectionsPerAddress, Exempt: n.cfg.ConnectionsExempt,
+			Log: n.log.With(zap.String("port", l.key)), Refused: &n.refused}
+		if l.key == "rest" {
+			limits.Spare = process.SpareConnections
+		}
+		ln := door.Limit(inner, limits)
+		*l.into = ln
+		n.onClose("listener "+l.key, func() error {
+			if err := ln.Close(); !errors.Is(err, net.ErrClosed) {
+				return err
+			}
+			return nil
+		})
+	}
+	return nil
+}
+
+func (n *Node) tls() (*tls.Config, error) {
+	if !n.cfg.TLS() {
+		return nil, nil
+	}
+	pair, err := certs.OpenReloader(n.cfg.TLSCert, n.cfg.TLSKey, func(leaf *x509.Certificate, err error) {
+		if err != nil {
+			n.log.Error("cannot load the changed TLS certificate; keeping the previous one", zap.Error(err))
+			return
+		}
+		n.log.Info("loaded a new TLS certificate", zap.Stringer("serial", leaf.SerialNumber), zap.Time("not_after", leaf.NotAfter))
+	})
+	if err != nil {
+		return nil, badSetting("tls-cert %q and tls-key %q: %w", n.cfg.TLSCert, n.cfg.TLSKey, err)
+	}
+	return &tls.Config{GetCertificate: pair.GetCertificate, MinVersion: tls.VersionTLS12}, nil
+}

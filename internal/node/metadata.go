@@ -1,0 +1,165 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/coordinator"
+	"minikv/internal/disks"
+	"minikv/internal/errs"
+	"minikv/internal/integrity"
+	"minikv/internal/layout"
+	"minikv/internal/node/admin"
+	"minikv/internal/node/datadir"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+	"minikv/internal/pace"
+	"minikv/proto/coordpb"
+	"minikv/proto/metapb"
+)
+
+// The least copies of the metadata. A node of a cluster needs fewer, because other nodes have it.
+const (
+	copiesAlone   = 3
+	copiesCluster = 2
+)
+
+// copiesWanted returns how many disks of this process hold the metadata. A single process has
+// enough to survive whatever one of its pools survives.
+func (b *backend) copiesWanted(l *metapb.Layout) int {
+	if !b.alone() {
+		return copiesCluster
+	}
+	return max(copiesAlone, layout.MostLosses(l)+1)
+}
+
+// foundingLayout has the pools of a new store, as far as they decide about its copies.
+func foundingLayout(cc *coordinator.Config) *metapb.Layout {
+	l := &metapb.Layout{Pools: []*metapb.PoolRow{{Replication: cc.Pool.Replication}}}
+	if code, err := object.ParseCode(cc.Code); err == nil { // an automatic code needs no more than copiesAlone
+		l.Pools = append(l.Pools, &metapb.PoolRow{Pool: uint32(code)})
+	}
+	return l
+}
+
+// openOwnCoordinator opens the coordinator on one disk, or on the copies of its directory.
+func (b *backend) openOwnCoordinator(ctx context.Context, cc coordinator.Config) (err error) {
+	if b.set != nil {
+		if !b.alone() {
+			cc.Raft.AppendHangMax = 15 * time.Second // a copy that hangs is dropped before that
+		}
+		cc.Dir, cc.Copies = disks.MetadataDir, b.set
+		if cc.FS, err = b.set.Mirror(b.copiesWanted(nil)); err != nil {
+			return err
+		}
+	}
+	if b.opt.AdjustCoordinator != nil {
+		b.opt.AdjustCoordinator(&cc)
+	}
+	b.coord, err = coordinator.Open(ctx, cc)
+	return err
+}
+
+// openOrReplaceCoordinator is openOwnCoordinator for a node of a cluster. A coordinator whose
+// metadata is unusable may have lost entries that it has acknowledged, so it must not vote. It
+// waits until the others have a leader without it, moves its directory aside, and joins as a new
+// member.
+func (b *backend) openOrReplaceCoordinator(ctx context.Context, cc coordinator.Config) error {
+	err := b.openOwnCoordinator(ctx, cc)
+	unusable, ok := errors.AsType[*integrity.UnusableError](err)
+	if !ok || !b.member.KnowsOthers() {
+		return err
+	}
+	why := fmt.Sprintf("%v. This coordinator does not vote, and gets the metadata from the others as soon as they have a leader: start them. "+
+		"If they are lost or damaged too, stop all nodes, and compare what each has with %s", unusable, salvageCommand(unusable, b.dir))
+	if err := b.member.AwaitLeaderAmongOthers(ctx, why); err != nil {
+		return err
+	}
+	kept, err := b.dir.GiveUpCoordinator()
+	if err != nil {
+		return err
+	}
+	b.log.Warn("the metadata is damaged; this coordinator joins as a new member and gets it from the leader",
+		zap.String("damage", integrity.Describe(unusable.Findings)), zap.String("kept", kept))
+	return b.openOwnCoordinator(ctx, cc)
+}
+
+// salvageCommand shows what can be read of damaged metadata.
+func salvageCommand(e *integrity.UnusableError, dir *datadir.Dir) string {
+	data := dir.Path
+	if filepath.IsAbs(e.Dir) { // else it is that of the mirror
+		data = filepath.Dir(e.Dir)
+	}
+	return strings.Join(append([]string{"minikv restore --from-coordinator", errs.ShellWord(data)}, dir.RestoreFlags(data)...), " ")
+}
+
+// backupOfLeader writes a backup that the leader makes. An election may have to end first.
+func (b *backend) backupOfLeader(ctx context.Context, w io.Writer) error {
+	const electionMax, again = 10 * time.Second, 200 * time.Millisecond
+	for began := time.Now(); ; {
+		_, err := b.remote.Operate(ctx, ops.Backup.Spec, []byte("{}"), chunksTo{w})
+		if !errs.Is(err, errs.NotProposed) || time.Since(began) > electionMax || pace.Sleep(ctx, again) != nil {
+			return err
+		}
+	}
+}
+
+type chunksTo struct{ io.Writer }
+
+func (chunksTo) Event([]byte) error { return nil }
+
+func (c chunksTo) Chunk(b []byte) error {
+	_, err := c.Write(b)
+	return err
+}
+
+// withDamage adds what the last scrub and repair have left to the status of a coordinator.
+func withDamage(r *coordpb.StatusReply, c *coordinator.Coordinator) *coordpb.StatusReply {
+	r.Unrepairable = uint64(c.RepairStats().Lost)
+	if d := c.Damage(); len(d.Findings) > 0 {
+		r.Damage, r.RepairFailed = strings.ToValidUTF8(integrity.Describe(d.Findings), "?"), d.RepairFailed
+	}
+	return r
+}
+
+// scrubCall is the name of the call with which the leader has another coordinator scrub.
+const scrubCall = "metadata/scrub"
+
+// answeringScrub adds scrubCall to the calls of other nodes that next answers.
+func (b *backend) answeringScrub(next func(context.Context, string, []byte) ([]byte, error)) func(context.Context, string, []byte) ([]byte, error) {
+	return func(ctx context.Context, name string, request []byte) ([]byte, error) {
+		if name != scrubCall || b.coord == nil {
+			return next(ctx, name, request)
+		}
+		var q ops.VerifyRequest
+		if err := json.Unmarshal(request, &q); err != nil {
+			return nil, errs.E(name, errs.Invalid, "cannot parse the request: %v", err)
+		}
+		found, err := admin.ScrubMetadata(ctx, b.coord, &q)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(found)
+	}
+}
+
+// ScrubAt implements admin.Scrubs.
+func (b *backend) ScrubAt(ctx context.Context, address string, q *ops.VerifyRequest) (found []admin.DamagedFile, err error) {
+	request, err := json.Marshal(q)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := b.pool.AskNode(ctx, address, &coordpb.NodeCall{Name: scrubCall, Body: request})
+	if err != nil {
+		return nil, err
+	}
+	return found, json.Unmarshal(answer, &found)
+}

@@ -1,0 +1,249 @@
+// Package node assembles a running node from the three roles: gateway, coordinator and volume.
+// Besides the command line and the end-to-end tests, it is the only code that sees them all.
+//
+// Open returns a node with any roles. Run is Open for a server that has the process to itself.
+//
+//	N1 Nothing but /health is answered before the store behind it answers.
+//	N2 On the way down everything stops in the reverse order of its start, within shutdown-timeout: listeners first, so that
+//	   what was acknowledged is safe and nothing else is promised.
+//	N3 What makes going on unsafe goes to Options.Fatal at once, with the reason.
+//	N4 A shutdown that hangs is logged, and goes to Options.Fatal.
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"minikv/gateway"
+	"minikv/gateway/audit"
+	"minikv/gateway/iam"
+	"minikv/gateway/rates"
+	"minikv/internal/config"
+	"minikv/internal/errs"
+	"minikv/internal/monitor"
+	"minikv/internal/node/datadir"
+	"minikv/internal/node/process"
+	"minikv/internal/node/setup"
+	"minikv/internal/ops"
+	"minikv/internal/telemetry"
+	"minikv/internal/tracing/otlp"
+)
+
+// Node is a running minikv.
+type Node struct {
+	cfg   *config.Config
+	opt   Options
+	log   *zap.Logger
+	audit *audit.Log     // nil: none
+	spans *otlp.Exporter // nil: tracing is off
+	rates *rates.Limits
+	level zap.AtomicLevel
+	dir   *datadir.Dir
+	disks *ownDisks
+	plan  *setup.Plan // of what there should be
+	users []iam.User  // root first, as the node started
+	made  bool        // root's credentials were made by this process
+	tlsc  *tls.Config
+	certs *certificates
+
+	logLines *monitor.Log
+	monitor  *monitor.Monitor
+	reloaded atomic.Pointer[config.Config] // nil before the first reload
+	notifier notifier
+
+	backend      *backend
+	accounts     *gateway.Accounts
+	gateway      *gateway.Gateway
+	s3L          net.Listener // nil without the gateway role
+	restL        net.Listener
+	consoleL     net.Listener            // nil if the console has no port of its own
+	refused      atomic.Uint64           // connections
+	entering     atomic.Pointer[backend] // of a cluster's node, from the beginning of its start
+	behind       atomic.Pointer[backend] // once it serves
+	stopWatchdog func()
+	manager      *process.Manager // who started this process
+	serving      atomic.Bool      // from the end of the start until all requests have ended
+	closers      []closer         // in the order of their start
+	closing      atomic.Value     // string: the name of the closer that runs
+}
+
+type closer struct {
+	name  string
+	close func() error
+}
+
+// ErrStopped is the error of Open if its context ends before the node is ready, and all that had
+// been opened has closed cleanly.
+var ErrStopped = errors.New("the node was stopped before it was ready")
+
+// Open starts a node and returns once it serves requests. A node of a cluster waits for the
+// cluster, so the founding nodes must be opened concurrently. ctx limits only the start; the node
+// runs until Close.
+func Open(ctx context.Context, opt Options) (*Node, error) {
+	if err := opt.setDefaults(); err != nil {
+		return nil, err
+	}
+	n := &Node{cfg: opt.Config, opt: opt, manager: new(process.Manager), stopWatchdog: func() {}}
+	if err := n.openLog(); err != nil {
+		return nil, err
+	}
+	stopping, stop := context.WithCancel(ctx)
+	defer stop()
+	defer n.boundShutdown(stopping)()
+	err := n.prepare()
+	if err == nil {
+		if err = n.start(ctx); err == nil {
+			n.serving.Store(true)
+			return n, nil
+		}
+		if ctx.Err() != nil {
+			err = nil
+		}
+	}
+	stop()
+	return nil, cmp.Or(n.finish(err), ErrStopped)
+}
+
+// Gateway returns the node's gateway. Without the gateway role it has only the REST port.
+func (n *Node) Gateway() *gateway.Gateway { return n.gateway }
+
+// Operations runs admin operations as root, as the admin API of this node does.
+func (n *Node) Operations() ops.Caller { return n.backend.operations }
+
+// S3Addr returns the address of the S3 port, or nil without the gateway role.
+func (n *Node) S3Addr() net.Addr {
+	if n.s3L == nil {
+		return nil
+	}
+	return n.s3L.Addr()
+}
+
+// RESTAddr returns the address of the REST port.
+func (n *Node) RESTAddr() net.Addr { return n.restL.Addr() }
+
+// Close lets the running requests finish within shutdown-timeout, and stops the node. Call it once.
+func (n *Node) Close() error { return n.shutdown(nil) }
+
+// shutdown is Close. failed is the error of a listener, if that is the reason.
+func (n *Node) shutdown(failed error) error {
+	stopping, stop := context.WithCancel(context.Background())
+	stop()
+	defer n.boundShutdown(stopping)()
+	if failed == nil {
+		if n.dir.Disks != nil {
+			n.dir.Disks.Stopping()
+		}
+		n.manager.Stopping("waiting for requests to finish", n.shutdownMax()+3*lastLogMax)
+		failed = n.retire()
+		n.log.Info("shutting down", zap.Duration("within", n.cfg.ShutdownTimeout))
+	}
+	failed = errors.Join(failed, n.drain())
+	n.serving.Store(false)
+	return n.finish(failed)
+}
+
+// finish closes what is open, and returns the failures together with err.
+func (n *Node) finish(err error) error {
+	n.stopWatchdog()
+	err = errors.Join(n.explained(err), n.close())
+	if err == nil {
+		n.log.Info("stopped") // without it, the process was killed
+	}
+	_ = n.log.Sync()
+	return err
+}
+
+func (n *Node) onClose(name string, f func() error) { n.closers = append(n.closers, closer{name, f}) }
+
+// background runs f until the node closes; its context ends then.
+func (n *Node) background(name string, f func(context.Context)) {
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	go func() { defer close(ended); f(ctx) }()
+	n.onClose(name, func() error { cancel(); <-ended; return nil })
+}
+
+// close stops in reverse order (N2).
+func (n *Node) close() error {
+	var all []error
+	for i := len(n.closers) - 1; i >= 0; i-- {
+		n.closing.Store(n.closers[i].name)
+		if err := n.closers[i].close(); err != nil {
+			all = append(all, errs.Wrap("closing "+n.closers[i].name, err))
+		}
+	}
+	n.closers = nil
+	return errors.Join(all...)
+}
+
+func (n *Node) openLog() (err error) {
+	if n.level, err = zap.ParseAtomicLevel(n.cfg.LogLevel); err != nil {
+		return err
+	}
+	n.logLines = monitor.NewLog(n.opt.Log, monitor.NewLevel(n.level))
+	n.log, err = telemetry.NewLogger(n.logLines, n.level, n.cfg.LogFormat)
+	n.logLines.Logger = n.log
+	return err
+}
+
+// prepare does what needs no store: data directory, sockets, credentials.
+func (n *Node) prepare() (err error) {
+	for _, w := range n.cfg.Warnings {
+		n.log.Warn(w)
+	}
+	if n.opt.ownsProcess {
+		if err := n.setUpProcess(); err != nil {
+			return err
+		}
+	}
+	if err := n.readSetup(); err != nil {
+		return err
+	}
+	if err := n.openDataDirectories(); err != nil {
+		return err
+	}
+	if err := n.staysCoordinator(); err != nil {
+		return err
+	}
+	n.openMonitor()
+	n.rates = rates.New(ratesOf(n.cfg)...)
+	if err := n.openAudit(); err != nil {
+		return err
+	}
+	if err := n.listen(); err != nil {
+		return err
+	}
+	if n.tlsc, err = n.tls(); err != nil {
+		return err
+	}
+	n.certs = newCertificates(n.cfg, n.log)
+	n.background("certificates", n.certs.watch)
+	n.users, err = n.usersOf(n.cfg)
+	return err
+}
+
+// fatal logs a failure after which not even closing is safe, and calls Options.Fatal (N3).
+func (n *Node) fatal(err error) {
+	err = n.explained(err)
+	logInTime(func() { n.log.Error("fatal", zap.Error(err)) })
+	n.opt.Fatal(err)
+}
+
+// drain lets running requests end, for a bounded time; what is left is broken, which is not a
+// failure of the shutdown.
+func (n *Node) drain() error {
+	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.ShutdownTimeout)
+	defer cancel()
+	err := n.gateway.Shutdown(ctx)
+	if ctx.Err() != nil {
+		n.log.Warn("requests were aborted at shutdown", zap.Error(err))
+		return nil
+	}
+	return err
+}

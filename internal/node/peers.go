@@ -1,0 +1,218 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/config"
+	"minikv/internal/errs"
+	"minikv/internal/monitor"
+	"minikv/internal/pace"
+	"minikv/internal/rpc"
+	"minikv/proto/coordpb"
+)
+
+const (
+	peersEvery   = 15 * time.Second // between refreshes, so that a list exists when the leader is lost
+	peersTimeout = 2 * time.Second  // for the leader's list
+	relayRetry   = time.Second      // before a gateway polls a coordinator again after a failure
+)
+
+// peers finds and calls all nodes of the cluster, with or without a leader.
+type peers struct {
+	b    *backend
+	list atomic.Pointer[peerList] // nil before the first refresh
+}
+
+var _ monitor.Cluster = (*peers)(nil)
+
+type peerList struct {
+	at     time.Time
+	byName map[string]peer
+}
+
+type peer struct {
+	address string   // of its RPC port
+	roles   []string // nil if unknown
+	version string   // empty if unknown
+	heard   bool     // the leader has heard of it within the last seconds
+	relays  []relay  // the coordinators that it polls
+}
+
+type relay struct {
+	address  string
+	silentMs int64
+}
+
+func gatewayOnly(roles []string) bool { return slices.Equal(roles, []string{config.RoleGateway}) }
+
+// Peers implements monitor.Cluster.
+func (p *peers) Peers(ctx context.Context, maxAge time.Duration) (all []monitor.Peer) {
+	list := p.list.Load()
+	if list == nil || time.Since(list.at) >= maxAge {
+		list = p.refresh(ctx)
+	}
+	for _, name := range slices.Sorted(maps.Keys(list.byName)) {
+		roles := list.byName[name].roles
+		all = append(all, monitor.Peer{Name: name, Gateway: roles == nil || slices.Contains(roles, config.RoleGateway)})
+	}
+	return all
+}
+
+// refresh combines the leader's list, the shard table, the Raft group and the gateways that poll.
+// Without a leader, the previous list takes the place of the leader's.
+func (p *peers) refresh(ctx context.Context) *peerList {
+	b := p.b
+	var coordinators []*coordpb.StatusReply
+	var wg sync.WaitGroup
+	wg.Go(func() { coordinators = b.Coordinators(ctx) })
+	short, cancel := context.WithTimeout(ctx, peersTimeout)
+	known, err := b.Nodes(short)
+	cancel()
+	wg.Wait()
+
+	all := map[string]peer{}
+	if before := p.list.Load(); before != nil && err != nil {
+		for name, n := range before.byName {
+			if name != n.address {
+				all[name] = peer{address: n.address, roles: n.roles, version: n.version}
+			}
+		}
+	}
+	for _, k := range known.GetNodes() {
+		all[k.Node] = peer{address: k.Address, roles: k.Info.GetRoles(), version: k.Info.GetVersion(), heard: k.SilentMs < 2000}
+	}
+	all[b.cfg.Node] = peer{address: b.ports.RPCAddress, roles: b.cfg.Roles}
+	add := func(name, address string) {
+		if _, ok := all[name]; !ok && name != "" {
+			all[name] = peer{address: address}
+		}
+	}
+	for _, v := range b.lastLayout().GetVolumes() {
+		if v.State != meta.VolumeRemoved {
+			add(v.Node, v.Address)
+		}
+	}
+	members := b.cfg.Coordinators()
+	if len(coordinators) > 0 {
+		members = nil
+	}
+	for _, s := range coordinators {
+		for _, m := range s.Servers {
+			if members = append(members, m.Address); m.Incarnation == s.Incarnation {
+				add(s.Node, m.Address)
+			}
+		}
+	}
+	for _, s := range coordinators {
+		for _, g := range s.Relayed {
+			n := all[g.Node]
+			if n.roles == nil && n.address == "" {
+				n.roles = []string{config.RoleGateway}
+			}
+			n.relays = append(n.relays, relay{all[s.Node].address, g.SilentMs})
+			slices.SortStableFunc(n.relays, func(a, b relay) int { return cmp.Compare(a.silentMs, b.silentMs) })
+			all[g.Node] = n
+		}
+	}
+	for _, address := range members { // those that did not answer and that nobody has named
+		if !slices.ContainsFunc(slices.Collect(maps.Values(all)), func(n peer) bool { return n.address == address && !gatewayOnly(n.roles) }) {
+			name := address
+			if i := slices.IndexFunc(b.cfg.Cluster, func(f config.Peer) bool { return f.Address == address }); i >= 0 {
+				name = b.cfg.Cluster[i].Name
+			}
+			add(name, address)
+		}
+	}
+	list := &peerList{time.Now(), all}
+	if ctx.Err() == nil {
+		p.list.Store(list)
+	}
+	return list
+}
+
+// Ask implements monitor.Cluster.
+func (p *peers) Ask(ctx context.Context, node, name string, request []byte) ([]byte, error) {
+	var n peer
+	if list := p.list.Load(); list != nil {
+		n = list.byName[node]
+	}
+	call := &coordpb.NodeCall{Node: node, Name: name, Body: request}
+	if node == n.address {
+		call.Node = "" // its name is unknown
+	}
+	version := cmp.Or(n.version, "unknown")
+	if n.address != "" && !gatewayOnly(n.roles) {
+		answer, err := p.b.pool.AskNode(ctx, n.address, call)
+		switch {
+		case errs.Is(err, errs.Unsupported):
+			err = errs.E(name, errs.Unsupported, "its version of minikv (%s) does not support this operation; upgrade it", version)
+		case errs.Is(err, errs.Unavailable):
+			err = errs.E(name, errs.Unavailable, "it does not answer at %s", n.address)
+		}
+		return answer, err
+	}
+	call.Relayed = true
+	for _, r := range n.relays {
+		answer, err := p.b.pool.AskNode(ctx, r.address, call)
+		if !errs.Is(err, errs.Unavailable) && !errs.Is(err, errs.NoSuchKey) { // else another coordinator may reach it
+			return answer, err
+		}
+	}
+	if n.heard && len(n.relays) == 0 {
+		return nil, errs.E(name, errs.Unsupported, "it is not connected for this operation; its version of minikv (%s) or that of the coordinators "+
+			"may be too old", version)
+	}
+	return nil, rpc.ErrNotConnected
+}
+
+// maintain refreshes the list until ctx ends. On a node with only the gateway role, it also polls
+// all coordinators for calls.
+func (p *peers) maintain(ctx context.Context) {
+	var polls sync.WaitGroup
+	defer polls.Wait()
+	polling := map[string]context.CancelFunc{}
+	for last := (time.Time{}); ; {
+		if gatewayOnly(p.b.cfg.Roles) {
+			addresses := p.b.remote.Addresses()
+			for address, stop := range polling {
+				if !slices.Contains(addresses, address) {
+					stop()
+					delete(polling, address)
+				}
+			}
+			for _, address := range addresses {
+				if polling[address] == nil {
+					ctx, stop := context.WithCancel(ctx)
+					polling[address] = stop
+					polls.Go(func() { p.poll(ctx, address) })
+				}
+			}
+		}
+		if pace.Sleep(ctx, relayRetry) != nil {
+			return
+		}
+		if time.Since(last) >= peersEvery && p.b.Known() != nil {
+			last = p.refresh(ctx).at
+		}
+	}
+}
+
+// poll answers the calls that one coordinator relays. It checks the coordinator's status first,
+// since an older one would log each poll as a refused call.
+func (p *peers) poll(ctx context.Context, address string) {
+	for {
+		if s, err := p.b.remote.StatusOf(ctx, address); err == nil && s.Relays {
+			_ = p.b.pool.ServeRelayed(ctx, address, p.b.about.monitor.Answer) // callers see this node as missing
+		}
+		if pace.Sleep(ctx, relayRetry) != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,14 @@
+package process
+
+import (
+	"fmt"
+	"os"
+	"time"
+)
+
+// Exit prints a fatal error and ends the process with status 1, also if standard error is blocked.
+func Exit(err error) {
+	time.AfterFunc(2*time.Second, func() { os.Exit(1) })
+	fmt.Fprintln(os.Stderr, "minikv: fatal:", err)
+	os.Exit(1)
+}

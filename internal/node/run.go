@@ -1,0 +1,90 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"go.uber.org/zap"
+
+	"minikv/internal/config"
+	"minikv/internal/node/process"
+	"minikv/internal/tracing/otlp"
+)
+
+// startOver is when nothing of the start goes on any more.
+const startOver = 5 * time.Second
+
+// Run opens a node that has the process to itself, and serves until ctx ends or a listener fails.
+// It prints the addresses, and new credentials, to out. A clean shutdown returns nil.
+func Run(ctx context.Context, opt Options, out io.Writer) error {
+	opt.ownsProcess = true
+	n, err := Open(ctx, opt)
+	if errors.Is(err, ErrStopped) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	announced := n.boundShutdown(ctx) // nobody may be reading out
+	n.announce(out)
+	announced()
+	n.manager.Ready(n.serves())
+	forget := time.AfterFunc(startOver, process.ForgetStart)
+	defer forget.Stop()
+	select {
+	case <-ctx.Done():
+		return n.Close()
+	case err := <-n.gateway.Failed():
+		return n.shutdown(err)
+	}
+}
+
+// setUpProcess connects to the service manager, sets the runtime's limits, and turns tracing on if
+// the environment asks for it. Tracing comes before the other parts, so that their last spans are
+// exported at shutdown.
+func (n *Node) setUpProcess() (err error) {
+	n.manager = process.ServiceManager(n.log)
+	if n.spans, err = otlp.Start(otlp.Process{Node: n.cfg.Node, Roles: n.cfg.Roles}, n.log); err != nil {
+		return SettingError{err}
+	}
+	n.onClose("tracing", func() error { n.spans.Close(); return nil })
+	process.LimitMemory(n.cfg.MemoryLimit, n.log)
+	if writesLogs(n.cfg) {
+		process.SpareProcessor()
+	}
+	return nil
+}
+
+// writesLogs says whether the node syncs files while requests wait for it.
+func writesLogs(c *config.Config) bool {
+	return c.Has(config.RoleVolume) || c.Has(config.RoleCoordinator)
+}
+
+// announce prints where the node listens, and logs that it is ready.
+func (n *Node) announce(out io.Writer) {
+	scheme := "http"
+	if n.cfg.TLS() {
+		scheme = "https"
+	}
+	if n.s3L == nil {
+		fmt.Fprintf(out, "REST  %s://%s\n", scheme, served(n.restL.Addr()))
+		n.log.Info("ready", zap.Strings("roles", n.cfg.Roles), zap.String("rest", n.restL.Addr().String()), zap.String("data", n.dir.Path))
+		return
+	}
+	switch {
+	case n.made:
+		n.printCredentials(out)
+	case n.cfg.Dev:
+		fmt.Fprintf(out, "Root credentials: %s with the well-known secret %s (--dev)\n", config.DevAccessKey, config.DevSecretKey)
+	case n.cfg.RootUser == "":
+		fmt.Fprintf(out, "Root credentials: %s\n", n.dir.CredentialsFile())
+	}
+	fmt.Fprintf(out, "S3    %s://%s\nREST  %s://%s\n", scheme, served(n.s3L.Addr()), scheme, served(n.restL.Addr()))
+	n.announceConsole(out, scheme)
+	n.announceSoftDelete(out)
+	n.log.Info("ready", zap.String("s3", n.s3L.Addr().String()), zap.String("rest", n.restL.Addr().String()),
+		zap.String("data", n.dir.Path), zap.String("fsync", n.cfg.Fsync))
+}

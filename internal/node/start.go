@@ -1,0 +1,160 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"minikv/gateway"
+	"minikv/gateway/objects"
+	"minikv/internal/node/admin"
+	"minikv/internal/object"
+	"minikv/internal/telemetry"
+)
+
+// start opens the gateway, which opens the store once it answers health checks.
+func (n *Node) start(ctx context.Context) error {
+	if n.opt.ownsProcess {
+		n.stopWatchdog = along(n.watched)
+		defer along(n.starts)()
+	}
+	self, err := n.describe()
+	if err != nil {
+		return err
+	}
+	self.monitor, self.disks, self.now = n.monitor, n.disks, n.opt.now
+	n.accounts = gateway.NewAccounts(n.users, n.cfg.Former.Owners)
+	n.background("reloading", func(ctx context.Context) { n.reloads(ctx, self) })
+	opt := n.gatewayOptions()
+	registry := opt.Metrics
+	opt.Connect = func(ctx context.Context) (gateway.Backend, error) { return n.connect(ctx, registry, self) }
+	if n.opt.AdjustGateway != nil {
+		n.opt.AdjustGateway(&opt)
+	}
+	n.gateway, err = gateway.Open(ctx, opt)
+	if errors.As(err, new(gateway.OptionError)) {
+		return SettingError{err}
+	}
+	if err != nil {
+		return err
+	}
+	n.onClose("the gateway", func() error { n.gateway.Close(); return nil })
+	n.onClose("the jobs", n.monitor.Jobs.Close) // first, since they use the gateway
+	return nil
+}
+
+// gatewayOptions translates the settings.
+func (n *Node) gatewayOptions() gateway.Options {
+	c := n.cfg
+	compression, _ := object.ParseCompression(c.Compression)
+	opt := gateway.Options{
+		Accounts: n.accounts,
+		S3:       n.s3L, REST: n.restL, TLS: n.tlsc, IdleTimeout: c.IdleTimeout, TrustedProxies: c.TrustedProxies,
+		Region: c.Region, RequiredRegion: c.RequiredRegion(), Domains: c.Domains, Websites: c.WebsiteDomains, CORS: c.CORS,
+
+		RESTBucket: c.RESTBucket, RESTBucketOnDemand: c.RESTBucketOnDemand, RESTAnonymousRoot: c.Dev,
+		PlaintextBasic: c.PlaintextBasic, PublicMetrics: c.PublicMetrics, Console: n.consoleOptions(),
+		DefaultBuckets: c.DefaultBuckets, FormerBuckets: c.Former.Buckets, Provision: n.provision,
+
+		RingSlots: n.ringSlots(), RingKeyPath: n.dir.RingKeyPath(), Vault: n.vault(),
+		Encrypt: c.Encrypt, CustomerKeysPlain: c.CustomerKeysPlaintext,
+
+		BodyBudgetBytes: c.BodyBudget, InlineMax: c.InlineMax, WriteLimit: n.writeLimit(), LifecycleDay: c.LifecycleDay,
+		Staging: objects.Staging{
+			NewStores: c.StagesNewStores(), AllStores: c.StagingMode == "on",
+			Max: c.StagingMax, InlineMax: c.InlineMaxWhileStaging(), BacklogBytes: uint64(c.StagingBacklog),
+		},
+		Compression: compression,
+		Node:        cmp.Or(c.Node, admin.Alone), ReachAllow: c.ReachAllow, NotifyTargets: c.NotifyTargets, S3URL: c.S3URL,
+		Dial: n.opt.DialOutside, Now: n.opt.now, WorkerInterval: n.opt.Intervals.Workers,
+
+		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates, Requests: n.monitor.Requests,
+		Audit: n.audit, AuditBucket: c.AuditBucket, LogInterval: c.AccessLogsInterval,
+		Waiting: n.waiting, ComesBack: n.comesBack,
+	}
+	if c.Pprof {
+		opt.Pprof = telemetry.PprofHandler()
+	}
+	return opt
+}
+
+// connect opens the coordinator and the volumes of this node, and its connections to the others.
+func (n *Node) connect(ctx context.Context, registry metricsRegistry, self *about) (gateway.Backend, error) {
+	store := newBackend(n, self)
+	var err error
+	if n.cfg.Clustered() {
+		n.entering.Store(store)
+		err = store.openInCluster(ctx, telemetry.NewCalls(registry))
+	} else {
+		err = store.openAlone(ctx)
+	}
+	if err != nil {
+		return gateway.Backend{}, errors.Join(err, store.Close())
+	}
+	n.backend = store
+	n.onClose("the store", store.Close)
+	n.onClose("the jobs", n.monitor.Jobs.Close) // also if the gateway fails to open
+	for _, samples := range []func() []telemetry.Sample{store.samples, n.disks.samples, n.certs.samples, n.audit.Samples, n.rates.Samples, n.spans.Samples, n.listenerSamples} {
+		if err := registry.Register(&telemetry.Gauges{Samples: samples}); err != nil {
+			return gateway.Backend{}, err
+		}
+	}
+	n.startMonitor()
+	return gateway.Backend{
+		Metadata: func(ctx context.Context) (objects.Metadata, error) {
+			if err := store.enter(ctx); err != nil {
+				return nil, err
+			}
+			return store.metadata(), nil
+		},
+		Attach: func(g *gateway.Gateway) {
+			self.ring.Store(g.Ring)
+			n.monitor.SetNotifier(g)
+			n.updateNotifyTargets(g)
+			store.attach(g)
+			n.behind.Store(store)
+		},
+		Volumes: store, Operations: store.operations, Ready: store.ready, Status: n.status,
+		Distance: store.distance, Slow: store.slow, Away: store.away, Full: store.full, Claimed: store.claimed,
+		OnBadReplica: store.badReplica,
+		Unsynced:     n.cfg.Fsync != "always",
+	}, nil
+}
+
+func (n *Node) listenerSamples() []telemetry.Sample {
+	if n.s3L == nil {
+		return nil
+	}
+	return []telemetry.Sample{telemetry.GatewayConnectionsRefused.Sample(float64(n.refused.Load()))}
+}
+
+// describe is what this node tells others of itself.
+func (n *Node) describe() (*about, error) {
+	s3 := ""
+	if n.s3L != nil {
+		s3 = n.s3L.Addr().String()
+	}
+	var id []byte
+	if n.cfg.Clustered() {
+		var err error
+		if id, err = n.dir.NodeID(); err != nil {
+			return nil, err
+		}
+	}
+	return newAbout(id, s3, n.restL.Addr().String(), n.users, n.certs), nil
+}
+
+// waiting is what the start waits for; empty: nothing that is known.
+func (n *Node) waiting() []string {
+	if c := n.entering.Load(); c != nil {
+		return c.Waiting()
+	}
+	return nil
+}
+
+// writeLimit keeps one request shorter than half of the time in which the horizon gives its blobs
+// up.
+func (n *Node) writeLimit() time.Duration {
+	return min(24*time.Hour, n.cfg.EpochInterval*time.Duration(n.cfg.HorizonLag)/2)
+}
