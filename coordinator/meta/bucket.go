@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 
 	"minikv/internal/errs"
@@ -145,7 +146,7 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 			return err
 		}
 	}
-	if err := cmpErr(t.noteDeleted(b, true), t.keepBucket(b)); err != nil {
+	if err := cmp.Or(t.noteDeleted(b, true), t.keepBucket(b)); err != nil {
 		return err
 	}
 	if err := t.endUsage(b); err != nil {

@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
@@ -145,5 +147,5 @@ func (t *txn) amend(bucket *metapb.BucketRef, name, version string, res *metapb.
 		t.noteAmended(b, p.row)
 	}
 	res.Value = &metapb.Result_Put{Put: putResult(b, p.row)}
-	return cmpErr(t.store(p.object, p.row), t.record(b, t.amendKind(), name, p.row, p.top))
+	return cmp.Or(t.store(p.object, p.row), t.record(b, t.amendKind(), name, p.row, p.top))
 }

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -38,7 +39,7 @@ func (v *view) damage(away []uint32) (*metapb.Damage, error) {
 		d.lacking[x.blob.Sibling(0)] = append(d.lacking[x.blob.Sibling(0)], x)
 		return true, nil
 	})
-	if err := cmpErr(err, d.endRun()); err != nil {
+	if err := cmp.Or(err, d.endRun()); err != nil {
 		return nil, err
 	}
 	return d.a, d.countSnapshots()

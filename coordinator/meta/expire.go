@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -235,7 +236,7 @@ func (e *expiry) version(i *metapb.ExpireItem) error {
 		return err
 	}
 	if ok, err := e.newer(i, at); err != nil || !ok {
-		return cmpErr(err, e.changed())
+		return cmp.Or(err, e.changed())
 	}
 	if err := e.t.pop(e.b, i.Key, place{row: row, object: at}, false); err != nil {
 		return err
@@ -281,8 +282,8 @@ func (e *expiry) transition(i *metapb.ExpireItem) error {
 			row.Attributes = new(metapb.Attributes)
 		}
 		row.Attributes.StorageClass = i.StorageClass
-		err = cmpErr(e.t.store(at, row), e.t.record(e.b, metapb.ChangeKind_CHANGE_TRANSITION, i.Key, row, at[0] == tableObjects))
-		return cmpErr(err, e.t.flush())
+		err = cmp.Or(e.t.store(at, row), e.t.record(e.b, metapb.ChangeKind_CHANGE_TRANSITION, i.Key, row, at[0] == tableObjects))
+		return cmp.Or(err, e.t.flush())
 	}
 	return e.changed()
 }
@@ -297,7 +298,7 @@ func (e *expiry) marker(i *metapb.ExpireItem) error {
 	}
 	below, err := e.t.any(appendEscaped(tableKey(tableVersions, e.b.Id), i.Key))
 	if err != nil || below {
-		return cmpErr(err, e.changed())
+		return cmp.Or(err, e.changed())
 	}
 	if err := e.t.pop(e.b, i.Key, place{row: s.Marker, top: true}, false); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"google.golang.org/protobuf/proto"
@@ -59,7 +60,7 @@ func (t *txn) changeFeed(bucket []byte) (*metapb.FeedRow, error) {
 	}
 	row, err := t.feed(bucket)
 	if err != nil || row == nil {
-		return nil, cmpErr(err, broken("bucket %x has no change feed", bucket))
+		return nil, cmp.Or(err, broken("bucket %x has no change feed", bucket))
 	}
 	row = proto.CloneOf(row)
 	row.Changed, t.feeds[string(bucket)] = t.index, row
@@ -116,7 +117,7 @@ func (t *txn) openFeed(op *metapb.OpenFeed, res *metapb.Result) error {
 	}
 	if !b.Feed {
 		b = proto.CloneOf(b)
-		if err := cmpErr(t.startFeed(b), t.storeBucket(b)); err != nil {
+		if err := cmp.Or(t.startFeed(b), t.storeBucket(b)); err != nil {
 			return err
 		}
 	}
@@ -220,7 +221,7 @@ func (t *txn) amendKind() metapb.ChangeKind {
 func changeAt(r getter, bucket []byte, number uint64) (*metapb.ChangeRow, error) {
 	c := new(metapb.ChangeRow)
 	if found, err := load(r, changeKey(bucket, number), c); err != nil || !found {
-		return nil, cmpErr(err, errs.E("meta.changeAt", errs.Corrupt, "the feed of bucket %x lacks change %d", bucket, number))
+		return nil, cmp.Or(err, errs.E("meta.changeAt", errs.Corrupt, "the feed of bucket %x lacks change %d", bucket, number))
 	}
 	return c, nil
 }

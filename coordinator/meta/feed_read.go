@@ -78,7 +78,7 @@ func (v *view) scanFeeds(each func(bucket []byte, f *metapb.FeedRow) error) (err
 	if err != nil {
 		return err
 	}
-	defer func() { err = cmpErr(err, it.Close()) }()
+	defer func() { err = cmp.Or(err, it.Close()) }()
 	for ok := it.First(); ok; ok = it.SeekGE(append(bytes.Clone(it.Key()), 0)) {
 		f := new(metapb.FeedRow)
 		value, err := it.Value()
@@ -139,7 +139,7 @@ func (v *view) describeLag(w *metapb.WorkerRow) error {
 	}
 	w.Bucket, w.Head = f.Bucket, f.Head
 	w.OldestMs, err = v.timeAfter(w.BucketId, f, object.PositionNumber(w.Position))
-	return cmpErr(err, v.describePair(w))
+	return cmp.Or(err, v.describePair(w))
 }
 
 // WorkerLag returns how many changes a bucket's worker in an answer is behind, and the age of the

@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	"minikv/proto/metapb"
@@ -111,11 +113,11 @@ func (t *txn) endFeed(bucket []byte, f *metapb.FeedRow, workers []*metapb.Worker
 	}
 	t.feeds[string(bucket)] = nil
 	if err := t.dropChanges(bucket, f.Floor, f.Head); err != nil || f.Deleted != nil {
-		return cmpErr(err, t.removeDocuments(bucket))
+		return cmp.Or(err, t.removeDocuments(bucket))
 	}
 	b, err := t.bucketNamed(f.Bucket)
 	if err != nil || b == nil {
-		return cmpErr(err, broken("the feed of %q has no bucket", f.Bucket))
+		return cmp.Or(err, broken("the feed of %q has no bucket", f.Bucket))
 	}
 	b = proto.CloneOf(b)
 	b.Feed = false

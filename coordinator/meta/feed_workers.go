@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -80,7 +81,7 @@ func (t *txn) storeAtHead(w *metapb.WorkerRow) error {
 func (t *txn) bucketWorker(bucket []byte, name string) (*metapb.WorkerRow, error) {
 	w := new(metapb.WorkerRow)
 	if found, err := t.load(workerKey(bucket, name), w); err != nil || !found || len(w.BucketId) == 0 {
-		return nil, cmpErr(err, refuse(errs.NoSuchKey, "the bucket has no worker %q", name))
+		return nil, cmp.Or(err, refuse(errs.NoSuchKey, "the bucket has no worker %q", name))
 	}
 	return w, nil
 }

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 
@@ -52,7 +53,7 @@ func (t *txn) keepBucket(b *metapb.BucketRow) error {
 func (t *txn) forgetBucket(b *metapb.BucketRow) error {
 	t.remove(deletedKey(b))
 	t.remove(historyKey(b.Id))
-	return cmpErr(t.removeDocuments(b.Id), t.dropUsage(keptUsageKey(b.Id)))
+	return cmp.Or(t.removeDocuments(b.Id), t.dropUsage(keptUsageKey(b.Id)))
 }
 
 // disownDeleted keeps the deleted buckets of an account that is removed from coming back.
@@ -78,7 +79,7 @@ func (t *txn) revive(h *metapb.HistoryRow) error {
 		return refuse(errs.Conflict, "bucket %q cannot be restored, because its account was removed", b.Name)
 	}
 	if other, err := t.bucketNamed(b.Name); err != nil || other != nil {
-		return cmpErr(err, refuse(errs.Conflict, "another bucket has the name %q by now: delete it, or copy the objects from the alias %s",
+		return cmp.Or(err, refuse(errs.Conflict, "another bucket has the name %q by now: delete it, or copy the objects from the alias %s",
 			b.Name, object.Alias(b.Name, "TIME")))
 	}
 	aborted := &metapb.ReleaseResult{Done: true}
@@ -99,5 +100,5 @@ func (t *txn) revive(h *metapb.HistoryRow) error {
 	t.stats.buckets++
 	t.remove(deletedKey(b))
 	h.Deleted, h.DeletedAt, h.Quota = nil, nil, nil
-	return cmpErr(t.store(historyKey(b.Id), h), t.storeBucket(b))
+	return cmp.Or(t.store(historyKey(b.Id), h), t.storeBucket(b))
 }

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"maps"
 	"slices"
@@ -77,7 +78,7 @@ func (t *txn) keepSetting(b *metapb.BucketRow, row *metapb.PastSettingRow, now *
 		return nil
 	}
 	u, err := t.usage(keptUsageKey(b.Id), true)
-	if err = cmpErr(err, t.changeHistory(b, func(*metapb.HistoryRow) {})); err != nil {
+	if err = cmp.Or(err, t.changeHistory(b, func(*metapb.HistoryRow) {})); err != nil {
 		return err
 	}
 	at := t.present().Stamp
@@ -92,7 +93,7 @@ func (t *txn) keepSetting(b *metapb.BucketRow, row *metapb.PastSettingRow, now *
 
 // storeSetting stores the row of a bucket in which one setting has changed.
 func (t *txn) storeSetting(old, b *metapb.BucketRow, name string) error {
-	return cmpErr(t.keepSetting(old, &metapb.PastSettingRow{Was: rowSetting(old, name)}, rowSetting(b, name)), t.storeBucket(b))
+	return cmp.Or(t.keepSetting(old, &metapb.PastSettingRow{Was: rowSetting(old, name)}, rowSetting(b, name)), t.storeBucket(b))
 }
 
 // keepDocument is keepSetting for the document that op is about to replace.
@@ -125,7 +126,7 @@ func (t *txn) trimSetting(b *metapb.BucketRow, order []byte, snapshots []*metapb
 	row, rowKey := new(metapb.PastSettingRow), pastSettingKey(b.Id, name, at)
 	value, found, err := t.peek(rowKey)
 	if err != nil || !found {
-		return 0, 0, cmpErr(err, broken("the history of the setting %q lacks its row of %x", name, at))
+		return 0, 0, cmp.Or(err, broken("the history of the setting %q lacks its row of %x", name, at))
 	}
 	size := len(value)
 	if err := decodeRow(value, row); err != nil {
@@ -139,7 +140,7 @@ func (t *txn) trimSetting(b *metapb.BucketRow, order []byte, snapshots []*metapb
 		t.sumKept(u, 0, 0, -pastSettingBytes(name, size))
 	}
 	if row.Spared, err = t.settingInSnapshot(b, name, at, snapshots); err != nil || row.Spared {
-		return row.TimeMs, size, cmpErr(err, t.store(rowKey, row))
+		return row.TimeMs, size, cmp.Or(err, t.store(rowKey, row))
 	}
 	t.remove(rowKey)
 	t.remove(order)
@@ -170,7 +171,7 @@ func eachPastSetting(r kv.Reader, bucket, from []byte, f func(name string, it *k
 	if err != nil {
 		return err
 	}
-	defer func() { err = cmpErr(err, cmpErr(it.Err(), it.Close())) }()
+	defer func() { err = cmp.Or(err, it.Err(), it.Close()) }()
 	for next := table; it.SeekGE(next); {
 		name, _, err := cutEscaped(it.Key()[len(table):])
 		if err != nil {
@@ -190,7 +191,7 @@ func eachPastSetting(r kv.Reader, bucket, from []byte, f func(name string, it *k
 func pastSettingAt(it *kv.Iter) (*metapb.PastSettingRow, error) {
 	row := new(metapb.PastSettingRow)
 	value, err := it.Value()
-	return row, cmpErr(err, decodeRow(value, row))
+	return row, cmp.Or(err, decodeRow(value, row))
 }
 
 // settingsKnown reports whether the history has all changes of a bucket's configuration since a
@@ -214,17 +215,17 @@ func (p history) settingsKnown(b *metapb.BucketRow, at *metapb.Moment) (known bo
 func (v *view) pastConfig(b *metapb.BucketRow) (*metapb.GetConfigAnswer, error) {
 	p, err := v.history()
 	if err != nil || b.NotKept != "" {
-		return nil, cmpErr(err, refuse(errs.NoSuchBucket, "%s", b.NotKept))
+		return nil, cmp.Or(err, refuse(errs.NoSuchBucket, "%s", b.NotKept))
 	}
 	if known, err := p.settingsKnown(b, b.At); err != nil || !known {
-		return nil, cmpErr(err, refuse(errs.NoSuchBucket, "the configuration of bucket %q may have changed since that moment, "+
+		return nil, cmp.Or(err, refuse(errs.NoSuchBucket, "the configuration of bucket %q may have changed since that moment, "+
 			"and is only kept from format level %d on", b.Name, object.LevelSettings))
 	}
 	documents := map[string]*metapb.Document{}
 	err = scanConfig(v.s, b.Id, func(name string, row *metapb.ConfigRow) {
 		documents[name] = &metapb.Document{Name: name, Document: row.Document, Bound: row.Bound}
 	})
-	err = cmpErr(err, eachPastSetting(v.s, b.Id, b.At.Stamp, func(name string, it *kv.Iter, _ []byte) error {
+	err = cmp.Or(err, eachPastSetting(v.s, b.Id, b.At.Stamp, func(name string, it *kv.Iter, _ []byte) error {
 		row, err := pastSettingAt(it)
 		switch was := row.GetWas(); name {
 		case object.SettingVersioning:

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"slices"
@@ -39,7 +40,7 @@ func walkKeys(r kv.Reader, bucket []byte, prefix, from string, f func(*keyWalk) 
 	}
 	w.seek(max(prefix, from))
 	err = f(w)
-	return cmpErr(err, errors.Join(w.err, w.objects.Err(), w.past.Err(), w.objects.Close(), w.past.Close()))
+	return cmp.Or(err, errors.Join(w.err, w.objects.Err(), w.past.Err(), w.objects.Close(), w.past.Close()))
 }
 
 // seek goes to the first key that is not before from.

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -86,7 +87,7 @@ func (p history) bucketByID(id []byte, name string) (*metapb.BucketRow, *metapb.
 		return h.Deleted, h, err
 	}
 	if _, err := load(p.r, bucketKey(h.Name), b); err != nil || len(id) == 0 || !bytes.Equal(b.Id, id) {
-		return nil, nil, cmpErr(err, refuse(errs.NoSuchBucket, "bucket %q is gone", name))
+		return nil, nil, cmp.Or(err, refuse(errs.NoSuchBucket, "bucket %q is gone", name))
 	}
 	return b, h, nil
 }
@@ -117,7 +118,7 @@ func (p history) find(name, moment string) (incarnation, error) {
 	case m.Snapshot != "":
 		row := new(metapb.SnapshotRow)
 		if found, err := load(p.r, snapshotKey(newest.b.Id, m.Snapshot), row); err != nil || !found {
-			return newest, cmpErr(err, refuse(errs.NoSuchBucket, "bucket %q has no snapshot %q", name, m.Snapshot))
+			return newest, cmp.Or(err, refuse(errs.NoSuchBucket, "bucket %q has no snapshot %q", name, m.Snapshot))
 		}
 		newest.at, newest.snapshot = row.At, true
 		return newest, nil

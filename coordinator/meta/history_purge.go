@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"minikv/proto/metapb"
@@ -38,7 +39,7 @@ func (t *txn) purgeKeys(op *metapb.PurgeHistory, res *metapb.Result) error {
 		rows, read = rows+1, read+len(value)
 		key, rest, err := cutEscaped(k[len(table):])
 		row := new(metapb.PastRow)
-		if err = cmpErr(err, decodeRow(value, row)); err != nil {
+		if err = cmp.Or(err, decodeRow(value, row)); err != nil {
 			return false, err
 		}
 		kind, at := rest[0], rest[1:]
@@ -83,7 +84,7 @@ func (t *txn) forgetSweptKey(bucket []byte) error {
 		h.Swept = append(bytes.Clone(k[len(table):]), 0)
 		return true, nil
 	})
-	return cmpErr(err, t.store(historyKey(bucket), h))
+	return cmp.Or(err, t.store(historyKey(bucket), h))
 }
 
 func (t *txn) versionExists(b *metapb.BucketRow, key string, version []byte) (bool, error) {

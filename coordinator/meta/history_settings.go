@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	"minikv/internal/errs"
@@ -47,7 +49,7 @@ func (t *txn) setSoftDelete(op *metapb.SetSoftDelete) error {
 	}
 	b := proto.CloneOf(old)
 	b.KeepS = op.KeepS
-	return cmpErr(t.changeKeeping(old, b), t.storeSetting(old, b, object.SettingSoftDelete))
+	return cmp.Or(t.changeKeeping(old, b), t.storeSetting(old, b, object.SettingSoftDelete))
 }
 
 // changeKeeping stores a bucket whose period or snapshots have changed.
@@ -57,7 +59,7 @@ func (t *txn) changeKeeping(old, b *metapb.BucketRow) error {
 			h.Floor = latest(h.Floor, t.present())
 		}
 	})
-	return cmpErr(err, t.storeBucket(b))
+	return cmp.Or(err, t.storeBucket(b))
 }
 
 // purgeHistory makes all earlier moments unreadable at once, except for snapshots.
@@ -105,7 +107,7 @@ func (t *txn) setSnapshot(op *metapb.SetSnapshot, res *metapb.Result) error {
 				h.Swept = row.At.Stamp
 			}
 		})
-		return cmpErr(err, t.storeBucket(b))
+		return cmp.Or(err, t.storeBucket(b))
 	case found:
 		return refuse(errs.Conflict, "bucket %q has a snapshot %q already", b.Name, op.Name)
 	case b.Snapshots >= snapshotsMax:
@@ -127,5 +129,5 @@ func (t *txn) setSnapshot(op *metapb.SetSnapshot, res *metapb.Result) error {
 		return err
 	}
 	b.Snapshots++
-	return cmpErr(t.changeKeeping(old, b), t.store(key, row))
+	return cmp.Or(t.changeKeeping(old, b), t.store(key, row))
 }

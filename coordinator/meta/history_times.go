@@ -70,7 +70,7 @@ func timeBefore(r kv.Reader, key []byte) (second int64, stamp []byte, err error)
 		stamp, err = it.Value()
 		stamp = bytes.Clone(stamp)
 	}
-	return second, stamp, cmpErr(err, it.Close())
+	return second, stamp, cmp.Or(err, it.Close())
 }
 
 // stampAt returns the stamp of the first change in or after the second of a time, or else now.
@@ -135,7 +135,7 @@ func (p history) dated(i incarnation) (_ incarnation, err error) {
 func (p history) changeTime(at []byte, ms int64) (int64, error) {
 	from, err := stampAt(p.r, ms, p.now)
 	to, errTo := stampAt(p.r, ms+msPerSecond, p.now)
-	if err = cmpErr(err, errTo); err != nil || !before(at, from) && before(at, to) {
+	if err = cmp.Or(err, errTo); err != nil || !before(at, from) && before(at, to) {
 		return ms, err
 	}
 	after, err := p.firstTimeOf(momentAfter(at, 0).Stamp)

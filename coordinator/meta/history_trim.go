@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"minikv/coordinator/kv"
@@ -29,7 +30,7 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 	if len(op.BucketId) == 0 {
 		err := t.recount(limited(op.Limit, trimRowsMax, trimRowsMax))
 		out.More = int64(t.m.stats.Uncounted)+t.stats.uncounted > 0
-		return cmpErr(err, t.trimTimes(op.BeforeMs))
+		return cmp.Or(err, t.trimTimes(op.BeforeMs))
 	}
 	past, h := t.history(), new(metapb.HistoryRow)
 	if found, err := t.load(historyKey(op.BucketId), h); err != nil || !found {
@@ -134,7 +135,7 @@ func (t *txn) trimRow(b *metapb.BucketRow, order []byte, snapshots []*metapb.Sna
 	row, rowKey := new(metapb.PastRow), pastKey(b.Id, key, kind, at)
 	value, found, err := t.peek(rowKey)
 	if err != nil || !found {
-		return 0, 0, cmpErr(err, broken("the history of %q lacks its row of %x", key, at))
+		return 0, 0, cmp.Or(err, broken("the history of %q lacks its row of %x", key, at))
 	}
 	size := len(value)
 	if err := decodeRow(value, row); err != nil {
@@ -198,7 +199,7 @@ func (t *txn) trimTimes(beforeMs int64) error {
 	if t.m.lastSecond.Load() < beforeMs/msPerSecond {
 		t.m.lastSecond.Store(0)
 	}
-	return cmpErr(t.setCluster(c), t.b.DeleteRange([]byte{tableTimes}, timeKey(beforeMs)))
+	return cmp.Or(t.setCluster(c), t.b.DeleteRange([]byte{tableTimes}, timeKey(beforeMs)))
 }
 
 // snapshotsOf returns the snapshots of a bucket, oldest first.

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -120,7 +121,7 @@ func (m *Machine) Overcount(rows int) (uint64, error) {
 	}
 	c := overcount{r: s, left: rows, seen: map[string]uint64{}}
 	err = scanTable(s, []byte{tablePast}, c.row)
-	return c.stored - min(c.stored, c.exact), errs.Wrap(op, cmpErr(err, s.Close()))
+	return c.stored - min(c.stored, c.exact), errs.Wrap(op, cmp.Or(err, s.Close()))
 }
 
 type overcount struct {
@@ -177,7 +178,7 @@ func (c *overcount) body(id []byte) error {
 		err := decodeRow(value, p)
 		for _, s := range p.Slices {
 			c.left--
-			err = cmpErr(err, c.run(object.RunOfSlice(s).Base))
+			err = cmp.Or(err, c.run(object.RunOfSlice(s).Base))
 		}
 		return true, err
 	})

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"minikv/internal/object"
@@ -135,7 +136,7 @@ func (t *txn) changeAndCharge(r references, from, to ref, size uint64, inline bo
 	if now.kind == refKept && was.kind != refKept {
 		t.charged.add(size, inline)
 	}
-	return cmpErr(t.charge(was, -int64(size), inline), t.charge(now, int64(size), inline))
+	return cmp.Or(t.charge(was, -int64(size), inline), t.charge(now, int64(size), inline))
 }
 
 // charge adds bytes, which may be negative, to the sums that a reference counts for. The bucket may
@@ -266,7 +267,7 @@ func (t *txn) countBodies() (more bool, err error) {
 	err = scan(t.b, uncountedKey([]byte{0}), []byte{tableUncounted + 1}, func(k, _ []byte) (bool, error) {
 		id, row := bytes.Clone(k[1:]), new(metapb.BodyRow)
 		if found, err := t.load(bodyKey(id), row); err != nil || !found {
-			return false, cmpErr(err, broken("body %x waits to be counted and has no row", id))
+			return false, cmp.Or(err, broken("body %x waits to be counted and has no row", id))
 		}
 		err := t.countBody(id, row)
 		more = row.NextPart > 0

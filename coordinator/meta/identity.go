@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -207,7 +208,7 @@ func (c *identityChange) endAccount(id string) error {
 	if err != nil {
 		return err
 	}
-	return cmpErr(c.t.disownDeleted(id), c.t.dropUsage(accountUsageKey(id)))
+	return cmp.Or(c.t.disownDeleted(id), c.t.dropUsage(accountUsageKey(id)))
 }
 
 func (c *identityChange) oldKey(key string) (*metapb.AccessKeyRow, error) {

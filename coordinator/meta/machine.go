@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"errors"
 	"sync/atomic"
 
@@ -133,7 +134,7 @@ func (m *Machine) apply(b *kv.Batch, index uint64, e *metapb.Entry) ([]*metapb.R
 		results[i] = r
 	}
 	// An entry that raises the format level begins the first timeline.
-	return results, cmpErr(m.extendTimeline(b, index, e), m.endEntry(b))
+	return results, cmp.Or(m.extendTimeline(b, index, e), m.endEntry(b))
 }
 
 // endEntry writes the rows that many commands of an entry change.
@@ -145,7 +146,7 @@ func (m *Machine) endEntry(b *kv.Batch) error {
 		}
 	}
 	m.dirty = m.dirty[:0]
-	if err := cmpErr(m.writeUsages(b), m.writeFeeds(b)); err != nil {
+	if err := cmp.Or(m.writeUsages(b), m.writeFeeds(b)); err != nil {
 		return err
 	}
 	if !m.counted {

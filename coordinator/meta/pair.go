@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -57,7 +58,7 @@ func (t *txn) setPair(op *metapb.SetPair, res *metapb.Result) error {
 		}
 	}
 	b.Revision = t.index
-	return cmpErr(cmpErr(t.announceLevel(), t.wakeWorkers(b.Id)), t.storeBucket(b))
+	return cmp.Or(t.announceLevel(), t.wakeWorkers(b.Id), t.storeBucket(b))
 }
 
 func (t *txn) beginPair(b *metapb.BucketRow, op *metapb.SetPair) error {
@@ -85,7 +86,7 @@ func (t *txn) beginPair(b *metapb.BucketRow, op *metapb.SetPair) error {
 func (t *txn) checkNewStandby(b *metapb.BucketRow) error {
 	for _, table := range []byte{tableObjects, tableVersions, tableStacks} {
 		if some, err := t.any(tableKey(table, b.Id)); err != nil || some {
-			return cmpErr(err, refuse(errs.BucketNotEmpty, "bucket %q has objects or versions, and only an empty bucket can become a standby", b.Name))
+			return cmp.Or(err, refuse(errs.BucketNotEmpty, "bucket %q has objects or versions, and only an empty bucket can become a standby", b.Name))
 		}
 	}
 	if b.Term > 0 { // its history may have versions that sort above those of the new primary
@@ -98,7 +99,7 @@ func (t *txn) checkNewStandby(b *metapb.BucketRow) error {
 // forgets what that site has sent.
 func (t *txn) startPairWorker(b *metapb.BucketRow, held []*metapb.LogPosition) error {
 	name := object.ReplicatorOf(b.Pair.Remote)
-	if err := cmpErr(t.startFeed(b), t.removeWorker(b.Id, name)); err != nil {
+	if err := cmp.Or(t.startFeed(b), t.removeWorker(b.Id, name)); err != nil {
 		return err
 	}
 	t.clearLanes(b)
@@ -274,6 +275,6 @@ func rebasePairs(db *kv.DB, batch *kv.Batch, clusterID []byte, index uint64) err
 			return false, err
 		}
 		w.Node, w.Error, w.ErrorKind = "", "", 0 // and not Restored: the role decides what it sends
-		return true, cmpErr(putRow(batch, at, w), putRow(batch, bytes.Clone(k), b))
+		return true, cmp.Or(putRow(batch, at, w), putRow(batch, bytes.Clone(k), b))
 	})
 }

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"google.golang.org/protobuf/proto"
@@ -100,7 +101,7 @@ func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 		err = releaseWorkers(db, b)
 	}
 	if err == nil {
-		err = cmpErr(endTimeline(db, b), rebasePairs(db, b, id, epoch<<entriesBits))
+		err = cmp.Or(endTimeline(db, b), rebasePairs(db, b, id, epoch<<entriesBits))
 	}
 	if err != nil {
 		b.Close()

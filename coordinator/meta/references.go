@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"cmp"
+
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -147,7 +149,7 @@ func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRo
 	if err := t.countObject(b, key, row, 1); err != nil {
 		return err
 	}
-	return cmpErr(t.store(t.objectKey(b.Id, key), row), t.recordAdded(b, key, row, true))
+	return cmp.Or(t.store(t.objectKey(b.Id, key), row), t.recordAdded(b, key, row, true))
 }
 
 // unpublish removes the current version of a key; a versioned bucket gets a delete
@@ -162,7 +164,7 @@ func (t *txn) unpublish(b *metapb.BucketRow, key string, old *metapb.ObjectRow) 
 	}
 	t.remove(objectKey(b.Id, key))
 	t.gone(b, key)
-	return cmpErr(t.retire(b, key, l), t.record(b, metapb.ChangeKind_CHANGE_DELETE, key, old, true))
+	return cmp.Or(t.retire(b, key, l), t.record(b, metapb.ChangeKind_CHANGE_DELETE, key, old, true))
 }
 
 // discard gives up a version for good.

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/minio/sha256-simd"
 	"google.golang.org/protobuf/proto"
@@ -107,7 +108,7 @@ func (t *txn) move(b *metapb.BucketRow, key string, c *metapb.Conditions, m *met
 		return nil, err
 	}
 	t.renaming.from, t.renaming.to = m.Source, key
-	err = cmpErr(t.publish(b, key, row, old), t.record(b, metapb.ChangeKind_CHANGE_RENAME_SOURCE, m.Source, src, true))
+	err = cmp.Or(t.publish(b, key, row, old), t.record(b, metapb.ChangeKind_CHANGE_RENAME_SOURCE, m.Source, src, true))
 	t.renaming.to = ""
 	return row, err
 }

@@ -131,7 +131,7 @@ func (t *txn) takeRequest(b *metapb.BucketRow, key string) (v *metapb.ReplicaVer
 	if cmp.Or(cmp.Compare(r.Term, last.Term), cmp.Compare(r.Turn, last.Turn), cmp.Compare(r.Number, last.Number)) <= 0 {
 		return nil, p, refuse(errs.InvalidBucketState, object.ReplicaLate)
 	}
-	if err := cmpErr(checkKey(key), t.store(laneKey(b.Id, r.Lane), &metapb.LaneRow{Term: r.Term, Turn: r.Turn, Number: r.Number})); err != nil {
+	if err := cmp.Or(checkKey(key), t.store(laneKey(b.Id, r.Lane), &metapb.LaneRow{Term: r.Term, Turn: r.Turn, Number: r.Number})); err != nil {
 		return nil, p, err
 	}
 	p, err = placeByID(t, b, key, v.Version)
@@ -276,7 +276,7 @@ func (t *txn) amendObject(b *metapb.BucketRow, op *metapb.AmendReplica, p place,
 	case was.Attributes.GetStorageClass() == v.StorageClass:
 		return t.store(p.object, row)
 	}
-	return cmpErr(t.store(p.object, row), t.record(b, kind, op.Key, row, p.top))
+	return cmp.Or(t.store(p.object, row), t.record(b, kind, op.Key, row, p.top))
 }
 
 // takeLock gives a version the lock that it has at the primary. A running COMPLIANCE retention is
@@ -332,7 +332,7 @@ func (t *txn) saveVersions(op *metapb.SaveVersions) error {
 func (t *txn) saveVersion(from, b *metapb.BucketRow, v *metapb.VersionRef) error {
 	source, err := placeByID(t, from, v.Key, v.Version)
 	if err != nil || source.row == nil {
-		return cmpErr(err, refuse(errs.NoSuchKey, "key %q has no version %x", v.Key, v.Version))
+		return cmp.Or(err, refuse(errs.NoSuchKey, "key %q has no version %x", v.Key, v.Version))
 	}
 	if there, err := placeByID(t, b, v.Key, v.Version); err != nil || there.row != nil {
 		return err
@@ -346,5 +346,5 @@ func (t *txn) saveVersion(from, b *metapb.BucketRow, v *metapb.VersionRef) error
 	row.Lock, row.LockClockMs, row.LockAheadMs, row.Acl, row.Owner, row.ExpiresMs = nil, 0, 0, nil, b.Owner, 0
 	row.Staged = false // its bytes stay in the metadata, where both rows share them
 	t.giveVersion(row, row.Version)
-	return cmpErr(t.addBody(row), t.addByID(b, v.Key, row))
+	return cmp.Or(t.addBody(row), t.addByID(b, v.Key, row))
 }

@@ -56,7 +56,7 @@ func (t *txn) dropParked(w *metapb.WorkerRow, kind ...byte) error {
 func (t *txn) replicator(bucket []byte, name string) (*metapb.WorkerRow, error) {
 	w, err := t.bucketWorker(bucket, name)
 	if _, replicates := object.RemoteOf(name); err != nil || !replicates {
-		return nil, cmpErr(err, refuse(errs.Invalid, "worker %q does not replicate", name))
+		return nil, cmp.Or(err, refuse(errs.Invalid, "worker %q does not replicate", name))
 	}
 	if w.Replication == nil {
 		w.Replication = &metapb.ReplicationState{Created: t.index}
@@ -270,7 +270,7 @@ func (t *txn) updateReplication(op *metapb.UpdateReplication, res *metapb.Result
 		}
 	}
 	res.Value = &metapb.Result_Worker{Worker: w}
-	return cmpErr(t.wakeWorkers(w.BucketId), t.store(workerKey(w.BucketId, w.Name), w))
+	return cmp.Or(t.wakeWorkers(w.BucketId), t.store(workerKey(w.BucketId, w.Name), w))
 }
 
 // replicated refuses the expiry of a version that a remote may still need. Apply does not know the
@@ -315,7 +315,7 @@ func (v *view) replication(q *metapb.ReplicationQuery) (*metapb.ReplicationAnswe
 			continue
 		}
 		a.Workers = append(a.Workers, w)
-		err = cmpErr(v.describeLag(w), readParked(v.s, w, q, a))
+		err = cmp.Or(v.describeLag(w), readParked(v.s, w, q, a))
 	}
 	return a, err
 }
@@ -337,7 +337,7 @@ func readParked(r kv.Reader, w *metapb.WorkerRow, q *metapb.ReplicationQuery, a 
 		return nil
 	case q.Key != "":
 		skipped := skippedKey(w, q.Key)
-		return cmpErr(scanTable(r, parkedOfKey(w, q.Key), add), scan(r, skipped, append(bytes.Clone(skipped), 0), add))
+		return cmp.Or(scanTable(r, parkedOfKey(w, q.Key), add), scan(r, skipped, append(bytes.Clone(skipped), 0), add))
 	case q.After != "":
 		return scan(r, prefixEnd(parkedOfKey(w, q.After)), prefixEnd(all), add)
 	default:

@@ -149,7 +149,7 @@ func (t *txn) putBack(op *metapb.PutBack, res *metapb.Result) error {
 	if job.Cursor != op.After || h.Deleted != nil || !t.keeps(b) || before(op.Seen, floorOf(t.m.cluster, b, h).Stamp) {
 		return refuse(errs.Conflict, "the job or the history has changed since the step was planned")
 	}
-	if err := cmpErr(writable(b), checkPutBack(op)); err != nil {
+	if err := cmp.Or(writable(b), checkPutBack(op)); err != nil {
 		return err
 	}
 	t.by = RestoreActor(job.Id)
@@ -220,7 +220,7 @@ func (t *txn) changedSince(b *metapb.BucketRow, key string, cur *metapb.ObjectRo
 func (t *txn) pastObject(job *metapb.RestoreRow, key string, kind byte, at []byte) (*metapb.ObjectRow, error) {
 	row := new(metapb.PastRow)
 	if found, err := t.load(pastKey(job.BucketId, key, kind, at), row); err != nil || !found {
-		return nil, cmpErr(err, refuse(errs.Conflict, "the history was trimmed since the step was planned"))
+		return nil, cmp.Or(err, refuse(errs.Conflict, "the history was trimmed since the step was planned"))
 	}
 	return returning(row.Was, job.Spec), nil
 }
@@ -345,9 +345,9 @@ func (t *txn) slot(b *metapb.BucketRow, key string, s *metapb.StackRow, row, cur
 		s.Null = row.Version
 	}
 	if !row.DeleteMarker {
-		if err := cmpErr(t.countObject(b, key, row, 1), t.settles(b, key, row, 1)); err != nil {
+		if err := cmp.Or(t.countObject(b, key, row, 1), t.settles(b, key, row, 1)); err != nil {
 			return nil, err
 		}
 	}
-	return cur, cmpErr(t.store(versionKey(b.Id, key, row.Version), row), t.storeStack(b.Id, key, s))
+	return cur, cmp.Or(t.store(versionKey(b.Id, key, row.Version), row), t.storeStack(b.Id, key, s))
 }

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"slices"
 	"strings"
@@ -43,7 +44,7 @@ func (p history) plan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, er
 	l := &planner{history: p, a: &metapb.RestorePlanAnswer{Step: step, Counts: new(metapb.RestoreCounts)}}
 	if len(q.Job) > 0 {
 		if found, err := load(p.r, restoreKey(q.Job), job); err != nil || !found || job.EndedMs != 0 {
-			return nil, cmpErr(err, refuse(errs.Conflict, "the restore job has ended"))
+			return nil, cmp.Or(err, refuse(errs.Conflict, "the restore job has ended"))
 		}
 		l.job = RestoreActor(q.Job)
 	}

@@ -66,10 +66,10 @@ func (l *planner) setting(h *metapb.HistoryRow, name string) (*metapb.Setting, e
 func (t *txn) putBackSetting(old *metapb.BucketRow, ref *metapb.PastSettingRef) (*metapb.BucketRow, error) {
 	row := new(metapb.PastSettingRow)
 	if found, err := t.load(pastSettingKey(old.Id, ref.Name, ref.At), row); err != nil || !found {
-		return nil, cmpErr(err, refuse(errs.Conflict, "the history of bucket %q was trimmed since the restore was planned", old.Name))
+		return nil, cmp.Or(err, refuse(errs.Conflict, "the history of bucket %q was trimmed since the restore was planned", old.Name))
 	}
 	if _, twice, err := t.peek(pastSettingKey(old.Id, ref.Name, t.present().Stamp)); err != nil || twice {
-		return nil, cmpErr(err, refuse(errs.Invalid, "the restore names the setting %q twice", ref.Name))
+		return nil, cmp.Or(err, refuse(errs.Invalid, "the restore names the setting %q twice", ref.Name))
 	}
 	switch was := row.Was; {
 	case ref.Name == object.SettingVersioning:

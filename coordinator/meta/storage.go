@@ -32,7 +32,7 @@ func (t *txn) setStorage(op *metapb.SetStorage) error {
 		if b.Storage, err = changedRules(b.Storage, op, op.SetPool); err != nil {
 			return err
 		}
-		return cmpErr(t.announceLevel(), t.storeSetting(old, b, object.SettingStorage))
+		return cmp.Or(t.announceLevel(), t.storeSetting(old, b, object.SettingStorage))
 	}
 	defaultPool := op.SetPool && rule.StorageClass == ""
 	rules, err := changedRules(t.m.cluster.Storage, op, op.SetPool && !defaultPool)

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -71,7 +72,7 @@ func (m *Machine) trace(ctx context.Context, scope Scope, f func(*tracer)) error
 	eachRow(t, []byte{tableHistories}, func(_ []byte, h *metapb.HistoryRow) { add(h.Deleted) })
 	eachRow(t, []byte{tableBuckets}, func(_ []byte, b *metapb.BucketRow) { add(b) })
 	f(t)
-	return errs.Wrap("meta.trace", cmpErr(t.err, s.Close()))
+	return errs.Wrap("meta.trace", cmp.Or(t.err, s.Close()))
 }
 
 // eachRow calls f with the rows that begin with a prefix, and their keys without the table.
@@ -84,7 +85,7 @@ func eachRow[R any, P interface {
 	}
 	t.fail(scanTable(t.r, prefix, func(k, v []byte) (bool, error) {
 		row := P(new(R))
-		err := cmpErr(decodeRow(v, row), t.ctx.Err())
+		err := cmp.Or(decodeRow(v, row), t.ctx.Err())
 		if err == nil {
 			f(k[1:], row)
 		}
@@ -92,7 +93,7 @@ func eachRow[R any, P interface {
 	}))
 }
 
-func (t *tracer) fail(err error) { t.err = cmpErr(t.err, err) }
+func (t *tracer) fail(err error) { t.err = cmp.Or(t.err, err) }
 
 // has reports whether a key is in the scope. A bucket of which nothing is kept may have had any
 // name.

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 
 	"google.golang.org/protobuf/proto"
 
@@ -151,7 +152,7 @@ func (t *txn) endUsage(b *metapb.BucketRow) error {
 	if err := t.sums(b, u, -int64(u.Objects), -int64(u.Bytes), -int64(u.UploadBytes)); err != nil {
 		return err
 	}
-	return cmpErr(t.sumSnapshots(b, u, -int64(u.SnapshotBytes)), t.dropUsage(key))
+	return cmp.Or(t.sumSnapshots(b, u, -int64(u.SnapshotBytes)), t.dropUsage(key))
 }
 
 // dropUsage removes a row.

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 
 	"google.golang.org/protobuf/proto"
 
@@ -224,7 +225,7 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 		return false, decodeRow(v, next)
 	})
 	if err != nil || at == nil {
-		return cmpErr(err, t.storeStack(b.Id, key, s))
+		return cmp.Or(err, t.storeStack(b.Id, key, s))
 	}
 	t.remove(at)
 	if err := t.settles(b, key, next, -1); err != nil {
@@ -248,13 +249,6 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 		return err
 	}
 	return t.storeStack(b.Id, key, s)
-}
-
-func cmpErr(err, other error) error {
-	if err != nil {
-		return err
-	}
-	return other
 }
 
 // discardOld gives up a version in table v for good: those are in the sums of the bucket.

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
@@ -62,7 +63,7 @@ func (t *txn) advanced(op *metapb.AdvanceWorker) (*metapb.WorkerRow, error) {
 	case max(len(op.Position), len(op.Error)) > workerTextMax:
 		return nil, refuse(errs.Invalid, "the position and the error of a worker have at most %d bytes", workerTextMax)
 	case len(row.BucketId) > 0:
-		if err := cmpErr(t.advanceInFeed(row, op.Position), t.noteProgress(row, op.Replication)); err != nil {
+		if err := cmp.Or(t.advanceInFeed(row, op.Position), t.noteProgress(row, op.Replication)); err != nil {
 			return nil, err
 		}
 	case len(op.Position) > 0 && bytes.Compare(op.Position, row.Position) < 0:

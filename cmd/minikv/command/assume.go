@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -33,7 +34,7 @@ func newAssume(e *env) *cobra.Command {
 			arn = "arn:aws:iam::" + who.Account + ":role/" + arn
 		}
 		a, err := askSTS[struct{ Credentials *identity.Credentials }](ctx, cl, "AssumeRole", request{
-			"RoleArn": arn, "RoleSessionName": first(*session, userName()), "DurationSeconds": int(length.Seconds()),
+			"RoleArn": arn, "RoleSessionName": cmp.Or(*session, userName()), "DurationSeconds": int(length.Seconds()),
 		})
 		return a.Credentials, err
 	}, func(k *identity.Credentials) error {

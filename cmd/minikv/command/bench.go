@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -197,7 +198,7 @@ func (b *benchFlags) checkBatches() error {
 	case cfg.Sizes.Max() > bytesMax/int64(cfg.BatchSize):
 		return usagef("%d objects of --size %s exceed the 32 MiB of a batch: lower --size or --batch-size", cfg.BatchSize, b.sizes)
 	}
-	cfg.REST, cfg.Bucket = []string{strings.TrimSuffix(b.rest, "/")}, first(cfg.Bucket, "minikv")
+	cfg.REST, cfg.Bucket = []string{strings.TrimSuffix(b.rest, "/")}, cmp.Or(cfg.Bucket, "minikv")
 	return nil
 }
 
@@ -207,14 +208,14 @@ func (b *benchFlags) servers(ctx context.Context) error {
 	if err != nil {
 		return usageError{err}
 	}
-	endpoint := first(b.conn.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
-		besideREST(first(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault)))
+	endpoint := cmp.Or(b.conn.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
+		besideREST(cmp.Or(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault)))
 	own, err := b.conn.resolve(endpoint, file)
 	if err != nil {
 		return err
 	}
 	keys := transfer.Keys{AccessKey: own.AccessKey, SecretKey: own.SecretKey, SessionToken: own.SessionToken}
-	if b.profile != "" || first(b.conn.accessKey, os.Getenv("MINIKV_ACCESS_KEY"), file["access_key"]) == "" { // what else there may be is root's
+	if b.profile != "" || cmp.Or(b.conn.accessKey, os.Getenv("MINIKV_ACCESS_KEY"), file["access_key"]) == "" { // what else there may be is root's
 		if keys, err = keysOfAWS(ctx, b.profile, keys); err != nil {
 			return err
 		}
@@ -222,7 +223,7 @@ func (b *benchFlags) servers(ctx context.Context) error {
 	if keys.AccessKey == "" {
 		return usagef("credentials are missing: MINIKV_ACCESS_KEY and MINIKV_SECRET_KEY, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
-	if err := b.addServer("--endpoint", endpoint, first(own.CACert, os.Getenv("AWS_CA_BUNDLE")), keys); err != nil || b.against == "" {
+	if err := b.addServer("--endpoint", endpoint, cmp.Or(own.CACert, os.Getenv("AWS_CA_BUNDLE")), keys); err != nil || b.against == "" {
 		return err
 	}
 	if (b.againstAccess == "") != (b.againstKey == "") {
@@ -233,7 +234,7 @@ func (b *benchFlags) servers(ctx context.Context) error {
 	} else if keys, err = keysOfAWS(ctx, b.againstProfile, keys); err != nil {
 		return err
 	}
-	return b.addServer("--against", b.against, first(own.CACert, os.Getenv("AWS_CA_BUNDLE")), keys)
+	return b.addServer("--against", b.against, cmp.Or(own.CACert, os.Getenv("AWS_CA_BUNDLE")), keys)
 }
 
 // keysOfAWS are those that the AWS CLI would take; if it has none, others.
@@ -257,7 +258,7 @@ func (b *benchFlags) addServer(flag, endpoint, caCert string, keys transfer.Keys
 		TLS: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: b.insecure},
 		Signer: sigv4.Signer{
 			AccessKey: keys.AccessKey, SecretKey: keys.SecretKey,
-			Region: first(b.region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-east-1"),
+			Region: cmp.Or(b.region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-east-1"),
 		},
 	}
 	if caCert != "" {

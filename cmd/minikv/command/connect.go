@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -55,7 +56,7 @@ func (c *connection) open() (*client.Client, error) {
 	if err != nil {
 		return nil, usageError{err}
 	}
-	endpoint, pinned := first(c.endpoint, os.Getenv("MINIKV_ENDPOINT"), file["endpoint"]), ""
+	endpoint, pinned := cmp.Or(c.endpoint, os.Getenv("MINIKV_ENDPOINT"), file["endpoint"]), ""
 	if endpoint == "" {
 		if endpoint, pinned = endpointDefault, minioCertificate(); pinned != "" {
 			endpoint = strings.Replace(endpoint, "http:", "https:", 1)
@@ -78,7 +79,7 @@ type keyPair struct{ access, secret, source string }
 
 // resolve finds who we are at an endpoint.
 func (c *connection) resolve(endpoint string, file map[string]string) (client.Config, error) {
-	cfg := client.Config{Endpoint: endpoint, CACert: first(c.caCert, os.Getenv("MINIKV_CA_CERT"), file["ca_cert"])}
+	cfg := client.Config{Endpoint: endpoint, CACert: cmp.Or(c.caCert, os.Getenv("MINIKV_CA_CERT"), file["ca_cert"])}
 	pairs := []keyPair{
 		{c.accessKey, c.secretKey, "--access-key and --secret-key"},
 		{os.Getenv("MINIKV_ACCESS_KEY"), os.Getenv("MINIKV_SECRET_KEY"), "MINIKV_ACCESS_KEY and MINIKV_SECRET_KEY"},
@@ -121,15 +122,6 @@ func (c *connection) resolve(endpoint string, file map[string]string) (client.Co
 		fmt.Fprintln(c.env.err, "minikv: warning:", damaged)
 	}
 	return cfg, nil
-}
-
-func first(values ...string) string {
-	for _, v := range values {
-		if v != "" {
-			return v
-		}
-	}
-	return ""
 }
 
 // file reads the client's configuration file.

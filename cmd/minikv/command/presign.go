@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -40,7 +41,7 @@ func newPresign(e *env) *cobra.Command {
 		}
 		err = askOf(ctx, cl, "sts/Presign", request{
 			"Bucket": bucket, "Key": key, "VersionId": *version, "Method": strings.ToUpper(*method), "Download": *download,
-			"DurationSeconds": int(*expires / time.Second), "Endpoint": first(*s3URL, os.Getenv("MINIKV_S3_ENDPOINT"), besideREST(cl.Endpoint())),
+			"DurationSeconds": int(*expires / time.Second), "Endpoint": cmp.Or(*s3URL, os.Getenv("MINIKV_S3_ENDPOINT"), besideREST(cl.Endpoint())),
 		}, &a)
 		return a, err
 	}, func(a identity.PresignedURL) error {

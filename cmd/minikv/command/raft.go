@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -172,7 +173,7 @@ func newRaftTransfer(e *env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		a, err := ops.Call(cmd.Context(), cl, ops.RaftTransfer, &ops.RaftTransferRequest{Member: first(args...)}, nil)
+		a, err := ops.Call(cmd.Context(), cl, ops.RaftTransfer, &ops.RaftTransferRequest{Member: cmp.Or(args...)}, nil)
 		if err != nil {
 			return err
 		}

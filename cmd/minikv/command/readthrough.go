@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -132,8 +133,8 @@ func (c *connection) openBesideS3() (*client.Client, error) {
 		return nil, usageError{err}
 	}
 	rest := *c
-	rest.endpoint = first(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"])
-	if u, err := url.Parse(first(c.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"))); rest.endpoint == "" && err == nil && u.Host != "" {
+	rest.endpoint = cmp.Or(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"])
+	if u, err := url.Parse(cmp.Or(c.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"))); rest.endpoint == "" && err == nil && u.Host != "" {
 		rest.endpoint = u.Scheme + "://" + net.JoinHostPort(u.Hostname(), "5000")
 	}
 	return rest.open()

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -31,7 +32,7 @@ func (c *connection) openS3(ctx context.Context, parallel int) (*transfer.S3, er
 	if err != nil {
 		return nil, usageError{err}
 	}
-	endpoint := first(c.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"), besideREST(first(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault)))
+	endpoint := cmp.Or(c.endpoint, os.Getenv("MINIKV_S3_ENDPOINT"), besideREST(cmp.Or(os.Getenv("MINIKV_ENDPOINT"), file["endpoint"], endpointDefault)))
 	cfg, err := c.resolve(endpoint, file)
 	if err != nil {
 		return nil, err
