@@ -15,6 +15,7 @@ import (
 	"minikv/coordinator/consensus"
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
+	"minikv/internal/pace"
 )
 
 const (
@@ -131,7 +132,7 @@ func (c *Coordinator) scrubRegularly(ctx context.Context) {
 	if c.cfg.Copies != nil {
 		ofCopies = c.cfg.Copies.Suspect()
 	}
-	retry := scrubFirst
+	backoff, failures := pace.Backoff{First: scrubFirst, Max: time.Hour}, 0
 	for wait := scrubFirst; ; {
 		select {
 		case <-c.cfg.Clock.After(wait):
@@ -142,17 +143,17 @@ func (c *Coordinator) scrubRegularly(ctx context.Context) {
 		}
 		found, err := c.Scrub(ctx, scrubRate, true)
 		if err == nil && len(unrepaired(found)) == 0 {
-			wait, retry = scrubEvery, scrubFirst
+			wait, failures = scrubEvery, 0
 			continue
 		}
 		if err != nil && ctx.Err() == nil {
 			c.cfg.Log.Warn("cannot scrub the metadata", zap.Error(err))
 		}
+		wait, failures = 0, failures+1
 		select { // the same damage is suspected again and again
-		case <-c.cfg.Clock.After(retry):
+		case <-c.cfg.Clock.After(backoff.After(failures)):
 		case <-ctx.Done():
 			return
 		}
-		wait, retry = 0, min(2*retry, time.Hour)
 	}
 }

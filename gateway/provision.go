@@ -148,8 +148,9 @@ func (g *Gateway) provision(ctx context.Context) {
 	}
 	g.log.Warn("setup: the remaining resources will be created in the background", zap.Error(errors.New(errs.Plain(err))))
 	g.startWorker(func(ctx context.Context) {
-		for wait := time.Second; err != nil; wait = min(2*wait, provisionRetryMax) {
-			if pace.Sleep(ctx, wait) != nil {
+		backoff := pace.Backoff{First: time.Second, Max: provisionRetryMax}
+		for failures := 1; err != nil; failures++ {
+			if backoff.Wait(ctx, failures) != nil {
 				return
 			}
 			err = apply(ctx)

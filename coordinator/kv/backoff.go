@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
+	"minikv/internal/pace"
 	"minikv/internal/vfs"
 )
 
@@ -71,7 +72,7 @@ func (b *backoff) listener() *pebble.EventListener {
 
 func (b *backoff) fail(err error) {
 	b.mu.Lock()
-	b.rest = min(max(2*b.rest, restMin), restMax)
+	b.rest = pace.Backoff{First: restMin, Max: restMax}.Next(b.rest)
 	b.until = time.Now().Add(b.rest)
 	if !vfs.IsNoSpace(err) {
 		b.fault.err = err

@@ -10,6 +10,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
+	"minikv/internal/pace"
 	"minikv/proto/metapb"
 )
 
@@ -24,12 +25,11 @@ const (
 	Retired                  // an operator has taken its disk out of the store
 )
 
-// Times of the search.
-const (
-	locateEvery    = 500 * time.Millisecond // between two looks at which volumes are present
-	locateRetryMin = 2 * time.Second        // of a search that left something undone; it doubles
-	locateRetryMax = 10 * time.Minute
-)
+// locateEvery is the time between two looks at which volumes are present.
+const locateEvery = 500 * time.Millisecond
+
+// locateBackoff gives the pause after a search that left something undone.
+var locateBackoff = pace.Backoff{First: 2 * time.Second, Max: 10 * time.Minute}
 
 // Locator searches for the data of a restored store. The shard table of a backup lacks all later
 // moves, so the locator asks the volumes what they hold, and gives each shard to those that have
@@ -138,11 +138,11 @@ type watch struct {
 	awaits  bool                // a volume that may still report did not answer in the last search
 	seen    map[uint32]Presence // as of the last search; a volume that has answered stays Present
 	retryAt time.Time           // zero: the last search left nothing undone
-	backoff time.Duration
+	pause   time.Duration       // the last one before a retry
 }
 
 func (l *Locator) run(ctx context.Context, wake <-chan struct{}) {
-	w := &watch{backoff: locateRetryMin}
+	w := &watch{}
 	for ctx.Err() == nil {
 		var tick <-chan time.Time
 		if l.step(ctx, w) {
@@ -184,7 +184,8 @@ func (l *Locator) step(ctx context.Context, w *watch) (again bool) {
 		l.Log.Warn("cannot finish the search for the data of the restored store; it is repeated", zap.Error(err))
 	}
 	if err != nil || s.undone {
-		w.retryAt, w.backoff = l.Clock.Now().Add(w.backoff), min(2*w.backoff, locateRetryMax)
+		w.pause = locateBackoff.Next(w.pause)
+		w.retryAt = l.Clock.Now().Add(w.pause)
 	}
 	w.awaits = s.awaitsVolumes()
 	l.end(err == nil)

@@ -10,6 +10,7 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
@@ -276,8 +277,8 @@ func (q *Queue) failed(ctx context.Context, volume uint32, err error) {
 		a = &standing{}
 		q.away[volume] = a
 	}
-	wait := min(backoffMin<<min(a.failures, 10), backoffMax)
 	a.failures++
+	wait := pace.Backoff{First: backoffMin, Max: backoffMax}.After(a.failures)
 	a.until = q.cfg.Clock.Now().Add(wait)
 	first := a.failures == 1
 	q.mu.Unlock()

@@ -30,10 +30,10 @@ const (
 	hookBodyMax   = 1_000_000 // bytes; nginx and many other proxies accept 1 MiB by default
 	hookAnswerMax = 64 << 10  // bytes, which nobody reads
 	hookPostMax   = 10 * time.Second
-	hookRetryMin  = 250 * time.Millisecond
-	hookRetryMax  = 30 * time.Second
 	hookGrace     = 5 * time.Second // for what waits when the server ends
 )
+
+var hookBackoff = pace.Backoff{First: 250 * time.Millisecond, Max: 30 * time.Second}
 
 // webhook gets lines by POST, and the same ones again until it accepts or rejects them.
 type webhook struct {
@@ -83,7 +83,7 @@ func halve(lines []byte) (first, second []byte) {
 
 // send posts one body until the receiver accepts or rejects it, or the log is closed.
 func (h *webhook) send(lines []byte) error {
-	for wait := hookRetryMin; ; wait = min(2*wait, hookRetryMax) {
+	for attempt := 1; ; attempt++ {
 		err := h.post(lines)
 		if err == nil || errors.Is(err, errRejected) {
 			return err
@@ -91,7 +91,7 @@ func (h *webhook) send(lines []byte) error {
 		if now, alike := h.away.Tell(); now {
 			h.log.Warn("the audit webhook did not accept records; retrying", zap.Error(err), zap.Int64("alike_since", alike))
 		}
-		if pace.Sleep(h.ctx, wait) != nil {
+		if hookBackoff.Wait(h.ctx, attempt) != nil {
 			return err
 		}
 	}

@@ -101,21 +101,19 @@ type trier func(do func() error) error
 func once(do func() error) error { return do() }
 
 // An origin that restarts or is busy is asked again for some two minutes.
-const (
-	patienceTriesMax = 14
-	pauseMin         = 100 * time.Millisecond
-	pauseMax         = 20 * time.Second
-)
+const patienceTriesMax = 14
+
+var patienceBackoff = pace.Backoff{First: 100 * time.Millisecond, Max: 20 * time.Second}
 
 // patient does again what fails because the origin of a bucket does not answer. What it can't give
 // though it answers fails soon.
 func (s *Store) patient(ctx context.Context, b *metapb.BucketRow) trier {
 	return func(do func() error) error {
-		pause, refusals := pauseMin, map[string]bool{}
+		refusals := map[string]bool{}
 		for try := 1; ; try++ {
 			err := do()
 			if s3client.Status(err) != 0 && !refusals[err.Error()] && len(refusals) < patienceTriesMax {
-				refusals[err.Error()], try, pause = true, 1, pauseMin // a copy takes several requests, and got to another one
+				refusals[err.Error()], try = true, 1 // a copy takes several requests, and got to another one
 			}
 			if !errs.Is(err, errs.Unavailable) || try == patienceTriesMax {
 				return err
@@ -123,10 +121,9 @@ func (s *Store) patient(ctx context.Context, b *metapb.BucketRow) trier {
 			if try >= bringTriesMax && !errs.Is(s.answers(ctx, b), errs.Unavailable) {
 				return err
 			}
-			if err := pace.Sleep(ctx, pause); err != nil {
+			if err := patienceBackoff.Wait(ctx, try); err != nil {
 				return err
 			}
-			pause = min(2*pause, pauseMax)
 		}
 	}
 }

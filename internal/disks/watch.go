@@ -106,7 +106,7 @@ func (s *Set) retire(d *Disk) {
 	st.failures++
 	if st.cause = cause; cause != errUnmounted {
 		st.recent = append(slices.DeleteFunc(st.recent, func(t time.Time) bool { return now.Sub(t) > 24*time.Hour }), now)
-		st.retryAt = now.Add(min(s.opt.Timeout<<min(len(st.recent), 16), retryMax))
+		st.retryAt = now.Add(pace.Backoff{First: 2 * s.opt.Timeout, Max: retryMax}.After(len(st.recent)))
 	}
 }
 

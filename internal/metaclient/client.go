@@ -3,7 +3,6 @@ package metaclient
 import (
 	"bytes"
 	"context"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +11,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/internal/tracing"
 	"minikv/proto/metapb"
 )
@@ -238,8 +238,8 @@ type backoff struct{ last time.Duration }
 
 // sleep is false when the deadline, ctx or the client's own life ends first.
 func (b *backoff) sleep(ctx, life context.Context, deadline time.Time) bool {
-	b.last = min(max(2*b.last, backoffMin), backoffMax)
-	d := b.last/2 + rand.N(b.last/2)
+	b.last = pace.Backoff{First: backoffMin, Max: backoffMax}.Next(b.last)
+	d := pace.Jitter(b.last)
 	if time.Now().Add(d).After(deadline) {
 		return false
 	}

@@ -3,6 +3,8 @@ package rpc
 import (
 	"sync"
 	"time"
+
+	"minikv/internal/pace"
 )
 
 // Bounds of a circuit. It opens for no longer than failover may take notice of.
@@ -58,8 +60,8 @@ func (c *circuit) done(o outcome) {
 	case unanswered:
 		c.failures++
 		if c.failures >= circuitFailures {
-			pause := circuitMin << min(c.failures-circuitFailures, 10)
-			c.until = c.now().Add(min(pause, circuitMax))
+			pause := pace.Backoff{First: circuitMin, Max: circuitMax}.After(c.failures - circuitFailures + 1)
+			c.until = c.now().Add(pause)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"minikv/internal/errs"
+	"minikv/internal/pace"
 	"minikv/internal/rpc/secure"
 )
 
@@ -126,7 +127,7 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 // another one: it may be of a version that does not know them, and logs each. The caller holds mu.
 func (d *dataConns) wait(least time.Duration) {
 	if now := d.now(); !now.Before(d.not) {
-		d.pause = max(least, min(2*d.pause, dataPauseMax))
+		d.pause = pace.Backoff{First: least, Max: dataPauseMax}.Next(d.pause)
 		d.not = now.Add(d.pause)
 	}
 }

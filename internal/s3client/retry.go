@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -60,8 +59,8 @@ func Retry(ctx context.Context, do func() error) error {
 
 // Pause waits before another attempt, longer each time; false: the context has ended.
 func Pause(ctx context.Context, attempt int) bool {
-	d := min(pauseMin<<min(attempt-1, 16), pauseMax)
-	return pace.Sleep(ctx, d/2+rand.N(d/2)) == nil
+	pause := pace.Backoff{First: pauseMin, Max: pauseMax}.After(attempt)
+	return pace.Sleep(ctx, pace.Jitter(pause)) == nil
 }
 
 // Retrying is a Bucket.Around that sends a request to the bucket's region, and repeats it after

@@ -24,6 +24,12 @@ const (
 	deletesAtOne = 8 // connections that delete
 )
 
+// The pauses after a failure to remove the bucket, and to delete objects.
+var (
+	bucketBackoff = pace.Backoff{First: time.Second, Max: 16 * time.Second}
+	deleteBackoff = pace.Backoff{First: 100 * time.Millisecond, Max: 2 * time.Second}
+)
+
 // LeftError says that something was not removed.
 type LeftError struct{ error }
 
@@ -55,7 +61,7 @@ func (s *store) clean(ctx context.Context) error {
 		if !errors.As(err, &f) || f.Code != "BucketNotEmpty" || len(doubtful) == 0 {
 			break
 		}
-		_ = pace.Sleep(ctx, time.Second<<try) // a write without an answer may be done only now
+		_ = bucketBackoff.Wait(ctx, try+1) // a write without an answer may be done only now
 		err = s.deleteAll(ctx, doubtful)
 	}
 	if err != nil {
@@ -119,7 +125,7 @@ func (c *client) deleteChunk(ctx context.Context, chunk []uint64) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		_ = pace.Sleep(ctx, 100*time.Millisecond<<try)
+		_ = deleteBackoff.Wait(ctx, try+1)
 	}
 	return err
 }

@@ -57,15 +57,13 @@ func (c *client) loop(ctx context.Context, l *load, m *measured, i int) {
 		if failed++; d.err == nil {
 			failed = 0
 		} else {
-			_ = pace.Sleep(ctx, restAfter(failed)) // a server that is gone is not stormed
+			_ = clientBackoff.Wait(ctx, failed) // a server that is gone is not stormed
 		}
 	}
 }
 
-// restAfter is how long a client waits after so many failures in a row.
-func restAfter(failed int) time.Duration {
-	return min(time.Second, 5*time.Millisecond<<min(failed, 10))
-}
+// clientBackoff is how long a client waits after failures in a row.
+var clientBackoff = pace.Backoff{First: 10 * time.Millisecond, Max: time.Second}
 
 // next waits until a request is due, and gives the time from which it counts. A client that was
 // busy when it was due is late because of the server, and its request counts from then on: so one

@@ -170,7 +170,7 @@ func (c *client) fill(ctx context.Context, want int) error {
 		if failed == fillTries || errors.As(err, &f) && f.Status < 500 {
 			return err
 		}
-		_ = pace.Sleep(ctx, 10*restAfter(failed))
+		_ = pace.Sleep(ctx, 10*clientBackoff.After(failed))
 	}
 	return ctx.Err()
 }

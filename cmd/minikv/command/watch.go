@@ -14,13 +14,11 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/internal/changestream"
+	"minikv/internal/pace"
 )
 
 // Pauses before minikv watch connects again.
-const (
-	reconnectFirst = 250 * time.Millisecond
-	reconnectMax   = 5 * time.Second
-)
+var reconnectBackoff = pace.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second}
 
 func newWatch(e *env) *cobra.Command {
 	c := &cobra.Command{
@@ -85,11 +83,8 @@ func (w *watcher) run(ctx context.Context, cl *client.Client, query url.Values) 
 		case w.pause == 0:
 			fmt.Fprintf(w.e.err, "minikv: the watch was interrupted, connecting again: %s\n", printable(err.Error()))
 		}
-		w.pause = min(max(2*w.pause, reconnectFirst), reconnectMax)
-		select {
-		case <-time.After(w.pause):
-		case <-ctx.Done():
-		}
+		w.pause = reconnectBackoff.Next(w.pause)
+		_ = pace.Sleep(ctx, w.pause) // the next round looks at ctx
 	}
 }
 

@@ -218,12 +218,13 @@ func (c *cas) remove(ctx context.Context) (string, error) {
 // read reads the key until there is an answer, first at endpoint from, then at the one
 // step further each time.
 func (c *cas) read(ctx context.Context, from, step int) (a answer) {
+	backoff := pace.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 	for i := range readsMax {
 		a = c.at(from+i*step).do(ctx, http.MethodGet, c.key, nil)
 		if a.done() || a.err == nil && a.status == http.StatusNotFound || ctx.Err() != nil {
 			break
 		}
-		_ = pace.Sleep(ctx, min(20*time.Millisecond<<min(i, 6), time.Second)) // the next round looks at ctx
+		_ = backoff.Wait(ctx, i+1) // the next round looks at ctx
 	}
 	return a
 }

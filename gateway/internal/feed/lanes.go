@@ -3,20 +3,18 @@ package feed
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
+	"minikv/internal/pace"
 	"minikv/proto/metapb"
 )
 
 // Lanes is how many changes a worker sends at the same time.
 const Lanes = 64
 
-// Pauses after a failed attempt, in quarters of Config.Every.
-const (
-	backoffFirst = 1
-	backoffMax   = 120
-)
+// backoffMax is the longest pause after a failed attempt, in quarters of Config.Every. The first
+// pause is one quarter.
+const backoffMax = 120
 
 // A change counts as failing from its third failure on, or once it has failed for twice
 // Config.Every. A connection that is reset now and then does not degrade the store.
@@ -99,11 +97,12 @@ func (d *Delivery) sendNext(ctx context.Context, l *lane) bool {
 	d.mu.Unlock()
 
 	unit := d.hub.cfg.Every / 4
-	for pause := backoffFirst * unit; !done && ctx.Err() == nil; pause = min(2*pause, backoffMax*unit) {
+	backoff := pace.Backoff{First: unit, Max: backoffMax * unit}
+	for attempt := 1; !done && ctx.Err() == nil; attempt++ {
 		var early <-chan struct{}
 		if done, early = d.attempt(ctx, it); !done {
 			sleep(ctx, unit/2, nil)
-			sleep(ctx, (pause-unit)/2+rand.N(pause/2+1), early)
+			sleep(ctx, pace.Jitter(backoff.After(attempt))-unit/2, early)
 		}
 	}
 	return true

@@ -90,7 +90,7 @@ func (w *worker) retryParked(ctx context.Context) error {
 		if err := w.retryRound(ctx); errs.Is(err, errs.Conflict) {
 			return err // the turn is over; after other errors the next round tries again
 		}
-		pause = max(min(max(2*pause, retryMin), retryMax), time.Since(began))
+		pause = max(pace.Backoff{First: retryMin, Max: retryMax}.Next(pause), time.Since(began))
 	}
 }
 

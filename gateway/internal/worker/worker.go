@@ -10,7 +10,6 @@ package worker
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"minikv/gateway/metadata"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/proto/metapb"
 )
 
@@ -226,8 +226,8 @@ func (r *runner) work(ctx context.Context, task Task, row *metapb.WorkerRow, s *
 		if s.backoff == 0 {
 			r.Log.Warn("a background task failed; it will be retried", zap.String("worker", row.Name), zap.Error(err))
 		}
-		s.backoff = min(max(2*s.backoff, r.Every/4), backoffMax*r.Every)
-		s.retry = time.Now().Add(s.backoff/2 + rand.N(s.backoff/2))
+		s.backoff = pace.Backoff{First: r.Every / 4, Max: backoffMax * r.Every}.Next(s.backoff)
+		s.retry = time.Now().Add(pace.Jitter(s.backoff))
 		t.fail(ctx, err)
 	}
 }

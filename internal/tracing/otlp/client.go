@@ -35,8 +35,7 @@ import (
 const (
 	exportMethod = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
 	userAgent    = "minikv"
-	attemptsMax  = 4 // about 2 s, so that a dead collector soon shows in the metrics
-	firstBackoff = 250 * time.Millisecond
+	attemptsMax  = 4        // about 2 s, so that a dead collector soon shows in the metrics
 	responseMax  = 64 << 10 // a response has at most a number and a message
 )
 
@@ -109,7 +108,8 @@ func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpan
 		send = c.sendGRPC
 	}
 	batch := &tracepb.TracesData{ResourceSpans: spans} // encoded like ExportTraceServiceRequest
-	for attempt, pause := 1, firstBackoff; ; attempt, pause = attempt+1, 2*pause {
+	retry := pace.Backoff{First: 250 * time.Millisecond, Max: time.Second}
+	for attempt := 1; ; attempt++ {
 		limited, cancel := context.WithTimeout(ctx, c.timeout)
 		response, err := send(limited, batch)
 		cancel()
@@ -117,6 +117,7 @@ func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpan
 			return partialSuccess(response)
 		}
 		var t temporary
+		pause := retry.After(attempt)
 		if !errors.As(err, &t) || attempt == attemptsMax || pace.Sleep(ctx, max(t.after, pause+rand.N(pause/4))) != nil {
 			return err
 		}

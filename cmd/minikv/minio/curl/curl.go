@@ -117,20 +117,20 @@ func (o *options) try(address string) (code int, err error) {
 		ctx, cancel = context.WithTimeout(ctx, seconds(o.seconds))
 		defer cancel()
 	}
-	wait := time.Second
+	backoff := pace.Backoff{First: time.Second, Max: 10 * time.Minute}
 	for i := 0; ; i++ {
 		var again bool
 		code, again, err = o.ask(ctx, address)
 		if code == exitOK || !again || i == o.retries || ctx.Err() != nil {
 			return code, err
 		}
+		wait := backoff.After(i + 1)
 		if o.delay > 0 {
 			wait = seconds(o.delay)
 		}
 		if pace.Sleep(ctx, wait) != nil {
 			return exitTimeout, ctx.Err()
 		}
-		wait = min(2*wait, 10*time.Minute)
 	}
 }
 
