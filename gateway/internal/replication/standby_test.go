@@ -1,0 +1,122 @@
+package replication_test
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"minikv/gateway/internal/sites"
+	"minikv/gateway/internal/sites/standbypb"
+	"minikv/internal/ops"
+)
+
+// pair makes a the primary and b its standby.
+func pair(t *testing.T, a, b *site) {
+	_, err := b.Standby(t.Context(), a.asRemote())
+	require.NoError(t, err)
+	q := &ops.PrimaryRequest{RemoteAddRequest: *b.asRemote(), EnableVersioning: true}
+	// A new standby calls its primary back. The gateway cannot dial a pipe, so this takes its steps.
+	_, err = a.Primary(t.Context(), q)
+	require.ErrorContains(t, err, "cannot reach the primary")
+	claimed := a.row().Pair.State
+	require.NoError(t, b.ConfirmPrimary(t.Context(), b.row(), claimed))
+	require.NoError(t, (&sites.Local{Meta: b.meta, Row: b.row()}).Meet(t.Context(), &standbypb.Request{State: claimed}, nil))
+	_, err = a.Primary(t.Context(), q)
+	require.NoError(t, err)
+}
+
+func (s *site) acceptsWrites() bool {
+	_, _, err := s.try(http.MethodPut, "probe", "")
+	return err == nil
+}
+
+func TestASwitchLosesNoWrite(t *testing.T) {
+	withSites(t, func(t *testing.T, a, b *site) {
+		a.put("existing", "0")
+		pair(t, a, b)
+		a.sync()
+		require.False(t, b.acceptsWrites())
+		version := a.put("key", "1")
+		a.remove("key")
+		_, err := a.Switch(t.Context(), &ops.SwitchRequest{Bucket: bucket})
+		require.NoError(t, err)
+		require.Equal(t, []string{"existing=0", "key deleted", "key=1"}, b.contents())
+		require.Equal(t, "1", b.get("key?versionId="+version))
+		require.False(t, a.acceptsWrites())
+
+		b.put("key", "2")
+		b.sync()
+		assert.Equal(t, b.contents(), a.contents())
+		assert.Equal(t, []string{"REPLICA", "COMPLETED"}, []string{a.header("key"), b.header("key")})
+	})
+}
+
+// refusesData refuses the requests of a primary that have a large body.
+var refusesData = refuse(http.StatusForbidden, "QuotaExceeded", func(r *http.Request) bool { return r.ContentLength > largeBytes })
+
+const largeBytes = 10_000
+
+var large = string(make([]byte, largeBytes))
+
+func TestAStandbyThatLacksAVersionIsNotInSyncAndGetsNoSwitch(t *testing.T) {
+	withSites(t, func(t *testing.T, a, b *site) {
+		pair(t, a, b)
+		a.sync()
+		b.fail(refusesData)
+		a.put("key", large)
+		require.EqualValues(t, 1, a.wait().Parked)
+		assert.Equal(t, ops.ReplicationDegraded, b.status().State, "the standby asks its primary")
+
+		_, err := a.Switch(t.Context(), &ops.SwitchRequest{Bucket: bucket})
+		require.ErrorContains(t, err, "the standby refuses 1 changes")
+		assert.True(t, a.acceptsWrites())
+		assert.False(t, b.acceptsWrites())
+	})
+}
+
+func TestAnIncompleteStandbyIsPromotedOnlyByForce(t *testing.T) {
+	withSites(t, func(t *testing.T, a, b *site) {
+		a.put("existing", large)
+		b.fail(refusesData)
+		pair(t, a, b)
+		require.EqualValues(t, 1, a.wait().Parked)
+		a.stop()
+		a.fail(down)
+		_, err := b.Promote(t.Context(), &ops.PromoteRequest{Bucket: bucket})
+		require.ErrorContains(t, err, "has not got all existing objects")
+		_, err = b.Promote(t.Context(), &ops.PromoteRequest{Bucket: bucket, Force: true})
+		require.NoError(t, err)
+		assert.True(t, b.acceptsWrites())
+	})
+}
+
+func TestAPrimaryThatReturnsAfterAPromotionStopsAndKeepsItsWrites(t *testing.T) {
+	withSites(t, func(t *testing.T, a, b *site) {
+		pair(t, a, b)
+		a.put("key", "shared")
+		a.sync()
+		_, err := b.Promote(t.Context(), &ops.PromoteRequest{Bucket: bucket})
+		require.ErrorContains(t, err, "is running")
+
+		a.fail(down)
+		b.fail(down)
+		a.put("key", "old primary")
+		_, err = b.Promote(t.Context(), &ops.PromoteRequest{Bucket: bucket})
+		require.NoError(t, err)
+		b.put("key", "new primary")
+
+		a.fail(nil)
+		b.fail(nil)
+		pass(10 * time.Second)
+		assert.False(t, a.acceptsWrites())
+		assert.Equal(t, []string{"key=old primary", "key=shared"}, a.contents())
+		assert.Equal(t, []string{"key=new primary", "key=shared"}, b.contents())
+		d := a.status()
+		assert.Equal(t, ops.ReplicationFailing, d.State)
+		assert.Contains(t, d.Error, "this site has diverged")
+		assert.EqualValues(t, 1, d.Pending, "a rejoin needs the position")
+	})
+}
