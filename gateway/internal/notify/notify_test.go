@@ -26,6 +26,7 @@ import (
 	"minikv/internal/metaclient"
 	"minikv/internal/notifyconfig"
 	"minikv/internal/object"
+	"minikv/internal/reach"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -117,7 +118,7 @@ func failsWith(text string) func(*metapb.WorkerRow) bool {
 func (s *store) service(targets ...notifyconfig.Target) *Service {
 	service := New(Config{
 		Meta: s.meta, Accounts: accounts, Region: "eu-west-1", Log: zap.NewNop(),
-		Allowed: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
+		Reach: reach.Options{Allowed: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}},
 	})
 	service.SetTargets(targets)
 	s.t.Cleanup(service.Close)

@@ -39,7 +39,7 @@ func serve(t *testing.T, h http.HandlerFunc) string {
 }
 
 func open(t *testing.T, target notifyconfig.Target) *Sender {
-	s := New(target, loopback)
+	s := New(target, reach.Options{Allowed: loopback})
 	t.Cleanup(s.Close)
 	return s
 }
@@ -120,7 +120,7 @@ func TestNoProtocolReachesAPrivateAddressThatIsNotAllowed(t *testing.T) {
 		{Type: notifyconfig.Kafka, Servers: []string{host}, Topic: "events"},
 		{Type: notifyconfig.AMQP, URL: "amqp://" + host},
 	} {
-		s := New(target, nil)
+		s := New(target, reach.Options{})
 		assert.ErrorContains(t, s.Send(t.Context(), message), reach.ErrForbidden.Error(), target.Type)
 		s.Close()
 	}
