@@ -8,7 +8,7 @@ import { Dialog, openDialog, useCloseDialog } from "../ui/Dialog";
 import { Icon } from "../ui/Icon";
 import { ErrorNotice } from "../ui/States";
 import { areas } from "./areas";
-import { useMenu } from "./Sidebar";
+import { useMenu } from "./menu";
 
 function Palette() {
   const close = useCloseDialog();

@@ -1,24 +1,17 @@
 import { Check, Keyboard, LogOut, Monitor, Moon, Sun } from "lucide";
-import type { MenuEntry } from "../lib/area";
 import { healthOf, useStatus } from "../lib/health";
 import { isDenied } from "../lib/http";
-import { useRefusal } from "../lib/permissions";
 import { href, route } from "../lib/router";
 import { session, signOut, user } from "../lib/session";
 import { type Theme, theme } from "../lib/theme";
 import { Icon } from "../ui/Icon";
 import { Menu, type MenuItem } from "../ui/Menu";
 import { Status } from "../ui/Values";
-import { areas } from "./areas";
 import { Logo } from "./Logo";
+import { useMenu } from "./menu";
 import { showShortcuts } from "./Shortcuts";
 
 const sections = ["", "Storage", "Access", "Cluster", "Monitoring"];
-
-/** Returns the menu entries that the user is allowed to open. */
-export function useMenu(): MenuEntry[] {
-  return areas.flatMap((area) => area.menu).filter((entry) => useRefusal(entry.needs) === "");
-}
 
 function themeItem(value: Theme, label: string, icon: MenuItem["icon"]): MenuItem {
   const run = () => {

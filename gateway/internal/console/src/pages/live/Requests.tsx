@@ -1,7 +1,5 @@
-import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { type Flags, minikv } from "../../lib/command";
-import type { Query } from "../../lib/query";
+import { minikv } from "../../lib/command";
 import { param, setParams, withParams } from "../../lib/router";
 import { Input } from "../../ui/Field";
 import { Page, Tabs } from "../../ui/Page";
@@ -9,6 +7,7 @@ import { NodeFilter, PauseButton, StreamBadge } from "./parts";
 import { useSettled } from "./stream";
 import { Top } from "./Top";
 import { Trace } from "./Trace";
+import type { FrameParts } from "./tab";
 
 const fields = [
   ["bucket", "Bucket"],
@@ -16,25 +15,6 @@ const fields = [
   ["caller", "Caller"],
   ["operation", "Operation"],
 ] as const;
-
-/** What a tab needs from the page. */
-export interface TabProps {
-  /** The filters of both tabs. Their names are those of the request's fields and of the command's flags. */
-  filter: Record<string, string | undefined>;
-  paused: boolean;
-  /** Renders the page around the tab's content. */
-  frame: (parts: FrameParts) => ComponentChildren;
-}
-
-interface FrameParts {
-  query: Query<unknown>;
-  flags?: Flags;
-  /** Whether the tab holds the stream by itself, as while it shows the details of a request. */
-  held?: boolean;
-  gateways?: string[];
-  controls?: ComponentChildren;
-  content: ComponentChildren;
-}
 
 export function Requests() {
   const top = param("tab") === "top";

@@ -9,8 +9,8 @@ import { Table } from "../../ui/Table";
 import { Stat } from "../../ui/Values";
 import { MissingNodes } from "../cluster/Charts";
 import { callerName, resourceOf } from "./parts";
-import type { TabProps } from "./Requests";
 import { useStream } from "./stream";
+import type { TabProps } from "./tab";
 
 const rate = (n: number) => (n >= 10 ? count(Math.round(n)) : String(Number(n.toFixed(1))));
 const latency = (row: TopRow, ms: number) => (row.requests > 0 ? duration(ms / 1000) : "–");

@@ -11,8 +11,8 @@ import { Empty, Loaded, NoMatch, Notice } from "../../ui/States";
 import { type Column, Table } from "../../ui/Table";
 import { Copyable, Facts, Status } from "../../ui/Values";
 import { ClockTime, callerName, Gaps, resourceOf } from "./parts";
-import type { TabProps } from "./Requests";
 import { useLines } from "./stream";
+import type { TabProps } from "./tab";
 
 const shows: Record<string, { label: string; errors?: boolean; slower?: number }> = {
   "": { label: "All requests" },

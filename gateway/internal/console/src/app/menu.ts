@@ -1,0 +1,8 @@
+import type { MenuEntry } from "../lib/area";
+import { useRefusal } from "../lib/permissions";
+import { areas } from "./areas";
+
+/** Returns the menu entries that the user is allowed to open. */
+export function useMenu(): MenuEntry[] {
+  return areas.flatMap((area) => area.menu).filter((entry) => useRefusal(entry.needs) === "");
+}
