@@ -144,12 +144,12 @@ generated: ## proto/metapb, the MD5 assembly and the generated pages of docs/ref
 	if [ "$$before" != "$$(cksum blocks_amd64.s)" ]; then echo "$$PWD/blocks_amd64.s was stale: commit the new file"; exit 1; fi
 	$(GO) test -vet=off ./internal/tools/... ./cmd/internal/reference
 
-bench: binary bin/minikv-2790657 ## clusters and single processes against a release and other servers, about 6 minutes; see docs/benchmarks.md
+bench: binary bin/minikv-599c349 ## clusters and single processes against a release and other servers, about 6 minutes; see docs/benchmarks.md
 	$(GO) run ./e2e/bench $(BENCHFLAGS)
 
-bin/minikv-2790657:
-	rm -rf $@.src && mkdir -p $@.src && git archive 2790657 | tar -xC $@.src
-	cd $@.src && $(GO) build -trimpath -ldflags '-s -w -X minikv/internal/buildinfo.Version=2790657' -o ../$(@F) ./cmd/minikv
+bin/minikv-2790657 bin/minikv-599c349: bin/minikv-%:
+	rm -rf $@.src && mkdir -p $@.src && git archive $* | tar -xC $@.src
+	cd $@.src && $(GO) build -trimpath -ldflags '-s -w -X minikv/internal/buildinfo.Version=$*' -o ../$(@F) ./cmd/minikv
 	rm -rf $@.src
 
 microbench: ## Benchmark* of the packages

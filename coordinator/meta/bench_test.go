@@ -2,6 +2,7 @@ package meta
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +20,7 @@ func (g *gateway) putEntry(b *metapb.BucketRef, n int) []byte {
 		o := newObject("content", 1024)
 		o.Checksum = crc64("content")
 		o.Attributes = &metapb.Attributes{ContentType: "application/octet-stream"}
-		c := g.next(h.stamped(putCommand(b, g.benchKey(), o, h.written(1024), nil)))
+		c := g.next(h.stamped(putCommand(b, g.benchKey(g.sequence), o, h.written(1024), nil)))
 		g.lowest = g.sequence - min(g.sequence-1, uint64(n))
 		e.Commands = append(e.Commands, c)
 	}
@@ -28,32 +29,59 @@ func (g *gateway) putEntry(b *metapb.BucketRef, n int) []byte {
 	return raw
 }
 
-// benchKey is of a new object each time, or one of so many.
-func (g *gateway) benchKey() string {
+// benchKey is the key of the nth put: a new one, or one of g.keys.
+func (g *gateway) benchKey(n uint64) string {
 	if g.keys > 0 {
-		return fmt.Sprintf("dir/%05d", g.sequence%g.keys)
+		return fmt.Sprintf("dir/%05d", n%g.keys)
 	}
-	return fmt.Sprintf("dir/%012x", g.sequence*0x9E3779B97F4A7C15)
+	return fmt.Sprintf("dir/%012x", n*0x9E3779B97F4A7C15)
 }
 
-// BenchmarkApplyBatch is entries of PutObject commands, from their bytes to the committed batch: 64
-// of new keys, and 6 over 1,024 keys again and again, as of 16 clients.
+// batchEntry is an encoded entry of one batch of n puts: of 100 bytes that are inline, or of 1 KiB
+// on volumes.
+func (g *gateway) batchEntry(b *metapb.BucketRef, n int, inline bool) []byte {
+	content := strings.Repeat("c", 100)
+	ops := make([]*metapb.BatchOp, n)
+	for i := range ops {
+		put := &metapb.BatchPut{Object: newObject(content, 100), Written: inlined(content)}
+		if !inline {
+			put = &metapb.BatchPut{Object: newObject(content, 1024), Written: g.h.written(1024)}
+		}
+		put.Object.Checksum = crc64(content)
+		ops[i] = &metapb.BatchOp{Key: g.benchKey(g.sequence*uint64(n) + uint64(i)), Op: &metapb.BatchOp_Put{Put: put}}
+	}
+	g.lowest = g.sequence + 1
+	raw, err := EncodeEntry(nil, &metapb.Entry{Level: Level, Commands: []*metapb.Command{g.next(g.h.stamped(batchCommand(b, ops...)))}})
+	require.NoError(g.h.t, err)
+	return raw
+}
+
+// BenchmarkApplyBatch measures log entries from their bytes to the committed rows. An entry has 64
+// PutObject commands with new keys, or 6 that overwrite 1,024 keys as 16 clients would, or one
+// batch of 1,000 puts.
 func BenchmarkApplyBatch(b *testing.B) {
-	b.Run("64new", func(b *testing.B) { benchApply(b, 64, 0) })
-	b.Run("6over", func(b *testing.B) { benchApply(b, 6, 1024) })
+	inline := func(g *gateway, ref *metapb.BucketRef, n int) []byte { return g.batchEntry(ref, n, true) }
+	onVolumes := func(g *gateway, ref *metapb.BucketRef, n int) []byte { return g.batchEntry(ref, n, false) }
+	b.Run("64new", func(b *testing.B) { benchApply(b, 64, 0, (*gateway).putEntry) })
+	b.Run("6over", func(b *testing.B) { benchApply(b, 6, 1024, (*gateway).putEntry) })
+	b.Run("1000inline", func(b *testing.B) { benchApply(b, 1000, 0, inline) })
+	b.Run("1000volumes", func(b *testing.B) { benchApply(b, 1000, 0, onVolumes) })
+	b.Run("1000over", func(b *testing.B) { benchApply(b, 1000, 10_000, inline) })
 }
 
-func benchApply(b *testing.B, n int, keys uint64) {
+// benchApply applies entries of n puts each, to so many keys; 0 means that each key is new.
+func benchApply(b *testing.B, n int, keys uint64, entry func(*gateway, *metapb.BucketRef, int) []byte) {
 	h := newHarness(b, 3)
 	g, ref := h.gateway(1), h.bucket("photos")
 	g.keys = keys
-	entries := make([][]byte, 256)
+	entries := make([][]byte, min(b.N, 256))
 	b.ReportAllocs()
+	b.ResetTimer()
 	for i := 0; i < b.N; i++ {
 		if i%len(entries) == 0 {
 			b.StopTimer()
 			for j := range entries {
-				entries[j] = g.putEntry(ref, n)
+				entries[j] = entry(g, ref, n)
 			}
 			b.StartTimer()
 		}
@@ -74,7 +102,7 @@ func benchApply(b *testing.B, n int, keys uint64) {
 			b.Fatal(err)
 		}
 	}
-	b.ReportMetric(float64(b.N*n)/b.Elapsed().Seconds(), "commands/s")
+	b.ReportMetric(float64(b.N*n)/b.Elapsed().Seconds(), "puts/s")
 }
 
 // filled has n objects.

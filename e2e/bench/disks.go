@@ -18,7 +18,6 @@ const (
 	minio4Store     = "MinIO, 4 drives"
 	oneDiskStore    = "one disk"
 	oneControlStore = "one disk, control"
-	oldDiskStore    = "one disk, old"
 	compressStore   = "one disk, compressing"
 )
 
@@ -26,7 +25,6 @@ const (
 type comparison struct {
 	of, against string
 	byRate      bool
-	aim         float64 // the highest ratio of CPU time, or the lowest of throughput; 0: none
 }
 
 // control is the store that equals the first of the comparison, or for compression the second.
@@ -47,26 +45,25 @@ func diskRows() []diskRow {
 	of := func(name, title string, op bench.Op, size string, comparisons ...comparison) diskRow {
 		return diskRow{row{name: name, title: title, op: op, size: size, clients: 16, nodes: 1}, comparisons}
 	}
-	cpu := func(against string, aim float64) comparison { return comparison{codedStore, against, false, aim} }
-	rate := func(aim float64) comparison { return comparison{codedStore, minio4Store, true, aim} }
-	unchanged, compressing := comparison{of: oneDiskStore, against: oldDiskStore}, comparison{of: compressStore, against: oneDiskStore}
+	replicas, oneDisk := comparison{of: codedStore, against: replicaStore}, comparison{of: codedStore, against: oneDiskStore}
+	minio := comparison{of: codedStore, against: minio4Store, byRate: true}
+	compressing := comparison{of: compressStore, against: oneDiskStore}
 
-	ranges := of("range-64k", "Range of 64 KiB", bench.Get, "4MiB", cpu(replicaStore, 1.1), rate(2))
+	ranges := of("range-64k", "Range of 64 KiB", bench.Get, "4MiB", replicas, minio)
 	ranges.rangeBytes = 64 << 10
 	getText, putText := of("get-text", "GET of 4 MiB that compresses 4:1", bench.Get, "4MiB", compressing), of("put-text", "PUT of 4 MiB that compresses 4:1", bench.Put, "4MiB", compressing)
 	getText.shrinks, putText.shrinks = 4, 4
-	down := of("get-down", "GET of 4 MiB, a disk down", bench.Get, "4MiB", cpu(replicaStore, 2), rate(1))
+	down := of("get-down", "GET of 4 MiB, a disk down", bench.Get, "4MiB", replicas, minio)
 	down.diskDown = true
-	compressing.aim = 1.05
 	return []diskRow{
-		of("get-4k", "GET of 4 KiB", bench.Get, "4KiB", cpu(oneDiskStore, 1.2), rate(2), unchanged),
-		of("put-4k", "PUT of 4 KiB", bench.Put, "4KiB", cpu(oneDiskStore, 2), rate(2), unchanged),
+		of("get-4k", "GET of 4 KiB", bench.Get, "4KiB", oneDisk, minio),
+		of("put-4k", "PUT of 4 KiB", bench.Put, "4KiB", oneDisk, minio),
 		ranges,
-		of("get-1m", "GET of 1 MiB", bench.Get, "1MiB", cpu(replicaStore, 1.6), rate(1.2)),
-		of("get-4m", "GET of 4 MiB", bench.Get, "4MiB", cpu(replicaStore, 1.15), rate(1.2), unchanged),
+		of("get-1m", "GET of 1 MiB", bench.Get, "1MiB", replicas, minio),
+		of("get-4m", "GET of 4 MiB", bench.Get, "4MiB", replicas, minio),
 		getText, putText,
-		of("put-4m", "PUT of 4 MiB", bench.Put, "4MiB", cpu(replicaStore, 0.9), rate(1)),
-		of("put-16m", "PUT of 16 MiB", bench.Put, "16MiB", unchanged, compressing),
+		of("put-4m", "PUT of 4 MiB", bench.Put, "4MiB", replicas, minio),
+		of("put-16m", "PUT of 16 MiB", bench.Put, "16MiB", compressing),
 		down,
 	}
 }
@@ -100,14 +97,13 @@ func (o *options) compareDisks(ctx context.Context) error {
 		peers["minio4"],
 		{name: oneDiskStore, bin: o.bin},
 		{name: oneControlStore, bin: o.bin},
-		{name: oldDiskStore, bin: o.old},
 		{name: compressStore, bin: o.bin, flags: []string{"--compression", "on"}},
 	}, func(s spec) bool {
 		return s.peer != nil && o.peers == "none" || !slices.ContainsFunc(rows, func(r diskRow) bool { return r.uses(s.name) })
 	})
 	for i := range specs {
 		if err := specs[i].locate(); err != nil {
-			return fmt.Errorf("store %s: %w; `make bench` builds minikv's binaries, and -peers none leaves MinIO out", specs[i].name, err)
+			return fmt.Errorf("store %s: %w; `make bench` builds minikv's binary, and -peers none leaves MinIO out", specs[i].name, err)
 		}
 	}
 	o.printSetup(ctx, specs)
@@ -135,29 +131,22 @@ func (o *options) compareDisks(ctx context.Context) error {
 }
 
 func printComparisons(rows []diskRow, results []result) {
-	printHeader(os.Stdout, "Erasure coding and compression", "Operation", "Store", "Against", "Its figure", "The store's", "Ratio (range)", "Control", "Aim", "Met")
+	printHeader(os.Stdout, "Erasure coding and compression", "Operation", "Store", "Against", "Its figure", "The store's", "Ratio (range)", "Control")
 	for i, r := range results {
 		for _, c := range rows[i].comparisons {
-			figure, unit, aim, met := turn.cpuMicros, " µs", fmt.Sprint("at most ", c.aim), "no"
-			if c.byRate {
-				figure, unit, aim = turn.rate, "/s", fmt.Sprint("at least ", c.aim)
-			}
 			own, base := r.of(c.of), r.of(c.against)
-			if base == nil {
-				printRow(os.Stdout, r.title, c.of, c.against, "", number(figure(sum(own.turns)))+unit, "", "", aim, "not measured")
+			if base == nil { // -peers none
 				continue
+			}
+			figure, unit := turn.cpuMicros, " µs"
+			if c.byRate {
+				figure, unit = turn.rate, "/s"
 			}
 			equal, to := c.control()
 			control, _ := ratio(r.of(equal), r.of(to), figure)
-			all, text := ratio(own, base, figure)
-			switch {
-			case c.aim == 0:
-				aim, met = "", ""
-			case c.byRate && all >= c.aim || !c.byRate && all <= c.aim:
-				met = "yes"
-			}
+			_, text := ratio(own, base, figure)
 			printRow(os.Stdout, r.title, c.of, c.against, number(figure(sum(base.turns)))+unit, number(figure(sum(own.turns)))+unit,
-				text, fmt.Sprintf("%.2f", control), aim, met)
+				text, fmt.Sprintf("%.2f", control))
 		}
 	}
 }

@@ -2,8 +2,8 @@
 // `minikv bench`. It prints Markdown tables of their CPU time per operation and their throughput.
 // docs/benchmarks.md describes the method.
 //
-//	go run ./e2e/bench -old bin/minikv-2790657                      # everything
-//	go run ./e2e/bench -old bin/minikv-2790657 -rows get-1k,head    # some rows
+//	go run ./e2e/bench -old bin/minikv-599c349                      # everything
+//	go run ./e2e/bench -old bin/minikv-599c349 -rows get-1k,head    # some rows
 //	go run ./e2e/bench -rows put-1m -store 'a|bin/minikv' -store 'b|bin/minikv|--encrypt|GOGC=400'
 package main
 
@@ -43,7 +43,7 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin/minikv", "the binary to measure")
-	flag.StringVar(&o.old, "old", "bin/minikv-2790657", "the release that the aims refer to")
+	flag.StringVar(&o.old, "old", "bin/minikv-599c349", "the release to compare with")
 	flag.StringVar(&o.dir, "dir", ".", "where to create the temporary data directory, on the disk to measure")
 	flag.StringVar(&o.rows, "rows", "", "what to measure (default all): "+rowNames()+", or OPERATION:SIZE:CLIENTS:NODES")
 	flag.StringVar(&o.peers, "peers", "", "other servers, found in PATH: minio, minio4, seaweedfs, garage, or none (default all; with -store, none)")
@@ -65,6 +65,11 @@ func main() {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
+}
+
+func isSet(name string) (set bool) {
+	flag.Visit(func(f *flag.Flag) { set = set || f.Name == name })
+	return set
 }
 
 func (o *options) addStore(text string) error {
@@ -127,8 +132,8 @@ func (o *options) run(ctx context.Context) error {
 		return err
 	}
 	if o.disks {
-		if o.stores != nil || o.grow+o.memory != "" || o.peers != "" && o.peers != "none" {
-			return errors.New("-disks has stores of its own: it takes no -store, -grow or -memory, and no -peers but none")
+		if o.stores != nil || isSet("old") || o.grow+o.memory != "" || o.peers != "" && o.peers != "none" {
+			return errors.New("-disks has stores of its own: it takes no -store, -old, -grow or -memory, and no -peers but none")
 		}
 		return o.compareDisks(ctx)
 	}
@@ -197,7 +202,7 @@ func (o *options) compare(ctx context.Context, own []spec) error {
 		results, rows = append(results, group...), rows[n:]
 	}
 	if o.stores == nil { // also after an error, for the rows before it
-		printAims(os.Stdout, results, strings.TrimPrefix(filepath.Base(o.old), "minikv-"))
+		printRatios(os.Stdout, results, strings.TrimPrefix(filepath.Base(o.old), "minikv-"))
 		printRates(os.Stdout, results)
 		printPeers(os.Stdout, results, others)
 	}

@@ -27,37 +27,36 @@ type row struct {
 	shrinks    int   // the data compresses to one part in so many; 0: not at all
 	diskDown   bool  // each store loses a disk after the objects are written
 
-	// aim is the highest acceptable ratio of CPU time, or with byRate the lowest ratio of
-	// throughput, against the store that versus names. 0: the row has no aim.
-	aim    float64
-	byRate bool
+	// versus names the store that the row is compared with, by CPU time or with byRate by
+	// throughput. Empty: it is only in the tables of the other servers.
 	versus string
+	byRate bool
 }
 
 // allRows is in the order of measurement. Batches of puts come last, because they leave the most
 // work for compaction.
 var allRows = []row{
-	{name: "get-1k", title: "GET of 1 KiB", op: bench.Get, size: "1KiB", clients: 16, nodes: 3, aim: 0.7, versus: oldStore},
-	{name: "head", title: "HEAD", op: bench.Stat, size: "1KiB", clients: 16, nodes: 3, aim: 0.7, versus: oldStore},
-	{name: "batch-get", title: "Batch of 1,000 gets of 1 KiB", op: bench.BatchGet, size: "1KiB", clients: 16, nodes: 3, aim: 0.65, versus: oldStore},
-	{name: "put-1k", title: "PUT of 1 KiB", op: bench.Put, size: "1KiB", clients: 16, nodes: 3, aim: 0.5, versus: oldStore},
-	{name: "put-64k", title: "PUT of 64 KiB", op: bench.Put, size: "64KiB", clients: 16, nodes: 3, aim: 0.85, versus: oldStore},
-	{name: "put-1m", title: "PUT of 1 MiB", op: bench.Put, size: "1MiB", clients: 16, nodes: 3, aim: 0.85, versus: oldStore},
-	{name: "batch-put", title: "Batch of 1,000 puts of 100 B", op: bench.BatchPut, size: "100", clients: 16, nodes: 3, aim: 0.25, versus: oldStore},
-	{name: "apply", title: "Apply of those puts, on one coordinator", op: bench.BatchPut, size: "100", clients: 4, nodes: 3, apply: true, aim: 0.5, versus: oldStore},
+	{name: "get-1k", title: "GET of 1 KiB", op: bench.Get, size: "1KiB", clients: 16, nodes: 3, versus: oldStore},
+	{name: "head", title: "HEAD", op: bench.Stat, size: "1KiB", clients: 16, nodes: 3, versus: oldStore},
+	{name: "batch-get", title: "Batch of 1,000 gets of 1 KiB", op: bench.BatchGet, size: "1KiB", clients: 16, nodes: 3, versus: oldStore},
+	{name: "put-1k", title: "PUT of 1 KiB", op: bench.Put, size: "1KiB", clients: 16, nodes: 3, versus: oldStore},
+	{name: "put-64k", title: "PUT of 64 KiB", op: bench.Put, size: "64KiB", clients: 16, nodes: 3, versus: oldStore},
+	{name: "put-1m", title: "PUT of 1 MiB", op: bench.Put, size: "1MiB", clients: 16, nodes: 3, versus: oldStore},
+	{name: "batch-put", title: "Batch of 1,000 puts of 100 B", op: bench.BatchPut, size: "100", clients: 16, nodes: 3, versus: oldStore},
+	{name: "apply", title: "Apply of those puts, on one coordinator", op: bench.BatchPut, size: "100", clients: 4, nodes: 3, apply: true, versus: oldStore},
 
-	{name: "one-get-1k", title: "GET of 1 KiB", op: bench.Get, size: "1KiB", clients: 16, nodes: 1, peers: true},
+	{name: "one-get-1k", title: "GET of 1 KiB", op: bench.Get, size: "1KiB", clients: 16, nodes: 1, peers: true, versus: oldStore},
 	{name: "one-head", title: "HEAD", op: bench.Stat, size: "1KiB", clients: 16, nodes: 1, peers: true},
 	{name: "one-list", title: "One page of a listing", op: bench.List, size: "1KiB", clients: 16, nodes: 1, peers: true},
-	{name: "one-put-1k", title: "PUT of 1 KiB", op: bench.Put, size: "1KiB", clients: 16, nodes: 1, peers: true, aim: 0.9, versus: oldStore},
-	{name: "one-get-10m", title: "GET of 10 MiB", op: bench.Get, size: "10MiB", clients: 16, nodes: 1, peers: true, aim: 1.1, byRate: true, versus: minioStore},
+	{name: "one-put-1k", title: "PUT of 1 KiB", op: bench.Put, size: "1KiB", clients: 16, nodes: 1, peers: true, versus: oldStore},
+	{name: "one-get-10m", title: "GET of 10 MiB", op: bench.Get, size: "10MiB", clients: 16, nodes: 1, peers: true, byRate: true, versus: minioStore},
 	{name: "one-put-1m", title: "PUT of 1 MiB", op: bench.Put, size: "1MiB", clients: 16, nodes: 1, peers: true},
-	{name: "one-multipart", title: "PUT of 64 MiB in 8 MiB parts, 4 clients", op: bench.Put, size: "64MiB", clients: 4, nodes: 1, slow: true, peers: true, aim: 0.55, versus: minioStore},
+	{name: "one-multipart", title: "PUT of 64 MiB in 8 MiB parts, 4 clients", op: bench.Put, size: "64MiB", clients: 4, nodes: 1, slow: true, peers: true, versus: minioStore},
 	{name: "one-delete", title: "DELETE", op: bench.Delete, size: "1KiB", clients: 16, nodes: 1, peers: true},
 }
 
 // peersOnly reports whether a row exists only for the comparison with other servers.
-func (r row) peersOnly() bool { return r.aim == 0 && slices.Contains(allRows, r) }
+func (r row) peersOnly() bool { return r.versus == "" }
 
 // objects is how many objects are written for a row that reads or deletes them.
 func (r row) objects() int {
@@ -93,7 +92,7 @@ func parseRows(list string) ([]row, error) {
 			continue
 		}
 		f := append(strings.Split(name, ":"), "", "", "")
-		r := row{name: name, title: name, op: bench.Op(f[0]), size: f[1]}
+		r := row{name: name, title: name, op: bench.Op(f[0]), size: f[1], versus: oldStore}
 		if r.op == "overwrite" {
 			r.op, r.overwrite = bench.Put, true
 		}

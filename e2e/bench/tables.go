@@ -89,32 +89,24 @@ func (r result) printDetails(w io.Writer) {
 	}
 }
 
-// printAims prints the rows that have an aim.
-func printAims(w io.Writer, results []result, oldName string) {
-	printHeader(w, "Aims", "Nodes", "Operation", "Against", "Its figure", "minikv", "Ratio (range)", "Control", "Aim", "Met")
+// printRatios compares each row with the store that it names.
+func printRatios(w io.Writer, results []result, oldName string) {
+	printHeader(w, "Comparison with "+oldName, "Nodes", "Operation", "Against", "Its figure", "minikv", "Ratio (range)", "Control")
 	for _, r := range results {
-		if r.aim == 0 {
+		own, base := r.of(newStore), r.of(r.versus)
+		if base == nil {
 			continue
 		}
-		against, figure, unit, aim := r.versus, turn.cpuMicros, " µs", fmt.Sprint("at most ", r.aim)
+		against, figure, unit := r.versus, turn.cpuMicros, " µs"
 		if against == oldStore {
 			against = oldName
 		}
 		if r.byRate {
-			figure, unit, aim = func(t turn) float64 { return t.bytes / t.seconds / (1 << 20) }, " MiB/s", fmt.Sprint("at least ", r.aim)
+			figure, unit = func(t turn) float64 { return t.bytes / t.seconds / (1 << 20) }, " MiB/s"
 		}
-		own, base := r.of(newStore), r.of(r.versus)
-		control, _ := ratio(r.of(controlStore), own, figure)
-		theirs, text, met := "", "", "not measured"
-		if base != nil {
-			var all float64
-			all, text = ratio(own, base, figure)
-			theirs, met = number(figure(sum(base.turns)))+unit, "no"
-			if r.byRate && all >= r.aim || !r.byRate && all <= r.aim {
-				met = "yes"
-			}
-		}
-		printRow(w, fmt.Sprint(r.nodes), r.title, against, theirs, number(figure(sum(own.turns)))+unit, text, fmt.Sprintf("%.2f", control), aim, met)
+		_, text := ratio(own, base, figure)
+		_, control := ratio(r.of(controlStore), own, figure)
+		printRow(w, fmt.Sprint(r.nodes), r.title, against, number(figure(sum(base.turns)))+unit, number(figure(sum(own.turns)))+unit, text, control)
 	}
 }
 

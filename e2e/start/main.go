@@ -2,6 +2,9 @@
 // that returns 200, and its idle memory.
 //
 //	go run ./e2e/start -bin bin/minikv
+//	go run ./e2e/start -bin bin/minikv-599c349 -bin bin/minikv -bin bin/minikv
+//
+// Several binaries take turns. The same binary twice shows the noise.
 //
 // Each row is the best of its runs: other work on the machine only adds to it. Beside the time
 // stands what the process computed, and how long it was ready to compute and had no processor.
@@ -23,6 +26,7 @@ import (
 	"syscall"
 	"time"
 
+	"minikv/internal/pace"
 	"minikv/sigv4"
 )
 
@@ -42,13 +46,20 @@ func main() {
 	var s settings
 	runs := flag.Int("runs", 20, "starts of each kind")
 	dir := flag.String("dir", "", "directory for data, on the disk to measure; default a temporary one here")
-	flag.StringVar(&s.bin, "bin", "bin/minikv", "the binary to measure")
+	var binaries []string
+	flag.Func("bin", "the `binary` to measure (default bin/minikv); repeat it to compare binaries", func(bin string) error {
+		binaries = append(binaries, bin)
+		return nil
+	})
 	flag.StringVar(&s.args, "args", "", "further flags of minikv serve")
 	flag.DurationVar(&s.idle, "idle", 10*time.Second, "rest before the memory is looked at")
 	flag.Parse()
+	if binaries == nil {
+		binaries = []string{"bin/minikv"}
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := s.run(ctx, *dir, *runs); err != nil {
+	if err := s.run(ctx, binaries, *dir, *runs); err != nil {
 		fmt.Fprintln(os.Stderr, "start:", err)
 		os.Exit(1)
 	}
@@ -60,46 +71,56 @@ type start struct {
 	ran, idle time.Duration // of all threads: on a processor, and waiting for one
 }
 
-func (s settings) run(ctx context.Context, base string, runs int) error {
+// kinds are the states of the data directory, in the order in which one run leaves them.
+var kinds = [...]string{"an empty folder", "after SIGTERM", "after SIGKILL"}
+
+func (s settings) run(ctx context.Context, binaries []string, base string, runs int) error {
+	if runs < 1 {
+		return fmt.Errorf("-runs is %d; it must be at least 1", runs)
+	}
 	dir, err := os.MkdirTemp(cmp.Or(base, "."), "start-data-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	kinds := []string{"an empty folder", "after SIGTERM", "after SIGKILL"}
-	all := map[string][]start{}
-	for i := range runs {
-		data := filepath.Join(dir, fmt.Sprint(i))
-		for _, kind := range kinds {
-			sig := syscall.SIGTERM
-			if kind == kinds[1] {
-				sig = syscall.SIGKILL
-			}
+	data := filepath.Join(dir, "data")
+	all := make([][len(kinds)][]start, len(binaries))
+	for i := range runs * len(binaries) {
+		b := (i + i/len(binaries)) % len(binaries) // each round begins with another binary
+		s.bin = binaries[b]
+		for k, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGTERM} {
 			one, err := s.once(ctx, data, sig, nil)
 			if err != nil {
-				return fmt.Errorf("%s: %w", kind, err)
+				return fmt.Errorf("%s, %s: %w", s.bin, kinds[k], err)
 			}
-			all[kind] = append(all[kind], one)
+			all[b][k] = append(all[b][k], one)
 		}
 		if err := os.RemoveAll(data); err != nil {
 			return err
 		}
 	}
-	fmt.Println("| start in | best ms | median ms | computed ms | waited for a processor ms |\n|---|---|---|---|---|")
-	for _, kind := range kinds {
-		of := all[kind]
-		slices.SortFunc(of, func(a, b start) int { return cmp.Compare(a.took, b.took) })
-		fmt.Printf("| %s | %.0f | %.0f | %.0f | %.0f |\n", kind, ms(of[0].took), ms(of[len(of)/2].took), ms(of[0].ran), ms(of[0].idle))
-	}
-	_, err = s.once(ctx, filepath.Join(dir, "idle"), syscall.SIGTERM, func(pid int) error {
-		select {
-		case <-time.After(s.idle):
-		case <-ctx.Done():
-			return ctx.Err()
+	fmt.Println("| start in | binary | best ms | median ms | computed ms | waited for a processor ms |\n|---|---|---|---|---|---|")
+	for k, kind := range kinds {
+		for b, bin := range binaries {
+			of := all[b][k]
+			slices.SortFunc(of, func(a, b start) int { return cmp.Compare(a.took, b.took) })
+			fmt.Printf("| %s | %s | %.0f | %.0f | %.0f | %.0f |\n", kind, bin, ms(of[0].took), ms(of[len(of)/2].took), ms(of[0].ran), ms(of[0].idle))
 		}
-		return printMemory(pid, s.idle)
-	})
-	return err
+	}
+	fmt.Println()
+	for b, bin := range binaries {
+		s.bin = bin
+		_, err := s.once(ctx, filepath.Join(dir, fmt.Sprint("idle", b)), syscall.SIGTERM, func(pid int) error {
+			if err := pace.Sleep(ctx, s.idle); err != nil {
+				return err
+			}
+			return printMemory(bin, pid, s.idle)
+		})
+		if err != nil {
+			return fmt.Errorf("%s, idle: %w", bin, err)
+		}
+	}
+	return nil
 }
 
 func ms(d time.Duration) float64 { return d.Seconds() * 1000 }

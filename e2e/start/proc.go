@@ -24,7 +24,7 @@ func scheduled(pid int) (ran, waited time.Duration) {
 
 // printMemory tells what is resident: memory of the process's own, and pages of files that are
 // mapped, of which the system takes back what it needs.
-func printMemory(pid int, after time.Duration) error {
+func printMemory(bin string, pid int, after time.Duration) error {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return err
@@ -37,7 +37,7 @@ func printMemory(pid int, after time.Duration) error {
 			kib[name] = n
 		}
 	}
-	fmt.Printf("\nresident after %v: %.1f MiB, of these %.1f of its own and %.1f of files; at most %.1f\n", after,
+	fmt.Printf("%s is resident after %v: %.1f MiB, of these %.1f of its own and %.1f of files; at most %.1f\n", bin, after,
 		kib["VmRSS"]/1024, (kib["RssAnon"]+kib["RssShmem"])/1024, kib["RssFile"]/1024, kib["VmHWM"]/1024)
 	return nil
 }
