@@ -62,7 +62,8 @@ func TestWorkersShowFailuresAndLosses(t *testing.T) {
 	require.Equal(t, []float64{1, 2}, []float64{metric("minikv_worker_failing", w), metric("minikv_worker_lag_changes", w)})
 	require.Positive(t, metric("minikv_worker_lag_seconds", w))
 	require.Regexp(t, `\ninbox +`+w.Worker+` +\S+ +2 +\d+s +0 +0 +.*400`, undoCLI(t, n, 8, "status"))
-	require.Equal(t, "skipped 1 change\n", undoCLI(t, n, 0, "worker", "skip", "inbox", w.Worker))
+	require.Regexp(t, `^skipped 1 change\ninbox to \S+: the first skipped change was of the key bad, at .*\n$`,
+		undoCLI(t, n, 0, "worker", "skip", "inbox", w.Worker))
 	require.EqualValues(t, 1, await("the skip", ops.Healthy, inStep).Skipped)
 	_, arrived := taken.Load("good")
 	require.True(t, arrived)
