@@ -90,6 +90,10 @@ func TestClusterWithGatewayOnlyNode(t *testing.T) {
 	for _, n := range []*harness.Node{g, survivor} {
 		awaitSettings(t, n, []string{"g1", name(survivor)}, dead)
 	}
+	jobs := g.CLI(t, "job", "list")
+	require.Equal(t, 8, jobs.Code)
+	require.Contains(t, jobs.Out, onGateway.ID)
+	require.Contains(t, jobs.Err, "restore jobs are not listed")
 	history := answer[ops.HistoryAnswer](t, g, 8, "metrics")
 	require.Equal(t, dead, names(history.Missing))
 	require.NotContains(t, history.Incomplete, false)

@@ -29,24 +29,6 @@ func newJobs(e *env) *cobra.Command {
 			"again then.\n\nStarting and canceling require root credentials. admin:ServerInfo allows listing.",
 		Args: noArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	list := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List running and recent jobs", Args: noArgs,
-		Long: "List the running and recent jobs of all nodes, newest first.\n\n" + missingHelp,
-	}
-	runClient(e, list, func(ctx context.Context, cl *client.Client, _ []string) error {
-		a, err := ops.Call(ctx, cl, ops.JobList, &ops.JobListRequest{}, nil)
-		if err != nil {
-			return err
-		}
-		if e.json {
-			return cmp.Or(printJSON(e.out, a), lackingNodes(a.Missing))
-		}
-		var rows [][]string
-		for _, j := range a.Jobs {
-			rows = append(rows, []string{j.ID, j.Operation, j.Node, jobState(&j), j.Started.Local().Format(time.DateTime), orDash(jobSummary(&j))})
-		}
-		return cmp.Or(table(e.out, "ID OPERATION NODE STATE STARTED PROGRESS", rows), lackingNodes(a.Missing))
-	})
 	show := &cobra.Command{
 		Use: "show ID", Short: "Show a job with its findings", Args: oneArg("job ID"),
 		Long: "Show the state, progress and first 200 findings of a job.",
@@ -64,9 +46,10 @@ func newJobs(e *env) *cobra.Command {
 		Long: "Stop a running job. What it has repaired, compacted or copied so far is kept.",
 	}
 	runCall(e, cancel, func(ctx context.Context, cl *client.Client, args []string) (*ops.JobInfo, error) {
-		return ops.Call(ctx, cl, ops.JobCancel, &ops.JobCancelRequest{ID: args[0]}, nil)
+		j, err := ops.Call(ctx, cl, ops.JobCancel, &ops.JobCancelRequest{ID: args[0]}, nil)
+		return j, explainRestoreID(ctx, cl, args[0], err)
 	}, e.printJob)
-	c.AddCommand(newJobStart(e), list, show, wait, cancel)
+	c.AddCommand(newJobStart(e), newJobList(e), show, wait, cancel)
 	return c
 }
 
@@ -159,7 +142,7 @@ func newJobStart(e *env) *cobra.Command {
 func findJob(ctx context.Context, cl *client.Client, id string) (*ops.JobInfo, error) {
 	a, err := ops.Call(ctx, cl, ops.JobList, &ops.JobListRequest{ID: id}, nil)
 	if err != nil {
-		return nil, err
+		return nil, explainRestoreID(ctx, cl, id, err)
 	}
 	if len(a.Jobs) != 1 {
 		return nil, fmt.Errorf("the server returned %d jobs for the ID %q", len(a.Jobs), id)

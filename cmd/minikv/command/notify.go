@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -150,23 +149,20 @@ func newNotifySkip(e *env) *cobra.Command {
 		Long: "An event that a target always refuses is retried without end, and holds up later ones. This command gives " +
 			"up the oldest undelivered change of a bucket for one target. It is not sent again, and counts as skipped.",
 	}
-	var all bool
-	c.Flags().BoolVar(&all, "all", false, "skip all pending changes")
-	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.WorkersAnswer, error) {
-		s, err := readNotifyStatus(ctx, cl, args[0])
-		if err != nil {
-			return nil, err
-		}
-		id, err := s.usedTarget(args[1])
-		if err != nil {
-			return nil, fmt.Errorf("bucket %s: %w", args[0], err)
-		}
-		return ops.Call(ctx, cl, ops.WorkerSkip, &ops.WorkerRequest{Bucket: args[0], Worker: notifyWorkerPrefix + id, All: all}, nil)
-	}, func(a *ops.WorkersAnswer) error {
-		_, err := fmt.Fprintf(e.out, "changes skipped: %d\n", a.Changes)
-		return cmp.Or(err, printOldest(e.out, "the first skipped change was", a.Oldest))
-	})
+	runSkip(e, c, findNotifyWorker, func(changes uint64) string { return fmt.Sprint("changes skipped: ", changes) })
 	return c
+}
+
+func findNotifyWorker(ctx context.Context, cl *client.Client, bucket, target string) (string, error) {
+	s, err := readNotifyStatus(ctx, cl, bucket)
+	if err != nil {
+		return "", err
+	}
+	id, err := s.usedTarget(target)
+	if err != nil {
+		return "", fmt.Errorf("bucket %s: %w", bucket, err)
+	}
+	return notifyWorkerPrefix + id, nil
 }
 
 // usedTarget finds the ID of a worker's target, which no gateway may have any longer.

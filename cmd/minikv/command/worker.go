@@ -28,12 +28,6 @@ func newWorker(e *env) *cobra.Command {
 		}, show)
 		c.AddCommand(cmd)
 	}
-	counted := func(format string) func(*ops.WorkersAnswer) error {
-		return func(a *ops.WorkersAnswer) error {
-			_, err := fmt.Fprintf(e.out, format, changesText(a.Changes))
-			return err
-		}
-	}
 
 	run(&cobra.Command{
 		Use: "ls [BUCKET]", Aliases: []string{"list"}, Short: "List the workers with their lag, errors and losses", Args: argsOf(0, 1),
@@ -46,10 +40,9 @@ func newWorker(e *env) *cobra.Command {
 		Long: "Give up the oldest change that a worker has not delivered, such as one that its target always " +
 			"refuses. The target will never receive it. WORKER is a name from minikv worker ls.",
 	}
-	skip.Flags().BoolVar(&all, "all", false, "give up all changes that are waiting")
-	run(skip, ops.WorkerSkip, func(a *ops.WorkersAnswer) error {
-		return cmp.Or(counted("skipped %s\n")(a), printOldest(e.out, "the first skipped change was", a.Oldest))
-	})
+	runSkip(e, skip, func(_ context.Context, _ *client.Client, _, worker string) (string, error) { return worker, nil },
+		func(changes uint64) string { return "skipped " + changesText(changes) })
+	c.AddCommand(skip)
 
 	ack := &cobra.Command{
 		Use: "ack [BUCKET [WORKER]]", Aliases: []string{"acknowledge"}, Short: "Acknowledge that changes were lost", Args: argsOf(0, 2),
@@ -58,8 +51,30 @@ func newWorker(e *env) *cobra.Command {
 			"to date first, for example from a listing of the bucket.",
 	}
 	ack.Flags().BoolVar(&all, "all", false, "acknowledge the losses of all buckets")
-	run(ack, ops.WorkerAcknowledge, counted("acknowledged the loss of %s\n"))
+	run(ack, ops.WorkerAcknowledge, func(a *ops.WorkersAnswer) error {
+		_, err := fmt.Fprintf(e.out, "acknowledged the loss of %s\n", changesText(a.Changes))
+		return err
+	})
 	return c
+}
+
+// workerFinder returns the name of the bucket's worker that an argument stands for.
+type workerFinder func(ctx context.Context, cl *client.Client, bucket, arg string) (string, error)
+
+// runSkip makes c give up pending changes of the worker that its two arguments name. summary is the
+// first line of the output.
+func runSkip(e *env, c *cobra.Command, find workerFinder, summary func(changes uint64) string) {
+	all := c.Flags().Bool("all", false, "give up all pending changes")
+	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.WorkersAnswer, error) {
+		worker, err := find(ctx, cl, args[0], args[1])
+		if err != nil {
+			return nil, err
+		}
+		return ops.Call(ctx, cl, ops.WorkerSkip, &ops.WorkerRequest{Bucket: args[0], Worker: worker, All: *all}, nil)
+	}, func(a *ops.WorkersAnswer) error {
+		_, err := fmt.Fprintln(e.out, summary(a.Changes))
+		return cmp.Or(err, printOldest(e.out, "the first skipped change was", a.Oldest))
+	})
 }
 
 func printOldest(w io.Writer, what string, changes []ops.PendingChange) error {

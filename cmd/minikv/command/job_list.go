@@ -1,0 +1,93 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"minikv/cmd/minikv/client"
+	"minikv/internal/ops"
+)
+
+// restoresWithin bounds the wait for the restore jobs. They need a leader, and the others do not.
+const restoresWithin = 5 * time.Second
+
+// jobList is the output of minikv job list.
+type jobList struct {
+	ops.JobListAnswer
+	Restores []ops.RestoreJob `json:"restores,omitzero"` // newest first; absent if they cannot be read
+}
+
+func newJobList(e *env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "list", Aliases: []string{"ls"}, Short: "List running and recent jobs", Args: noArgs,
+		Long: "List the running and recent jobs of all nodes, newest first. With the permission undo:Read, the list " +
+			"also has the restore jobs, which minikv undo jobs shows and minikv undo cancel stops.\n\n" + missingHelp,
+	}
+	runClient(e, c, func(ctx context.Context, cl *client.Client, _ []string) error {
+		a, err := ops.Call(ctx, cl, ops.JobList, &ops.JobListRequest{}, nil)
+		if err != nil {
+			return err
+		}
+		list := jobList{JobListAnswer: *a}
+		list.Restores, err = readRestoreJobs(ctx, cl)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil && exitCode(err) != ExitDenied {
+			fmt.Fprintf(e.err, "minikv: warning: restore jobs are not listed: %s\n", printable(err.Error()))
+		}
+		if e.json {
+			return cmp.Or(printJSON(e.out, list), lackingNodes(a.Missing))
+		}
+		return cmp.Or(table(e.out, "ID OPERATION NODE STATE STARTED PROGRESS", list.rows()), lackingNodes(a.Missing))
+	})
+	return c
+}
+
+// readRestoreJobs returns the restore jobs with these IDs, or all, newest first.
+func readRestoreJobs(ctx context.Context, cl *client.Client, ids ...string) ([]ops.RestoreJob, error) {
+	ctx, cancel := context.WithTimeout(ctx, restoresWithin)
+	defer cancel()
+	a, err := ops.Call(ctx, cl, ops.UndoJobs, &ops.RestoreJobsRequest{IDs: ids}, nil)
+	if err != nil {
+		return nil, err
+	}
+	slices.Reverse(a.Jobs)
+	return a.Jobs, nil
+}
+
+// rows merges both kinds of jobs, newest first.
+func (l jobList) rows() [][]string {
+	var rows [][]string
+	for jobs, restores := l.Jobs, l.Restores; len(jobs)+len(restores) > 0; {
+		if len(restores) == 0 || len(jobs) > 0 && jobs[0].Started.UnixMilli() >= restores[0].StartedMs {
+			j := &jobs[0]
+			rows = append(rows, []string{j.ID, j.Operation, j.Node, jobState(j), j.Started.Local().Format(time.DateTime), orDash(jobSummary(j))})
+			jobs = jobs[1:]
+			continue
+		}
+		j := restores[0]
+		summary := printable(strings.TrimSuffix(j.Bucket+"/"+j.Prefix, "/")) + ": " + countsText(j.Counts)
+		rows = append(rows, []string{j.ID, ops.UndoRestore.Name, "-", j.State, time.UnixMilli(j.StartedMs).Format(time.DateTime), summary})
+		restores = restores[1:]
+	}
+	return rows
+}
+
+// explainRestoreID names the right commands if err says that a job was not found, and id is that of
+// a restore job.
+func explainRestoreID(ctx context.Context, cl *client.Client, id string, err error) error {
+	if exitCode(err) != ExitNotFound {
+		return err
+	}
+	if _, notRestore := readRestoreJobs(ctx, cl, id); notRestore != nil {
+		return err
+	}
+	return fmt.Errorf("%w; this is a restore job: use minikv undo jobs %s or minikv undo cancel %[2]s", err, id)
+}
