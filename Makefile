@@ -12,12 +12,12 @@ PKGS     := ./...
 export GOFLAGS ?= -trimpath
 # The binary is static: what is built without cgo for it serves the checks and tests, too.
 export CGO_ENABLED := 0
-# The packages whose tests start real processes and mostly wait for them.
-PROCESSES = $(addprefix ./e2e/,faults damage cluster moves s3 minio operations mcdiff docs consoleserver live tracing monitoring)
-# All other packages with tests, except the tools, which `make check` tests. The slowest start first.
-LONGEST   = ./e2e/s3api ./e2e/iam ./e2e/sim
+# The tiers of tests are selected by build tags; see docs/testing.md. The first tier is every package
+# with untagged tests, except the tools, which `make check` tests. The slowest start first.
+LONGEST   = ./e2e/s3api ./e2e/iam ./e2e/nodes ./e2e/sim
 PACKAGES  = $(LONGEST) $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKGS) | \
-	sed 's,^minikv,.,' | grep -v /internal/tools/ | grep -vxF $(addprefix -e ,$(PROCESSES) $(LONGEST)))
+	sed 's,^minikv,.,' | grep -v /internal/tools/ | grep -vxF $(addprefix -e ,$(LONGEST)))
+E2E_PACKAGES = $$(grep -rlx --include='*_test.go' --exclude-dir=node_modules '//go:build e2e' . | sed 's,/[^/]*$$,,' | sort -u)
 TESTENV   = GO=$(GO) MINIKV_BIN=$(CURDIR)/bin/minikv
 
 PREFIX   ?= /usr/local
@@ -28,7 +28,7 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 HOMEPAGE ?= $(shell git config remote.origin.url | sed -En -e 's,^git@([^:]+):,https://\1/,' -e 's,^https://([^/@]*@)?(.*[^/])$$,https://\2,' -e 's,\.git$$,,' -e '/^https:/p')
 RELEASE  ?= $(or $(and $(HOMEPAGE),$(HOMEPAGE)/releases/download/$(VERSION)),file://$(CURDIR)/bin/packages)
 
-.PHONY: help run build binary image image-minio install uninstall manual packages shared test test-packages test-processes moves race check fmt vet staticcheck arch generated bench microbench enginebench fuzz e2e proto docs console console-pictures clean
+.PHONY: help run build binary image image-minio install uninstall manual packages shared test race check fmt vet staticcheck arch generated bench microbench enginebench fuzz e2e proto docs console console-pictures clean
 
 build: binary bin/share/man/man1/minikv.1 ## one static binary, bin/minikv, and its manual, bin/share
 
@@ -96,23 +96,15 @@ packages: manual ## deb, rpm, tar.gz, Homebrew formula, checksums for TARGETS, b
 shared:
 	@GOGC=400 $(GO) build ./cmd/minikv/command ./e2e/harness
 
-# Two things side by side: packages keep the processors busy and give way to the tests that start real
-# processes, which mostly wait. `make check` vets.
-test: shared binary ## unit, golden and end-to-end tests
-	@$(GO) build -o bin/testreport ./internal/tools/testreport
-	@$(MAKE) --no-print-directory -k -j2 -O test-packages test-processes; status=$$?; \
-	bin/testreport list bin/skipped-packages bin/skipped-processes && exit $$status
-
-test-packages:
-	@$(TESTENV) nice bin/testreport run bin/skipped-packages -vet=off -timeout 20m $(PACKAGES)
+test: shared binary bin/testreport ## unit tests, the simulation, and whole nodes in one process; needs only Go
+	@$(TESTENV) bin/testreport -vet=off -timeout 20m $(PACKAGES)
 
 # One package at a time: tests that measure time or memory must not run beside other servers.
-test-processes:
-	@$(TESTENV) bin/testreport run bin/skipped-processes -vet=off -p 1 -parallel 6 -timeout 20m $(PROCESSES)
+e2e: binary bin/testreport ## the real binary, as one process and as clusters, with real clients
+	@$(TESTENV) bin/testreport -tags e2e -vet=off -count=1 -p 1 -parallel 4 -timeout 20m $(E2E_PACKAGES)
 
-# These take as long as all other tests together.
-moves: binary ## clusters that grow, shrink, move their shards and change their secret
-	@$(TESTENV) MINIKV_TEST_PARTS=moves $(GO) test -vet=off -count=1 -timeout 20m ./e2e/moves
+bin/testreport: $(wildcard internal/tools/testreport/*.go)
+	@$(GO) build -o $@ ./internal/tools/testreport
 
 # The first time it compiles everything once more, which takes longer than the tests. Random cases are a fifth
 # of those of `make test`: a race shows by how things meet, not by which bytes they carry. RACE= tries all.
@@ -130,11 +122,11 @@ fmt:
 	if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
 
 vet: shared
-	$(GO) vet $(PKGS)
+	$(GO) vet -tags e2e,long $(PKGS)
 	$(GO) vet -tags faults ./internal/vfs
 
 staticcheck:
-	$(GO) tool staticcheck $(PKGS)
+	$(GO) tool staticcheck -tags e2e,long $(PKGS)
 
 arch: ## who may import whom
 	$(GO) test ./e2e/arch
@@ -163,9 +155,6 @@ enginebench: ## the volume engine beside its limits, about 5 minutes; MINIKV_BEN
 
 fuzz: ## every fuzz target for FUZZTIME
 	@GO=$(GO) .ci/fuzz $(FUZZTIME)
-
-e2e: binary ## the suites that run the real binary
-	$(TESTENV) MINIKV_TEST_PARTS=moves $(GO) test -p 1 -timeout 30m -count 1 ./e2e/...
 
 proto: ## regenerate the Go code of proto/*.proto
 	$(GO) run ./internal/tools/protogen

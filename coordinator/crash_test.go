@@ -64,6 +64,8 @@ func crashConfig(t testing.TB, fs vfs.FS) coordinator.Config {
 // TestPowerCuts cuts the power under the Raft log, the snapshots and Pebble together, at many
 // moments: whatever was acknowledged before is there after reopening, new commands are taken, and a
 // second cut loses nothing either. Run more with -crash.clones.
+//
+//ci:part crashes
 func TestPowerCuts(t *testing.T) {
 	mem := vfs.NewMem()
 	seed := rand.Uint64()

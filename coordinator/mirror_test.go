@@ -35,6 +35,8 @@ func openMirror(fs vfs.FS) (*disks.Set, *disks.Mirror, error) {
 // TestPowerCutsOnAMirror (I26) is TestPowerCuts on four disks. One fails under load, so the spare
 // one gets a copy while the log, the snapshots and Pebble are written. After each cut, a start with
 // all disks has every acknowledged key, and one without any one disk has them too, or refuses.
+//
+//ci:part crashes
 func TestPowerCutsOnAMirror(t *testing.T) {
 	mem, seed := vfs.NewMem(), rand.Uint64()
 	t.Logf("seed %d", seed)

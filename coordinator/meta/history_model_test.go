@@ -16,7 +16,6 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -242,12 +241,6 @@ func TestHistoryModel(t *testing.T) {
 	checks := flag.Lookup("rapid.checks").Value
 	defer func(was string) { require.NoError(t, checks.Set(was)) }(checks.String())
 	require.NoError(t, checks.Set("20"))
-	checkHistoryModel(t)
-}
-
-// TestHistoryModelAtLength makes as many checks as -rapid.checks says.
-func TestHistoryModelAtLength(t *testing.T) {
-	testenv.Part(t, "undo")
 	checkHistoryModel(t)
 }
 

@@ -4,7 +4,6 @@ import (
 	"archive/tar"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"net"
@@ -26,7 +25,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
 )
 
 func must[T any](t *testing.T) func(T, error) T {
@@ -112,6 +110,8 @@ func eventually(t *testing.T, what string, ok func() (string, bool)) {
 }
 
 // TestStartsInAnEmptyRoot runs the image's command with nothing but the image's files, as its user.
+//
+//ci:part image
 func TestStartsInAnEmptyRoot(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to change the root directory: run .ci/run full image")
@@ -175,60 +175,6 @@ func unpack(t *testing.T, img v1.Image, root string) {
 		}
 		if err = errors.Join(err, os.Chown(name, h.Uid, h.Gid), os.Chmod(name, h.FileInfo().Mode())); err != nil {
 			t.Fatal(err)
-		}
-	}
-}
-
-// TestDockerRunsIt where there is a Docker engine.
-func TestDockerRunsIt(t *testing.T) {
-	testenv.Part(t, "image")
-	binary := harness.Binary(t)
-	docker := func(args ...string) (string, error) {
-		out, err := exec.CommandContext(t.Context(), "docker", args...).CombinedOutput()
-		return strings.TrimSpace(string(out)), err
-	}
-	if _, err := docker("info"); err != nil {
-		t.Skip("needs access to a Docker engine; .ci/run full docker tests the images in its own")
-	}
-	_, img := made(t, binary)
-	file := filepath.Join(t.TempDir(), "image.tar")
-	if err := save(file, img, "minikv-test:v1", "minikv-test:latest"); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := docker("load", "-i", file); err != nil || !strings.Contains(out, "minikv-test:v1") {
-		t.Fatal(err, out)
-	}
-	s3, rest := ports(t)
-	name := fmt.Sprint("minikv-test-", os.Getpid())
-	t.Cleanup(func() {
-		_ = exec.Command("docker", "rm", "-f", name).Run() // of a test that failed
-		for _, args := range [][]string{{"volume", "rm", name}, {"rmi", "minikv-test:v1", "minikv-test:latest"}} {
-			if out, err := exec.Command("docker", args...).CombinedOutput(); err != nil {
-				t.Errorf("%v: %s", err, out)
-			}
-		}
-	})
-	start := []string{"run", "-d", "--name", name, "--network", "host", "-v", name + ":/data", "-e", "MINIKV_DEFAULT_BUCKETS=photos",
-		"-e", "MINIKV_BALLAST_SIZE=0", "-e", "MINIKV_VOLUME_RESERVE=1MiB", "minikv-test:v1", "serve", "--s3", s3, "--rest", rest}
-	for range 2 { // the volume keeps its data and credentials
-		if out, err := docker(start...); err != nil {
-			t.Fatal(err, out)
-		}
-		eventually(t, "it is not healthy", func() (string, bool) {
-			out, _ := docker("inspect", "-f", "{{.State.Health.Status}} {{json .State.Health.Log}}", name)
-			return out, strings.HasPrefix(out, "healthy")
-		})
-		if out, err := docker("exec", name, "minikv", "usage", "--endpoint", "http://"+rest); err != nil || !strings.Contains(out, "photos") {
-			t.Error(err, out)
-		}
-		if out, err := docker("stop", name); err != nil {
-			t.Error(err, out)
-		}
-		if out, _ := docker("inspect", "-f", "{{.State.ExitCode}}", name); out != "0" {
-			t.Error("it ended with", out)
-		}
-		if out, err := docker("rm", name); err != nil {
-			t.Error(err, out)
 		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build long
+
 package main
 
 import (
@@ -19,8 +21,9 @@ import (
 )
 
 // TestTakesMinIOsPlace runs what a compose file has for MinIO with nothing but the image's files.
+//
+//ci:part image
 func TestTakesMinIOsPlace(t *testing.T) {
-	testenv.Part(t, "image")
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to change the root directory")
 	}

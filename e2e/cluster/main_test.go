@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package cluster tests clusters of real processes: forming, restarts, repair, TLS and the commands
 // that operate them.
 package cluster

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package damage
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
 )
 
 // TestABadSectorInTheOnlyLog (I29, I32): the start is refused and changes nothing, and the command
@@ -58,7 +59,6 @@ func TestABadSectorAndAnOldDisk(t *testing.T) {
 // TestADamagedCoordinatorDoesNotVote (I29): two of three coordinators acknowledge writes, and one
 // of them loses these. It must not form a majority with the third, which never had them.
 func TestADamagedCoordinatorDoesNotVote(t *testing.T) {
-	testenv.Part(t, "damage")
 	t.Parallel()
 	for name, c := range map[string]struct {
 		disks int
@@ -100,7 +100,6 @@ func TestADamagedCoordinatorDoesNotVote(t *testing.T) {
 
 // TestATornTailDoesNotBarAVote (I29): what a power failure leaves needs no third coordinator.
 func TestATornTailDoesNotBarAVote(t *testing.T) {
-	testenv.Part(t, "damage")
 	t.Parallel()
 	s := startCluster(t, 1)
 	s.write(t, s.nodes[0], 20)

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package damage
 
 import (
@@ -11,7 +13,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // unplug leaves an empty directory in the place of a disk.
@@ -37,7 +38,6 @@ func (s *store) startWithoutMissingDisks(t *testing.T) {
 // TestALostDiskReturnsWithNewerWrites (I31): the status says so, and either choice keeps the copy
 // that is given up.
 func TestALostDiskReturnsWithNewerWrites(t *testing.T) {
-	testenv.Part(t, "damage")
 	t.Parallel()
 	for _, choice := range []string{"go on", "go back"} {
 		t.Run(choice, func(t *testing.T) {
@@ -80,7 +80,6 @@ func TestALostDiskReturnsWithNewerWrites(t *testing.T) {
 // TestTheMetadataSurvivesWhatThePoolsSurvive (I33), here the loss of the first four of eight disks.
 // That holds from the first write of a new store on.
 func TestTheMetadataSurvivesWhatThePoolsSurvive(t *testing.T) {
-	testenv.Part(t, "damage")
 	t.Parallel()
 	s := newStore(t, harness.Start(t, harness.Options{Disks: 8, Args: []string{"--code", "4+4", "--replication", "5"}}))
 	n := s.nodes[0]
@@ -100,7 +99,6 @@ func TestTheMetadataSurvivesWhatThePoolsSurvive(t *testing.T) {
 
 // TestPoolListCountsTheCoordinators (I33): three replicas do not outlive the only coordinator.
 func TestPoolListCountsTheCoordinators(t *testing.T) {
-	testenv.Part(t, "damage")
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 3, Gateways: 1})
 	list := f.Gateways()[0].Ask(t, "pool", "list").Out
@@ -110,7 +108,6 @@ func TestPoolListCountsTheCoordinators(t *testing.T) {
 
 // TestALeaderReplacesItsDamagedDatabase (I31) by that of its successor, while it keeps running.
 func TestALeaderReplacesItsDamagedDatabase(t *testing.T) {
-	testenv.Part(t, "damage")
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, quickly...)
 	s := newStore(t, c.Nodes...)

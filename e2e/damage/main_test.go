@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package damage tests the real binary on files with bad sectors, and follows the remedies that it
 // names.
 package damage

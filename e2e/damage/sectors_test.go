@@ -1,3 +1,5 @@
+//go:build e2e
+
 package damage
 
 import (
@@ -15,20 +17,20 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 var (
 	seedFlag = flag.Uint64("damage.seed", 0, "seed of the bad sectors; 0: a random one")
-	sample   = flag.Int("damage.sample", 0, "try only so many bad sectors of each store and stop; 0: all")
+	sample   = flag.Int("damage.sample", 1, "try only so many bad sectors of each store and stop; 0: all")
 )
 
 // TestOneBadSector (I9, I10, I26, I29 to I32) damages a sector of each kind of file that a node
 // writes: at the start, in the middle and at the end of its written bytes; after a clean stop,
 // after kill -9, and while the node runs. With redundancy nothing is lost, and the copy is
 // repaired. Without it, the result is the right bytes or an error that names the file.
+//
+//ci:part damage
 func TestOneBadSector(t *testing.T) {
-	testenv.Part(t, "damage")
 	seed := *seedFlag
 	if seed == 0 {
 		seed = rand.Uint64()

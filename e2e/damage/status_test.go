@@ -1,3 +1,5 @@
+//go:build e2e
+
 package damage
 
 import (
@@ -14,7 +16,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // spoilSegment overwrites a sector of the first large segment on a disk.
@@ -33,7 +34,6 @@ func hasProblem(kind ops.ProblemKind) func(ops.StatusAnswer) bool {
 // Data that a read or a verification has found lost shows in the status until its object is
 // deleted, and is not said to be repairable.
 func TestStatusShowsLostData(t *testing.T) {
-	testenv.Part(t, "damage")
 	for _, disks := range []int{1, 4} {
 		for _, finder := range []string{"read", "verify"} {
 			t.Run(fmt.Sprint(disks, " disks ", finder), func(t *testing.T) {
@@ -69,7 +69,6 @@ func TestStatusShowsLostData(t *testing.T) {
 
 // The remedies of a status make a store with a damaged segment healthy, and it stays so.
 func TestRemediesEndTheDamageOfASegment(t *testing.T) {
-	testenv.Part(t, "damage")
 	for name, offset := range map[string]int64{"header": 0, "first record": 4096} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -106,7 +105,6 @@ func TestRemediesEndTheDamageOfASegment(t *testing.T) {
 
 // Lost data that only soft delete keeps does not stop the remedy of a missing segment.
 func TestRemedyWorksOnceLostObjectsAreDeleted(t *testing.T) {
-	testenv.Part(t, "damage")
 	t.Parallel()
 	s := startServer(t, 1)
 	n, key := s.nodes[0], "lost"

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package docs
 
 import (
@@ -49,7 +51,6 @@ const oneClientPolicy = `{"Version": "2012-10-17", "Statement": [
 // TestNginx runs nginx with the configuration of docs/guides/tls-and-proxies.md, and that page's
 // commands against it. Policies must see the client's address and TLS, not those of the proxy.
 func TestNginx(t *testing.T) {
-	testenv.Part(t, "docs")
 	t.Parallel()
 	nginx := testenv.Need(t, "nginx", "/usr/sbin/nginx")
 	testenv.NeedAll(t, "bash", "aws", "curl")

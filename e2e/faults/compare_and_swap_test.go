@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -76,6 +78,8 @@ func (g *generations) twice() (all []string) {
 // TestClusterCAS: fifty writers on three gateways each try to write the next generation if the
 // present one is still there, while the leader is killed again and again; each generation is
 // replaced by exactly one attempt.
+//
+//ci:part faults
 func TestClusterCAS(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 3})

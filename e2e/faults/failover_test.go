@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -31,6 +33,8 @@ const (
 // TestFailover: after each loss of the leader writes and reads are answered within 5 s, and the
 // distribution is told (I13). Where the machine stood still during one that took longer, it is no
 // measurement, and there is another.
+//
+//ci:part faults
 func TestFailover(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	cuts := *failoverCuts

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -30,6 +32,8 @@ func fillDisks(t *testing.T, nodes ...*harness.Node) {
 }
 
 // TestFullDiskAllowsRevokingAndExpiry (I11).
+//
+//ci:part limits
 func TestFullDiskAllowsRevokingAndExpiry(t *testing.T) {
 	t.Parallel()
 	if harness.Tiers() {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -54,6 +56,9 @@ func (h *history) acknowledge(key string, seed uint64) {
 // TestKill: several writers, kill -9 at random moments, restart; every acknowledged object is
 // byte-identical (I1), an unanswered write took effect whole or not at all (I3), every
 // listing is complete (I4).
+//
+//ci:part limits
+//ci:part tiers
 func TestKill(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--inline.max", "1KiB"}}) // a fifth of the values; three fifths are staged

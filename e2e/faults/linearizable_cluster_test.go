@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -28,6 +30,8 @@ var (
 // list and send batches while nodes are killed, frozen and cut off, one way or both, and with
 // -fault.machines their clocks jump and their disks are slow; what they saw could have come from
 // one atomic store (I2 to I5, I13, I14).
+//
+//ci:part histories
 func TestClusterLinearizable(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	seed := *faultSeed

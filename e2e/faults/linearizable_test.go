@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -35,6 +37,8 @@ const (
 // TestLinearizable: concurrent reads, writes, conditional writes, deletes, copies, listings and
 // batches while the server is killed with SIGKILL and started again; what the clients saw could
 // have come from one atomic store (I2 to I5).
+//
+//ci:part histories
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package faults tests the real binary under injected faults: kills, partitions, clock jumps and
 // full disks, with linearizability checks.
 package faults

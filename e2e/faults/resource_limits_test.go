@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -71,6 +73,8 @@ var memoryMiB = flag.Int("memory.mib", 16, "size of each of the 64 uploads of th
 
 // TestMemoryOf64Uploads: 64 uploads of 128 MiB at once stay under 1 GiB resident. A cgroup enforces
 // it where there is one.
+//
+//ci:part limits
 func TestMemoryOf64Uploads(t *testing.T) {
 	const uploads, limit = 64, 1 << 30
 	size := int64(*memoryMiB) << 20
@@ -147,6 +151,8 @@ func mountSmall(t *testing.T, bytes int64) string {
 }
 
 // TestFullDisk: I11 on a real small file system, through both ports, with a restart while full.
+//
+//ci:part limits
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	mnt := mountSmall(t, 640<<20)

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -76,14 +78,11 @@ var faultAll = flag.Bool("fault.all", false, "run all scripts of testdata, not o
 //	exits NODE                    the process ends by itself, within a minute
 //	end load p99 DURATION         99 of 100 operations were answered within that time and three times what it took in the load before,
 //	                              and as long as the machine stood still meanwhile
+//
+//ci:part faults
 func TestFaults(t *testing.T) {
 	t.Parallel() // most of it is waiting
-	files, err := filepath.Glob("testdata/*.txt")
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) { runScript(t, file) })
-	}
+	runScripts(t, "*", *faultAll)
 }
 
 // step is a line of a script.
@@ -108,11 +107,21 @@ func readScript(t *testing.T, file string) (steps []step) {
 	return steps
 }
 
-func runScript(t *testing.T, file string) {
+// runScripts runs the scripts whose names match a pattern: all, or those that are marked short.
+func runScripts(t *testing.T, pattern string, all bool) {
+	files, err := filepath.Glob("testdata/" + pattern + ".txt")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) { runScript(t, file, all) })
+	}
+}
+
+func runScript(t *testing.T, file string, all bool) {
 	steps := readScript(t, file)
 	head := steps[0].args
 	require.Equal(t, "cluster", head[0], "the first step of %s", file)
-	if !*faultAll && !slices.Contains(head, "short") {
+	if !all && !slices.Contains(head, "short") {
 		t.Skip("slow: run .ci/run full faults")
 	}
 	t.Parallel() // most of a script is waiting

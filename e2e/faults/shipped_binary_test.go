@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -14,6 +16,8 @@ import (
 // TestTheShippedBinaryHasNoFaults: no clock of it can be made to jump and no disk to be
 // slow; only the fault suite's build has the switches for that, behind a build tag and in a
 // time package of its own.
+//
+//ci:part limits
 func TestTheShippedBinaryHasNoFaults(t *testing.T) {
 	shipped, err := os.ReadFile(harness.Binary(t))
 	require.NoError(t, err)

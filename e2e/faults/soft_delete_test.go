@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package faults
 
 import (
@@ -13,13 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
 )
 
 // I11 with soft delete: on a full disk the oldest kept objects give way, but not all at once, and
 // all that was deleted can be written again.
+//
+//ci:part undo
 func TestUndoGivesWayOnAFullDisk(t *testing.T) {
-	testenv.Part(t, "undo")
 	n := harness.Start(t, harness.Options{Data: filepath.Join(mountSmall(t, 640<<20), "data"),
 		Args: []string{"--volume.reserve=64MiB", "--ballast.size=16MiB", "--soft-delete.limit=1GiB"}})
 	c, bucket, body := n.AWS(), n.Bucket(t), harness.Noise(1, 4<<20)
@@ -58,8 +60,9 @@ func TestUndoGivesWayOnAFullDisk(t *testing.T) {
 }
 
 // Keys and small objects are kept in the metadata, which has its own limit: a tenth of the disk.
+//
+//ci:part undo
 func TestUndoLimitsItsMetadata(t *testing.T) {
-	testenv.Part(t, "undo")
 	const disk, keys = 640 << 20, 500
 	n := harness.Start(t, harness.Options{Data: filepath.Join(mountSmall(t, disk), "data"),
 		Args: []string{"--volume.reserve=16MiB", "--ballast.size=16MiB"}})

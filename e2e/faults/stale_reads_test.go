@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -23,54 +25,11 @@ const staleReaders, staleWriters = 48, 16
 // Requests wait at it when it goes on, before it can have noticed; each is answered with what is
 // there now, or not at all (I2, I14). Every other request goes to a follower, which may forward it
 // to the old leader along with its term.
+//
+//ci:part faults
 func TestAThawedLeaderServesNothingOld(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	thawLeaders(t, newFaultRun(t, harness.Plan{Nodes: 3}), nil)
-}
-
-// TestAThawedLeaderInAMixedCluster does the same during a rolling upgrade. The first leader runs
-// release 2790657. The last one runs this program, and has a follower that does not.
-func TestAThawedLeaderInAMixedCluster(t *testing.T) {
-	if !*faultAll {
-		t.Skip("slow: run .ci/run full faults")
-	}
-	t.Parallel()
-	r := newFaultRun(t, harness.Plan{Nodes: 3, Release: true, ReleaseCommit: harness.SecondRelease})
-	old := r.f.Leader()
-	require.NoError(t, r.switchTo([]string{"followers"}, false))
-	thawLeaders(t, r, old)
-	for r.f.Leader() == old {
-		thawLeaders(t, r, old)
-	}
-	thawLeaders(t, r, old)
-}
-
-// TestAThawedLeaderKeepsRunning suspends all nodes amid appends, for longer than an append may
-// hang. None may take that for a hanging disk and exit.
-func TestAThawedLeaderKeepsRunning(t *testing.T) {
-	if !*faultAll {
-		t.Skip("slow: run .ci/run full faults")
-	}
-	t.Parallel()
-	r := newFaultRun(t, harness.Plan{Nodes: 3})
-	require.NoError(t, r.store(t.Context(), "key", content{1, 100}))
-	for range 4 {
-		end := r.busy(r.f.Leader())
-		for _, n := range r.f.Nodes {
-			n.Freeze()
-		}
-		harness.Pause(t.Context(), 6*time.Second)
-		for _, n := range r.f.Nodes {
-			n.Thaw()
-		}
-		end()
-		for _, n := range r.f.Nodes {
-			harness.Eventually(t, 30*time.Second, n.Name+" serves", func() error {
-				_, err := r.readOnce(n.AWS(), "key")
-				return err
-			})
-		}
-	}
 }
 
 // thawLeaders restarts the node old after its turn. An old release may exit when it thaws, because

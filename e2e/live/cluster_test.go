@@ -1,3 +1,5 @@
+//go:build e2e
+
 package live
 
 import (
@@ -10,7 +12,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // joinGateway starts a node with only the gateway role, which no other node can connect to.
@@ -103,22 +104,4 @@ func TestClusterWithGatewayOnlyNode(t *testing.T) {
 	require.NoError(t, g.Stop())
 	require.Equal(t, 5, log.wait())
 	awaitSettings(t, survivor, []string{name(survivor)}, append(dead, "g1"))
-}
-
-// Release 2790657 has no live views. Its nodes are named as missing.
-func TestNodesOfAnOlderRelease(t *testing.T) {
-	testenv.Part(t, "live")
-	c := harness.StartClusterOfRelease(t, harness.SecondRelease, 3)
-	upgraded := c.Nodes[0]
-	require.NoError(t, upgraded.Stop())
-	upgraded.SetRelease(false)
-	upgraded.Run()
-	joinGateway(t, c, "old", true)
-	g := joinGateway(t, c, "new", false)
-	for _, n := range []*harness.Node{g, upgraded} {
-		for _, m := range awaitSettings(t, n, []string{"n1", "new"}, []string{"n2", "n3", "old"}).Missing {
-			require.Contains(t, m.Reason, "version of minikv", m.Node)
-		}
-	}
-	require.NotContains(t, c.Nodes[1].Log(), "Node/Poll")
 }

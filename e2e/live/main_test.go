@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package live tests the operations that ask all nodes, with the real binary: jobs, metrics
 // history, settings, trace, top and log.
 package live

@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package live
 
 import (
@@ -11,8 +13,8 @@ import (
 	"minikv/internal/testenv"
 )
 
+//ci:part live
 func TestMinIOClient(t *testing.T) {
-	testenv.Part(t, "live")
 	program := testenv.Need(t, "mc")
 	n := harness.Start(t, harness.Options{})
 	client, bucket := n.AWS(), n.Bucket(t)

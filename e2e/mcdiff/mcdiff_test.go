@@ -1,6 +1,8 @@
+//go:build e2e
+
 // Package mcdiff compares the built-in mc with MinIO's. Each row of a table runs through both
 // programs, on equal fixtures in separate minikv stores, and the resulting buckets, users and files
-// must be equal. The comparison is the part mcdiff of .ci/run. `make test` runs only the rows that
+// must be equal. The comparison is the part mcdiff of .ci/run. `make e2e` runs only the rows that
 // state their own result, and checks that every command and flag has a row.
 package mcdiff
 
@@ -59,12 +61,6 @@ func rows() []row {
 
 // TestRows runs the rows that state their own result.
 func TestRows(t *testing.T) { runRows(t, nil) }
-
-// TestRowsMatchMinIO runs every row through both programs.
-func TestRowsMatchMinIO(t *testing.T) {
-	testenv.Part(t, "mcdiff")
-	runRows(t, newSide(t, testenv.Need(t, "mc")))
-}
 
 func runRows(t *testing.T, theirs *side) {
 	testenv.Need(t, "bash")

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package mcdiff
 
 const deep = "d/a.txt,d/s/b b.txt,d/s/t/c,dx,d2/c,d/m/"

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package minio
 
 import (
@@ -17,7 +19,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/gateway/minioadmin"
-	"minikv/internal/testenv"
 )
 
 // varyingFields differ between any two servers. Both must have them, or neither.
@@ -28,7 +29,6 @@ var varyingFields = []string{
 // TestEventsMatchThoseFromMinIO makes the same requests to both servers, and compares every field
 // of the messages that a webhook gets.
 func TestEventsMatchThoseFromMinIO(t *testing.T) {
-	testenv.Part(t, "minio")
 	t.Parallel()
 	theirs := eventsOf(t, func(env map[string]string) *harness.Node {
 		var lines []string

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package minio
 
 import (
@@ -25,7 +27,6 @@ import (
 // startMinIO starts a MinIO server of its own, which .ci/run installs.
 func startMinIO(t *testing.T) *harness.Node {
 	t.Helper()
-	testenv.Part(t, "minio")
 	bin := testenv.Need(t, "minio")
 	addr := harness.FreePort(t)
 	cmd := exec.Command(bin, "server", t.TempDir(), "--quiet", "--address", addr, "--console-address", harness.FreePort(t))

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package minio tests migration from MinIO: import, read-through from an origin, and the drop-in
 // replacement for its server and commands.
 package minio

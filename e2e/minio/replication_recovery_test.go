@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package minio
 
 import (
@@ -18,7 +20,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // outage puts a proxy in front of the remote, which refuses everything while the result is true.
@@ -44,9 +45,10 @@ func (r *replicated) untilKeys(c *s3.Client, want ...string) {
 }
 
 // Lifecycle removes nothing that the remote still needs, and what it removes stays at the remote.
+//
+//ci:part replication
 func TestReplicationHoldsUpLifecycle(t *testing.T) {
 	t.Parallel()
-	testenv.Part(t, "replication")
 	r := newReplicated(t, startSource(t, "--lifecycle.day", "1s"), harness.Start(t, harness.Options{}))
 	down := r.outage()
 	r.put(r.here, "sent", "sent")
@@ -69,9 +71,10 @@ func TestReplicationHoldsUpLifecycle(t *testing.T) {
 }
 
 // Changes that the feed has dropped are counted, and a walk sends their objects.
+//
+//ci:part replication
 func TestReplicationAfterLostChanges(t *testing.T) {
 	t.Parallel()
-	testenv.Part(t, "replication")
 	r := newReplicated(t, startSource(t, "--changes.keep", "1s", "--changes.unsent", "1s"), harness.Start(t, harness.Options{}))
 	down := r.outage()
 	r.put(r.here, "overwritten", "first")
@@ -92,9 +95,10 @@ func TestReplicationAfterLostChanges(t *testing.T) {
 
 // A restored store sends nothing until it is resumed, and then does not replace newer replicas. The
 // secret of the remote survives a rotation of the key ring, and the remote has a private CA.
+//
+//ci:part replication
 func TestReplicationAfterARestore(t *testing.T) {
 	t.Parallel()
-	testenv.Part(t, "replication")
 	to := harness.Start(t, harness.Options{TLS: true})
 	r := newReplicated(t, startSource(t), to)
 	require.Contains(t, r.replicate(1, "add", append([]string{to.S3}, rootKeys...)...), "certificate")
@@ -126,9 +130,10 @@ func TestReplicationAfterARestore(t *testing.T) {
 }
 
 // Only the account's root and those with the admin actions manage its remotes.
+//
+//ci:part replication
 func TestReplicationRights(t *testing.T) {
 	t.Parallel()
-	testenv.Part(t, "replication")
 	config := harness.WriteConfig(t, "users:\n  - {access_key: other, secret_key: other-secret-0123456789}\n")
 	r := newReplicated(t, startSource(t, "--config", config), harness.Start(t, harness.Options{}))
 	r.add()

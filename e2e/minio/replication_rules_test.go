@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package minio
 
 import (
@@ -68,20 +70,6 @@ func (r *replicated) rule(priority int32, filter types.ReplicationRuleFilter, de
 	return types.ReplicationRule{
 		ID: aws.String(fmt.Sprint("r", priority)), Priority: &priority, Status: types.ReplicationRuleStatusEnabled, Filter: &filter,
 		DeleteMarkerReplication: &types.DeleteMarkerReplication{Status: deletes}, Destination: &types.Destination{Bucket: aws.String("arn:aws:s3:::" + r.bucket)},
-	}
-}
-
-func TestReplicationBehavior(t *testing.T) {
-	testenv.Part(t, "replication")
-	from, to := startSource(t, "--customer-keys-plaintext"), startSource(t)
-	for name, test := range map[string]func(*testing.T, *replicated){
-		"refused keys": testRefusedKeys, "rules": testRules, "foreign objects": testForeignObjects, "both directions": testBothDirections,
-		"customer keys": testCustomerKeys, "bandwidth": testBandwidth, "requests": testRequestsPerObject, "bad remotes": testBadRemotes, "mc": testRealMC,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, newReplicated(t, from, to))
-		})
 	}
 }
 
@@ -315,4 +303,18 @@ func testRealMC(t *testing.T, r *replicated) {
 	require.Equal(t, rules, r.replicate(0, "ls"))
 	require.Contains(t, mc(false, "rm", source, "--id", "logs"), "still names the remote", "mc removes the rule, and then tries its remote")
 	require.NotContains(t, r.replicate(0, "ls"), "logs")
+}
+
+//ci:part replication
+func TestReplicationBehavior(t *testing.T) {
+	from, to := startSource(t, "--customer-keys-plaintext"), startSource(t)
+	for name, test := range map[string]func(*testing.T, *replicated){
+		"refused keys": testRefusedKeys, "rules": testRules, "foreign objects": testForeignObjects, "both directions": testBothDirections,
+		"customer keys": testCustomerKeys, "bandwidth": testBandwidth, "requests": testRequestsPerObject, "bad remotes": testBadRemotes, "mc": testRealMC,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, newReplicated(t, from, to))
+		})
+	}
 }

@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package minio
 
 import (
@@ -15,12 +17,11 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
+//ci:part replication
 func TestReplicationSafety(t *testing.T) {
 	t.Parallel()
-	testenv.Part(t, "replication")
 	from, to := startSource(t), harness.Start(t, harness.Options{})
 	for name, test := range map[string]func(*testing.T, *replicated){
 		"no deletes": testNoDeletes, "late delete marker": testLateDeleteMarker, "ignored encryption": testIgnoredEncryption,

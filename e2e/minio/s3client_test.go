@@ -1,3 +1,5 @@
+//go:build e2e
+
 package minio
 
 import (
@@ -41,20 +43,6 @@ func fullProduct(url string) product {
 func TestS3ClientWithMinikv(t *testing.T) {
 	t.Parallel()
 	testS3Client(t, fullProduct(harness.Start(t, harness.Options{}).S3))
-}
-
-func TestS3ClientWithOtherServers(t *testing.T) {
-	testenv.Part(t, "servers")
-	for name, start := range map[string]func(*testing.T) product{
-		"MinIO": func(t *testing.T) product { return fullProduct(minioServer(t).S3) }, "SeaweedFS": seaweedFS, "Garage": garage,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			p := start(t)
-			testS3Client(t, p)
-			t.Run("replication", func(t *testing.T) { testReplicationTo(t, p) })
-		})
-	}
 }
 
 func seaweedFS(t *testing.T) product {

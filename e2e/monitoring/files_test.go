@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package monitoring tests the alerting rules and the dashboard in deploy/ with a real Prometheus.
 package monitoring
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package monitoring
 
 import (
@@ -31,8 +33,9 @@ import (
 var realDelay = flag.Bool("alerts.real-delay", false, "wait the 2 minutes of MinikvNodeDown, not 1 s")
 
 // TestPrometheus scrapes three nodes under load, and evaluates the dashboard and the rules.
+//
+//ci:part monitoring
 func TestPrometheus(t *testing.T) {
-	testenv.Part(t, "monitoring")
 	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(collector.Close)
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Change: func(name string, o *harness.Options) {

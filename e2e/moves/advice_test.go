@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package moves
 
 import (
@@ -10,7 +12,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // awaitProblem waits until the status has a problem of the kind, and returns it with the status.
@@ -27,8 +28,9 @@ func requireNoWaiting(t *testing.T, st ops.StatusAnswer) {
 }
 
 // TestStatusOfAPausedRebuild in a single process.
+//
+//ci:part layouts
 func TestStatusOfAPausedRebuild(t *testing.T) {
-	testenv.Part(t, "layouts")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 4})
 	mustRun(t, n, "rebalance", "pause")
@@ -44,8 +46,9 @@ func TestStatusOfAPausedRebuild(t *testing.T) {
 
 // TestStatusOfALostMajority (I14): out-after rebuilds what has its quorum, and no more. The other
 // moves are blocked, and say so everywhere, until an operator gives up the disks.
+//
+//ci:part layouts
 func TestStatusOfALostMajority(t *testing.T) {
-	testenv.Part(t, "layouts")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 6, Args: []string{"--code", "2+2", "--shards", "64", "--down-after", "2s", "--out-after", "3s"}})
 	objects := storeAllKinds(t, n, "2+2")
@@ -72,8 +75,9 @@ func TestStatusOfALostMajority(t *testing.T) {
 }
 
 // TestStatusOfReplicasOnOneMachine: a server with three disks becomes a node of a cluster.
+//
+//ci:part layouts
 func TestStatusOfReplicasOnOneMachine(t *testing.T) {
-	testenv.Part(t, "layouts")
 	t.Parallel()
 	alone := harness.Start(t, harness.Options{Disks: 3, Args: []string{"--shards", "16"}})
 	require.NoError(t, alone.Stop())
@@ -87,8 +91,9 @@ func TestStatusOfReplicasOnOneMachine(t *testing.T) {
 
 // TestStatusOfAWideCode: the replicas bound what a pool survives, until the advised command has
 // raised their number.
+//
+//ci:part layouts
 func TestStatusOfAWideCode(t *testing.T) {
-	testenv.Part(t, "layouts")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 6, Args: []string{"--code", "3+3", "--shards", "16"}})
 	require.Equal(t, 2, defaultPool(t, n).Whole.Disks)
@@ -100,8 +105,9 @@ func TestStatusOfAWideCode(t *testing.T) {
 }
 
 // TestMetadataOnSSDs follows docs/guides/disks.md on a new server, whose code has counted the SSDs.
+//
+//ci:part layouts
 func TestMetadataOnSSDs(t *testing.T) {
-	testenv.Part(t, "layouts")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: 6, Args: []string{"--shards", "16"}})
 	require.Contains(t, n.CLI(t, "node", "set-weight", "5", "0").Err, "the empty pool 3+2 was replaced by 2+2")

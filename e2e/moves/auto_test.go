@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package moves
 
 import (
@@ -13,7 +15,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 func shardCounts(all map[string]ops.NodeVolume) map[string]int {
@@ -64,8 +65,9 @@ func awaitWrites(t *testing.T, x *traffic, n int64) {
 
 // TestClusterBalancesItself: under load and without a command, a new volume gets its share, and one
 // whose disk has less space gives up shards. No request fails.
+//
+//ci:part rebalance
 func TestClusterBalancesItself(t *testing.T) {
-	testenv.Part(t, "rebalance")
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24", "--rebalance.delay", "2s"}})
 	n1, n2 := f.Nodes["n1"], f.Nodes["n2"]
@@ -97,15 +99,17 @@ func TestClusterBalancesItself(t *testing.T) {
 }
 
 // TestSlowVolumeIsAvoided with a network that has become slow.
+//
+//ci:part rebalance
 func TestSlowVolumeIsAvoided(t *testing.T) {
-	testenv.Part(t, "rebalance")
 	t.Parallel()
 	slowVolume(t, false, func(f *harness.Fleet) { f.Net.Between("c1", "v4", harness.Fault{Delay: 150 * time.Millisecond}) })
 }
 
 // TestSlowDiskIsAvoided with a disk that has become slow.
+//
+//ci:part disks
 func TestSlowDiskIsAvoided(t *testing.T) {
-	testenv.Part(t, "disks")
 	t.Parallel()
 	slowVolume(t, true, func(f *harness.Fleet) {
 		f.Nodes["v4"].SetDisk("volume", "changes", 200*time.Millisecond, 250*time.Millisecond)
@@ -156,8 +160,9 @@ func slowVolume(t *testing.T, faults bool, slowDown func(*harness.Fleet)) {
 
 // TestRebalancesBesideAnOlderRelease: it waits for the coordinators, not for volumes and gateways,
 // and it leaves the format level alone.
+//
+//ci:part disks
 func TestRebalancesBesideAnOlderRelease(t *testing.T) {
-	testenv.Part(t, "disks")
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1, Release: true, ReleaseCommit: harness.SecondRelease,
 		Args: []string{"--shards", "24"}})

@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package moves
 
 import (
@@ -10,7 +12,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // releaseLevel is the highest format level of the last release.
@@ -92,8 +93,9 @@ func requireDowngrade(t *testing.T, load *diskLoad, nodes ...*harness.Node) {
 
 // TestTheLastReleaseOpensAnOperatedStore: no start, election or operation that the last release
 // accepts raises the format level, or writes a file that the last release cannot open.
+//
+//ci:part promise
 func TestTheLastReleaseOpensAnOperatedStore(t *testing.T) {
-	testenv.Part(t, "promise")
 	t.Run("one disk", func(t *testing.T) {
 		t.Parallel()
 		n := harness.Start(t, harness.Options{Release: true})

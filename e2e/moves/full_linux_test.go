@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package moves
 
 import (
@@ -27,8 +29,9 @@ func smallDisk(t *testing.T, size string) string {
 
 // TestFullClusterGetsANewVolume (I11): three full nodes accept writes again although their data is
 // younger than the horizon. The moves stop before the new disk is 90 % full.
+//
+//ci:part disks
 func TestFullClusterGetsANewVolume(t *testing.T) {
-	testenv.Part(t, "disks")
 	f := harness.StartFleet(t, harness.Plan{
 		Nodes: 3, Args: []string{"--shards", "48", "--volume.reserve", "24MiB", "--rebalance.delay", "20s", "--collect.interval", "1s"},
 		Change: func(name string, o *harness.Options) {
@@ -81,8 +84,9 @@ func TestFullClusterGetsANewVolume(t *testing.T) {
 
 // TestAFullDiskIsReplaced: a replacement that is too small gets a warning, and its rebuild is
 // blocked. One of the same size takes all data, although clients keep writing.
+//
+//ci:part disks
 func TestAFullDiskIsReplaced(t *testing.T) {
-	testenv.Part(t, "disks")
 	args := []string{"--volume.reserve", "8MiB", "--ballast.size", "1MiB", "--rebalance.auto=false"}
 	paths := []string{smallDisk(t, "400m")}
 	for _, size := range []string{"400m", "400m", "250m"} {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package moves
 
 import (
@@ -19,7 +21,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // layoutCodes is the table of docs/guides/erasure-coding.md, by the number of disks.
@@ -32,43 +33,6 @@ func TestTwoOfThreeDisksAreReplaced(t *testing.T) {
 	}
 	t.Parallel()
 	loseDisks(t, 3, []int{0, 2}, false, "--shards", "16")
-}
-
-// TestEveryLayoutRecovers (I14, I26): a store loses as many disks as it claims to survive. An
-// operator who only does what the status and the refusals advise gets a healthy store with all
-// objects. The first three disks have the metadata, and the first three nodes the coordinators.
-func TestEveryLayoutRecovers(t *testing.T) {
-	testenv.Part(t, "layouts")
-	for n := 3; n <= 8; n++ {
-		for i, lost := range [][]int{{0, 1}, {0, n - 1}, {n - 2, n - 1}} {
-			for _, running := range []bool{false, true} {
-				name := fmt.Sprintf("without-%d-and-%d-%s", lost[0]+1, lost[1]+1, map[bool]string{false: "stopped", true: "running"}[running])
-				t.Run(fmt.Sprintf("1x%d-%s", n, name), func(t *testing.T) {
-					t.Parallel()
-					loseDisks(t, n, lost, running)
-				})
-				if running == ((n+i)%2 == 0) { // clusters take longer, so they alternate
-					t.Run(fmt.Sprintf("%dx1-%s", n, name), func(t *testing.T) { loseNodes(t, n, lost, running) })
-				}
-			}
-		}
-	}
-}
-
-// TestEveryLayoutRecoversDisksOfNodes is the same for two nodes that lose one of their two disks.
-func TestEveryLayoutRecoversDisksOfNodes(t *testing.T) {
-	testenv.Part(t, "layouts")
-	c := harness.StartClusterWithDisks(t, 3, 2, "--shards", "32", "--code", "3+2")
-	n := c.Nodes[2]
-	objects := storeAllKinds(t, n, "3+2")
-	unplug(t, c.Nodes[0].Disks[0])
-	unplug(t, c.Nodes[1].Disks[1])
-	awaitDisks(t, n, "two disks are missing", func(all []ops.Disk) bool {
-		return len(slices.DeleteFunc(all, func(d ops.Disk) bool { return d.Health != ops.DiskMissing })) == 2
-	})
-	objects.whileDegraded()
-	followStatus(t, n, nil)
-	objects.recovered(n)
 }
 
 func loseDisks(t *testing.T, disks int, lost []int, running bool, args ...string) {
@@ -291,48 +255,4 @@ func (x *allKinds) recovered(n *harness.Node) {
 	require.Equal(x.t, 2, defaultPool(x.t, n).Present.Disks)
 	answer, problems, _ := harness.Verify(x.t, n, "--deep")
 	require.True(x.t, answer.Sound, "%+v: %v", answer, problems)
-}
-
-// TestTheLastReplicaLacksWrites: disk 3 misses some writes, and then the two disks that have them
-// are lost. The store recovers all else, and names exactly those objects. They are back when one of
-// the lost disks is.
-func TestTheLastReplicaLacksWrites(t *testing.T) {
-	testenv.Part(t, "layouts")
-	t.Parallel()
-	n := harness.Start(t, harness.Options{Disks: 5, Args: []string{"--code", "off", "--shards", "32", "--rebalance.auto=false"}})
-	load := newDiskLoad(t, n)
-	unplug(t, n.Disks[2])
-	awaitProblem(t, n, ops.ProblemDiskMissing)
-	load.write(200)
-	harness.StatusShows(t, n, "no object is staged", func(st ops.StatusAnswer) bool { return st.Counts != nil && st.Counts.StagedObjects == 0 })
-	require.NoError(t, n.Stop())
-	require.NoError(t, errors.Join(os.Remove(n.Disks[2]), os.Rename(n.Disks[2]+".gone", n.Disks[2])))
-	unplug(t, n.Disks[3])
-	unplug(t, n.Disks[4])
-	startAsAdvised(t, n)
-	mustRun(t, n, "disk", "add", n.Disks[3], "--replace", "4")
-	mustRun(t, n, "disk", "add", n.Disks[4], "--replace", "5")
-	awaitAdvice(t, n, "has the only copy of", "minikv verify names their objects")
-	st := harness.StatusShows(t, n, "the rebuild has ended", func(st ops.StatusAnswer) bool { return st.Rebalance != nil && st.Rebalance.State == "idle" })
-	require.NotEqual(t, ops.Healthy, st.Health)
-	requireNoWaiting(t, st)
-
-	report, unreadable := n.CLI(t, "verify").Out, 0
-	load.client = n.AWS(once)
-	for _, i := range load.acked {
-		err := load.check(t.Context(), i)
-		require.Equal(t, err != nil, strings.Contains(report, fmt.Sprintf("%q", fmt.Sprint(i))), "object %d: %v\n%s", i, err, report)
-		if err != nil {
-			unreadable++
-		}
-	}
-	require.Positive(t, unreadable)
-	require.NoError(t, harness.PutKey(t.Context(), load.client, load.bucket, "new", diskBody(3)))
-
-	mustRun(t, n, "disk", "add", n.Disks[3]+".gone")
-	awaitHealthy(t, n)
-	awaitDisks(t, n, "the lost disks are gone", func(all []ops.Disk) bool {
-		return !slices.ContainsFunc(all, func(d ops.Disk) bool { return d.Number == 4 || d.Number == 5 })
-	})
-	load.checkAll()
 }

@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package moves
 
 import (
@@ -135,8 +137,9 @@ func (d *loopDisk) requireEmpty() {
 // TestEachLoopDiskFails (I26, I27): with the code 2+2 on four real file systems under load, each
 // disk in turn fails, hangs, is unmounted, fills up and is replaced. Nothing that was acknowledged
 // is lost, encrypted objects open, and the status says what to do.
+//
+//ci:part drives
 func TestEachLoopDiskFails(t *testing.T) {
-	testenv.Part(t, "drives")
 	if !inMountNamespace(t) {
 		return
 	}
@@ -216,8 +219,9 @@ func TestEachLoopDiskFails(t *testing.T) {
 
 // TestMinIOServerOnLoopDisks: MinIO's command line uses all disks, with the parity that it asks
 // for.
+//
+//ci:part drives
 func TestMinIOServerOnLoopDisks(t *testing.T) {
-	testenv.Part(t, "drives")
 	if !inMountNamespace(t) {
 		return
 	}

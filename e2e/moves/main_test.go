@@ -1,5 +1,7 @@
+//go:build e2e
+
 // Package moves tests clusters that move their shards, change their replication factor or rotate
-// their secret. Most of its tests are slow and run with `make moves`.
+// their secret.
 package moves
 
 import (

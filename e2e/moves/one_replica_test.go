@@ -1,3 +1,5 @@
+//go:build e2e
+
 package moves
 
 import (
@@ -5,13 +7,11 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // TestClusterOfOneReplicaMoves: with one replica of each blob, a move leaves no one who confirmed a
 // write before; still no request fails.
 func TestClusterOfOneReplicaMoves(t *testing.T) {
-	testenv.Part(t, "moves")
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24", "--replication", "1"}})
 	n1, n2, n3 := f.Nodes["n1"], f.Nodes["n2"], f.Nodes["n3"]

@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package moves
 
 import (
@@ -19,7 +21,6 @@ import (
 	"minikv/coordinator/meta"
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // movesMax is enough for a thousand moves of slots on a machine under load.
@@ -129,7 +130,6 @@ func codedFleet(t *testing.T, volumes int, change func(string, *harness.Options)
 }
 
 func codedFleetWith(t *testing.T, coordinators, volumes int, change func(string, *harness.Options), args ...string) (*harness.Fleet, *striped) {
-	testenv.Part(t, "pools")
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: coordinators, Volumes: volumes, Gateways: 1, Change: change, Args: append([]string{
 		"--shards", "8", "--epoch.interval", "1s", "--epoch.lag", "10", "--collect.interval", "1s", "--queue.delay", "1s",
@@ -138,6 +138,8 @@ func codedFleetWith(t *testing.T, coordinators, volumes int, change func(string,
 }
 
 // TestCodedClusterRebuildsGrowsAndDrains, while it takes writes. At the end its pool is removed.
+//
+//ci:part pools
 func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 	f, s := codedFleetWith(t, 3, 5, nil, "--rebalance.delay", "10s", "--soft-delete.period", "off") // the metadata survives two disks too
 	g := s.gateway
@@ -203,6 +205,8 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 
 // TestRestoreAfterEverySlotHasMoved: the restored layout names only volumes that have forgotten
 // their pieces. The slots go to the volumes that have them, although the store is resumed at once.
+//
+//ci:part pools
 func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 	f, s := codedFleet(t, 4, nil, "--rebalance.auto=false")
 	g, c := s.gateway, f.Nodes["c1"]
@@ -252,6 +256,8 @@ func TestRestoreAfterEverySlotHasMoved(t *testing.T) {
 
 // TestLostSegmentsOfPieces: m volumes that lose their data are repaired. With one more, reads fail,
 // verify names the objects, and the last pieces stay.
+//
+//ci:part pools
 func TestLostSegmentsOfPieces(t *testing.T) {
 	f, s := codedFleet(t, 4, nil)
 	s.run(0, "pool", "add", "2+2", "--default")
@@ -293,6 +299,8 @@ func TestLostSegmentsOfPieces(t *testing.T) {
 
 // TestOlderReleaseBesideAPool: its volume gets no slots, its gateway gives no wrong byte, its
 // coordinator is refused, and it does not open a volume with pieces.
+//
+//ci:part pools
 func TestOlderReleaseBesideAPool(t *testing.T) {
 	f, s := codedFleet(t, 5, func(name string, o *harness.Options) {
 		o.Release, o.ReleaseCommit = name == "v5" || name[0] == 'o', harness.SecondRelease

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package moves
 
 import (
@@ -19,7 +21,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 var movesKills = flag.Int("moves.kills", 2, "kills while shards are spread; half as many during each drain")
@@ -256,7 +257,6 @@ func awaitRepaired(t *testing.T, n *harness.Node) {
 // TestClusterGrowsAndShrinks: 3 volumes become 5, shards are spread, 2 are drained and removed, all
 // under load of which no request fails; afterwards each replica alone has every byte.
 func TestClusterGrowsAndShrinks(t *testing.T) {
-	testenv.Part(t, "moves")
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--shards", "24", "--rebalance.auto=false"}})
 	n1, n2, n3 := f.Nodes["n1"], f.Nodes["n2"], f.Nodes["n3"]
@@ -317,7 +317,6 @@ func alone(t *testing.T, x *traffic, through *harness.Node, volumes ...*harness.
 // killed with kill -9 again and again. Moves end once all live; what left forgets its blobs when
 // the horizon has passed; every byte that was acknowledged is on each replica.
 func TestClusterMovesUnderKills(t *testing.T) {
-	testenv.Part(t, "moves")
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{
 		"--shards", "12", "--down-after", "3s", "--epoch.interval", "500ms", "--epoch.lag", "12", "--collect.interval", "1s",

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package moves
 
 import (
@@ -13,14 +15,12 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // TestClusterReplicationChanges: from 1 replica to 3 under load of which no request fails; then
 // each volume alone has every byte; from 3 to 2, with the leader killed on the way; what was
 // let go is forgotten.
 func TestClusterReplicationChanges(t *testing.T) {
-	testenv.Part(t, "moves")
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1, Args: []string{
 		"--shards", "24", "--replication", "1", "--epoch.interval", "500ms", "--epoch.lag", "24", "--collect.interval", "500ms",
@@ -78,7 +78,6 @@ func TestClusterReplicationChanges(t *testing.T) {
 // after another replication, and after a drain: everything can be read while a zone is gone, and,
 // once there are as many replicas as zones, while all others are.
 func TestClusterZones(t *testing.T) {
-	testenv.Part(t, "moves")
 	t.Parallel()
 	zone := func(name string) string { return "z" + string('a'+(name[1]-'1')%3) }
 	f := harness.StartFleet(t, harness.Plan{

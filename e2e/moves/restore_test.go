@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package moves
 
 import (
@@ -15,7 +17,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // forgetful are the settings with which volumes delete within seconds what has moved away or was
@@ -99,7 +100,6 @@ func requireLost(t *testing.T, n *harness.Node, blobs int64) (a ops.VerifyAnswer
 }
 
 func startForgetful(t *testing.T, disks int, args ...string) (*harness.Node, *diskLoad, string) {
-	testenv.Part(t, "restores")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Disks: disks, Args: slices.Concat(forgetful, []string{"--disks.shared", "--ballast.size", "1MiB"}, args)})
 	load := newDiskLoad(t, n)
@@ -109,6 +109,8 @@ func startForgetful(t *testing.T, disks int, args ...string) (*harness.Node, *di
 
 // TestRestoreFindsReplacedDisks: the backup knows only one of the four disks. No blob is copied,
 // and the only object that is reported is the one that was deleted after the backup.
+//
+//ci:part restores
 func TestRestoreFindsReplacedDisks(t *testing.T) {
 	n, load, older := startForgetful(t, 4)
 	require.NoError(t, harness.PutKey(t.Context(), load.client, load.bucket, "deleted", diskBody(3)))
@@ -140,6 +142,8 @@ func TestRestoreFindsReplacedDisks(t *testing.T) {
 
 // TestRestoreFindsRebalancedData: disks were added, one was drained, and the store has a new pool
 // and fewer replicas.
+//
+//ci:part restores
 func TestRestoreFindsRebalancedData(t *testing.T) {
 	n, load, backup := startForgetful(t, 4)
 	disks := slices.Clone(n.Disks)
@@ -160,6 +164,8 @@ func TestRestoreFindsRebalancedData(t *testing.T) {
 }
 
 // TestRestoreFindsTheDataOfAGrownStore: the only disk of the backup is gone.
+//
+//ci:part restores
 func TestRestoreFindsTheDataOfAGrownStore(t *testing.T) {
 	n, load, backup := startForgetful(t, 1)
 	second := emptyDir(t, n.Data, "second")
@@ -175,8 +181,9 @@ func TestRestoreFindsTheDataOfAGrownStore(t *testing.T) {
 
 // TestRestoreFindsReplacedNodes: all volumes of the backup were drained and removed. The new ones
 // start only after the restored cluster has been resumed, and nothing counts as lost meanwhile.
+//
+//ci:part restores
 func TestRestoreFindsReplacedNodes(t *testing.T) {
-	testenv.Part(t, "restores")
 	t.Parallel()
 	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 4, Gateways: 1, Args: append([]string{"--code", "2+2"}, forgetful...)})
 	g, c := f.Nodes["g1"], f.Nodes["c1"]
@@ -221,8 +228,9 @@ func TestRestoreFindsReplacedNodes(t *testing.T) {
 
 // TestRestoreFindsDisksOfACluster: the store is recovered from a coordinator's directory that is
 // older than the replacement of a disk on each node.
+//
+//ci:part restores
 func TestRestoreFindsDisksOfACluster(t *testing.T) {
-	testenv.Part(t, "restores")
 	t.Parallel()
 	c := harness.StartClusterWithDisks(t, 3, 2, append([]string{"--code", "3+2"}, forgetful...)...)
 	n := c.Nodes[0]

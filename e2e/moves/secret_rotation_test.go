@@ -1,3 +1,5 @@
+//go:build e2e
+
 package moves
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
 )
 
 // load has clients write and read at every node that is not away, and fails the test for each
@@ -75,7 +76,6 @@ func (l *load) restart(at int, change func(n *harness.Node)) {
 // TestClusterSecretChanges: docs/guides/cluster.md has the steps. No request is refused meanwhile,
 // the last release takes part in the first one, and stored access keys work on.
 func TestClusterSecretChanges(t *testing.T) {
-	testenv.Part(t, "moves")
 	t.Parallel()
 	c := harness.StartReleaseCluster(t, 3)
 	l := &load{t: t, nodes: c.Nodes, serving: make([]sync.RWMutex, 3)}

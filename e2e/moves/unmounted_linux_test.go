@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package moves
 
 import (
@@ -20,8 +22,9 @@ func requireEmpty(t *testing.T, dir string) {
 }
 
 // TestAnUnmountedDiskIsNotFormatted (I27), by the evidence of /etc/fstab and of the store's record.
+//
+//ci:part drives
 func TestAnUnmountedDiskIsNotFormatted(t *testing.T) {
-	testenv.Part(t, "drives")
 	if !inMountNamespace(t) {
 		return
 	}
@@ -59,8 +62,9 @@ func TestAnUnmountedDiskIsNotFormatted(t *testing.T) {
 }
 
 // TestBtrfs: subvolumes are one disk, and a store starts although overwriting needs space (I11).
+//
+//ci:part drives
 func TestBtrfs(t *testing.T) {
-	testenv.Part(t, "drives")
 	mkfs := testenv.Need(t, "mkfs.btrfs")
 	if !inMountNamespace(t) {
 		return

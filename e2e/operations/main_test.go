@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package operations tests what an operator does with the real binary: settings, provisioning,
 // backups, encryption keys, audit logs and systemd.
 package operations

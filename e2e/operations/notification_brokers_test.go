@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package operations
 
 import (
@@ -241,8 +243,9 @@ func (w *eventWriters) firstDeliveries(t *testing.T, target string, b *inbox) ma
 
 // TestBrokersReceiveEveryEvent checks I18 for all five types of targets at once, with TLS and
 // passwords, while acknowledgements are lost, the targets are down and nodes are killed.
+//
+//ci:part brokers
 func TestBrokersReceiveEveryEvent(t *testing.T) {
-	testenv.Part(t, "brokers")
 	t.Parallel()
 	brokers, ctx := testenv.Need(t, "brokers"), t.Context()
 	certs, serverTLS, clientTLS := writeCertificates(t)
@@ -413,8 +416,9 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 
 // TestBrokersWithAndWithoutTLS sends an event to each type of target in plaintext and over TLS. A
 // server that cannot be verified, or that lacks the TLS that its target asks for, gets none.
+//
+//ci:part brokers
 func TestBrokersWithAndWithoutTLS(t *testing.T) {
-	testenv.Part(t, "brokers")
 	t.Parallel()
 	brokers := testenv.Need(t, "brokers")
 	certs, serverTLS, _ := writeCertificates(t)

@@ -1,7 +1,8 @@
+//go:build e2e
+
 package operations
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -9,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -18,7 +18,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // TestRestorePausesDeletion: after a restore, rules and the collector delete nothing until
@@ -126,32 +125,6 @@ func TestRestoreKeepsWhatTheBackupHadQueued(t *testing.T) {
 	restore(wrong)
 	require.Zero(t, n.CLI(t, "resume").Code)
 	harness.StatusShows(t, n, "the queue is collected", func(st ops.StatusAnswer) bool { return st.Volumes[0].Blobs == 0 })
-}
-
-// TestUndoJobEndsWithARestore: the job would replace objects of the paused store.
-func TestUndoJobEndsWithARestore(t *testing.T) {
-	testenv.Part(t, "undo")
-	t.Parallel()
-	n := harness.Start(t, harness.Options{})
-	c, bucket, file := n.AWS(harness.Retries), n.Bucket(t), filepath.Join(t.TempDir(), "backup")
-	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "k", harness.Noise(1, 5000)))
-	undoCLI(t, n, 0, "snapshot", "add", bucket, "large")
-	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "k", []byte("small")))
-	undoCLI(t, n, 0, "quota", "set", bucket, "1KiB") // holds the job up
-	undoCLI(t, n, 0, "undo", "restore", bucket, "--to", "large", "--yes", "--no-wait")
-	undoCLI(t, n, 0, "backup", file)
-	require.NoError(t, n.Stop())
-	require.NoError(t, os.RemoveAll(filepath.Join(n.Data, "coordinator")))
-	undoCLI(t, n, 0, "restore", file, "--data", n.Data)
-	n.Run()
-	undoCLI(t, n, 0, "quota", "set", bucket, "1GiB")
-	harness.Eventually(t, time.Minute, "the end of the job", func() error {
-		if out := n.Ask(t, "undo", "jobs").Out; !strings.Contains(out, "failed") {
-			return errors.New(out)
-		}
-		return nil
-	})
-	require.Equal(t, "small", string(harness.Get(t, c, bucket, "k")))
 }
 
 // TestRestoreAsRootKeepsTheOwner of the data directory, so that the service can start.

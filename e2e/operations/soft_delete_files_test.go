@@ -1,3 +1,5 @@
+//go:build e2e
+
 package operations
 
 import (
@@ -8,16 +10,12 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -26,7 +24,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // These tests search the data directories for what undo purge --erase has removed.
@@ -201,55 +198,6 @@ func TestEraseOnOneDisk(t *testing.T) {
 	s.requireErased(t, n)
 }
 
-func TestEraseOnFourDisks(t *testing.T) {
-	testenv.Part(t, "undo")
-	n := startWithFiles(t, harness.Options{Disks: 4})
-	s := plant(t, n)
-	deletePeople(t, n)
-	s.requireErased(t, n)
-}
-
-// The disk returns with a copy of the metadata that another disk has replaced meanwhile.
-func TestEraseNamesAMissingDisk(t *testing.T) {
-	testenv.Part(t, "undo")
-	n := startWithFiles(t, harness.Options{Disks: 4})
-	s := plant(t, n)
-	deletePeople(t, n)
-	require.NoError(t, n.Stop())
-	disk := n.Disks[1]
-	require.DirExists(t, filepath.Join(disk, "coordinator"))
-	require.NoError(t, os.Rename(disk, disk+".gone"))
-	n.Run()
-	require.Contains(t, erasePeople(t, n, 8), "the disk "+disk+" is not reachable")
-	require.NoError(t, n.Stop())
-	require.NoError(t, errors.Join(os.RemoveAll(disk), os.Rename(disk+".gone", disk)))
-	n.Run()
-	require.Contains(t, erasePeople(t, n, 0), "purged 0 objects")
-	require.Empty(t, s.found(t, n))
-	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(), "crm")))
-}
-
-func TestEraseInACluster(t *testing.T) {
-	testenv.Part(t, "undo")
-	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
-	s := plant(t, c.Nodes[0])
-	deletePeople(t, c.Nodes[0])
-	s.requireErased(t, c.Nodes...)
-}
-
-func TestEraseNamesARemovedCoordinator(t *testing.T) {
-	testenv.Part(t, "undo")
-	t.Parallel()
-	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
-	leader, followers := c.Roles()
-	plant(t, leader)
-	removed, _ := harness.StatusOf(t, followers[0])
-	undoCLI(t, leader, 0, "raft", "remove", removed.Node)
-	deletePeople(t, leader)
-	require.Contains(t, erasePeople(t, leader, 8), removed.Node+": its coordinator is not a member")
-}
-
 func TestEraseNamesVersionsBehindADeleteMarker(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--soft-delete.period=off"}})
@@ -265,17 +213,7 @@ func TestEraseNamesVersionsBehindADeleteMarker(t *testing.T) {
 	require.Contains(t, erasePeople(t, n, 8), "1 versions of deleted keys")
 }
 
-// The node returns to a leader whose log no longer reaches back to its own.
-func TestEraseNamesANodeThatIsDown(t *testing.T) {
-	eraseWithout(t, func(n *harness.Node) { require.NoError(t, n.Stop()) }, (*harness.Node).Run)
-}
-
-func TestEraseNamesANodeThatHangs(t *testing.T) {
-	eraseWithout(t, (*harness.Node).Freeze, (*harness.Node).Thaw)
-}
-
 func eraseWithout(t *testing.T, leave, comeBack func(*harness.Node)) {
-	testenv.Part(t, "undo")
 	t.Parallel()
 	c := harness.StartCluster(t, 3, nil, "--ballast.size=1MiB")
 	_, followers := c.Roles()
@@ -290,171 +228,6 @@ func eraseWithout(t *testing.T, leave, comeBack func(*harness.Node)) {
 	require.Empty(t, s.found(t, c.Nodes...))
 	restartAll(t, c.Nodes)
 	require.True(t, maps.Equal(s.live, bodiesOf(t, down.AWS(harness.Retries), "crm")))
-	requireSound(t, n)
-}
-
-func TestEraseWithSeparateRoles(t *testing.T) {
-	testenv.Part(t, "undo")
-	t.Parallel()
-	f := harness.StartFleet(t, harness.Plan{Coordinators: 3, Volumes: 3, Gateways: 1})
-	n, hung := f.Gateways()[0], f.Volumes()[0]
-	s := plant(t, n)
-	deletePeople(t, n)
-	hung.Freeze()
-	require.Contains(t, erasePeople(t, n, 8), hung.Name+": nothing is erased: the node does not answer")
-	hung.Thaw()
-	harness.StatusShows(t, n, "a healthy store", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
-	require.Contains(t, erasePeople(t, n, 0), "3 coordinators and 3 volumes")
-	require.Empty(t, s.found(t, slices.Collect(maps.Values(f.Nodes))...))
-	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(harness.Retries), "crm")))
-}
-
-// Older nodes are named, and the format level stays.
-func TestEraseNamesAnOlderRelease(t *testing.T) {
-	testenv.Part(t, "undo")
-	t.Parallel()
-	c := harness.StartReleaseCluster(t, 3, "--ballast.size=1MiB")
-	upgrade := func(n *harness.Node) {
-		require.NoError(t, n.Stop())
-		n.SetRelease(false)
-		n.Run()
-	}
-	n := c.Nodes[0]
-	s := plant(t, n)
-	deletePeople(t, n)
-	upgrade(n)
-	upgrade(c.Nodes[1])
-	before, _ := harness.StatusOf(t, n)
-	erase := func(code int) string { return undoCLI(t, n, code, "undo", "purge", "crm", "--erase", "--yes") }
-	undoCLI(t, n, 0, "raft", "transfer", "n3")
-	require.Contains(t, erase(8), "nothing was purged")
-	undoCLI(t, n, 0, "raft", "transfer", "n1")
-	require.Contains(t, erase(8), "n3: nothing is erased, because its version")
-	upgrade(c.Nodes[2])
-	require.Contains(t, erase(8), "run minikv format raise")
-	after, _ := harness.StatusOf(t, n)
-	require.Equal(t, before.Level, after.Level)
-	undoCLI(t, n, 0, "format", "raise")
-	erase(0)
-	require.Empty(t, s.found(t, c.Nodes...))
-	require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(harness.Retries), "crm")))
-}
-
-func TestEraseNamesWhatStays(t *testing.T) {
-	testenv.Part(t, "undo")
-	var accepts atomic.Bool
-	accepts.Store(true)
-	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if !accepts.Load() {
-			w.WriteHeader(http.StatusServiceUnavailable)
-		}
-	}))
-	t.Cleanup(hook.Close)
-	n := startWithFiles(t, harness.Options{
-		Args: []string{"--reach.allow=127.0.0.1/32"},
-		Env:  map[string]string{"MINIKV_NOTIFY_TARGETS": fmt.Sprintf("[{name: hook, type: webhook, url: %q}]", hook.URL)},
-	})
-	s, c := plant(t, n), n.AWS()
-	undoCLI(t, n, 0, "snapshot", "add", "crm", "monthly")
-	makeBucket(t, c, "archive", nil)
-	_, err := c.CopyObject(t.Context(), &s3.CopyObjectInput{
-		Bucket: new("archive"), Key: new("copy"), CopySource: new("crm/people/" + s.markers["key of 100000 bytes"]),
-	})
-	require.NoError(t, err)
-	_, err = c.PutBucketNotificationConfiguration(t.Context(), &s3.PutBucketNotificationConfigurationInput{
-		Bucket: new("crm"), NotificationConfiguration: &types.NotificationConfiguration{QueueConfigurations: []types.QueueConfiguration{{
-			QueueArn: new("arn:minio:sqs::hook:webhook"), Events: []types.Event{"s3:ObjectRemoved:*"},
-		}}},
-	})
-	require.NoError(t, err)
-	accepts.Store(false)
-	deletePeople(t, n)
-
-	key, secret := addUser(t, n, "ann", "AdministratorAccess")
-	tenant := map[string]string{"MINIKV_ENDPOINT": n.REST, "MINIKV_ACCESS_KEY": key, "MINIKV_SECRET_KEY": secret}
-	refused := harness.Command(t, tenant, "undo", "purge", "crm", "--erase", "--yes")
-	require.Equal(t, 6, refused.Code)
-	require.Contains(t, refused.Err, "nothing was purged")
-	require.Equal(t, 5, strings.Count(undoCLI(t, n, 0, "undo", "ls", "crm"), "people/"))
-
-	old, lost := filepath.Join(n.Data, "coordinator.old-1"), filepath.Join(n.Data, "volume-1", "00000099.small.seg.lost.checked")
-	require.NoError(t, errors.Join(os.Mkdir(old, 0o700), os.WriteFile(lost, nil, 0o600)))
-	out := erasePeople(t, n, 8)
-	for _, text := range []string{"snapshots monthly", `"archive/copy" shares data`, "the change feed of crm", old, lost} {
-		require.Contains(t, out, text)
-	}
-	require.NoError(t, errors.Join(os.Remove(old), os.Remove(lost)))
-	accepts.Store(true)
-	harness.StatusShows(t, n, "the delivery", func(st ops.StatusAnswer) bool { return st.BucketWorkers[0].LagChanges == 0 })
-	undoCLI(t, n, 0, "snapshot", "rm", "crm", "monthly")
-	require.Contains(t, erasePeople(t, n, 8), `"archive/copy" shares data`)
-	require.Len(t, harness.Get(t, c, "archive", "copy"), 100_000)
-
-	removeBucket(t, c, "archive")
-	undoCLI(t, n, 0, "undo", "purge", "archive", "--erase", "--yes")
-	require.Contains(t, undoCLI(t, n, 3, "undo", "purge", "archive", "--erase", "--yes"), "add --gone")
-	require.Contains(t, undoCLI(t, n, 0, "undo", "purge", "archive", "--erase", "--gone", "--yes"), "there is no bucket archive")
-	require.Empty(t, s.found(t, n))
-}
-
-// A download that has begun gets all its bytes.
-func TestEraseWaitsForReads(t *testing.T) {
-	testenv.Part(t, "undo")
-	n := startWithFiles(t, harness.Options{})
-	s, c := &secrets{markers: map[string]string{}}, n.AWS()
-	body := s.body("body", 64<<20)
-	makeBucket(t, c, "crm", map[string]string{"people/1": string(body)})
-	download, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: new("crm"), Key: new("people/1")})
-	require.NoError(t, err)
-	deletePeople(t, n)
-	require.Contains(t, erasePeople(t, n, 8), "a long download is in progress")
-	var got bytes.Buffer
-	_, err = got.ReadFrom(download.Body)
-	require.NoError(t, errors.Join(err, download.Body.Close()))
-	require.True(t, bytes.Equal(body, got.Bytes()))
-	erasePeople(t, n, 0)
-	require.Empty(t, s.found(t, n))
-}
-
-func TestEraseRefusesAPausedStore(t *testing.T) {
-	testenv.Part(t, "undo")
-	n := startWithFiles(t, harness.Options{})
-	s, file := plant(t, n), filepath.Join(t.TempDir(), "backup")
-	deletePeople(t, n)
-	undoCLI(t, n, 0, "backup", file)
-	require.NoError(t, n.Stop())
-	require.NoError(t, os.RemoveAll(filepath.Join(n.Data, "coordinator")))
-	undoCLI(t, n, 0, "restore", file, "--data", n.Data)
-	n.Run()
-	require.Regexp(t, "nothing was purged.*minikv resume", erasePeople(t, n, 8))
-	require.Contains(t, s.found(t, n), "part")
-	undoCLI(t, n, 0, "resume")
-	undoCLI(t, n, 0, "undo", "purge", "--all", "--erase", "--yes")
-	require.Empty(t, s.found(t, n))
-}
-
-// The server is killed when each step of an erasure has left its first file.
-func TestEraseSurvivesACrash(t *testing.T) {
-	testenv.Part(t, "undo")
-	n := startWithFiles(t, harness.Options{})
-	s := plant(t, n)
-	deletePeople(t, n)
-	for _, pattern := range []string{"log/*.wal", "state/*", "snapshots/*"} {
-		list := func() []string {
-			names, _ := filepath.Glob(filepath.Join(n.Data, "coordinator", pattern))
-			return names
-		}
-		before := list()
-		var wg sync.WaitGroup
-		wg.Go(func() { n.CLI(t, "undo", "purge", "crm/people/", "--erase", "--yes") })
-		require.Eventually(t, func() bool { return !slices.Equal(before, list()) }, time.Minute, time.Millisecond)
-		n.Kill()
-		wg.Wait()
-		n.Run()
-		require.True(t, maps.Equal(s.live, bodiesOf(t, n.AWS(), "crm")))
-	}
-	erasePeople(t, n, 0)
-	require.Empty(t, s.found(t, n))
 	requireSound(t, n)
 }
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package operations
 
 import (
@@ -15,7 +17,6 @@ import (
 	"minikv/e2e/harness"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 func putPolicyFor(t *testing.T, c *s3.Client, bucket, effect, action string) {
@@ -275,38 +276,4 @@ func TestRestoreThatMatchesNoChange(t *testing.T) {
 	require.Equal(t, []string{"by-app", "by-rule"}, harness.ListKeys(t, c, "photos"))
 	undoCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--user", "root", "--yes")
 	require.Equal(t, []string{"by-app", "by-root", "by-rule"}, harness.ListKeys(t, c, "photos"))
-}
-
-// A store of the last release has not recorded who changed its configuration, and says so.
-func TestUndoOfTheConfigurationInAnUpgradedStore(t *testing.T) {
-	testenv.Part(t, "undo")
-	t.Parallel()
-	n := harness.Start(t, harness.Options{Release: true})
-	c := n.AWS(harness.Retries)
-	key, secret := addUser(t, n, "app", "readwrite")
-	leaked := n.AWSAs(key, secret, harness.Retries)
-	makeBucket(t, c, "photos", map[string]string{"a": "a"})
-	makeBucket(t, c, "plain", map[string]string{"a": "a"})
-	then := nextSecond(t)
-	putExpiry(t, leaked, "photos", 1)
-	deleteAll(t, leaked, "photos", "a")
-	deleteAll(t, leaked, "plain", "a")
-	require.NoError(t, n.Stop())
-	n.SetRelease(false)
-	n.Run()
-
-	require.Contains(t, n.Ask(t, "undo", "purge", "photos/a", "--yes").Err, "format raise")
-	undoCLI(t, n, 0, "undo", "restore", "plain", "--to", then, "--key", key, "--yes")
-	require.Empty(t, configOf(t, c, object.Alias("plain", then)))
-	for range 2 { // also after the raise, for a moment before it
-		require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "photos", "--to", then, "--key", key, "--yes"), "not reverted: the setting configuration")
-		_, err := c.GetBucketLifecycleConfiguration(t.Context(), &s3.GetBucketLifecycleConfigurationInput{Bucket: new(object.Alias("photos", then))})
-		harness.RequireStatus(t, err, http.StatusNotFound, "NoSuchBucket")
-		undoCLI(t, n, 0, "format", "raise")
-	}
-	then = nextSecond(t)
-	putExpiry(t, leaked, "photos", 2)
-	undoCLI(t, n, 0, "undo", "restore", "photos", "--to", then, "--key", key, "--yes")
-	require.Equal(t, "1d", configOf(t, c, "photos"))
-	requireSound(t, n)
 }

@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package operations
 
 import (
@@ -12,7 +14,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // addAccount creates an account, and returns a client of its root user.
@@ -36,8 +37,9 @@ func keptOf(t *testing.T, n *harness.Node, bucket string) ops.BucketState {
 }
 
 // Neither copies nor overwrites in one account cost another its history.
+//
+//ci:part undo
 func TestUndoSurvivesFloodsOfOtherAccounts(t *testing.T) {
-	testenv.Part(t, "undo")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--soft-delete.limit=1MiB"}})
 	tenant, c, scratch, body := addAccount(t, n, "tenant"), n.AWS(), n.Bucket(t), string(harness.Noise(1, 200<<10))
@@ -57,8 +59,9 @@ func TestUndoSurvivesFloodsOfOtherAccounts(t *testing.T) {
 }
 
 // While writes work, a full disk costs no history, also if it is the leader's.
+//
+//ci:part undo
 func TestUndoSurvivesOneFullNode(t *testing.T) {
-	testenv.Part(t, "undo")
 	t.Parallel()
 	cluster := harness.StartCluster(t, 3, nil)
 	full, others := cluster.Roles()
@@ -85,8 +88,9 @@ func TestUndoSurvivesOneFullNode(t *testing.T) {
 }
 
 // A restored store keeps the data of its history until it is resumed: another backup may need it.
+//
+//ci:part undo
 func TestUndoWaitsForResume(t *testing.T) {
-	testenv.Part(t, "undo")
 	t.Parallel()
 	n := harness.Start(t, harness.Options{Args: []string{"--queue.delay=1s"}})
 	c, body, dir := n.AWS(harness.Retries), string(harness.ForVolumes("cat")), t.TempDir()
@@ -118,8 +122,9 @@ func TestUndoWaitsForResume(t *testing.T) {
 }
 
 // The deleted bucket of a removed account does not return, in a new store and in an upgraded one.
+//
+//ci:part undo
 func TestUndoNeedsTheOwner(t *testing.T) {
-	testenv.Part(t, "undo")
 	t.Parallel()
 	for _, upgraded := range []bool{false, true} {
 		n := harness.Start(t, harness.Options{Release: upgraded})

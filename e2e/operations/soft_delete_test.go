@@ -1,3 +1,5 @@
+//go:build e2e
+
 package operations
 
 import (
@@ -17,7 +19,6 @@ import (
 	"minikv/e2e/harness"
 	"minikv/internal/object"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // nextSecond waits for a second to begin, and returns it as an alias names it.
@@ -171,26 +172,6 @@ func TestUndeleteSnapshotAndPurge(t *testing.T) {
 	requireSound(t, n)
 }
 
-// Above the space limit, deletes push nothing out, and writes as much as they add.
-func TestUndoSpaceLimit(t *testing.T) {
-	testenv.Part(t, "undo")
-	t.Parallel()
-	n := harness.Start(t, harness.Options{Args: []string{"--soft-delete.limit=20KiB"}})
-	bucket, c, body := n.Bucket(t), n.AWS(), strings.Repeat("x", 10<<10)
-	for i := range 8 {
-		putAll(t, c, bucket, map[string]string{fmt.Sprint(i): body})
-	}
-	deleteAll(t, c, bucket, strings.Fields("0 1 2 3 4 5 6 7")...)
-	nextSecond(t)
-	nextSecond(t) // the leader has looked
-	require.EqualValues(t, 8, undoJSON[ops.UndoStatusAnswer](t, n, "undo", "status", bucket).Buckets[0].Objects)
-	putAll(t, c, bucket, map[string]string{"new": body + body + body})
-	st := harness.StatusShows(t, n, "a shorter period", func(st ops.StatusAnswer) bool { return st.SoftDelete != nil && st.SoftDelete.Shortened == 1 })
-	require.Contains(t, strings.Join(st.Notes, "\n"), "cut the soft delete period")
-	require.Contains(t, undoCLI(t, n, 0, "undelete", bucket, "--yes"), "lack of space has pushed out")
-	require.Equal(t, strings.Fields("3 4 5 6 7 new"), harness.ListKeys(t, c, bucket))
-}
-
 // putMany writes numbered objects to the bucket of the REST API.
 func putMany(t *testing.T, n *harness.Node, objects int) {
 	const batch = 1000
@@ -236,22 +217,8 @@ func requireMassRestored(t *testing.T, n *harness.Node, objects int, job ops.Res
 	require.Equal(t, "later", string(harness.Get(t, c, "mass", "0001001")))
 }
 
-func TestMassRestoreIsFasterThanTheDeletes(t *testing.T) {
-	testenv.Part(t, "undo")
-	const objects = 300_000
-	n := harness.Start(t, harness.Options{Args: []string{"--rest-bucket=mass"}})
-	key, then, deletes := massDelete(t, n, objects)
-	began := time.Now()
-	a := undoJSON[ops.RestoreJobs](t, n, "undo", "restore", "mass", "--to", then, "--key", key, "--yes")
-	took := time.Since(began)
-	t.Logf("the deletes took %v, and the restore %v", deletes, took)
-	require.Less(t, took, deletes)
-	requireMassRestored(t, n, objects, a.Jobs[0])
-}
-
 // The leader, which runs the job, is killed while a quota holds the job at its middle.
 func TestMassRestoreSurvivesTheLeader(t *testing.T) {
-	testenv.Part(t, "undo")
 	const objects = 30_000
 	leader, followers := harness.StartCluster(t, 3, nil, "--rest-bucket=mass").Roles()
 	n := followers[0]

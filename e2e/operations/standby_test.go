@@ -1,3 +1,5 @@
+//go:build e2e
+
 package operations
 
 import (
@@ -18,7 +20,6 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 var drBucket = aws.String("photos")
@@ -115,7 +116,6 @@ func drVersions(t *testing.T, n *harness.Node, bucket string) map[string]string 
 
 // I19: two sites of three nodes change places twice under load, and then one of them fails.
 func TestStandbySitesFailOver(t *testing.T) {
-	testenv.Part(t, "standby")
 	a, b := harness.StartCluster(t, 3, nil, "--reach.allow", "127.0.0.0/8"), harness.StartCluster(t, 3, nil, "--reach.allow", "127.0.0.0/8")
 	replicate := func(site *harness.Cluster, args ...string) string {
 		t.Helper()

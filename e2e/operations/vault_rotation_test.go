@@ -1,3 +1,5 @@
+//go:build e2e
+
 package operations
 
 import (
@@ -21,7 +23,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
 )
 
 // startTransit starts a transit engine with the token "token": that of a Vault binary, or the mock
@@ -62,11 +63,7 @@ func startTransit(t *testing.T, binary string) (url string, do func(path, body s
 // the ring, and each account has its own keys. The store reaches the Vault through a standby node.
 func TestVaultRotationAndAccounts(t *testing.T) {
 	t.Parallel()
-	t.Run("mock", func(t *testing.T) { testVaultRotation(t, "") })
-	t.Run("vault", func(t *testing.T) {
-		testenv.Part(t, "vault")
-		testVaultRotation(t, testenv.Need(t, "vault"))
-	})
+	testVaultRotation(t, "")
 }
 
 func testVaultRotation(t *testing.T, binary string) {

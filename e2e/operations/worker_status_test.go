@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package operations
 
 import (
@@ -15,13 +17,13 @@ import (
 
 	"minikv/e2e/harness"
 	"minikv/internal/ops"
-	"minikv/internal/testenv"
 )
 
 // I18: a target that refuses changes degrades the store until they are skipped. Changes that exceed
 // the limits of the feed are counted as lost, until that is acknowledged.
+//
+//ci:part watch
 func TestWorkersShowFailuresAndLosses(t *testing.T) {
-	testenv.Part(t, "watch")
 	var taken sync.Map
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package s3
 
 import (
@@ -41,6 +43,7 @@ var awkwardKeys = []string{
 	strings.Repeat("k", 1024), "new\nline", "<xml>&amp;</xml>", "trailing ", " leading",
 }
 
+//ci:part tiers
 func TestAWSSDKRoundTrips(t *testing.T) {
 	t.Parallel()
 	bothTransports(t, func(t *testing.T, n *harness.Node) {
@@ -83,6 +86,7 @@ func TestAWSSDKRoundTrips(t *testing.T) {
 	})
 }
 
+//ci:part tiers
 func TestAWSSDKLargeOverTLS(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{TLS: true})
@@ -96,6 +100,7 @@ func TestAWSSDKLargeOverTLS(t *testing.T) {
 	require.True(t, bytes.Equal(body, harness.Get(t, c, bucket, "big")))
 }
 
+//ci:part tiers
 func TestAWSSDKStreamsOfUnknownLength(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{TLS: true})
@@ -111,6 +116,7 @@ func TestAWSSDKStreamsOfUnknownLength(t *testing.T) {
 	require.True(t, bytes.Equal(body, w.Bytes()))
 }
 
+//ci:part tiers
 func TestAWSSDKChecksums(t *testing.T) {
 	t.Parallel()
 	bothTransports(t, func(t *testing.T, n *harness.Node) {
@@ -136,6 +142,7 @@ func TestAWSSDKChecksums(t *testing.T) {
 	})
 }
 
+//ci:part tiers
 func TestAWSSDKConditions(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -184,6 +191,7 @@ func TestAWSSDKConditions(t *testing.T) {
 	require.Equal(t, 1, won)
 }
 
+//ci:part tiers
 func TestAWSSDKMultipart(t *testing.T) {
 	t.Parallel()
 	bothTransports(t, func(t *testing.T, n *harness.Node) {
@@ -241,6 +249,7 @@ func TestAWSSDKMultipart(t *testing.T) {
 	})
 }
 
+//ci:part tiers
 func TestAWSSDKDeleteObjectsAndTags(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -269,6 +278,7 @@ func TestAWSSDKDeleteObjectsAndTags(t *testing.T) {
 	harness.RequireStatus(t, err, 404, "")
 }
 
+//ci:part tiers
 func TestUsersAreAccountsOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	cfg := harness.WriteConfig(t, `
@@ -307,6 +317,7 @@ users:
 	harness.RequireStatus(t, err, 403, "InvalidAccessKeyId")
 }
 
+//ci:part tiers
 func TestPresignedURLs(t *testing.T) {
 	t.Parallel()
 	bothTransports(t, func(t *testing.T, n *harness.Node) {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package s3
 
 import (
@@ -48,6 +50,8 @@ const slowSize = 6 << 20
 
 // What happens to a bucket, an upload or a part while a body is under way decides about
 // the write when it ends.
+//
+//ci:part tiers
 func TestS3APIThingsChangeUnderAnUpload(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -88,6 +92,8 @@ func TestS3APIThingsChangeUnderAnUpload(t *testing.T) {
 }
 
 // A read that has begun gives the object as it was, whatever becomes of its key.
+//
+//ci:part tiers
 func TestS3APIReadsOutliveTheirKey(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package s3
 
 import (
@@ -14,6 +16,8 @@ import (
 
 // A copy in place must change something, or name a storage class (be it the one there is), or a
 // checksum.
+//
+//ci:part tiers
 func TestS3APICopyInPlace(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -54,6 +58,8 @@ func TestS3APICopyInPlace(t *testing.T) {
 
 // The SDK sends a CRC32 with every part and gives it back to the caller, who may name it in the
 // complete of an upload that was created without an algorithm.
+//
+//ci:part tiers
 func TestS3APICompleteNamesChecksumsOfItsOwnAccord(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -74,6 +80,8 @@ func TestS3APICompleteNamesChecksumsOfItsOwnAccord(t *testing.T) {
 }
 
 // Clients that begin with an empty continuation token get the first page, and their token back.
+//
+//ci:part tiers
 func TestS3APIEmptyContinuationToken(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -97,6 +105,8 @@ func TestS3APIEmptyContinuationToken(t *testing.T) {
 
 // A part whose checksum is of another algorithm than its upload's is refused; an upload that named
 // none takes what SDKs send of their own accord.
+//
+//ci:part tiers
 func TestS3APIChecksumOfAPart(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package s3
 
 import (
@@ -38,6 +40,8 @@ func ask(t *testing.T, n *harness.Node, method, target, body string, header ...s
 }
 
 // A 412 names the condition that is false, also when there are some on both sides of a copy.
+//
+//ci:part tiers
 func TestS3APIFalseConditionIsNamed(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -77,6 +81,8 @@ func TestS3APIFalseConditionIsNamed(t *testing.T) {
 // without the number of parts.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/checking-object-integrity-upload.html
+//
+//ci:part tiers
 func TestS3APIChecksumOfACopyOfParts(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -120,6 +126,8 @@ func TestS3APIChecksumOfACopyOfParts(t *testing.T) {
 }
 
 // A complete that is refused for one of its parts says which, as S3 does.
+//
+//ci:part tiers
 func TestS3APIRefusedPartIsNamed(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

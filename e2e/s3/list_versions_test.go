@@ -1,3 +1,5 @@
+//go:build e2e
+
 package s3
 
 import (
@@ -48,6 +50,7 @@ func versionRows(t *testing.T, c *s3.Client, in *s3.ListObjectVersionsInput) (ou
 	return out, pages
 }
 
+//ci:part tiers
 func TestS3APIVersionsPaging(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -75,6 +78,7 @@ func TestS3APIVersionsPaging(t *testing.T) {
 	}
 }
 
+//ci:part tiers
 func TestS3APIVersionsDetails(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})
@@ -124,6 +128,8 @@ func TestS3APIVersionsDetails(t *testing.T) {
 
 // Clean-up tools list versions and delete what they saw, page by page, with the version
 // ids they were given.
+//
+//ci:part tiers
 func TestS3APIVersionsEmptyBucket(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, harness.Options{})

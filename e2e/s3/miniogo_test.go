@@ -1,3 +1,5 @@
+//go:build e2e
+
 package s3
 
 import (
@@ -17,6 +19,7 @@ import (
 	"minikv/e2e/harness"
 )
 
+//ci:part tiers
 func TestMinioGo(t *testing.T) {
 	t.Parallel()
 	bothTransports(t, func(t *testing.T, n *harness.Node) {

@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package s3
 
 import (
@@ -25,8 +27,9 @@ import (
 
 // TestOpenTofu applies a bucket module with the real AWS provider, configured as
 // docs/guides/terraform.md says. A second plan is empty, and destroy leaves nothing.
+//
+//ci:part terraform
 func TestOpenTofu(t *testing.T) {
-	testenv.Part(t, "terraform")
 	binary, err := filepath.EvalSymlinks(testenv.Need(t, "tofu"))
 	require.NoError(t, err)
 	plugins := filepath.Join(filepath.Dir(binary), "..", "plugins")

@@ -1,10 +1,11 @@
+//go:build long
+
 package s3api
 
 import (
 	"bufio"
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -125,49 +126,6 @@ const (
 	largest   = 10000 * partMax // 48.8 TiB
 	blobBytes = 4 << 20
 )
-
-var largestObject = flag.Bool("largest", false, "send a part of 5 GiB and make the largest object of it")
-
-// TestLargestObject: 10,000 parts of 5 GiB become one object of 48.8 TiB, through the front door,
-// the coordinator and a volume that discards. One part's bytes are really sent; the others are
-// copies of it, which move none.
-func TestLargestObject(t *testing.T) {
-	if !*largestObject {
-		t.Skip("slow: run .ci/run full limits")
-	}
-	v := &discardingVolume{pattern: noise(9, blobBytes), lengths: map[object.BlobID]int{}}
-	p := inproc.StartWithVolume(t, v)
-	c, b := p.Bucket()
-	began := time.Now()
-	src := harness.NewUpload(t, c, b, "src")
-	etag := putPattern(p, "/bucket/src?partNumber=1&uploadId="+*src.ID, partMax, v.pattern)
-	src.Parts = []types.CompletedPart{{PartNumber: aws.Int32(1), ETag: &etag}}
-	_, err := src.Complete()
-	require.NoError(t, err)
-	require.Len(t, v.lengths, int(partMax/blobBytes))
-
-	t.Logf("5 GiB sent: %v", time.Since(began).Round(time.Millisecond))
-	u := harness.NewUpload(t, c, b, "largest")
-	u.Parts = make([]types.CompletedPart, 10000)
-	copyAll(t, u, etag)
-	t.Logf("10,000 parts: %v", time.Since(began).Round(time.Millisecond))
-	require.Zero(t, v.read.Load(), "a recorded part is copied without being read")
-	require.Len(t, v.lengths, int(partMax/blobBytes), "and without being written")
-
-	_, err = u.Complete(func(in *s3.CompleteMultipartUploadInput) { in.MpuObjectSize = aws.Int64(largest - 1) })
-	requireStatus(t, err, 400, "InvalidRequest")
-	u.Parts = append(u.Parts, types.CompletedPart{PartNumber: aws.Int32(10001), ETag: &etag})
-	_, err = u.Complete()
-	requireStatus(t, err, 400, "MalformedXML")
-	u.Parts = u.Parts[:10000]
-	out, err := u.Complete(func(in *s3.CompleteMultipartUploadInput) { in.MpuObjectSize = aws.Int64(largest) })
-	require.NoError(t, err)
-	require.True(t, strings.HasSuffix(*out.ETag, `-10000"`), *out.ETag)
-	t.Logf("completed: %v", time.Since(began).Round(time.Millisecond))
-	checkLargest(t, c, b, v.pattern, *out.ETag)
-	checkTooLarge(t, p, c, b, v.pattern)
-	checkUnsizedTooLarge(t, p, c, b, v.pattern)
-}
 
 // checkUnsizedTooLarge: a body without a length is refused at the first byte too many, and
 // nothing of it is stored.
@@ -302,4 +260,44 @@ func checkTooLarge(t *testing.T, p *inproc.Store, c *s3.Client, b *string, patte
 	}
 	_, err = u.Complete()
 	requireStatus(t, err, 400, "EntityTooSmall")
+}
+
+// TestLargestObject: 10,000 parts of 5 GiB become one object of 48.8 TiB, through the front door,
+// the coordinator and a volume that discards. One part's bytes are really sent; the others are
+// copies of it, which move none.
+//
+//ci:part limits
+func TestLargestObject(t *testing.T) {
+	v := &discardingVolume{pattern: noise(9, blobBytes), lengths: map[object.BlobID]int{}}
+	p := inproc.StartWithVolume(t, v)
+	c, b := p.Bucket()
+	began := time.Now()
+	src := harness.NewUpload(t, c, b, "src")
+	etag := putPattern(p, "/bucket/src?partNumber=1&uploadId="+*src.ID, partMax, v.pattern)
+	src.Parts = []types.CompletedPart{{PartNumber: aws.Int32(1), ETag: &etag}}
+	_, err := src.Complete()
+	require.NoError(t, err)
+	require.Len(t, v.lengths, int(partMax/blobBytes))
+
+	t.Logf("5 GiB sent: %v", time.Since(began).Round(time.Millisecond))
+	u := harness.NewUpload(t, c, b, "largest")
+	u.Parts = make([]types.CompletedPart, 10000)
+	copyAll(t, u, etag)
+	t.Logf("10,000 parts: %v", time.Since(began).Round(time.Millisecond))
+	require.Zero(t, v.read.Load(), "a recorded part is copied without being read")
+	require.Len(t, v.lengths, int(partMax/blobBytes), "and without being written")
+
+	_, err = u.Complete(func(in *s3.CompleteMultipartUploadInput) { in.MpuObjectSize = aws.Int64(largest - 1) })
+	requireStatus(t, err, 400, "InvalidRequest")
+	u.Parts = append(u.Parts, types.CompletedPart{PartNumber: aws.Int32(10001), ETag: &etag})
+	_, err = u.Complete()
+	requireStatus(t, err, 400, "MalformedXML")
+	u.Parts = u.Parts[:10000]
+	out, err := u.Complete(func(in *s3.CompleteMultipartUploadInput) { in.MpuObjectSize = aws.Int64(largest) })
+	require.NoError(t, err)
+	require.True(t, strings.HasSuffix(*out.ETag, `-10000"`), *out.ETag)
+	t.Logf("completed: %v", time.Since(began).Round(time.Millisecond))
+	checkLargest(t, c, b, v.pattern, *out.ETag)
+	checkTooLarge(t, p, c, b, v.pattern)
+	checkUnsizedTooLarge(t, p, c, b, v.pattern)
 }

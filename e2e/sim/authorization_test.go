@@ -24,6 +24,8 @@ import (
 // (coordinator/meta, bucket) and that documents are kept by (gateway/objects, revisionOf), the look
 // at how old a caller's copy is (staleCaller), and that a new leader answers no read before it has
 // applied all that the last one had (coordinator/consensus, leading).
+//
+//ci:part simulated
 func TestSimulatedAccessBinds(t *testing.T) {
 	t.Parallel()
 	seed := *simSeed

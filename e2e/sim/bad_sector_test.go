@@ -20,6 +20,8 @@ import (
 // TestSimulatedBadSector (I29): while one coordinator is away, the two others acknowledge writes
 // and lose their power. A sector of any file of one of them goes bad. If it starts, it may elect
 // the one that was away, and no write may be lost.
+//
+//ci:part simulated
 func TestSimulatedBadSector(t *testing.T) {
 	t.Parallel()
 	seed := *simSeed

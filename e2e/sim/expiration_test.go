@@ -26,6 +26,8 @@ const simDay = 2 * time.Second
 // TestSimulatedExpiry: clients overwrite objects and take off the tag by which they expire,
 // while leaders fall and others go on with the walk. What was written or untagged anew
 // stays, all else goes.
+//
+//ci:part simulated
 func TestSimulatedExpiry(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -24,6 +24,8 @@ const simVault = object.Bucket("vault")
 
 // TestSimulatedLocks: legal holds race with deletes of the same version and with lifecycle, while
 // nodes fall. A version whose hold was acknowledged stays, all others go.
+//
+//ci:part simulated
 func TestSimulatedLocks(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

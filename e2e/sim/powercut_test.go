@@ -137,6 +137,8 @@ const powercutBucket = object.Bucket("cuts")
 // points of a run and with each survival rule. Every acknowledged write is there, byte for
 // byte; what was not acknowledged is there whole or not at all (I1, I3, I7, I9), and the
 // listing tells the same.
+//
+//ci:part powercuts
 func TestPowerCuts(t *testing.T) {
 	cuts := recordCuts(t)
 	t.Logf("%d clones", len(cuts))

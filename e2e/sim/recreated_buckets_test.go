@@ -73,6 +73,8 @@ func (r *rebirths) now() (steps int, buried map[string]bool) {
 // TestSimulatedBucketsThatAreMadeAnew: a gateway deletes a bucket and makes it again while others
 // read, list and write. Whoever reads after that was acknowledged sees it (I2), and who writes by a
 // row of a moment ago never writes into a later bucket of the name.
+//
+//ci:part simulated
 func TestSimulatedBucketsThatAreMadeAnew(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -30,6 +30,8 @@ func (a simActor) Actor() string { return string(a) }
 
 // TestSimulatedRestores: while nodes fall and the leader trims, each client wrecks keys of its own,
 // reads them as they were (I20), and restores them while another caller writes one of them (I21).
+//
+//ci:part simulated
 func TestSimulatedRestores(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -23,6 +23,8 @@ const (
 // TestSimulatedFolderPutBack: while one coordinator is away, another one's folder is put back from
 // a copy, and these two may go on without the third. An acknowledged write is there, or it was
 // acknowledged since the copy and a coordinator says that such are lost. States are never mixed.
+//
+//ci:part simulated
 func TestSimulatedFolderPutBack(t *testing.T) {
 	t.Parallel()
 	seed := *simSeed

@@ -5,11 +5,9 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -22,7 +20,6 @@ import (
 	hist "minikv/e2e/history"
 	"minikv/internal/layout"
 	"minikv/internal/object"
-	"minikv/internal/testenv"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 	"minikv/volume"
@@ -33,28 +30,6 @@ const (
 	codedHistories = 4 // of one cluster; each loses a disk, and the last one two
 	codedMend      = 10 * time.Minute
 )
-
-// TestSimulatedStripes is TestSimulated on three nodes with three volumes each and a 4+2 pool. In
-// each history a disk is also wiped, or lost and replaced. The last one begins with the loss of two
-// replicas of a shard. Every published stripe was complete (I23), and repair and rebuilds make the
-// store whole again.
-func TestSimulatedStripes(t *testing.T) {
-	testenv.Part(t, "pools")
-	t.Parallel()
-	seed := *simSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	for n := 0; n < *simHistories; n += simPerCluster {
-		t.Run(fmt.Sprintf("seed-%d", seed+uint64(n)), func(t *testing.T) {
-			var recorded []*hist.History
-			synctest.Test(t, func(t *testing.T) { recorded = codedCluster(t, seed+uint64(n)) })
-			for i, h := range recorded {
-				require.NoError(t, hist.Check(h, 0), "history %d", i)
-			}
-		})
-	}
-}
 
 func codedCluster(t *testing.T, seed uint64) (recorded []*hist.History) {
 	s := openSim(t, seed, func(s *sim) {

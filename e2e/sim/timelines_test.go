@@ -23,6 +23,8 @@ import (
 // TestSimulatedTimelines: elections, power cuts and snapshots that travel never look like a
 // rollback (I34). Meanwhile the coordinators rewrite their files as in an erasure, which must lose
 // no acknowledged write (I1).
+//
+//ci:part simulated
 func TestSimulatedTimelines(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -34,6 +34,8 @@ type pastVersion struct {
 
 // TestSimulatedVersions: each client writes, deletes and removes versions of keys of its own
 // through all gateways, while nodes fall, and finds what a list in memory says.
+//
+//ci:part simulated
 func TestSimulatedVersions(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -102,6 +102,8 @@ func (w *simWatcher) read(ctx context.Context, client *http.Client, follow bool)
 
 // TestSimulatedWatchers: while nodes fail, watchers move from gateway to gateway. Each sees every
 // change once, in one order, and those changes add up to the bucket (I17).
+//
+//ci:part simulated
 func TestSimulatedWatchers(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

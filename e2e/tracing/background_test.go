@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package tracing
 
 import (
@@ -15,12 +17,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
-	"minikv/internal/testenv"
 )
 
 // TestBackgroundWorkHasItsOwnTraces: staging, repair, shard moves and lifecycle rules.
+//
+//ci:part tracing
 func TestBackgroundWorkHasItsOwnTraces(t *testing.T) {
-	testenv.Part(t, "tracing")
 	r := startReceiver(t)
 	f := harness.StartFleet(t, harness.Plan{Nodes: 3, Args: []string{"--lifecycle.day", "1s"}, Change: func(_ string, o *harness.Options) {
 		maps.Copy(o.Env, r.environment("grpc"))

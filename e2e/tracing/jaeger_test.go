@@ -1,3 +1,5 @@
+//go:build e2e && long
+
 package tracing
 
 import (
@@ -18,12 +20,6 @@ import (
 	"minikv/e2e/harness"
 	"minikv/internal/testenv"
 )
-
-// TestJaeger is TestCluster with a real Jaeger, which e2e/jaeger builds.
-func TestJaeger(t *testing.T) {
-	testenv.Part(t, "jaeger")
-	checkCluster(t, startJaeger(t))
-}
 
 // jaegerConfig has only OTLP, storage in memory and queries. Jaeger's own metrics are off.
 const jaegerConfig = `
@@ -127,4 +123,11 @@ func (j *jaeger) trace(id string) (all spans, err error) {
 		}
 	}
 	return all, nil
+}
+
+// TestJaeger is TestCluster with a real Jaeger, which e2e/jaeger builds.
+//
+//ci:part jaeger
+func TestJaeger(t *testing.T) {
+	checkCluster(t, startJaeger(t))
 }

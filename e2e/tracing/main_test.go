@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package tracing tests the OpenTelemetry spans of the real binary, with a collector inside the
 // test and with Jaeger.
 package tracing

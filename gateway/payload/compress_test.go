@@ -16,7 +16,6 @@ import (
 	"minikv/gateway/seal"
 	"minikv/internal/errs"
 	"minikv/internal/object"
-	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -102,24 +101,6 @@ func TestARangeReadsOnlyItsFrames(t *testing.T) {
 	requireRange(t, s, run, b, 9*frameLen+5, 1000)
 	require.LessOrEqual(t, calls.Load(), int64(3))
 	require.Less(t, read.Load(), int64(frameLen))
-}
-
-// The offsets of more frames than are read at once.
-func TestALongCompressedBody(t *testing.T) {
-	testenv.Part(t, "stripes")
-	const size = (offsetsMax + 10) * frameLen
-	s := codedStore(t, newCluster(1, 1, 4, 4<<20), Options{})
-	w, err := s.Write(context.Background(), io.LimitReader(&numbered{}, size), WriteOptions{Size: size, Compress: true})
-	require.NoError(t, err)
-	r, err := s.NewReader(context.Background(), OneSlice(confirmedRun(t, s, w), 0, size), size, ReadOptions{})
-	require.NoError(t, err)
-	defer r.Close()
-	buf := make([]byte, frameLen)
-	for number := range size / frameLen {
-		_, err := io.ReadFull(r, buf)
-		require.NoError(t, err)
-		require.Equal(t, byte(number), buf[0])
-	}
 }
 
 // numbered gives zeros, but for the number of each frame in its first byte.

@@ -21,7 +21,6 @@ import (
 	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/internal/stripe"
-	"minikv/internal/testenv"
 	"minikv/proto/metapb"
 )
 
@@ -196,11 +195,6 @@ func borders(run *metapb.Run, code object.Code) []int {
 
 // I10, I23, I24.
 func TestEverySubsetOfLostPieces(t *testing.T) { everySubset(t, false) }
-
-func TestEverySubsetOfLostPiecesAtEveryBorder(t *testing.T) {
-	testenv.Part(t, "stripes")
-	everySubset(t, true)
-}
 
 // everySubset reads a stripe with each subset of up to m+1 slots lost. Unless all is set, the
 // subsets of the widest code take turns with the kinds of loss, and all subsets with the borders.

@@ -33,6 +33,8 @@ type cut struct {
 // come back, are added and removed, and in which the process crashes and stops. A start with each
 // subset of the disks then has every acknowledged write and the key, or refuses. Where no disk was
 // out of use, any one may be lost. Use -crash.every 1 for every write.
+//
+//ci:part mirror
 func TestPowerCuts(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // each start allocates more than stays alive
 	for _, disks := range []int{2, 3, 4} {

@@ -173,16 +173,19 @@ func (b *backend) openOperations() {
 	p := admin.Parts{
 		Config: b.cfg, View: b, Volumes: b.care(), Coordinator: b.coord, Jobs: b.about.monitor.Jobs,
 		Disks: allDisks{own: b.about.disks, name: name, others: b.peers}, Layout: b.volumes, Erasers: b.eraser(),
-		Notes: func(ctx context.Context, st *ops.StatusAnswer) {
-			if g := b.gateway.Load(); g != nil {
-				g.AddStatusNotes(ctx, st)
-			}
-		},
+		Notes: b,
 	}
 	if !b.alone() {
 		p.Remote, p.Scrubs = b.remote, b
 	}
 	b.operations = admin.New(p)
+}
+
+// AddStatusNotes implements admin.StatusNotes.
+func (b *backend) AddStatusNotes(ctx context.Context, st *ops.StatusAnswer) {
+	if g := b.gateway.Load(); g != nil {
+		g.AddStatusNotes(ctx, st)
+	}
 }
 
 // setVolumes replaces the open volumes of this node. One goroutine at a time calls it.

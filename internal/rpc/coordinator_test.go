@@ -123,34 +123,6 @@ func TestOfTwoLeadersTheNewerIsAsked(t *testing.T) {
 	require.Equal(t, "new", leader)
 }
 
-// TestAFrozenCoordinatorDelaysLittle: it takes connections, as its kernel does, and never answers.
-func TestAFrozenCoordinatorDelaysLittle(t *testing.T) {
-	c := newTrio(t)
-	c.leads.Store(1)
-	frozen := listen(t)
-	defer frozen.Close()
-	const attempt = time.Second
-	took := func(ask func() error) time.Duration {
-		began := time.Now()
-		err := ask()
-		took := time.Since(began)
-		if took < attempt { // else the machine may have stalled for as long as that
-			require.NoError(t, err)
-		}
-		return took
-	}
-	read, proposal := time.Hour, time.Hour
-	for i := 0; i < 20 && (read >= 2*time.Second || proposal >= 500*time.Millisecond); i++ { // on a busy machine one of several is quick
-		client := c.client(t, frozen.Addr().String(), c.addrs[1], c.addrs[2])
-		client.cfg.AttemptMax, client.find.times = attempt, findUsually
-		client.find.hint("", frozen.Addr().String()) // it led until a moment ago
-		read = min(read, took(func() error { _, err := client.Read(context.Background(), &metapb.Query{}); return err }))
-		proposal = min(proposal, took(func() error { _, err := client.Propose(context.Background(), &metapb.Command{}); return err }))
-	}
-	require.Less(t, read, 2*time.Second)
-	require.Less(t, proposal, 500*time.Millisecond)
-}
-
 // TestALostAnswerIsIndeterminate: the proposal arrived and the connection broke, or its time is
 // over; it must not be proposed again from here (I3).
 func TestALostAnswerIsIndeterminate(t *testing.T) {

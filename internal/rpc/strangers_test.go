@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"sync"
 	"testing"
 	"time"
 
@@ -107,59 +106,4 @@ func strangersLeave(t *testing.T, ca *testCA, patience time.Duration) error {
 		return fmt.Errorf("%d connections, not one for calls and one for blobs", n)
 	}
 	return nil
-}
-
-// TestStopWaitsForNoStranger: a connection on which nothing is said does not delay the end of a
-// node.
-func TestStopWaitsForNoStranger(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
-		s, err := NewServer(ServerConfig{Security: node(t, ca, "n1", certs.AllRoles)})
-		require.NoError(t, err)
-		l := listen(t)
-		served := make(chan error, 1)
-		go func() { served <- s.Serve(l) }()
-		for _, says := range [][]byte{nil, []byte("mkv"), helloGRPC()} {
-			conn, err := net.Dial("tcp", l.Addr().String())
-			require.NoError(t, err)
-			defer conn.Close()
-			_, err = conn.Write(says)
-			require.NoError(t, err)
-		}
-		// A peer that gets an answer came after them.
-		c, err := NewVolumeClient(newPool(t, node(t, ca, "x", certs.AllRoles)), l.Addr().String(), "", VolumeRef{})
-		require.NoError(t, err)
-		_, err = c.Stats(context.Background())
-		require.Error(t, err)
-		began := time.Now()
-		require.NoError(t, s.Stop(context.Background()))
-		require.Less(t, time.Since(began), stopGrace/2)
-		require.NoError(t, <-served)
-	})
-}
-
-// TestACrowdKeepsNobodyOut (S5): however many say nothing, a peer gets in, and of them there are
-// never more than the bound.
-func TestACrowdKeepsNobodyOut(t *testing.T) {
-	const over = 88
-	g := newGuarded(t, nil)
-	ended := make(chan struct{}, strangersMax+over)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	for range strangersMax + over {
-		conn, err := net.Dial("tcp", g.addr)
-		require.NoError(t, err)
-		defer conn.Close()
-		wg.Go(func() {
-			_, _ = conn.Read(make([]byte, 1))
-			ended <- struct{}{}
-		})
-	}
-	began := time.Now()
-	c, err := NewVolumeClient(newPool(t, node(t, nil, "x", certs.AllRoles)), g.addr, "", VolumeRef{})
-	require.NoError(t, err)
-	reach(t, c)
-	for range over {
-		<-ended
-	}
-	require.Less(t, time.Since(began), strangersFor/2, "they were turned out, not too late")
 }

@@ -93,12 +93,3 @@ func Missing(t testing.TB, what string) {
 	}
 	t.Skip("needs " + what)
 }
-
-// Part skips a slow test unless MINIKV_TEST_PARTS, a list separated by commas, names the part of
-// .ci/run that it belongs to.
-func Part(t testing.TB, name string) {
-	t.Helper()
-	if !slices.Contains(strings.Split(os.Getenv("MINIKV_TEST_PARTS"), ","), name) {
-		t.Skip("slow: run .ci/run full " + name)
-	}
-}

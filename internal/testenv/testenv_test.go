@@ -49,9 +49,3 @@ func TestNeedAllNamesEveryMissingProgram(t *testing.T) {
 	require.Equal(t, "skip: needs aws (apt install awscli), curl (apt install curl)",
 		outcome(t, func(t testing.TB) { NeedAll(t, "curl", "aws", "curl") }))
 }
-
-func TestPart(t *testing.T) {
-	t.Setenv("MINIKV_TEST_PARTS", "minio,moves")
-	require.Empty(t, outcome(t, func(t testing.TB) { Part(t, "moves") }))
-	require.Equal(t, "skip: slow: run .ci/run full docker", outcome(t, func(t testing.TB) { Part(t, "docker") }))
-}

@@ -312,6 +312,8 @@ func (w *worker) step(base, span int) error {
 }
 
 // TestCrashScripted goes through the life of a few blobs, every operation of which is a crash (I1).
+//
+//ci:part crashes
 func TestCrashScripted(t *testing.T) {
 	c := newCrasher(t, 1, tiny(nil), 1<<30)
 	c.every = *crashEvery
@@ -355,6 +357,8 @@ func (c *crasher) crashNow(t *testing.T) {
 
 // TestCrashRandom runs random workloads of one and of several writers, with every policy, spares,
 // zeros and timers, and restarts in between (I1).
+//
+//ci:part crashes
 func TestCrashRandom(t *testing.T) {
 	plain := tiny(nil)
 	busy := tiny(nil)

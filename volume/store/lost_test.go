@@ -238,6 +238,8 @@ func TestAPieceThatCanBeReadAgain(t *testing.T) {
 
 // TestCrashWhileSettingAside: after every operation of it a crash finds the rest of the blobs
 // and the damage, once.
+//
+//ci:part crashes
 func TestCrashWhileSettingAside(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, gap, _ := damagedStore(t, mem, false)

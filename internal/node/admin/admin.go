@@ -29,13 +29,17 @@ type Parts struct {
 	Scrubs      Scrubs                   // nil: this process is alone
 	Coordinator *coordinator.Coordinator // of this process; nil: none
 	Layout      LayoutCache              // of this node; may be nil
-	// Notes adds to a status what other roles have to report. It may be nil.
-	Notes func(context.Context, *ops.StatusAnswer)
+	Notes       StatusNotes              // may be nil
 	// Remote has the leader do what this process can't; nil: this process is alone.
 	Remote interface {
 		ops.Caller
 		StatusOf(ctx context.Context, addr string) (*coordpb.StatusReply, error)
 	}
+}
+
+// StatusNotes adds to a status what the node's other roles have to report.
+type StatusNotes interface {
+	AddStatusNotes(context.Context, *ops.StatusAnswer)
 }
 
 // LayoutCache is a node's copy of the cluster layout.

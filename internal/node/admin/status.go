@@ -51,7 +51,7 @@ func statusOp(p Parts, moves func(context.Context) *ops.RebalanceAnswer) ops.Han
 	return ops.Status.Handle(func(ctx context.Context, _ *ops.None, _ ops.Progress) (*ops.StatusAnswer, error) {
 		a := statusNow(ctx, p.View, p.Config, moves)
 		if p.Notes != nil {
-			p.Notes(ctx, a)
+			p.Notes.AddStatusNotes(ctx, a)
 		}
 		return a, nil
 	})

@@ -157,25 +157,6 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	var _ raft.WithPreVote = a
 }
 
-// TestASilentConnectionDelaysNoOne: handshakes run beside each other.
-func TestASilentConnectionDelaysNoOne(t *testing.T) {
-	b := newTransport(t, security(t, nil, "c2", coordinators, secret), "b")
-	answer(t, b)
-	took := time.Hour
-	for i := 0; i < 5 && took >= handshakeMax-time.Second; i++ { // on a busy machine one of several is quick
-		for range handshakesMax / 2 {
-			conn, err := net.Dial("tcp", string(b.LocalAddr()))
-			require.NoError(t, err)
-			defer conn.Close()
-		}
-		a := newTransport(t, security(t, nil, "c1", coordinators, secret), "a")
-		began := time.Now()
-		require.NoError(t, a.AppendEntries("b", b.LocalAddr(), &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}))
-		took = time.Since(began)
-	}
-	require.Less(t, took, handshakeMax-time.Second, "as if after one that is silent")
-}
-
 func TestPlaintextOffLoopbackIsRefused(t *testing.T) {
 	l, err := net.Listen("tcp", "0.0.0.0:0")
 	require.NoError(t, err)

@@ -1,8 +1,5 @@
-// Testreport runs go test and records the tests that were skipped, so that `make test` can end with
-// the list of them.
-//
-//	testreport run FILE ARGUMENTS...   runs go test, prints what it prints, writes the skips to FILE
-//	testreport list FILE...            prints the skips, grouped by their reason
+// Testreport runs go test with its own arguments, prints what that prints, and ends with the list
+// of the skipped tests, grouped by their reason.
 package main
 
 import (
@@ -22,22 +19,13 @@ import (
 )
 
 func main() {
-	var err error
-	switch args := os.Args[1:]; {
-	case len(args) > 2 && args[0] == "run":
-		err = run(args[1], args[2:])
-	case len(args) > 1 && args[0] == "list":
-		err = list(os.Stdout, args[1:])
-	default:
-		err = errors.New("usage: testreport run FILE ARGUMENTS... | testreport list FILE")
-	}
-	if err != nil {
+	if err := run(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "testreport:", err)
 		os.Exit(1)
 	}
 }
 
-func run(file string, args []string) error {
+func run(args []string) error {
 	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), append([]string{"test", "-json"}, args...)...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
@@ -49,7 +37,8 @@ func run(file string, args []string) error {
 	}
 	var skips bytes.Buffer
 	err = report(events, os.Stdout, &skips)
-	return errors.Join(err, cmd.Wait(), os.WriteFile(file, skips.Bytes(), 0o644))
+	list(os.Stdout, skips.String())
+	return errors.Join(err, cmd.Wait())
 }
 
 // event is a line of go test -json.
@@ -112,21 +101,16 @@ func finish(e event, tests map[string][]byte, out, skips io.Writer) {
 // namesMax is how many tests are named for one reason.
 const namesMax = 4
 
-func list(out io.Writer, files []string) error {
+// list prints the skips of report, grouped by their reason.
+func list(out io.Writer, skips string) {
 	tests := map[string][]string{} // by reason
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		for line := range strings.Lines(string(text)) {
-			reason, test, _ := strings.Cut(strings.TrimSpace(line), "\t")
-			tests[reason] = append(tests[reason], test)
-		}
+	for line := range strings.Lines(skips) {
+		reason, test, _ := strings.Cut(strings.TrimSpace(line), "\t")
+		tests[reason] = append(tests[reason], test)
 	}
 	if len(tests) == 0 {
 		fmt.Fprintln(out, "\nNo test was skipped.")
-		return nil
+		return
 	}
 	fmt.Fprintln(out, "\nSkipped tests, by reason:")
 	for _, reason := range slices.Sorted(maps.Keys(tests)) {
@@ -136,5 +120,4 @@ func list(out io.Writer, files []string) error {
 		}
 		fmt.Fprintf(out, "  %s\n      %s\n", reason, strings.Join(names, ", "))
 	}
-	return nil
 }

@@ -33,9 +33,7 @@ func TestCrashes(t *testing.T) { go panic("crash"); select {} }
 	}
 	require.NotContains(t, out.String(), "noise")
 
-	file := filepath.Join(dir, "skips")
-	require.NoError(t, os.WriteFile(file, skips.Bytes(), 0o600))
 	out.Reset()
-	require.NoError(t, list(&out, []string{file}))
+	list(&out, skips.String())
 	require.Equal(t, "\nSkipped tests, by reason:\n  needs curl\n      TestSkips\n", out.String())
 }

@@ -1,0 +1,15 @@
+//go:build e2e && long
+
+package faults
+
+import (
+	"testing"
+)
+
+// TestRollingUpgrades runs the scripts that upgrade a cluster from a release.
+//
+//ci:part promise
+func TestRollingUpgrades(t *testing.T) {
+	t.Parallel()
+	runScripts(t, "upgrade*", true)
+}

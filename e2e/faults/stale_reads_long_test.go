@@ -1,0 +1,55 @@
+//go:build e2e && long
+
+package faults
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+)
+
+// TestAThawedLeaderInAMixedCluster does the same during a rolling upgrade. The first leader runs
+// release 2790657. The last one runs this program, and has a follower that does not.
+//
+//ci:part faults
+func TestAThawedLeaderInAMixedCluster(t *testing.T) {
+	t.Parallel()
+	r := newFaultRun(t, harness.Plan{Nodes: 3, Release: true, ReleaseCommit: harness.SecondRelease})
+	old := r.f.Leader()
+	require.NoError(t, r.switchTo([]string{"followers"}, false))
+	thawLeaders(t, r, old)
+	for r.f.Leader() == old {
+		thawLeaders(t, r, old)
+	}
+	thawLeaders(t, r, old)
+}
+
+// TestAThawedLeaderKeepsRunning suspends all nodes amid appends, for longer than an append may
+// hang. None may take that for a hanging disk and exit.
+//
+//ci:part faults
+func TestAThawedLeaderKeepsRunning(t *testing.T) {
+	t.Parallel()
+	r := newFaultRun(t, harness.Plan{Nodes: 3})
+	require.NoError(t, r.store(t.Context(), "key", content{1, 100}))
+	for range 4 {
+		end := r.busy(r.f.Leader())
+		for _, n := range r.f.Nodes {
+			n.Freeze()
+		}
+		harness.Pause(t.Context(), 6*time.Second)
+		for _, n := range r.f.Nodes {
+			n.Thaw()
+		}
+		end()
+		for _, n := range r.f.Nodes {
+			harness.Eventually(t, 30*time.Second, n.Name+" serves", func() error {
+				_, err := r.readOnce(n.AWS(), "key")
+				return err
+			})
+		}
+	}
+}

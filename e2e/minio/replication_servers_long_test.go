@@ -1,0 +1,71 @@
+//go:build e2e && long
+
+package minio
+
+import (
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+)
+
+// I18: both sides end equal after kills on both, and verify finds planted differences.
+//
+//ci:part replication
+func TestReplicationSurvivesKills(t *testing.T) {
+	for name, start := range map[string]func(*testing.T) server{"minikv": minikvServer, "MinIO": minioServer, "VersityGW": versityServer} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			to, from := start(t), startSource(t)
+			for _, versioned := range []bool{false, true} {
+				r := newReplicated(t, from, to.Node)
+				if versioned {
+					r.bucket += "-v"
+					_, err := r.here.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &r.bucket})
+					require.NoError(t, err)
+					versioning(t, r.here, r.bucket, types.BucketVersioningStatusEnabled)
+				}
+				r.put(r.here, "empty", "")
+				r.put(r.here, "large", string(harness.Noise(1, 300<<10)))
+				r.put(r.here, "overwritten", "first")
+				r.put(r.here, "odd/ä +%&=?#", "odd", described)
+				r.putParts("parts/composite", types.ChecksumAlgorithmSha256)
+				r.add()
+				r.putParts("parts/full", types.ChecksumAlgorithmCrc64nvme)
+
+				after, stop := r.churn(1)
+				r.until("the first objects", func(s ops.Replication) bool { return s.SentObjects > 10 })
+				to.kill()
+				after(20)
+				r.until("the failure", func(s ops.Replication) bool { return s.State == ops.ReplicationFailing })
+				r.run(8, "status")
+				r.put(r.here, "overwritten", "second")
+				require.Equal(t, types.ReplicationStatusPending, r.head(r.here, "overwritten").ReplicationStatus)
+				to.run()
+				sent := r.status().SentObjects
+				r.until("more objects", func(s ops.Replication) bool { return s.SentObjects > sent })
+				from.Restart()
+				after(40)
+				stop()
+				r.wait()
+				r.requireEqual()
+
+				r.plantDifferences()
+				r.replicate(0, "resync")
+				r.wait()
+				require.Equal(t, map[string]string{"stranger": "extra"}, r.differences("--deep"))
+				r.replicate(0, "resync", "--delete")
+				r.wait()
+				r.requireEqual()
+				r.replicate(0, "rm", "--all")
+			}
+			t.Run("keys like paths", func(t *testing.T) { testKeysLikePaths(t, from, to.Node) })
+			t.Run("locks", func(t *testing.T) { testLocksAndVersions(t, from, to.Node) })
+			t.Run("encryption", func(t *testing.T) { testEncryption(t, from, to.Node, name != "VersityGW") })
+		})
+	}
+}

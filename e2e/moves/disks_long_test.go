@@ -1,0 +1,144 @@
+//go:build e2e && long
+
+package moves
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+)
+
+// TestAStoreGrowsFromOneDisk: the second disk counts from the next start, the others at once. Disks
+// that the flags do not name are found.
+//
+//ci:part growth
+func TestAStoreGrowsFromOneDisk(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--disks.shared", "--shards", "16", "--ballast.size", "1MiB"}})
+	load := newDiskLoad(t, n)
+	load.write(10)
+	second := emptyDir(t, n.Data, "second")
+	require.Contains(t, mustRun(t, n, "disk", "add", second), "restart the server")
+	load.write(5)
+	n.Restart()
+	awaitAdvice(t, n, "add --data "+second)
+	harness.AwaitPool(t, n, "two replicas", harness.SteadyAt(2))
+
+	// With two disks, one alone cannot know that it is current.
+	n.Kill()
+	n.Set("--data", second)
+	unplug(t, n.Data)
+	requireStartRefused(t, n, "start once with --disks.lost")
+	n.Set("--disks.lost", n.Data)
+	n.Run()
+	load.checkAll()
+	mustRun(t, n, "disk", "add", n.Data, "--replace", "1")
+	awaitDisks(t, n, "the old disk is gone", func(all []ops.Disk) bool { return len(all) == 2 })
+	load.write(5)
+
+	mustRun(t, n, "disk", "add", emptyDir(t, n.Data, "third"))
+	harness.AwaitPool(t, n, "three replicas", harness.SteadyAt(3))
+	requireRefused(t, n, "needs a spare disk", "disk", "drain", "2")
+	requireRefused(t, n, "still holds", "disk", "remove", "2")
+	requireRefused(t, n, "already a disk", "disk", "add", second)
+	requireRefused(t, n, "is not empty", "disk", "add", filepath.Dir(second))
+	mustRun(t, n, "disk", "add", emptyDir(t, n.Data, "fourth"))
+	require.Contains(t, mustRun(t, n, "disk", "drain", "2", "--wait"), "remove it with minikv disk remove 2")
+	mustRun(t, n, "disk", "remove", "2")
+	n.Restart()
+	awaitAdvice(t, n, second+" is not used: the directory holds the removed disk")
+	require.NoError(t, os.RemoveAll(second))
+	awaitHealthy(t, n)
+	load.checkAll()
+}
+
+// TestRestoreOnSeveralDisks: a backup, or the metadata of one disk, becomes the only current copy.
+//
+//ci:part growth
+func TestRestoreOnSeveralDisks(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Disks: 4})
+	load := newDiskLoad(t, n)
+	load.write(10)
+	backup := filepath.Join(t.TempDir(), "backup")
+	mustRun(t, n, "backup", backup)
+	require.NoError(t, n.Stop())
+	requireRefused(t, n, "the disks still have metadata", "restore", backup, "--data", n.Data)
+	for _, path := range n.Disks {
+		require.NoError(t, os.RemoveAll(filepath.Join(path, "coordinator")))
+	}
+	requireStartRefused(t, n, "minikv restore")
+	mustRun(t, n, "restore", backup, "--data", n.Disks[3], "--data", n.Disks[0])
+	n.Run()
+	load.checkAll()
+	load.write(5)
+	awaitHealthy(t, n)
+
+	n.Kill()
+	mustRun(t, n, "restore", "--from-coordinator", n.Disks[2], "--data", n.Disks[2], "--yes")
+	n.Run()
+	load.checkAll()
+	awaitHealthy(t, n)
+}
+
+// TestADamagedCopyOfTheMetadata: the start goes on with the next copy.
+//
+//ci:part growth
+func TestADamagedCopyOfTheMetadata(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Disks: 3})
+	load := newDiskLoad(t, n)
+	load.write(10)
+	n.Kill()
+	name := filepath.Join(n.Data, "coordinator", "log", "META")
+	info, err := os.Stat(name)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(name, make([]byte, info.Size()), 0o600))
+	n.Run()
+	require.Contains(t, n.Log(), "the copy of the metadata on "+n.Data+" is damaged")
+	load.checkAll()
+	awaitHealthy(t, n)
+}
+
+// TestDisksOfAClusterWithACode: the setting code makes a pool the default of a new cluster, also on
+// nodes with one disk.
+//
+//ci:part growth
+func TestDisksOfAClusterWithACode(t *testing.T) {
+	t.Parallel()
+	n := harness.StartClusterWithDisks(t, 3, 1, "--shards", "24", "--code", "2+1").Nodes[0]
+	load := newDiskLoad(t, n)
+	load.write(5)
+	var list ops.PoolListAnswer
+	require.NoError(t, n.Operate("pool/list", ops.None{}, &list))
+	require.Len(t, list.Pools, 2)
+	require.Equal(t, "2+1", list.Pools[1].Code)
+	require.True(t, list.Pools[1].Default)
+	load.checkAll()
+}
+
+// TestAStoreGrowsFromOneDiskToThree: directories in the flags are used only after disk add (I27),
+// and each then brings a replica.
+//
+//ci:part growth
+func TestAStoreGrowsFromOneDiskToThree(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--disks.shared", "--shards", "16", "--ballast.size", "1MiB"}})
+	load := newDiskLoad(t, n)
+	load.write(5)
+	more := []string{emptyDir(t, n.Data, "second"), emptyDir(t, n.Data, "third")}
+	n.Set("--data", more[0], "--data", more[1])
+	n.Restart()
+	for _, path := range more {
+		awaitAdvice(t, n, path+" is not used: the directory is empty")
+		mustRun(t, n, "disk", "add", path)
+	}
+	n.Restart()
+	harness.AwaitPool(t, n, "three replicas", harness.SteadyAt(3))
+	load.checkAll()
+}

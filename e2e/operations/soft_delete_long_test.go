@@ -1,0 +1,49 @@
+//go:build e2e && long
+
+package operations
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+)
+
+// Above the space limit, deletes push nothing out, and writes as much as they add.
+//
+//ci:part undo
+func TestUndoSpaceLimit(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--soft-delete.limit=20KiB"}})
+	bucket, c, body := n.Bucket(t), n.AWS(), strings.Repeat("x", 10<<10)
+	for i := range 8 {
+		putAll(t, c, bucket, map[string]string{fmt.Sprint(i): body})
+	}
+	deleteAll(t, c, bucket, strings.Fields("0 1 2 3 4 5 6 7")...)
+	nextSecond(t)
+	nextSecond(t) // the leader has looked
+	require.EqualValues(t, 8, undoJSON[ops.UndoStatusAnswer](t, n, "undo", "status", bucket).Buckets[0].Objects)
+	putAll(t, c, bucket, map[string]string{"new": body + body + body})
+	st := harness.StatusShows(t, n, "a shorter period", func(st ops.StatusAnswer) bool { return st.SoftDelete != nil && st.SoftDelete.Shortened == 1 })
+	require.Contains(t, strings.Join(st.Notes, "\n"), "cut the soft delete period")
+	require.Contains(t, undoCLI(t, n, 0, "undelete", bucket, "--yes"), "lack of space has pushed out")
+	require.Equal(t, strings.Fields("3 4 5 6 7 new"), harness.ListKeys(t, c, bucket))
+}
+
+//ci:part undo
+func TestMassRestoreIsFasterThanTheDeletes(t *testing.T) {
+	const objects = 300_000
+	n := harness.Start(t, harness.Options{Args: []string{"--rest-bucket=mass"}})
+	key, then, deletes := massDelete(t, n, objects)
+	began := time.Now()
+	a := undoJSON[ops.RestoreJobs](t, n, "undo", "restore", "mass", "--to", then, "--key", key, "--yes")
+	took := time.Since(began)
+	t.Logf("the deletes took %v, and the restore %v", deletes, took)
+	require.Less(t, took, deletes)
+	requireMassRestored(t, n, objects, a.Jobs[0])
+}

@@ -1,0 +1,196 @@
+//go:build e2e && long
+
+package operations
+
+import (
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/object"
+	"minikv/internal/ops"
+)
+
+// A bucket that takes the name of a deleted one hides nothing.
+//
+//ci:part undo
+func TestUndoOfANameThatWasReused(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{})
+	c, good, note := n.AWS(), map[string]string{"a": "a"}, map[string]string{"note": "pay"}
+	makeBucket(t, c, "empty", good)
+	removeBucket(t, c, "empty")
+	makeBucket(t, c, "empty", nil)
+	require.Contains(t, undoCLI(t, n, 8, "undelete", "empty", "--yes"), "an earlier bucket of this name")
+	removeBucket(t, c, "empty")
+	undoCLI(t, n, 0, "undelete", "empty", "--yes")
+	require.Equal(t, good, bodiesOf(t, c, "empty"))
+
+	makeBucket(t, c, "taken", good)
+	first := nextSecond(t)
+	removeBucket(t, c, "taken")
+	makeBucket(t, c, "taken", note)
+	second := nextSecond(t)
+	plan := n.Ask(t, "undo", "restore", "taken", "--to", first)
+	require.NotZero(t, plan.Code)
+	require.Contains(t, plan.Err, "copy the objects from the alias "+object.Alias("taken", first))
+	removeBucket(t, c, "taken")
+	var deleted ops.UndoStatusAnswer
+	require.NoError(t, n.Operate("undo/status", ops.UndoStatusRequest{Deleted: true, After: "empty"}, &deleted))
+	require.Len(t, deleted.Buckets, 2)
+	hint := regexp.MustCompile(`minikv (undelete taken --since \w+)`).FindStringSubmatch(undoCLI(t, n, 0, "undelete", "taken"))
+	require.NotNil(t, hint)
+	undoCLI(t, n, 0, append(strings.Fields(hint[1]), "--yes")...)
+	require.Equal(t, good, bodiesOf(t, c, "taken"))
+	require.Equal(t, note, bodiesOf(t, c, object.Alias("taken", second)))
+
+	// A bucket that was already deleted at the moment is no part of a restore of all buckets.
+	removeBucket(t, c, "empty")
+	require.Contains(t, undoCLI(t, n, 0, "undo", "restore", "--to", nextSecond(t), "--yes"), "nothing to restore")
+}
+
+//ci:part undo
+func TestUndoOptions(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{})
+	c := n.AWS()
+	makeBucket(t, c, "photos", map[string]string{"a": "1", "ab": "1", "b": "1", "c": "1", "d": "1"})
+	first := nextSecond(t)
+	deleteAll(t, c, "photos", "a", "ab")
+	putAll(t, c, "photos", map[string]string{"b": "2", "c": "2"})
+	second := nextSecond(t)
+	deleteAll(t, c, "photos", "d")
+	putAll(t, c, "photos", map[string]string{"c": "3", "e": "3"})
+	require.Regexp(t, "^a\t1\t.*\nab\t1\t.*\nd\t1\t.*\n$", undoCLI(t, n, 0, "undo", "ls", "photos"))
+	require.Regexp(t, `^(\{.*\}\n){3}$`, undoCLI(t, n, 0, "diff", "photos", second, "--json"))
+
+	undoCLI(t, n, 0, "undelete", "photos", "--since", second, "--yes")
+	undoCLI(t, n, 0, "undelete", "photos/a", "--exact", "--yes")
+	require.Equal(t, strings.Fields("a b c d e"), harness.ListKeys(t, c, "photos"))
+	require.Contains(t, undoCLI(t, n, 8, "undo", "restore", "photos", "--to", first, "--until", second, "--yes"), "left alone: c")
+	require.Equal(t, map[string]string{"a": "1", "ab": "1", "b": "1", "c": "3", "d": "1", "e": "3"}, bodiesOf(t, c, "photos"))
+	undoCLI(t, n, 0, "snapshot", "add", "photos", "second", "--at", second)
+	require.Equal(t, map[string]string{"b": "2", "c": "2", "d": "1"}, bodiesOf(t, c, object.Alias("photos", "second")))
+	require.Contains(t, undoCLI(t, n, 0, "snapshot", "ls", "photos"), "photos--second-s3alias")
+
+	// Before the oldest moment, a restore needs --partial, deletes nothing, and says that it is
+	// incomplete.
+	undoCLI(t, n, 0, "undo", "purge", "photos", "--yes")
+	deleteAll(t, c, "photos", "a")
+	putAll(t, c, "photos", map[string]string{"b": "4", "f": "4"})
+	require.Contains(t, n.Ask(t, "undo", "restore", "photos", "--to", first, "--yes").Err, "--partial")
+	require.Contains(t, undoCLI(t, n, 8, "undelete", "photos", "--since", first, "--yes"), "1 undeleted")
+	undoCLI(t, n, 8, "undo", "restore", "photos", "--to", first, "--partial", "--yes")
+	require.Equal(t, map[string]string{"a": "1", "ab": "1", "b": "1", "c": "3", "d": "1", "e": "3", "f": "4"}, bodiesOf(t, c, "photos"))
+
+	deleteAll(t, c, "photos", "a", "b")
+	undoCLI(t, n, 0, "quota", "set", "photos", "--objects", "5")
+	id := regexp.MustCompile(`job (\w+) is waiting`).FindStringSubmatch(undoCLI(t, n, 8, "undelete", "photos", "--yes"))[1]
+	require.Contains(t, undoCLI(t, n, 0, "undo", "cancel", id), "is canceled")
+	require.Len(t, harness.ListKeys(t, c, "photos"), 5)
+	require.Zero(t, harness.Metric(t, n, "minikv_restore_jobs"))
+
+	addUser(t, n, "ann", "AdministratorAccess")
+	addUser(t, n, "bob", "readwrite")
+	undoCLI(t, n, 0, "user", "can", "ann", "undo:Restore", "photos")
+	undoCLI(t, n, 6, "user", "can", "bob", "undo:Restore", "photos")
+	requireSound(t, n)
+}
+
+// A restored object keeps its public ACL only while the bucket allows that.
+//
+//ci:part undo
+func TestUndoAndPublicACLs(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{})
+	ctx, c, bucket := t.Context(), n.AWS(), "photos"
+	_, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket, ObjectOwnership: types.ObjectOwnershipObjectWriter})
+	require.NoError(t, err)
+	_, err = c.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: new("k"), ACL: types.ObjectCannedACLPublicRead})
+	require.NoError(t, err)
+	for _, status := range []int{http.StatusOK, http.StatusForbidden} {
+		deleteAll(t, c, bucket, "k")
+		require.Equal(t, status == http.StatusOK, strings.Contains(undoCLI(t, n, 0, "undelete", bucket), "1 objects return with a public ACL"))
+		undoCLI(t, n, 0, "undelete", bucket, "--yes")
+		resp, _ := unsigned(t, n, http.MethodGet, "/photos/k")
+		require.Equal(t, status, resp.StatusCode)
+		_, err = c.PutPublicAccessBlock(ctx, &s3.PutPublicAccessBlockInput{
+			Bucket: &bucket, PublicAccessBlockConfiguration: &types.PublicAccessBlockConfiguration{BlockPublicAcls: new(true)},
+		})
+		require.NoError(t, err)
+	}
+}
+
+// A page of an alias is full although one query looks at 10,000 keys at most.
+//
+//ci:part undo
+func TestUndoListsPastManyNewKeys(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Args: []string{"--rest-bucket=mass"}})
+	c := n.AWS()
+	putAll(t, c, "mass", map[string]string{"0": "", "y": "", "z": ""})
+	undoCLI(t, n, 0, "snapshot", "add", "mass", "few")
+	putMany(t, n, 11_000)
+	for keys := range int32(3) {
+		page, err := c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: new(object.Alias("mass", "few")), MaxKeys: new(keys + 1)})
+		require.NoError(t, err)
+		require.Len(t, page.Contents, int(keys+1))
+		require.Equal(t, keys < 2, *page.IsTruncated)
+	}
+	require.Equal(t, 11_000, strings.Count(undoCLI(t, n, 0, "diff", "mass", "few"), "added\t"))
+}
+
+// An upgraded store keeps nothing, and release 2790657 opens it, until root turns soft delete on.
+//
+//ci:part undo
+func TestUndoInAnUpgradedStore(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, harness.Options{Release: true, ReleaseCommit: harness.SecondRelease})
+	restart := func(release bool, flags ...string) {
+		require.NoError(t, n.Stop())
+		n.SetRelease(release)
+		n.Set(flags...)
+		n.Run()
+	}
+	c := n.AWS(harness.Retries)
+	makeBucket(t, c, "photos", map[string]string{"a": "a", "b": string(harness.ForVolumes("b"))})
+	restart(false)
+	require.NotContains(t, n.Log(), "Soft delete")
+	deleteAll(t, c, "photos", "a")
+	key, secret := addUser(t, n, "ann", "AdministratorAccess")
+	ann := map[string]string{"MINIKV_ENDPOINT": n.REST, "MINIKV_ACCESS_KEY": key, "MINIKV_SECRET_KEY": secret}
+	require.Equal(t, 6, harness.Command(t, ann, "undo", "set", "photos", "1h").Code)
+	require.Equal(t, 6, harness.Command(t, ann, "snapshot", "add", "photos", "now-ish").Code)
+	require.Contains(t, n.Ask(t, "undelete", "photos", "--yes").Err, "soft delete is off")
+	require.Contains(t, n.Ask(t, "snapshot", "add", "photos", "earlier", "--at", "1s").Err, "soft delete is off")
+	undoCLI(t, n, 0, "undo", "set", "--default", "off")
+	undoCLI(t, n, 0, "undo", "purge", "--all", "--yes")
+	restart(true)
+	restart(false, "--soft-delete.period=1h")
+	awaitOutput(t, n, "minikv undo set --default 1h")
+
+	undoCLI(t, n, 0, "undo", "set", "--default", "1h")
+	deleteAll(t, c, "photos", "b")
+	restart(false)
+	awaitOutput(t, n, "are kept for 1h")
+	undoCLI(t, n, 0, "undelete", "photos", "--key", harness.RootUser, "--yes")
+	require.Equal(t, map[string]string{"b": string(harness.ForVolumes("b"))}, bodiesOf(t, c, "photos"))
+	requireSound(t, n)
+}
+
+// Every gateway of a new cluster announces soft delete.
+//
+//ci:part undo
+func TestUndoIsAnnouncedInACluster(t *testing.T) {
+	t.Parallel()
+	leader, followers := harness.StartCluster(t, 3, nil).Roles()
+	for _, n := range append(followers, leader) {
+		awaitOutput(t, n, "are kept for 24h")
+	}
+}

@@ -1,0 +1,96 @@
+//go:build e2e && long
+
+package operations
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/harness"
+	"minikv/internal/ops"
+)
+
+//ci:part stripes
+func TestCodedAndCompressedObjectsAreImportedAndRestored(t *testing.T) {
+	t.Parallel()
+	source, n := harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{Disks: 4, Args: []string{"--compression", "on", "--reach.allow", "127.0.0.0/8"}})
+	want := map[string][]byte{"text": compressible(1, 2<<20), "noise": harness.Noise(2, 5<<20)}
+	from := source.Bucket(t)
+	for key, body := range want {
+		require.NoError(t, harness.PutKey(t.Context(), source.AWS(), from, key, body))
+	}
+	bucket := n.Bucket(t)
+	require.NoError(t, n.Operate("origin/set", ops.OriginRequest{
+		Origin: ops.Origin{Bucket: bucket, Endpoint: source.S3, From: from}, AccessKey: harness.RootUser, SecretKey: harness.RootPassword,
+	}, new(map[string]any)))
+	requireObjects(t, n, bucket, want)
+	succeeds(t, n, "origin", "copy", bucket)
+	succeeds(t, n, "origin", "end", bucket)
+	source.Kill()
+	requireForm(t, n, bucket, "text", "compressed 2+2")
+	requireForm(t, n, bucket, "noise", "2+2")
+
+	file := filepath.Join(t.TempDir(), "backup")
+	succeeds(t, n, "backup", file)
+	require.NoError(t, n.Stop())
+	restore := []string{"restore", file}
+	for _, disk := range n.Disks {
+		require.NoError(t, os.RemoveAll(filepath.Join(disk, "coordinator")))
+		restore = append(restore, "--data", disk)
+	}
+	r := harness.Command(t, nil, restore...)
+	require.Zero(t, r.Code, r.Err)
+	n.Run()
+	requireObjects(t, n, bucket, want)
+	_, problems, code := harness.Verify(t, n, "--deep")
+	require.Zero(t, code, problems)
+}
+
+// A gateway of release 2790657 fails closed, and the setting alone raises no format level.
+//
+//ci:part stripes
+func TestAnOlderGatewayServesNoCodedOrCompressedBytes(t *testing.T) {
+	t.Parallel()
+	f := harness.StartFleet(t, harness.Plan{Coordinators: 1, Volumes: 4, Gateways: 2, Release: true, ReleaseCommit: harness.SecondRelease})
+	g, old := f.Gateways()[0], f.Gateways()[1]
+	g.Set("--compression", "on")
+	for _, n := range append(f.Volumes(), f.Coordinators()[0], g) {
+		require.NoError(t, n.Stop())
+		n.SetRelease(false)
+		n.Run()
+	}
+	bucket, c, text := g.Bucket(t), g.AWS(harness.Retries), compressible(1, 100_000)
+	require.NoError(t, harness.PutKey(t.Context(), c, bucket, "before", text))
+	succeeds(t, g, "storage", "set", "--compress", "off")
+	st, _ := harness.StatusOf(t, g)
+	require.Contains(t, strings.Join(st.Notes, "\n"), "compression on has no effect")
+
+	require.NoError(t, old.Stop()) // the level is not raised while it runs
+	harness.Eventually(t, time.Minute, "volumes that can hold pieces", func() error {
+		return g.Operate("pool/add", map[string]any{"code": "2+2", "default": true, "yes": true}, new(map[string]any))
+	})
+	succeeds(t, g, "storage", "set", bucket, "--compress", "on")
+	old.Run()
+	want := map[string][]byte{"compressed replicas": text, "2+2": harness.Noise(2, 1<<20), "compressed 2+2": compressible(3, 1<<20)}
+	for form, body := range want {
+		harness.Eventually(t, time.Minute, form, func() error {
+			require.NoError(t, harness.PutKey(t.Context(), c, bucket, form, body))
+			if got := formOf(t, g, bucket, form); got != form {
+				return fmt.Errorf("stored as %s", got)
+			}
+			return nil
+		})
+		_, err := old.AWS().GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &form})
+		status, _ := harness.Status(err)
+		require.GreaterOrEqual(t, status, 500, "%s: %v", form, err)
+	}
+	require.Equal(t, text, harness.Get(t, old.AWS(harness.Retries), bucket, "before"))
+	requireObjects(t, g, bucket, want)
+}

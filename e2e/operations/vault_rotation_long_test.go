@@ -1,0 +1,17 @@
+//go:build e2e && long
+
+package operations
+
+import (
+	"testing"
+
+	"minikv/internal/testenv"
+)
+
+// TestRotationWithARealVault is TestVaultRotationAndAccounts without the mock.
+//
+//ci:part vault
+func TestRotationWithARealVault(t *testing.T) {
+	t.Parallel()
+	testVaultRotation(t, testenv.Need(t, "vault"))
+}

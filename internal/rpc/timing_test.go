@@ -1,0 +1,101 @@
+//go:build e2e
+
+package rpc
+
+import (
+	"context"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/certs"
+	"minikv/proto/metapb"
+)
+
+// These tests assert upper bounds on real time, so they belong to `make e2e`.
+
+// TestStopWaitsForNoStranger: a connection on which nothing is said does not delay the end of a
+// node.
+func TestStopWaitsForNoStranger(t *testing.T) {
+	bothWays(t, func(t *testing.T, ca *testCA) {
+		s, err := NewServer(ServerConfig{Security: node(t, ca, "n1", certs.AllRoles)})
+		require.NoError(t, err)
+		l := listen(t)
+		served := make(chan error, 1)
+		go func() { served <- s.Serve(l) }()
+		for _, says := range [][]byte{nil, []byte("mkv"), helloGRPC()} {
+			conn, err := net.Dial("tcp", l.Addr().String())
+			require.NoError(t, err)
+			defer conn.Close()
+			_, err = conn.Write(says)
+			require.NoError(t, err)
+		}
+		// A peer that gets an answer came after them.
+		c, err := NewVolumeClient(newPool(t, node(t, ca, "x", certs.AllRoles)), l.Addr().String(), "", VolumeRef{})
+		require.NoError(t, err)
+		_, err = c.Stats(context.Background())
+		require.Error(t, err)
+		began := time.Now()
+		require.NoError(t, s.Stop(context.Background()))
+		require.Less(t, time.Since(began), stopGrace/2)
+		require.NoError(t, <-served)
+	})
+}
+
+// TestACrowdKeepsNobodyOut (S5): however many say nothing, a peer gets in, and of them there are
+// never more than the bound.
+func TestACrowdKeepsNobodyOut(t *testing.T) {
+	const over = 88
+	g := newGuarded(t, nil)
+	ended := make(chan struct{}, strangersMax+over)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for range strangersMax + over {
+		conn, err := net.Dial("tcp", g.addr)
+		require.NoError(t, err)
+		defer conn.Close()
+		wg.Go(func() {
+			_, _ = conn.Read(make([]byte, 1))
+			ended <- struct{}{}
+		})
+	}
+	began := time.Now()
+	c, err := NewVolumeClient(newPool(t, node(t, nil, "x", certs.AllRoles)), g.addr, "", VolumeRef{})
+	require.NoError(t, err)
+	reach(t, c)
+	for range over {
+		<-ended
+	}
+	require.Less(t, time.Since(began), strangersFor/2, "they were turned out, not too late")
+}
+
+// TestAFrozenCoordinatorDelaysLittle: it takes connections, as its kernel does, and never answers.
+func TestAFrozenCoordinatorDelaysLittle(t *testing.T) {
+	c := newTrio(t)
+	c.leads.Store(1)
+	frozen := listen(t)
+	defer frozen.Close()
+	const attempt = time.Second
+	took := func(ask func() error) time.Duration {
+		began := time.Now()
+		err := ask()
+		took := time.Since(began)
+		if took < attempt { // else the machine may have stalled for as long as that
+			require.NoError(t, err)
+		}
+		return took
+	}
+	read, proposal := time.Hour, time.Hour
+	for i := 0; i < 20 && (read >= 2*time.Second || proposal >= 500*time.Millisecond); i++ { // on a busy machine one of several is quick
+		client := c.client(t, frozen.Addr().String(), c.addrs[1], c.addrs[2])
+		client.cfg.AttemptMax, client.find.times = attempt, findUsually
+		client.find.hint("", frozen.Addr().String()) // it led until a moment ago
+		read = min(read, took(func() error { _, err := client.Read(context.Background(), &metapb.Query{}); return err }))
+		proposal = min(proposal, took(func() error { _, err := client.Propose(context.Background(), &metapb.Command{}); return err }))
+	}
+	require.Less(t, read, 2*time.Second)
+	require.Less(t, proposal, 500*time.Millisecond)
+}
