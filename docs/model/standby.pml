@@ -181,10 +181,9 @@ inline comparePositions(x, m) {
 	fi;
 	site[x].is.checked = m.held; site[x].is.checkedToken = m.token;
 	if
-#ifdef MUTATE_ROLLBACK_CHECKED_IN_ANY_TERM
-#else
-	:: m.checkedToken != site[x].is.token /* the other site has drawn its conclusions for another term */
-#endif
+	/* The other site has drawn its conclusions for another term. This rule is a precaution: within the
+	 * bounds that .ci/model searches, the next one covers its cases, so it has no mutation. */
+	:: m.checkedToken != site[x].is.token
 	:: (site[x].is.held & ~TIMELINE(m.at)) == 0 /* an exchange writes nothing while the timeline stays */
 	:: site[x].is.role == STANDBY && m.role == DIVERGED /* requests of its new timeline may be on their way */
 	:: else ->
