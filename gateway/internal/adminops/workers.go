@@ -30,6 +30,9 @@ func (g *Operations) workerOps() []ops.Handler {
 				return nil, err
 			}
 			rows, err := c.selected()
+			if err == nil && op.Name == ops.WorkerList.Name {
+				err = c.nameOldestOfFailing(rows)
+			}
 			c.answer.Workers, c.answer.Changes = ops.DescribeWorkers(rows), changes
 			return c.answer, err
 		})
@@ -72,13 +75,16 @@ func (c workerCall) list() (uint64, error) {
 	if c.All {
 		return 0, errs.E(c.op, errs.Invalid, "all has no meaning here: leave it out")
 	}
-	rows, err := c.selected()
+	return 0, nil
+}
+
+func (c workerCall) nameOldestOfFailing(rows []*metapb.WorkerRow) (err error) {
 	for _, w := range rows {
 		if err == nil && w.Error != "" {
 			err = c.nameOldest(w)
 		}
 	}
-	return 0, err
+	return err
 }
 
 // nameOldest adds the oldest change that a worker has not delivered to the answer. Only root
