@@ -40,6 +40,9 @@ type Config struct {
 	// ServerCert is a PEM file with the only certificate to accept, whatever names it has: for a
 	// server on this machine, whose certificate is for the names that others use.
 	ServerCert string
+	// Transport, if set, carries the requests in place of this machine's network. CACert and
+	// ServerCert do not apply to it.
+	Transport http.RoundTripper
 }
 
 // Client talks to one endpoint.
@@ -69,7 +72,7 @@ func New(cfg Config) (*Client, error) {
 			return nil, err
 		}
 	}
-	t := &http.Transport{
+	var t http.RoundTripper = &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		DialContext:           (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
 		TLSClientConfig:       tlsConfig,
@@ -78,6 +81,9 @@ func New(cfg Config) (*Client, error) {
 		WriteBufferSize:       256 << 10,
 		ReadBufferSize:        256 << 10,
 		DisableCompression:    true, // bytes are compared with the ETag
+	}
+	if cfg.Transport != nil {
+		t = cfg.Transport
 	}
 	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Client{

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
+	"minikv/cmd/minikv/client"
 	"minikv/coordinator"
 	"minikv/coordinator/kv"
 	"minikv/e2e/internal/memnet"
@@ -56,16 +57,32 @@ type Node struct {
 	*node.Node // nil while it is stopped
 
 	Name string
-	Host *memnet.Host
+	Host *memnet.Host // Kill replaces it, and FS
 	FS   *vfs.Mem
 	Args []string // flags of minikv serve
 	Env  []string // its environment, as NAME=value
 	// ClockOffset is how many nanoseconds the machine's clock is ahead. It may change at any time.
 	ClockOffset atomic.Int64
+	// FoundLevel is the format level of a store that the node founds. 0: the newest.
+	FoundLevel uint32
 
-	t      testing.TB
-	log    syncBuffer
+	t       testing.TB
+	log     syncBuffer
+	run     *run           // the latest start
+	remains sync.WaitGroup // killed nodes that are still closing
+}
+
+// run is one start of a Node. After a kill, its log lines and its failures are dropped.
+type run struct {
+	log    *syncBuffer
 	killed atomic.Bool
+}
+
+func (r *run) Write(p []byte) (int, error) {
+	if r.killed.Load() {
+		return len(p), nil
+	}
+	return r.log.Write(p)
 }
 
 // The ports of a Node.
@@ -84,6 +101,7 @@ func NewNode(t testing.TB, network *memnet.Network, name string, args ...string)
 		if err := n.Stop(); err != nil {
 			t.Errorf("stopping %s: %v", name, err)
 		}
+		n.remains.Wait()
 		if t.Failed() {
 			t.Logf("the log of %s:\n%s", name, n.Log())
 		}
@@ -105,17 +123,21 @@ func (n *Node) Open() error {
 	if err != nil {
 		return err
 	}
-	n.killed.Store(false)
+	run := &run{log: &n.log}
+	n.run = run
 	n.Host.Reconnect()
 	ctx, cancel := context.WithTimeout(n.t.Context(), openMax)
 	defer cancel()
 	opt := node.Options{
-		Config: cfg, Log: &n.log, FS: n.FS, Listen: n.Host.Listen, DialNode: n.Host.Dial, DialOutside: n.Host.Dial,
-		ClockOffset:       func() time.Duration { return time.Duration(n.ClockOffset.Load()) },
-		Intervals:         node.Intervals{Heartbeat: 100 * time.Millisecond, Workers: 50 * time.Millisecond, Reports: 100 * time.Millisecond},
-		AdjustCoordinator: useLittleMemory,
+		Config: cfg, Log: run, FS: n.FS, Listen: n.Host.Listen, DialNode: n.Host.Dial, DialOutside: n.Host.Dial,
+		ClockOffset: func() time.Duration { return time.Duration(n.ClockOffset.Load()) },
+		Intervals:   node.Intervals{Heartbeat: 100 * time.Millisecond, Workers: 50 * time.Millisecond, Reports: 100 * time.Millisecond},
+		AdjustCoordinator: func(c *coordinator.Config) {
+			useLittleMemory(c)
+			c.FoundLevel = n.FoundLevel
+		},
 		Fatal: func(err error) {
-			if !n.killed.Load() {
+			if !run.killed.Load() {
 				n.t.Errorf("%s: fatal: %v", n.Name, err)
 			}
 		},
@@ -134,13 +156,16 @@ func (n *Node) Stop() error {
 	return running.Close()
 }
 
-// Kill cuts the machine's power: the other hosts hear nothing more of it, and its disk keeps only
-// what was synced.
+// Kill cuts the power of a running node: the other hosts hear nothing more of it, and its disk
+// keeps only what was synced.
 func (n *Node) Kill() {
-	n.killed.Store(true)
-	n.Host.Cut()
+	running := n.Node
+	n.run.killed.Store(true)
+	n.Node, n.Host = nil, n.Host.Replace()
 	n.FS = n.FS.CrashClone(vfs.Survival{})
-	_ = n.Stop() // it only frees memory: nobody sees the disk that it writes to
+	// Closing only frees memory, since nobody sees the old host and disk. It takes seconds, because
+	// a leader tries to hand over.
+	n.remains.Go(func() { _ = running.Close() })
 }
 
 // Log returns what the node has logged, over all its starts.
@@ -158,6 +183,13 @@ func (n *Node) S3(from *http.Client) *s3.Client {
 		Region: "us-east-1", BaseEndpoint: aws.String(n.S3URL()), UsePathStyle: true, HTTPClient: from,
 		Credentials: credentials.NewStaticCredentialsProvider(RootKey, RootSecret, ""),
 	})
+}
+
+// Admin returns a client of the node's REST port with root's credentials. It is an ops.Caller.
+func (n *Node) Admin(from *http.Client) *client.Client {
+	c, err := client.New(client.Config{Endpoint: n.RESTURL(), AccessKey: RootKey, SecretKey: RootSecret, Transport: from.Transport})
+	require.NoError(n.t, err)
+	return c
 }
 
 // Cluster is the nodes of one store.

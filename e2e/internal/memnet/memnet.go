@@ -5,6 +5,7 @@ package memnet
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -137,6 +138,17 @@ func (h *Host) Reconnect() {
 	h.cut = false
 }
 
+// Replace cuts the host off for good, and returns a new one with its address and no open ports.
+// What still runs on the old host cannot disturb the new one.
+func (h *Host) Replace() *Host {
+	h.Cut()
+	n := h.network
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.listeners, func(_ netip.AddrPort, l *listener) bool { return l.host == h })
+	return &Host{IP: h.IP, network: n, conns: map[*conn]bool{}}
+}
+
 func failure(op string, at netip.AddrPort, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Addr: net.TCPAddrFromAddrPort(at), Err: err}
 }
@@ -177,6 +189,7 @@ type listener struct {
 	host    *Host
 	at      netip.AddrPort
 	waiting chan *conn
+	closing sync.Once
 	closed  chan struct{}
 }
 
@@ -194,11 +207,11 @@ func (l *listener) Accept() (net.Conn, error) {
 func (l *listener) Close() error {
 	n := l.host.network
 	n.mu.Lock()
-	open := n.listeners[l.at] == l
-	if open {
+	if n.listeners[l.at] == l {
 		delete(n.listeners, l.at)
-		close(l.closed)
 	}
+	open := false
+	l.closing.Do(func() { open = true; close(l.closed) })
 	n.mu.Unlock()
 	if !open {
 		return failure("close", l.at, net.ErrClosed)
