@@ -1,0 +1,160 @@
+package nodes
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/coordinator/meta"
+	"minikv/internal/ops"
+)
+
+// repair opens the killed node again.
+func (x *tour) repair(t *testing.T) {
+	listed, events := doWithEvents[ops.RepairEvent](t, x.site, ops.Repair, &ops.RepairRequest{DryRun: true})
+	require.NotZero(t, listed.Missing)
+	require.Len(t, events, int(listed.Missing))
+	require.Equal(t, 2, listed.VolumesAway)
+
+	require.NoError(t, x.killed.Open())
+	awaitStatus(t, x.leader, "all volumes", func(st *ops.StatusAnswer) bool {
+		return !slices.ContainsFunc(st.Volumes, func(v ops.StatusVolume) bool { return !v.Up })
+	})
+	require.Zero(t, do(t, x.site, ops.Repair, &ops.RepairRequest{}).Missing)
+	objects := await(t, x.site, ops.Status, nil, healthy).Counts.Objects
+	verified := do(t, x.site, ops.Verify, &ops.VerifyRequest{Deep: true})
+	require.True(t, verified.Sound, "%+v", verified)
+	require.GreaterOrEqual(t, verified.Objects, int64(objects))
+	require.Equal(t, 3*verified.Blobs, verified.Replicas)
+	require.Equal(t, 3, verified.Metadata.Coordinators)
+
+	want := &ops.ContentsAnswer{Buckets: 1, Objects: int64(len(sizes))}
+	for _, size := range sizes {
+		want.Bytes += int64(size)
+	}
+	require.Equal(t, want, do(t, x.site, ops.VerifyContents, &ops.ContentsRequest{Bucket: "after"}))
+}
+
+func (x *tour) format(t *testing.T) {
+	require.Equal(t, &ops.FormatAnswer{From: meta.Level - 1, Level: meta.Level}, do(t, x.site, ops.FormatRaise, nil))
+	require.EqualValues(t, meta.Level, do(t, x.site, ops.Status, nil).Level)
+}
+
+// The bucket "compacted" has these objects. They are written before the kill, because compaction
+// leaves out the segment that a volume is writing to, and a start begins a new one.
+const compactedObjects, compactedSize = 32, 64 << 10
+
+func (s *site) fillForCompaction(t *testing.T) {
+	createBucket(t, s.s3, "compacted")
+	for i := range compactedObjects {
+		put(t, s.s3, "compacted", strconv.Itoa(i), bodyOf(compactedSize))
+	}
+}
+
+func (x *tour) compaction(t *testing.T) {
+	const bucket = "compacted"
+	used := func() (sum uint64) {
+		for _, v := range do(t, x.site, ops.Status, nil).Volumes {
+			sum += v.Used
+		}
+		return sum
+	}
+	before, freed := used(), int64(0)
+	do(t, x.site, ops.UndoSet, &ops.UndoSetRequest{Bucket: bucket, Period: "off"})
+	x.remove(t, bucket, "0") // too little for a volume to compact by itself
+	await(t, x.site, ops.Compact, &ops.CompactRequest{Dead: 0.001}, func(a *ops.CompactAnswer) bool {
+		require.Len(t, a.Volumes, 6)
+		for _, v := range a.Volumes {
+			require.Empty(t, v.Error)
+			freed += v.FreedBytes - v.CopiedBytes
+		}
+		return freed >= compactedSize
+	})
+	require.Less(t, used(), before)
+	require.Equal(t, &ops.ContentsAnswer{Buckets: 1, Objects: compactedObjects - 1, Bytes: (compactedObjects - 1) * compactedSize},
+		do(t, x.site, ops.VerifyContents, &ops.ContentsRequest{Bucket: bucket}))
+}
+
+func (x *tour) pools(t *testing.T) {
+	codes := func() []string {
+		return pluck(do(t, x.site, ops.PoolList, nil).Pools, func(p ops.Pool) string { return p.Code })
+	}
+	do(t, x.site, ops.PoolAdd, &ops.PoolAddRequest{Code: "4+2"})
+	require.Equal(t, []string{"replicas", "4+2"}, codes())
+	do(t, x.site, ops.PoolRemove, &ops.PoolRemoveRequest{Code: "4+2"})
+	require.Equal(t, []string{"replicas"}, codes())
+
+	// With two replicas, the later steps can empty one of the three nodes.
+	do(t, x.site, ops.PoolSetReplication, &ops.PoolReplicationRequest{Replication: 2, Yes: true})
+	await(t, x.site, ops.PoolList, nil, func(a *ops.PoolListAnswer) bool {
+		p := only(t, a.Pools)
+		return p.State == "steady" && p.MembersMin == 2 && p.MembersMax == 2
+	})
+}
+
+func (x *tour) storage(t *testing.T) {
+	const bucket = "compressed"
+	body := bodyOf(1 << 20)
+	createBucket(t, x.s3, bucket)
+	put(t, x.s3, bucket, "plain", body)
+	do(t, x.site, ops.StorageSet, &ops.StorageSetRequest{Bucket: bucket, Compress: "on"})
+	require.Contains(t, do(t, x.site, ops.StorageShow, &ops.StorageShowRequest{Bucket: bucket}).Settings,
+		ops.StorageSetting{Bucket: bucket, Code: "replicas", Compress: "on", OwnCompress: true})
+	put(t, x.s3, bucket, "compressed", body)
+	require.True(t, bytes.Equal(body, get(t, x.s3, bucket, "compressed")))
+
+	one := do(t, x.site, ops.StorageStat, &ops.StorageStatRequest{Bucket: bucket, Key: "compressed"})
+	require.EqualValues(t, len(body), one.UncompressedBytes)
+	require.Less(t, one.CompressedBytes, one.UncompressedBytes/10)
+	all := do(t, x.site, ops.StorageUsage, &ops.StorageUsageRequest{Bucket: bucket})
+	require.EqualValues(t, 2, all.Objects)
+	require.EqualValues(t, 1, all.CompressedObjects)
+	require.Equal(t, one.RawBytes+2*uint64(len(body)), all.RawBytes)
+}
+
+// diskAt returns the disk with a path on a node.
+func diskAt(t *testing.T, a *ops.DiskListAnswer, node, path string) ops.Disk {
+	t.Helper()
+	return only(t, where(a.Disks, func(d ops.Disk) bool { return d.Node == node && d.Path == path }))
+}
+
+// disks gives the leader a third disk, moves shards onto it, and removes it again.
+func (x *tour) disks(t *testing.T) {
+	const path = "/d3"
+	node := x.leader.Name
+	require.Len(t, do(t, x.site, ops.DiskList, nil).Disks, 6)
+	require.NoError(t, x.leader.FS.MkdirAll(path, 0o700))
+	added := diskAt(t, do(t, x.site, ops.DiskAdd, &ops.DiskAddRequest{Node: node, Path: path}), node, path)
+	require.Equal(t, ops.DiskUp, added.Health)
+	require.Zero(t, added.Shards)
+
+	x.rebalance(t, added.Number)
+
+	disk := &ops.DiskRequest{Disk: strconv.Itoa(int(added.Number))}
+	refused(t, x.site, ops.DiskRemove, disk, "still holds")
+	require.Equal(t, "draining", diskAt(t, do(t, x.site, ops.DiskDrain, disk), node, path).State)
+	await(t, x.site, ops.DiskList, nil, func(a *ops.DiskListAnswer) bool { return diskAt(t, a, node, path).Shards == 0 })
+	x.awaitMoves(t)
+	left := do(t, x.site, ops.DiskRemove, disk)
+	require.Nil(t, left.Lost)
+	require.False(t, slices.ContainsFunc(left.Disks, func(d ops.Disk) bool { return d.ID == added.ID }))
+	requireAllSizes(t, x.s3, "before")
+}
+
+// rebalance moves shards onto an empty volume.
+func (x *tour) rebalance(t *testing.T, empty uint32) {
+	shards := func() int {
+		return only(t, where(do(t, x.site, ops.NodeList, nil).Volumes, func(v ops.NodeVolume) bool { return v.Volume == empty })).Shards
+	}
+	await(t, x.site, ops.RebalancePlan, nil, func(a *ops.RebalancePlanAnswer) bool {
+		return slices.ContainsFunc(a.Moves, func(m ops.RebalanceMove) bool { return slices.Contains(m.Joining, empty) })
+	})
+	require.Zero(t, shards(), "a plan moves nothing")
+	do(t, x.site, ops.RebalanceLimit, &ops.RebalanceLimitRequest{BytesPerSecond: 1 << 30})
+	do(t, x.site, ops.RebalanceStart, nil)
+	require.EqualValues(t, 1<<30, x.awaitMoves(t).LimitBytes)
+	require.NotZero(t, shards())
+}

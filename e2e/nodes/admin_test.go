@@ -1,0 +1,122 @@
+package nodes
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/coordinator/meta"
+	"minikv/e2e/internal/inproc"
+	"minikv/e2e/internal/memnet"
+	"minikv/internal/ops"
+)
+
+// twoDisks are the flags of a node with two disks.
+var twoDisks = []string{"--data=/d1", "--data=/d2", "--disks.shared"}
+
+// tour is the state that the steps of TestEveryAdminOperation share.
+type tour struct {
+	*site // a node that does not lead; its admin operations are recorded
+
+	cluster *inproc.Cluster
+	client  *http.Client
+	leader  *inproc.Node // at the beginning of the step
+	killed  *inproc.Node // the first leader
+	other   *site        // a second store, whose operations are not recorded
+	hook    *webhook
+
+	succeeded sync.Map // the names of operations
+}
+
+// recorder notes the operations that succeed.
+type recorder struct {
+	ops.Caller
+	succeeded *sync.Map
+}
+
+func (r recorder) Operate(ctx context.Context, op ops.Spec, request []byte, sink ops.Sink) ([]byte, error) {
+	answer, err := r.Caller.Operate(ctx, op, request, sink)
+	if err == nil {
+		r.succeeded.Store(op.Name, true)
+	}
+	return answer, err
+}
+
+// useFollower directs the following requests to a node that does not lead.
+func (x *tour) useFollower(t *testing.T) {
+	t.Helper()
+	var follower *inproc.Node
+	x.leader, follower = awaitLeader(t, x.cluster)
+	x.site = siteAt(follower, x.client)
+	x.admin = recorder{x.rest, &x.succeeded}
+}
+
+// TestEveryAdminOperation kills the leader of three nodes, and then calls every operation over HTTP
+// at a follower. A new operation needs a call in one of the steps, with a check of its effect.
+//
+// The steps build on each other, so they cannot be selected with -run.
+func TestEveryAdminOperation(t *testing.T) {
+	t.Parallel()
+	network := new(memnet.Network)
+	x := &tour{client: network.NewHost().Client()}
+	flags := []string{"--rebalance.auto=false", "--changes.limit=64KiB", "--queue.delay=0s", "--collect.interval=200ms"}
+	x.cluster = inproc.NewCluster(t, network, 3, append(flags, twoDisks...)...)
+	x.hook = startWebhook(t, network, x.cluster)
+	for _, n := range x.cluster.Nodes {
+		n.FoundLevel = meta.Level - 1
+	}
+	require.NoError(t, x.cluster.Open())
+	x.other = siteAt(inproc.StartNode(t, network, "other"), x.client)
+
+	x.killed, _ = leaderOf(t, x.cluster)
+	putAllSizes(t, x.killed.S3(x.client), "before")
+	siteAt(x.killed, x.client).fillForCompaction(t)
+	putAllSizes(t, kill(t, x.cluster, x.killed).S3(x.client), "after")
+
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"status", x.status},
+		{"logs", x.logs},
+		{"requests", x.requests},
+		{"jobs", x.jobs},
+		{"notifications", x.notifications},
+		{"workers", x.workers},
+		{"soft delete", x.softDelete},
+		{"origin", x.origin},
+		{"remotes", x.remotes},
+		{"replication", x.replication},
+		{"standby", x.standby},
+
+		// The killed node returns, since the other steps need all nodes.
+		{"repair", x.repair},
+		{"format", x.format},
+		{"compaction", x.compaction},
+		{"erasure", x.erasure},
+		{"pools", x.pools},
+		{"storage", x.storage},
+		{"history", x.history},
+		{"disks", x.disks},
+		{"nodes", x.nodes},
+		{"raft", x.raft},
+		{"backup", x.backup},
+		{"clock", x.clock},
+	} {
+		x.useFollower(t)
+		if !t.Run(step.name, step.run) {
+			return
+		}
+	}
+
+	requireAllSizes(t, x.s3, "before")
+	requireAllSizes(t, x.s3, "after")
+	for _, op := range ops.All() {
+		if _, ok := x.succeeded.Load(op.Name); !ok {
+			t.Errorf("no step has called %s with success", op.Name)
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package nodes
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/internal/inproc"
+	"minikv/e2e/internal/memnet"
+	"minikv/internal/ops"
+)
+
+// Three nodes with two disks each hold a 4+2 code. A node is killed, and returns with an empty disk
+// in place of one of its own. Once that is rebuilt, the objects survive the loss of another node.
+func TestDiskIsReplacedAfterAKill(t *testing.T) {
+	t.Parallel()
+	const lost = "/d2"
+	network := new(memnet.Network)
+	cluster := inproc.StartCluster(t, network, 3, append([]string{"--code=4+2"}, twoDisks...)...)
+	client := network.NewHost().Client()
+	first, second := leaderOf(t, cluster)
+	s := siteAt(second, client)
+	putAllSizes(t, s.s3, "before")
+	usage := do(t, s, ops.StorageUsage, &ops.StorageUsageRequest{Bucket: "before"})
+	require.Contains(t, pluck(usage.Pools, func(p ops.StoragePool) string { return p.Code }), "4+2")
+	old := diskAt(t, do(t, s, ops.DiskList, nil), first.Name, lost)
+
+	kill(t, cluster, first)
+	requireAllSizes(t, s.s3, "before")
+	putAllSizes(t, s.s3, "after")
+	require.NoError(t, first.FS.RemoveAll(lost))
+	require.NoError(t, first.FS.MkdirAll(lost, 0o700))
+	require.ErrorContains(t, first.Open(), "only 1 of 2 disks are available")
+	first.Args = append(first.Args, "--disks.lost", old.ID)
+	require.NoError(t, first.Open())
+	await(t, s, ops.DiskList, nil, func(a *ops.DiskListAnswer) bool { return diskAt(t, a, first.Name, lost).Health == ops.DiskMissing })
+
+	do(t, s, ops.DiskAdd, &ops.DiskAddRequest{Path: lost, Replace: old.Number})
+	disks := await(t, s, ops.DiskList, nil, func(a *ops.DiskListAnswer) bool {
+		return !slices.ContainsFunc(a.Disks, func(d ops.Disk) bool { return d.ID == old.ID })
+	})
+	require.NotZero(t, diskAt(t, disks, first.Name, lost).Shards)
+	awaitStatus(t, second, "a healthy store", healthy)
+
+	kill(t, cluster, second)
+	s = siteAt(first, client)
+	requireAllSizes(t, s.s3, "before")
+	requireAllSizes(t, s.s3, "after")
+}

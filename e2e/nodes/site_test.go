@@ -1,0 +1,257 @@
+package nodes
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/require"
+
+	"minikv/cmd/minikv/client"
+	"minikv/e2e/internal/inproc"
+	"minikv/internal/ops"
+)
+
+// site is a store as a client sees it through the S3 and REST ports of one node.
+type site struct {
+	node  *inproc.Node
+	s3    *s3.Client
+	rest  *client.Client
+	admin ops.Caller
+}
+
+func siteAt(n *inproc.Node, from *http.Client) *site {
+	rest := n.Admin(from)
+	return &site{node: n, s3: n.S3(from), rest: rest, admin: rest}
+}
+
+// do runs an operation over HTTP, and requires its success.
+func do[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) *A {
+	t.Helper()
+	a, err := ops.Call(t.Context(), s.admin, op, q, nil)
+	require.NoError(t, err, op.Name)
+	return a
+}
+
+// doWithEvents is do for a job whose events are of type E.
+func doWithEvents[E, Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) (*A, []E) {
+	t.Helper()
+	var events []E
+	a, err := ops.Call(t.Context(), s.admin, op, q, collect(&events))
+	require.NoError(t, err, op.Name)
+	return a, events
+}
+
+// collect returns a function that appends the events of a job to a list.
+func collect[E any](events *[]E) func(json.RawMessage) error {
+	return func(text json.RawMessage) error {
+		var e E
+		err := json.Unmarshal(text, &e)
+		*events = append(*events, e)
+		return err
+	}
+}
+
+// refused requires that the server refuses an operation with a message that contains why.
+func refused[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q, why string) {
+	t.Helper()
+	_, err := ops.Call(t.Context(), s.admin, op, q, nil)
+	require.ErrorAs(t, err, new(*client.Error), op.Name)
+	require.ErrorContains(t, err, why, op.Name)
+}
+
+// eventually waits until check returns no error.
+func eventually(t *testing.T, check func() error) {
+	t.Helper()
+	again := time.NewTicker(20 * time.Millisecond)
+	defer again.Stop()
+	for late := time.Now().Add(patience); ; <-again.C {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(late) {
+			t.Fatal(err)
+		}
+	}
+}
+
+// await repeats an operation until its answer satisfies ok. Each call must succeed.
+func await[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q, ok func(*A) bool) (a *A) {
+	t.Helper()
+	eventually(t, func() error {
+		t.Helper()
+		if a = do(t, s, op, q); ok(a) {
+			return nil
+		}
+		text, _ := json.Marshal(a) // it was parsed from JSON
+		return fmt.Errorf("%s still answers %s", op.Name, text)
+	})
+	return a
+}
+
+// only returns the element of a list that must have exactly one.
+func only[T any](t *testing.T, list []T) T {
+	t.Helper()
+	require.Len(t, list, 1)
+	return list[0]
+}
+
+func where[T any](list []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !keep(x) })
+}
+
+func pluck[T, F any](list []T, field func(T) F) (fields []F) {
+	for _, x := range list {
+		fields = append(fields, field(x))
+	}
+	return fields
+}
+
+func namesOf(nodes []*inproc.Node) []string {
+	return pluck(nodes, func(n *inproc.Node) string { return n.Name })
+}
+
+func nodeNamed(t *testing.T, c *inproc.Cluster, name string) *inproc.Node {
+	t.Helper()
+	return only(t, where(c.Nodes, func(n *inproc.Node) bool { return n.Name == name }))
+}
+
+func running(c *inproc.Cluster) []*inproc.Node {
+	return where(c.Nodes, func(n *inproc.Node) bool { return n.Node != nil })
+}
+
+// awaitLeader waits until a running node leads, and returns it and another running node.
+func awaitLeader(t *testing.T, c *inproc.Cluster) (leader, follower *inproc.Node) {
+	t.Helper()
+	up := running(c)
+	st := awaitStatus(t, up[0], "a leader that runs", func(st *ops.StatusAnswer) bool {
+		return st.Counts != nil && slices.Contains(namesOf(up), st.Leader)
+	})
+	leader = nodeNamed(t, c, st.Leader)
+	return leader, where(up, func(n *inproc.Node) bool { return n != leader })[0]
+}
+
+// kill cuts the power of a node, and returns a follower once the others have a leader.
+func kill(t *testing.T, c *inproc.Cluster, n *inproc.Node) *inproc.Node {
+	t.Helper()
+	n.Kill()
+	_, follower := awaitLeader(t, c)
+	return follower
+}
+
+// contents are the objects of a bucket, by key.
+type contents map[string][]byte
+
+// numbered returns count small objects whose keys begin with prefix.
+func numbered(prefix string, count int) contents {
+	c := contents{}
+	for i := range count {
+		key := fmt.Sprintf("%s%03d", prefix, i)
+		c[key] = []byte("the body of " + key)
+	}
+	return c
+}
+
+func (s *site) putAll(t *testing.T, bucket string, objects contents) {
+	t.Helper()
+	for key, body := range objects {
+		put(t, s.s3, bucket, key, body)
+	}
+}
+
+func (s *site) remove(t *testing.T, bucket string, keys ...string) {
+	t.Helper()
+	for some := range slices.Chunk(keys, 1000) {
+		objects := pluck(some, func(key string) types.ObjectIdentifier { return types.ObjectIdentifier{Key: &key} })
+		a, err := s.s3.DeleteObjects(t.Context(), &s3.DeleteObjectsInput{Bucket: &bucket, Delete: &types.Delete{Objects: objects}})
+		require.NoError(t, err)
+		require.Empty(t, a.Errors)
+	}
+}
+
+func (s *site) keys(t *testing.T, bucket string) (keys []string) {
+	t.Helper()
+	for pages := s3.NewListObjectsV2Paginator(s.s3, &s3.ListObjectsV2Input{Bucket: &bucket}); pages.HasMorePages(); {
+		page, err := pages.NextPage(t.Context())
+		require.NoError(t, err)
+		keys = append(keys, pluck(page.Contents, func(o types.Object) string { return *o.Key })...)
+	}
+	return keys
+}
+
+// requireContents requires that a bucket has exactly these objects.
+func (s *site) requireContents(t *testing.T, bucket string, want contents) {
+	t.Helper()
+	got := contents{}
+	for _, key := range s.keys(t, bucket) {
+		got[key] = get(t, s.s3, bucket, key)
+	}
+	require.Equal(t, want, got, "bucket %s at %s", bucket, s.node.Name)
+}
+
+func (s *site) requireReadOnly(t *testing.T, bucket string) {
+	t.Helper()
+	key := "refused"
+	_, err := s.s3.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key})
+	require.ErrorContains(t, err, "AccessDenied")
+}
+
+// limitObjects sets the quota of a bucket. 0 removes it.
+func (s *site) limitObjects(t *testing.T, bucket string, objects int) {
+	t.Helper()
+	q := fmt.Appendf(nil, `{"BucketName":%q,"Objects":%d}`, bucket, objects)
+	require.NoError(t, s.rest.JSON(t.Context(), http.MethodPost, "/admin/v1/usage/PutQuota", nil, bytes.NewReader(q), int64(len(q)), new(struct{})))
+}
+
+// asRemote describes the site to another store, for the bucket of the same name.
+func (s *site) asRemote(bucket string) *ops.RemoteAddRequest {
+	return &ops.RemoteAddRequest{
+		Bucket: bucket, SecretKey: inproc.RootSecret,
+		RemoteSettings: ops.RemoteSettings{Endpoint: s.node.S3URL(), AccessKey: inproc.RootKey},
+	}
+}
+
+// awaitInSync waits until the only remote of a bucket has all changes.
+func (s *site) awaitInSync(t *testing.T, bucket string) ops.Replication {
+	t.Helper()
+	q := &ops.ReplicateWaitRequest{ReplicationScope: ops.ReplicationScope{Bucket: bucket}, TimeoutMs: patience.Milliseconds()}
+	return only(t, await(t, s, ops.ReplicateWait, q, func(a *ops.ReplicationAnswer) bool {
+		return only(t, a.Replications).State == ops.ReplicationInSync
+	}).Replications)
+}
+
+// awaitReplication waits until the only replication of a bucket satisfies ok.
+func (s *site) awaitReplication(t *testing.T, bucket string, ok func(ops.Replication) bool) ops.Replication {
+	t.Helper()
+	return await(t, s, ops.ReplicateStatus, &ops.ReplicationScope{Bucket: bucket}, func(a *ops.ReplicationAnswer) bool {
+		return ok(only(t, a.Replications))
+	}).Replications[0]
+}
+
+func (s *site) awaitRole(t *testing.T, bucket, role string) {
+	t.Helper()
+	s.awaitReplication(t, bucket, func(r ops.Replication) bool { return r.Pair.Role == role })
+}
+
+// awaitRestore waits until a restore job has a state.
+func (s *site) awaitRestore(t *testing.T, id, state string) ops.RestoreJob {
+	t.Helper()
+	return await(t, s, ops.UndoJobs, &ops.RestoreJobsRequest{IDs: []string{id}}, func(a *ops.RestoreJobs) bool {
+		return only(t, a.Jobs).State == state
+	}).Jobs[0]
+}
+
+// awaitMoves waits until no shard moves or is planned to.
+func (s *site) awaitMoves(t *testing.T) *ops.RebalanceAnswer {
+	t.Helper()
+	return await(t, s, ops.RebalanceStatus, nil, func(a *ops.RebalanceAnswer) bool {
+		return a.State == "idle" && a.Moving+a.Planned+a.Blocked == 0
+	})
+}

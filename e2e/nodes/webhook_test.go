@@ -1,0 +1,116 @@
+package nodes
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"minikv/e2e/internal/inproc"
+	"minikv/e2e/internal/memnet"
+)
+
+const (
+	hookName = "hook"
+	hookARN  = "arn:aws:sqs:us-east-1:000000000000:" + hookName
+	hookPort = 8080
+)
+
+// notified is the object of an event.
+type notified struct {
+	Key       string
+	Size      int
+	Sequencer string
+}
+
+// webhook is a notification target on a host of its own.
+type webhook struct {
+	failing atomic.Bool  // it answers 503, and records nothing
+	tests   atomic.Int64 // number of test events
+
+	mu     sync.Mutex
+	events []notified
+}
+
+// startWebhook starts a target, and adds it to the settings of a cluster that is stopped.
+func startWebhook(t *testing.T, network *memnet.Network, c *inproc.Cluster) *webhook {
+	host, h := network.NewHost(), new(webhook)
+	l, err := host.Listen(t.Context(), "tcp", host.Address(hookPort))
+	require.NoError(t, err)
+	server := &http.Server{Handler: h, ReadHeaderTimeout: patience}
+	var serving sync.WaitGroup
+	serving.Go(func() { assert.ErrorIs(t, server.Serve(l), http.ErrServerClosed) })
+	t.Cleanup(func() {
+		assert.NoError(t, server.Close())
+		serving.Wait()
+	})
+	for _, n := range c.Nodes {
+		n.Env = append(n.Env, fmt.Sprintf(`MINIKV_NOTIFY_TARGETS=[{name: %s, type: webhook, url: "http://%s/"}]`, hookName, l.Addr()))
+	}
+	return h
+}
+
+func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var message struct {
+		Event   string
+		Records []struct{ S3 struct{ Object notified } }
+	}
+	if err := json.NewDecoder(r.Body).Decode(&message); err != nil || h.failing.Load() {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
+	if message.Event == "s3:TestEvent" {
+		h.tests.Add(1)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, record := range message.Records {
+		h.events = append(h.events, record.S3.Object)
+	}
+}
+
+// received returns the events of a key in the order of their arrival, without repetitions.
+func (h *webhook) received(key string) (first []notified) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, e := range h.events {
+		if e.Key == key && !slices.Contains(first, e) {
+			first = append(first, e)
+		}
+	}
+	return first
+}
+
+// await waits until a key has had count different events, and returns them.
+func (h *webhook) await(t *testing.T, key string, count int) []notified {
+	t.Helper()
+	eventually(t, func() error {
+		if got := h.received(key); len(got) < count {
+			return fmt.Errorf("%s has %d of %d events: %v", key, len(got), count, got)
+		}
+		return nil
+	})
+	return h.received(key)
+}
+
+// createNotifyingBucket creates a bucket that reports new objects to the webhook.
+func (s *site) createNotifyingBucket(t *testing.T, bucket string) {
+	t.Helper()
+	createBucket(t, s.s3, bucket)
+	_, err := s.s3.PutBucketNotificationConfiguration(t.Context(), &s3.PutBucketNotificationConfigurationInput{
+		Bucket: &bucket,
+		NotificationConfiguration: &types.NotificationConfiguration{QueueConfigurations: []types.QueueConfiguration{
+			{QueueArn: aws.String(hookARN), Events: []types.Event{"s3:ObjectCreated:*"}},
+		}},
+	})
+	require.NoError(t, err)
+}
