@@ -66,10 +66,9 @@ type Node struct {
 	// FoundLevel is the format level of a store that the node founds. 0: the newest.
 	FoundLevel uint32
 
-	t       testing.TB
-	log     syncBuffer
-	run     *run           // the latest start
-	remains sync.WaitGroup // killed nodes that are still closing
+	t   testing.TB
+	log syncBuffer
+	run *run // the latest start
 }
 
 // run is one start of a Node. After a kill, its log lines and its failures are dropped.
@@ -101,7 +100,6 @@ func NewNode(t testing.TB, network *memnet.Network, name string, args ...string)
 		if err := n.Stop(); err != nil {
 			t.Errorf("stopping %s: %v", name, err)
 		}
-		n.remains.Wait()
 		if t.Failed() {
 			t.Logf("the log of %s:\n%s", name, n.Log())
 		}
@@ -163,10 +161,16 @@ func (n *Node) Kill() {
 	n.run.killed.Store(true)
 	n.Node, n.Host = nil, n.Host.Replace()
 	n.FS = n.FS.CrashClone(vfs.Survival{})
-	// Closing only frees memory, since nobody sees the old host and disk. It takes seconds, because
-	// a leader tries to hand over.
-	n.remains.Go(func() { _ = running.Close() })
+	remains.Go(func() { _ = running.Close() }) // nobody sees the old host and disk
 }
+
+// remains are the killed nodes that are still closing, to free their memory. That takes seconds,
+// because they wait for a leader.
+var remains sync.WaitGroup
+
+// AwaitKilled waits until all killed nodes have closed. Call it after the tests, before a search
+// for goroutines that are left.
+func AwaitKilled() { remains.Wait() }
 
 // Log returns what the node has logged, over all its starts.
 func (n *Node) Log() string { return n.log.String() }
