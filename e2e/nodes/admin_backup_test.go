@@ -26,11 +26,11 @@ func (d *download) Chunk(data []byte) error {
 	return err
 }
 
-// restore replaces the metadata of the cluster with a backup, as minikv restore does.
+// restore kills all nodes, and replaces their metadata with a backup, as minikv restore does.
 func (x *tour) restore(t *testing.T, from io.Reader) {
 	paths := []string{"/d1", "/d2"}
 	for _, n := range x.cluster.Nodes {
-		require.NoError(t, n.Stop())
+		n.Kill()
 		for _, disk := range paths {
 			require.NoError(t, n.FS.RemoveAll(path.Join(disk, disks.MetadataDir)))
 		}

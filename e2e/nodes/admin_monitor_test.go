@@ -37,7 +37,7 @@ func (x *tour) status(t *testing.T) {
 	require.True(t, name.Differs)
 	require.ElementsMatch(t, namesOf(running(x.cluster)), pluck(name.Values, func(v ops.SettingValue) string { return v.Value }))
 
-	refused(t, x.site, ops.FormatRaise, nil, "")
+	refused(t, x.site, ops.FormatRaise, nil, "is unreachable")
 }
 
 func (x *tour) logs(t *testing.T) {

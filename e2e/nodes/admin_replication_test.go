@@ -91,7 +91,7 @@ func (x *tour) standby(t *testing.T) {
 	x.requireReadOnly(t, bucket)
 
 	promote := &ops.PromoteRequest{Bucket: bucket}
-	refused(t, x.site, ops.ReplicatePromote, promote, "")
+	refused(t, x.site, ops.ReplicatePromote, promote, "is running")
 	x.other.node.Host.Cut()
 	require.Equal(t, ops.RolePrimary, do(t, x.site, ops.ReplicatePromote, promote).Role)
 	write(x.site, "after the promotion")

@@ -24,6 +24,9 @@ func (x *tour) repair(t *testing.T) {
 		return !slices.ContainsFunc(st.Volumes, func(v ops.StatusVolume) bool { return !v.Up })
 	})
 	require.Zero(t, do(t, x.site, ops.Repair, &ops.RepairRequest{}).Missing)
+}
+
+func (x *tour) verify(t *testing.T) {
 	objects := await(t, x.site, ops.Status, nil, healthy).Counts.Objects
 	verified := do(t, x.site, ops.Verify, &ops.VerifyRequest{Deep: true})
 	require.True(t, verified.Sound, "%+v", verified)

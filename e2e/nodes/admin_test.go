@@ -90,10 +90,11 @@ func TestEveryAdminOperation(t *testing.T) {
 		{"origin", x.origin},
 		{"remotes", x.remotes},
 		{"replication", x.replication},
-		{"standby", x.standby},
 
-		// The killed node returns, since the other steps need all nodes.
+		// The killed node returns, since most of the other steps need all nodes.
 		{"repair", x.repair},
+		{"standby", x.standby},
+		{"verify", x.verify},
 		{"format", x.format},
 		{"compaction", x.compaction},
 		{"erasure", x.erasure},

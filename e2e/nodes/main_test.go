@@ -1,0 +1,20 @@
+package nodes
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"minikv/e2e/internal/inproc"
+)
+
+// TestMain fails if a node leaves a goroutine behind after Close.
+func TestMain(m *testing.M) { goleak.VerifyTestMain(untilClosed{m}) }
+
+// untilClosed runs the tests, and waits for the nodes that they have killed.
+type untilClosed struct{ *testing.M }
+
+func (m untilClosed) Run() int {
+	defer inproc.AwaitKilled()
+	return m.M.Run()
+}
