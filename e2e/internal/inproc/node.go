@@ -97,9 +97,7 @@ func NewNode(t testing.TB, network *memnet.Network, name string, args ...string)
 	n := &Node{Name: name, Host: network.NewHost(), FS: vfs.NewMem(), t: t}
 	n.Args = append([]string{"--s3", n.Host.Address(S3Port), "--rest", n.Host.Address(RESTPort), "--shutdown-delay", "0s"}, args...)
 	t.Cleanup(func() {
-		if err := n.Stop(); err != nil {
-			t.Errorf("stopping %s: %v", name, err)
-		}
+		n.stopAtEnd()
 		if t.Failed() {
 			t.Logf("the log of %s:\n%s", name, n.Log())
 		}
@@ -152,6 +150,12 @@ func (n *Node) Stop() error {
 	}
 	n.Node = nil
 	return running.Close()
+}
+
+func (n *Node) stopAtEnd() {
+	if err := n.Stop(); err != nil {
+		n.t.Errorf("stopping %s: %v", n.Name, err)
+	}
 }
 
 // Kill cuts the power of a running node: the other hosts hear nothing more of it, and its disk
@@ -216,6 +220,7 @@ func NewCluster(t testing.TB, network *memnet.Network, size int, args ...string)
 	for _, n := range c.Nodes {
 		n.Args = append(n.Args, "--cluster", strings.Join(founders, ","))
 	}
+	t.Cleanup(c.stop)
 	return c
 }
 
@@ -260,6 +265,15 @@ func (c *Cluster) Open() error {
 	}
 	wg.Wait()
 	return errors.Join(failures...)
+}
+
+// stop shuts all nodes down together. One after the other, the last would wait for a leader.
+func (c *Cluster) stop() {
+	var wg sync.WaitGroup
+	for _, n := range c.Nodes {
+		wg.Go(n.stopAtEnd)
+	}
+	wg.Wait()
 }
 
 type syncBuffer struct {
