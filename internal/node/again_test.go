@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,4 +104,16 @@ func TestAVolumeWithoutItsMetadataIsRefused(t *testing.T) {
 	require.NoError(t, os.RemoveAll(coordinator))
 	require.NoError(t, os.Remove(filepath.Join(cfg.Data, "FOUNDED"))) // as of a first start that was cut off before it had metadata
 	require.NoError(t, start(t, cfg).end())
+}
+
+// The leader checks a volume when it hears of its start, which must not wait for an interval: until
+// then, the status does not show what the volume has lost.
+func TestAVolumeReportsItsStartAtOnce(t *testing.T) {
+	cfg := testConfig(t)
+	require.NoError(t, start(t, cfg).end())
+	r := startWith(t, cfg, Options{Intervals: Intervals{Reports: time.Hour}})
+	require.Eventually(t, func() bool {
+		return strings.Contains(r.log.String(), "compared the replicas of a restarted volume")
+	}, 30*time.Second, 10*time.Millisecond)
+	require.NoError(t, r.end())
 }

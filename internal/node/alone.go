@@ -103,7 +103,7 @@ func (b *backend) openOnlyDisk() (cc coordinator.Config, err error) {
 	if err != nil {
 		return cc, err
 	}
-	v, err := openVolume(b.cfg, b.opt.files(), b.dir.Volume(volumeNumber), b.volumeLog)
+	v, err := b.openVolume(b.opt.files(), b.dir.Volume(volumeNumber), b.volumeLog)
 	if err != nil {
 		return cc, err
 	}
@@ -124,8 +124,8 @@ func (b *backend) startOnlyVolume(l *metapb.Layout) error {
 		b.nodeLog.Warn("cannot write the FOUNDED marker", zap.Error(err))
 	}
 	b.Found(l)
-	v.Start(runs{b.leader})
 	v.number.Store(volumeNumber)
+	v.start(b.leader)
 	b.about.disks.single(v, true)
 	return nil
 }

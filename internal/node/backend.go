@@ -141,7 +141,7 @@ func (b *backend) openVolumes() error {
 	case b.set != nil:
 		return b.openDisks()
 	}
-	v, err := openVolume(b.cfg, b.opt.files(), b.dir.Volume(volumeNumber), b.volumeLog)
+	v, err := b.openVolume(b.opt.files(), b.dir.Volume(volumeNumber), b.volumeLog)
 	if err != nil {
 		return err
 	}

@@ -139,7 +139,11 @@ func (b *backend) Coordinators(ctx context.Context) []*coordpb.StatusReply {
 
 func (b *backend) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
 	if b.alone() { // which need not wait for its own heartbeat
-		return &coordpb.NodesReply{Nodes: []*coordpb.KnownNode{{Node: admin.Alone, Zone: b.cfg.Zone, Info: b.nodeInfo()}}}, nil
+		self := &coordpb.KnownNode{Node: admin.Alone, Info: b.nodeInfo()}
+		if !b.oneDisk() { // whose volume has no zone
+			self.Zone = b.cfg.Zone
+		}
+		return &coordpb.NodesReply{Nodes: []*coordpb.KnownNode{self}}, nil
 	}
 	return b.leader.Nodes(ctx)
 }

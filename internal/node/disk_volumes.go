@@ -32,7 +32,7 @@ func (b *backend) openDisk(d *disks.Disk) (v *volumePart, err error) {
 	if names, _ := d.FS.List(dir); recorded != "" && len(names) == 0 { // a new volume would hide the loss
 		return nil, cmp.Or(d.FS.Err(), fmt.Errorf("%s is missing or empty", dir))
 	}
-	if v, err = openVolume(b.cfg, d.FS, dir, b.volumeLog.With(zap.String("disk", d.Path))); err != nil {
+	if v, err = b.openVolume(d.FS, dir, b.volumeLog.With(zap.String("disk", d.Path))); err != nil {
 		return nil, err
 	}
 	v.disk = d

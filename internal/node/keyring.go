@@ -57,6 +57,7 @@ func (n *Node) vault() *kms.Vault {
 	v := Vault(n.cfg)
 	if v != nil && n.opt.DialOutside != nil {
 		v.Client.Transport = &http.Transport{DialContext: n.opt.DialOutside}
+		n.onClose("the connections to Vault", func() error { v.Client.CloseIdleConnections(); return nil })
 	}
 	return v
 }

@@ -57,6 +57,7 @@ func (o *ownReports) run(ctx context.Context, every time.Duration) {
 		}
 		select {
 		case <-t.C:
+		case <-o.v.started:
 		case <-ctx.Done():
 			return
 		}

@@ -7,9 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"minikv/coordinator/member"
 	"minikv/coordinator/upkeep"
 	"minikv/gateway/objects"
-	"minikv/internal/config"
 	"minikv/internal/disks"
 	"minikv/internal/errs"
 	"minikv/internal/node/datadir"
@@ -30,9 +30,10 @@ var (
 // volumePart is a volume of this process.
 type volumePart struct {
 	*volume.Server
-	fs     vfs.FS
-	dir    string
-	number atomic.Uint32 // 0: not known yet
+	fs      vfs.FS
+	dir     string
+	number  atomic.Uint32 // 0: not known yet
+	started chan struct{} // wakes the reports
 
 	disk        *disks.Disk // nil: the process has one disk
 	usage       atomic.Pointer[vfs.DiskUsage]
@@ -41,8 +42,11 @@ type volumePart struct {
 	stopReports context.CancelFunc
 }
 
-func openVolume(cfg *config.Config, fs vfs.FS, dir string, log *zap.Logger) (*volumePart, error) {
-	process.WarnDescriptors(dir, process.Descriptors(), log)
+func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*volumePart, error) {
+	cfg := b.cfg
+	if b.opt.FS == nil { // else its files have no descriptors
+		process.WarnDescriptors(dir, process.Descriptors(), log)
+	}
 	policy, err := store.ParsePolicy(cfg.Fsync)
 	if err != nil {
 		return nil, err
@@ -62,9 +66,18 @@ func openVolume(cfg *config.Config, fs vfs.FS, dir string, log *zap.Logger) (*vo
 	if err != nil {
 		return nil, err
 	}
-	v := &volumePart{Server: srv, fs: fs, dir: dir}
+	v := &volumePart{Server: srv, fs: fs, dir: dir, started: make(chan struct{}, 1)}
 	v.measure()
 	return v, nil
+}
+
+// start lets a volume that has its number settle its blobs, and reports to the leader at once.
+func (v *volumePart) start(leader *member.Leader) {
+	v.Start(runs{leader})
+	select {
+	case v.started <- struct{}{}:
+	default:
+	}
 }
 
 // failed reports whether the volume's disk is out of use. The volume then takes everything on it

@@ -315,7 +315,7 @@ func (v ownVolume) TakePart(number uint32) {
 		}
 	}
 	v.log.Info("the volume has joined the cluster", zap.Uint32("volume", number), zap.String("id", v.part.incarnation()))
-	v.part.Start(runs{v.leader})
+	v.part.start(v.leader)
 }
 
 func (v ownVolume) Evict(ctx context.Context, p member.Placement) (int, error) {

@@ -18,8 +18,8 @@ var (
 	})
 	NodeRemove = newOp[NodeRequest, NodeListAnswer](Spec{
 		Name: "node/remove", Kind: Do,
-		Description: "Permanently removes a node's volumes and coordinator. It is refused while the volumes hold shards, " +
-			"unless `force` is set.",
+		Description: "Permanently removes a node's volumes. It is refused while they hold shards, unless `force` is set. " +
+			"Its coordinator stays in the Raft group until `raft/remove`, which `minikv node remove` calls too.",
 	})
 	NodeWeight = newOp[NodeWeightRequest, NodeListAnswer](Spec{
 		Name: "node/set-weight", Kind: Do,

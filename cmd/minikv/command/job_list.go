@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -83,11 +84,13 @@ func (l jobList) rows() [][]string {
 // explainRestoreID names the right commands if err says that a job was not found, and id is that of
 // a restore job.
 func explainRestoreID(ctx context.Context, cl *client.Client, id string, err error) error {
-	if exitCode(err) != ExitNotFound {
+	answer, fromServer := errors.AsType[*client.Error](err)
+	if !fromServer || exitCode(err) != ExitNotFound {
 		return err
 	}
 	if _, notRestore := readRestoreJobs(ctx, cl, id); notRestore != nil {
 		return err
 	}
-	return fmt.Errorf("%w; this is a restore job: use minikv undo jobs %s or minikv undo cancel %[2]s", err, id)
+	answer.Message = fmt.Sprintf("%s is a restore job: use minikv undo jobs %[1]s or minikv undo cancel %[1]s", id)
+	return answer
 }
