@@ -108,9 +108,10 @@ bin/testreport: $(wildcard internal/tools/testreport/*.go)
 
 # The first time it compiles everything once more, which takes longer than the tests. Random cases are a fifth
 # of those of `make test`: a race shows by how things meet, not by which bytes they carry. RACE= tries all.
-# The short run also leaves out slow packages whose code is sequential, or runs in e2e/s3api too.
+# The short run also leaves out slow packages whose code is sequential, or runs in e2e/s3api too,
+# and the clusters of e2e/nodes, which take three minutes.
 RACE ?= -short
-RACE_SKIP = $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/arch ./cmd/internal/reference,none)
+RACE_SKIP = $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/nodes ./e2e/docs ./e2e/arch ./cmd/internal/reference,none)
 race: binary ## the packages under the race detector; needs a C compiler
 	@$(TESTENV) CGO_ENABLED=1 GOGC=400 $(GO) test -race $(RACE) -vet=off -timeout 40m \
 		$$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))

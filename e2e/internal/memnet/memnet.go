@@ -4,6 +4,7 @@ package memnet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -11,13 +12,11 @@ import (
 	"net/netip"
 	"sync"
 	"syscall"
-
-	"google.golang.org/grpc/test/bufconn"
+	"time"
 )
 
 const (
-	bufferBytes   = 64 << 10 // of each direction of a connection
-	backlog       = 128      // connections that wait for Accept
+	backlog       = 128 // connections that wait for Accept
 	firstFreePort = 32768
 )
 
@@ -94,10 +93,6 @@ func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, failure("dial", to, err)
 	}
-	near, far, err := pipe()
-	if err != nil {
-		return nil, err
-	}
 	n := h.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -109,7 +104,8 @@ func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 		return nil, failure("dial", to, syscall.ECONNREFUSED)
 	}
 	from := h.freePort()
-	client, server := &conn{near, h, from, to}, &conn{far, l.host, to, from}
+	up, down := newPipe(), newPipe()
+	client, server := &conn{down, up, h, from, to}, &conn{up, down, l.host, to, from}
 	h.conns[client], l.host.conns[server] = true, true
 	l.waiting <- server
 	return client, nil
@@ -126,7 +122,7 @@ func (h *Host) Cut() {
 	defer h.network.mu.Unlock()
 	h.cut = true
 	for c := range h.conns {
-		_ = c.Conn.Close() // it cannot fail
+		c.closePipes()
 	}
 	clear(h.conns)
 }
@@ -153,26 +149,27 @@ func failure(op string, at netip.AddrPort, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Addr: net.TCPAddrFromAddrPort(at), Err: err}
 }
 
-// pipe returns the two ends of a buffered connection. Those of net.Pipe have no buffer, so they
-// block when both sides write first.
-func pipe() (near, far net.Conn, err error) {
-	l := bufconn.Listen(bufferBytes)
-	defer l.Close()
-	accepted := make(chan net.Conn, 1)
-	go func() {
-		c, _ := l.Accept() // it fails only if Dial does
-		accepted <- c
-	}()
-	if near, err = l.Dial(); err != nil {
-		return nil, nil, err
-	}
-	return near, <-accepted, nil
-}
-
 type conn struct {
-	net.Conn
+	in, out       *pipe
 	host          *Host
 	local, remote netip.AddrPort
+}
+
+func (c *conn) Read(b []byte) (int, error)  { return c.in.Read(b) }
+func (c *conn) Write(b []byte) (int, error) { return c.out.Write(b) }
+
+func (c *conn) SetDeadline(t time.Time) error {
+	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
+}
+
+func (c *conn) SetReadDeadline(t time.Time) error {
+	c.in.update(func() { c.in.reader.deadline = t })
+	return nil
+}
+
+func (c *conn) SetWriteDeadline(t time.Time) error {
+	c.out.update(func() { c.out.writer.deadline = t })
+	return nil
 }
 
 func (c *conn) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(c.local) }
@@ -182,7 +179,13 @@ func (c *conn) Close() error {
 	c.host.network.mu.Lock()
 	defer c.host.network.mu.Unlock()
 	delete(c.host.conns, c)
-	return c.Conn.Close()
+	c.closePipes()
+	return nil
+}
+
+func (c *conn) closePipes() {
+	c.in.update(func() { c.in.reader.closed = true })
+	c.out.update(func() { c.out.writer.closed = true })
 }
 
 type listener struct {
