@@ -26,15 +26,15 @@ type Batch struct {
 // packed is how much smaller rows are on disk than in the cache, at most.
 const packed = 4
 
-// NewBatch makes an empty batch. It ends with Commit or Close.
+// NewBatch makes an empty batch, which ends with Commit or Close. Any goroutine may call it.
 func (d *DB) NewBatch() *Batch {
 	if d.back.merged.CompareAndSwap(true, false) {
-		d.large = d.p.Metrics().DiskSpaceUsage() > uint64(d.cacheBytes/packed)
+		d.large.Store(d.p.Metrics().DiskSpaceUsage() > uint64(d.cacheBytes/packed))
 	}
-	return &Batch{db: d, b: d.p.NewIndexedBatch(), filters: d.large}
+	return &Batch{db: d, b: d.p.NewIndexedBatch(), filters: d.large.Load()}
 }
 
-// NewScratch makes a batch that is never committed. Unlike NewBatch, any goroutine may call it.
+// NewScratch makes a batch that is never committed.
 func (d *DB) NewScratch() *Batch { return &Batch{db: d, b: d.p.NewIndexedBatch()} }
 
 // Set gives key a value; both are copied.

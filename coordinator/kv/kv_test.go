@@ -4,10 +4,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -307,4 +309,23 @@ func TestNewestIsSharedUntilTheNextBatch(t *testing.T) {
 		require.NoError(t, n.Close())
 	}
 	require.NoError(t, d.Close()) // Pebble tells of snapshots that were left open
+}
+
+// Raft's snapshot goroutine writes a local row while the state machine applies entries. The race
+// detector checks this test.
+func TestLocalRowIsWrittenBesideTheWriter(t *testing.T) {
+	d := open(t, vfs.NewMem(), "d")
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		b := d.NewBatch()
+		assert.NoError(t, b.SetLocal("row", []byte("value")))
+		assert.NoError(t, b.Commit())
+	})
+	step(t, d, 1)
+	wg.Wait()
+	value, err := d.Local("row")
+	require.NoError(t, err)
+	require.Equal(t, "value", string(value))
+	require.EqualValues(t, 1, consistent(t, d))
+	require.NoError(t, d.Close())
 }
