@@ -23,6 +23,7 @@ type lab struct {
 	dir    string
 	hosts  *os.File // all pods' /etc/hosts
 	leased int
+	claims []string // their mount points
 }
 
 const inLab = "MINIKV_TEST_LAB"
@@ -44,6 +45,11 @@ func newLab(t *testing.T) *lab {
 		return nil
 	}
 	l := &lab{t: t, dir: t.TempDir(), leased: 1}
+	t.Cleanup(func() { // after the pods have ended: one that loses its disks exits
+		for _, dir := range l.claims {
+			l.run("umount -l " + dir)
+		}
+	})
 	require.NoError(t, os.Chmod(filepath.Dir(l.dir), 0o755))
 	require.NoError(t, unix.Mount("none", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
 	require.NoError(t, unix.Mount("tmpfs", "/run", "tmpfs", 0, "")) // for /run/netns
@@ -96,7 +102,7 @@ func (l *lab) mountClaim(pod, path string) {
 	}
 	require.NoError(l.t, os.MkdirAll(dir, 0o755))
 	l.run(fmt.Sprintf("mount -t tmpfs -o size=2g,mode=2770,gid=%d claim %s", user, dir)) // as fsGroup does
-	l.t.Cleanup(func() { l.run("umount -l " + dir) })
+	l.claims = append(l.claims, dir)
 }
 
 // connect gives a pod a network card with an address that nobody had before.

@@ -24,9 +24,7 @@ const patience = 2 * time.Minute
 // call runs an operation as root, and requires its success.
 func call[Q, A any](t *testing.T, n *inproc.Node, op ops.Op[Q, A], q *Q) *A {
 	t.Helper()
-	a, err := ops.Call(t.Context(), n.Operations(), op, q, nil)
-	require.NoError(t, err, op.Name)
-	return a
+	return succeed[any](t, n.Operations(), op, q, nil)
 }
 
 // awaitStatus waits until a node's status satisfies ok.

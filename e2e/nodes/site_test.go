@@ -3,9 +3,11 @@ package nodes
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 
 	"minikv/cmd/minikv/client"
 	"minikv/e2e/internal/inproc"
+	"minikv/internal/errs"
 	"minikv/internal/ops"
 )
 
@@ -31,20 +34,52 @@ func siteAt(n *inproc.Node, from *http.Client) *site {
 	return &site{node: n, s3: n.S3(from), rest: rest, admin: rest}
 }
 
+// unavailable reports whether an operation may succeed if it is repeated. On a busy machine, a leader
+// can miss its heartbeats and step down at any time.
+func unavailable(err error) bool {
+	if answer, ok := errors.AsType[*client.Error](err); ok {
+		return answer.Status == http.StatusServiceUnavailable
+	}
+	return slices.ContainsFunc([]errs.Kind{errs.Unavailable, errs.NotLeader, errs.NotProposed, errs.Timeout}, func(k errs.Kind) bool { return errs.Is(err, k) })
+}
+
+// persist repeats an attempt while the store is unavailable, and returns its last error.
+func persist(t *testing.T, attempt func() error) (err error) {
+	t.Helper()
+	eventually(t, func() error {
+		if err = attempt(); unavailable(err) {
+			return err
+		}
+		return nil
+	})
+	return err
+}
+
+// succeed requires the success of an operation. If events is not nil, it gets those of a job.
+func succeed[E, Q, A any](t *testing.T, at ops.Caller, op ops.Op[Q, A], q *Q, events *[]E) (a *A) {
+	t.Helper()
+	require.NoError(t, persist(t, func() (err error) {
+		var progress func(json.RawMessage) error
+		if events != nil {
+			*events, progress = nil, collect(events)
+		}
+		a, err = ops.Call(t.Context(), at, op, q, progress)
+		return err
+	}), op.Name)
+	return a
+}
+
 // do runs an operation over HTTP, and requires its success.
 func do[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) *A {
 	t.Helper()
-	a, err := ops.Call(t.Context(), s.admin, op, q, nil)
-	require.NoError(t, err, op.Name)
-	return a
+	return succeed[any](t, s.admin, op, q, nil)
 }
 
 // doWithEvents is do for a job whose events are of type E.
 func doWithEvents[E, Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) (*A, []E) {
 	t.Helper()
 	var events []E
-	a, err := ops.Call(t.Context(), s.admin, op, q, collect(&events))
-	require.NoError(t, err, op.Name)
+	a := succeed(t, s.admin, op, q, &events)
 	return a, events
 }
 
@@ -61,7 +96,13 @@ func collect[E any](events *[]E) func(json.RawMessage) error {
 // refused requires that the server refuses an operation with a message that contains why.
 func refused[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q, why string) {
 	t.Helper()
-	_, err := ops.Call(t.Context(), s.admin, op, q, nil)
+	var err error
+	_ = persist(t, func() error { // err has the result
+		if _, err = ops.Call(t.Context(), s.admin, op, q, nil); err != nil && strings.Contains(err.Error(), why) {
+			return nil
+		}
+		return err
+	})
 	require.ErrorAs(t, err, new(*client.Error), op.Name)
 	require.ErrorContains(t, err, why, op.Name)
 }

@@ -189,7 +189,8 @@ func (n *Node) RESTURL() string { return "http://" + n.Host.Address(RESTPort) }
 func (n *Node) S3(from *http.Client) *s3.Client {
 	return s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: aws.String(n.S3URL()), UsePathStyle: true, HTTPClient: from,
-		Credentials: credentials.NewStaticCredentialsProvider(RootKey, RootSecret, ""),
+		RetryMaxAttempts: 8, // outlasts an election
+		Credentials:      credentials.NewStaticCredentialsProvider(RootKey, RootSecret, ""),
 	})
 }
 
