@@ -4,6 +4,7 @@ package damage
 
 import (
 	"bytes"
+	"errors"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -37,16 +38,19 @@ func readImage(t *testing.T, root string) *image {
 	t.Helper()
 	im, inodes := &image{root: root}, map[uint64]string{}
 	require.NoError(t, filepath.Walk(root, func(path string, info fs.FileInfo, err error) error {
+		var b []byte
+		if err == nil && !info.IsDir() {
+			b, err = os.ReadFile(path)
+		}
+		if errors.Is(err, fs.ErrNotExist) && path != root { // a running node has removed it
+			return nil
+		}
 		if err != nil {
 			return err
 		}
 		f := file{name: strings.TrimPrefix(path[len(root):], "/"), mode: info.Mode(), size: info.Size()}
 		if inode := info.Sys().(*syscall.Stat_t).Ino; !info.IsDir() {
 			f.link, inodes[inode] = inodes[inode], f.name
-			b, err := os.ReadFile(path)
-			if err != nil {
-				return err
-			}
 			f.written = bytes.Clone(bytes.TrimRight(b, "\x00"))
 		}
 		im.files = append(im.files, f)
