@@ -34,8 +34,8 @@ func siteAt(n *inproc.Node, from *http.Client) *site {
 	return &site{node: n, s3: n.S3(from), rest: rest, admin: rest}
 }
 
-// unavailable reports whether an operation may succeed if it is repeated. On a busy machine, a leader
-// can miss its heartbeats and step down at any time.
+// unavailable reports whether an operation may succeed if it is repeated. On a busy machine, a
+// leader can miss its heartbeats and step down at any time.
 func unavailable(err error) bool {
 	if answer, ok := errors.AsType[*client.Error](err); ok {
 		return answer.Status == http.StatusServiceUnavailable
