@@ -3,6 +3,7 @@ package history
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"strconv"
 	"strings"
@@ -37,21 +38,39 @@ func Check(h *History, within time.Duration) error {
 	if len(h.Entries) == 0 {
 		return nil
 	}
-	m := model(h)
-	all := []porcupine.Operation{{}} // the parts are made by Partition
 	failed := ErrUndecided
-	switch porcupine.CheckOperationsTimeout(m, all, within) {
+	switch search(h, within) {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Illegal:
 		failed = ErrIllegal
 	}
-	_, info := porcupine.CheckOperationsVerbose(m, all, min(within, drawTimeout)) // slower: it remembers how far it came
+	m := model(h, math.MaxInt)
+	_, info := porcupine.CheckOperationsVerbose(m, whole, min(within, drawTimeout)) // slower: it remembers how far it came
 	path, err := draw(m, info)
 	if err != nil {
 		return fmt.Errorf("%w (%d operations; not drawn: %v)", failed, len(h.Entries), err)
 	}
 	return fmt.Errorf("%w (%d operations, drawn in %s)", failed, len(h.Entries), path)
+}
+
+// whole stands for the history in calls of porcupine, which gets the operations from the model's
+// Partition.
+var whole = []porcupine.Operation{{}}
+
+// search looks for a linearization in which few of the open writes took effect, and allows more of
+// them in each round. Most open writes never took effect, and without a limit, porcupine tries
+// every order of them before it takes back a single wrong choice. Only the last round, which has
+// no limit, can find the history illegal.
+func search(h *History, within time.Duration) porcupine.CheckResult {
+	const rounds = 5
+	share := max(within/(2*rounds), 1) // for porcupine, a timeout of 0 means none
+	for openMax := range rounds {
+		if porcupine.CheckOperationsTimeout(model(h, openMax), whole, share) == porcupine.Ok {
+			return porcupine.Ok
+		}
+	}
+	return porcupine.CheckOperationsTimeout(model(h, math.MaxInt), whole, within)
 }
 
 // validate finds what the model cannot mean.

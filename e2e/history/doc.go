@@ -21,6 +21,7 @@
 // or after the end of the history, where nothing can tell it from never. This loses no
 // linearization: run the linearization with and without the write; up to the first operation that
 // goes otherwise, the write can be moved later, and if there is none, to the end. A write to
-// several keys may be overwritten in part before it is seen, so it is tried everywhere. The tests
-// compare this with a checker that tries everything.
+// several keys may be overwritten in part before it is seen, so it is tried everywhere. The search
+// begins with the assumption that few such writes took effect. The tests compare this with a
+// checker that tries everything.
 package history

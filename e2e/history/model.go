@@ -11,6 +11,7 @@ type bucket [KeysMax]Value
 type state struct {
 	at, before bucket
 	marked     uint16 // set of keys
+	opened     int    // how many open writes took effect
 	ended      bool   // only open writes remain, and nobody can tell whether they happened
 }
 

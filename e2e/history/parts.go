@@ -6,13 +6,19 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// model shows h's parts to porcupine.
-func model(h *History) porcupine.Model {
+// model shows h's parts to porcupine. In each part, at most openMax open writes may take effect
+// before the end of the history.
+func model(h *History, openMax int) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return state{} },
 		Step: func(s, in, _ any) (bool, any) {
-			ok, next := step(s.(state), in.(*event))
-			return ok, next
+			from, e := s.(state), in.(*event)
+			ok, next := step(from, e)
+			next.opened = from.opened
+			if e.role == open && !from.ended {
+				next.opened++
+			}
+			return ok && next.opened <= openMax, next
 		},
 		Equal:             func(a, b any) bool { return a.(state) == b.(state) },
 		Partition:         func([]porcupine.Operation) [][]porcupine.Operation { return h.parts() },

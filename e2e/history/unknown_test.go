@@ -42,3 +42,31 @@ func TestUnansweredWritesAreBounded(t *testing.T) {
 		}
 	}
 }
+
+// TestOpenWritesDoNotHideAWrongChoice: a put gets no answer and takes effect much later, after many
+// copies that got no answer either. The checker tries the put first, and must be able to take that
+// choice back without trying every order of the copies.
+func TestOpenWritesDoNotHideAWrongChoice(t *testing.T) {
+	h := &History{Keys: []string{"a", "b", "c", "d", "e", "f"}}
+	add := func(op Op, result Result) {
+		at := int64(2 * len(h.Entries))
+		h.Entries = append(h.Entries, Entry{Client: len(h.Entries), Op: op, Result: result, Call: at, Return: at + 1})
+	}
+	for k := range h.Keys {
+		add(Op{Kind: Put, Key: k, Value: Value(k + 1)}, Result{Outcome: Done})
+	}
+	const late = 100
+	add(Op{Kind: Put, Key: 0, Value: late}, Result{Outcome: Unknown})
+	for from := range h.Keys {
+		for to := 1; to < len(h.Keys); to++ {
+			if from != to {
+				add(Op{Kind: Copy, From: from, Key: to}, Result{Outcome: Unknown})
+			}
+		}
+	}
+	add(Op{Kind: Get, Key: 0}, Result{Outcome: Done, Value: 1})
+	add(Op{Kind: Get, Key: 0}, Result{Outcome: Done, Value: late})
+	if err := Check(h, 0); err != nil {
+		t.Fatal(err)
+	}
+}
