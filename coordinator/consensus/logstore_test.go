@@ -262,6 +262,7 @@ func TestTears(t *testing.T) {
 			s, err := openLog(o)
 			must(t, err)
 			appendEntries(t, s, 1, 20)
+			s.filer.close()
 			must(t, s.wal.Close())                                  // not certified: as after a crash
 			must(t, fs.Remove(fs.PathJoin(testLogDir, syncedName))) // a power failure may leave it behind
 			change(t, fs, tailFile(t, fs), func(b []byte) { x.change(b, usedEnd(b)) })

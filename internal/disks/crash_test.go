@@ -126,6 +126,7 @@ func cutsOfRun(t *testing.T, disks int, rng *rand.Rand) []cut {
 	require.NoError(t, s.Remove(s.InUse()[disks-1].ID))
 	j.append(t, 1)
 	settled()
+	awaitRetired(t, s, last)
 	require.NoError(t, live.Load().mem.RemoveAll(last))
 	require.NoError(t, vfs.MkdirAll(live.Load().mem, last, 0o700))
 	_, err = s.Add(last, 0)

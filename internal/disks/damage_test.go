@@ -117,6 +117,8 @@ func TestScrubRepairsEveryCopy(t *testing.T) {
 	s, m := mustStart(t, paths, testOptions(fs))
 	require.NoError(t, s.WriteFile(keyName, []byte("key")))
 	j := openJournal(t, m, acked)
+	// The start waits for the record on most disks only. A late write must not undo the damage.
+	require.NoError(t, s.commitTo(true, func(*Record) {}))
 	rot(t, fs, "/d0", tableName(0), 9)
 	rot(t, fs, "/d1", "log", 0)
 	rot(t, fs, "/d2", tableName(4), 9)
