@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -204,4 +205,22 @@ func sameContent(a, b tree) bool {
 		}
 	}
 	return err == nil && sameFiles(a, b)
+}
+
+// TestTheFirstStartWaitsForASlowDisk (I26): a disk whose record does not say that the store has
+// metadata would start as an empty store after the loss of the other disk.
+func TestTheFirstStartWaitsForASlowDisk(t *testing.T) {
+	mem := vfs.NewMem()
+	slow := vfs.NewInject(mem, vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
+		if op.Kind == vfs.OpWrite && op.Path == "/d1/"+RecordName {
+			return vfs.Fault{Delay: 20 * time.Millisecond}
+		}
+		return vfs.Fault{}
+	}})
+	_, m := mustStart(t, diskPaths(2), testOptions(slow))
+	var acked atomic.Int64
+	openJournal(t, m, &acked).append(t, 1)
+	started, err := checkCut(cut{fs: mem.CrashClone(vfs.Survival{}), acked: acked.Load(), allWell: true}, 2, 0b10)
+	require.NoError(t, err)
+	require.True(t, started)
 }

@@ -21,7 +21,9 @@ func (s *Set) Watch() error {
 	}
 	if s.starting {
 		if !s.Record().Metadata {
-			if err := s.commit(func(r *Record) { r.Metadata = true }); err != nil {
+			// Every disk must have this before the first write. One that lacks it would start as an
+			// empty store after the loss of the others.
+			if err := s.commitTo(true, func(r *Record) { r.Metadata = true }); err != nil {
 				return err
 			}
 		}
