@@ -404,6 +404,8 @@ func TestRotatedKeys(t *testing.T) {
 	x.put("k", []byte("text"), x.ways[1])
 	before, err := x.Keys.Newest(t.Context(), "")
 	require.NoError(t, err)
+	made := time.Now().UnixMilli() // the times of keys are compared in milliseconds
+	require.Eventually(t, func() bool { return time.Now().UnixMilli() > made }, time.Minute, time.Millisecond)
 	ring := x.Ring
 	require.NoError(t, ring.Rotate(t.Context(), false))
 	ctx := t.Context()

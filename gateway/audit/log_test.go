@@ -34,11 +34,11 @@ func TestReadsWaitForNothing(t *testing.T) {
 	l, err := Open(Options{File: name, Log: zap.NewNop()})
 	require.NoError(t, err)
 	l.file.mu.Lock() // a disk that hangs
-	const reads = queueMax + queueMax/2
-	for range reads {
+	reads := 0
+	for ; l.toFile.dropped.Load() == 0; reads++ {
+		require.LessOrEqual(t, reads, queueMax+writeMax, "more than the queue and one write can hold")
 		l.Write(false, Record{})
 	}
-	require.Positive(t, l.toFile.dropped.Load())
 	changed := make(chan struct{})
 	go func() { l.Write(true, Record{Key: "changed"}); close(changed) }()
 	l.file.mu.Unlock()
