@@ -76,7 +76,7 @@ func clusterHistory(t *testing.T, f *harness.Fleet, seed uint64, weights hist.We
 	gateways := f.Gateways()
 	for i := range linearizableClients {
 		n := gateways[i%len(gateways)]
-		stores = append(stores, &s3Store{s3: n.AWS(), http: n.HTTPClient(), rest: n.REST, bucket: restBucket, clocks: *faultMachines, surprise: t.Errorf})
+		stores = append(stores, storeAt(t, n, *faultMachines))
 	}
 	ctx, cancel := lasting(t.Context(), *faultDuration, func() bool { return r.History().Acknowledged() > faultAcknowledged })
 	defer cancel()

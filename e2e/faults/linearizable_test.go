@@ -14,6 +14,7 @@ import (
 
 	"minikv/e2e/harness"
 	hist "minikv/e2e/history"
+	"minikv/e2e/history/s3store"
 )
 
 var (
@@ -68,7 +69,7 @@ func oneHistory(t *testing.T, n *harness.Node, seed uint64, weights hist.Weights
 	r := hist.NewRecorder(keys, nil)
 	var stores []hist.Store
 	for range linearizableClients {
-		stores = append(stores, &s3Store{s3: n.AWS(), http: n.HTTPClient(), rest: n.REST, bucket: restBucket, surprise: t.Errorf})
+		stores = append(stores, storeAt(t, n, false))
 	}
 	ctx, cancel := lasting(t.Context(), *linearizableDuration, func() bool { return r.History().Acknowledged() > linearizableAcknowledged })
 	defer cancel()
@@ -118,4 +119,15 @@ func lasting(parent context.Context, d time.Duration, enough func() bool) (conte
 		}
 	}()
 	return ctx, cancel
+}
+
+// restBucket is the bucket that the REST port shows.
+const restBucket = "minikv"
+
+// storeAt returns a client of a gateway. clocks says that the gateway's clock may be wrong.
+func storeAt(t *testing.T, n *harness.Node, clocks bool) *s3store.Store {
+	return &s3store.Store{
+		S3: n.AWS(), HTTP: n.HTTPClient(), REST: n.REST, Bucket: restBucket,
+		AccessKey: harness.RootUser, SecretKey: harness.RootPassword, Clocks: clocks, Surprise: t.Errorf,
+	}
 }

@@ -26,6 +26,7 @@ type framer struct {
 	ctx    context.Context
 	body   filler
 	hasher *digest.Hasher
+	codec  *frame.Codec
 	chunk  *chunk
 	// progress also counts the client's bytes: few compressed ones do not mean that it stands still.
 	progress *atomic.Int64
@@ -47,7 +48,7 @@ func (w *Write) compress(ctx context.Context, f *filler) (*framer, error) {
 	if err := f.tooLarge(uint64(max(f.size, 0))); err != nil {
 		return nil, err
 	}
-	z := &framer{ctx: ctx, hasher: f.h, body: filler{r: f.r, size: f.size, sizeMax: f.sizeMax, hashed: true}}
+	z := &framer{ctx: ctx, hasher: f.h, codec: w.s.codec, body: filler{r: f.r, size: f.size, sizeMax: f.sizeMax, hashed: true}}
 	z.memory, z.account, z.interrupt = w.s.framing, w.account, w.interrupt
 	class := classFor(object.FrameBytes)
 	if f.size >= 0 {
@@ -68,7 +69,7 @@ func (w *Write) compress(ctx context.Context, f *filler) (*framer, error) {
 	if err != nil {
 		return z, err
 	}
-	if len(first) <= least || !frame.Compress(first, func(data []byte) {
+	if len(first) <= least || !z.codec.Compress(first, func(data []byte) {
 		z.hasher.Write(first)
 		z.put(first[:copy(first, data)], false)
 	}) {
@@ -128,7 +129,7 @@ func (z *framer) next() error {
 	switch {
 	case z.skip > 0:
 		z.skip--
-	case frame.Compress(body, func(data []byte) {
+	case z.codec.Compress(body, func(data []byte) {
 		z.hasher.Wait()
 		z.put(body[:copy(body, data)], false)
 	}):

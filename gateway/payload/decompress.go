@@ -184,10 +184,10 @@ func (r *streamReader) frame(ctx context.Context, number uint64, size, skip int,
 		return err
 	case h.Raw:
 	case len(dst) == size:
-		return frame.Decompress(dst, data)
+		return r.s.codec.Decompress(dst, data)
 	default:
 		body := frameBuffer(&r.whole)[:size]
-		if err := frame.Decompress(body, data); err != nil {
+		if err := r.s.codec.Decompress(body, data); err != nil {
 			return err
 		}
 		data = body

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"minikv/gateway/internal/frame"
+	"minikv/internal/digest/md5lanes"
 	"minikv/internal/object"
 )
 
@@ -35,6 +37,9 @@ type Store struct {
 	brief  *Budget // for answers of at most chunkSmall that find the other one used up
 	// Of frames that are compressed, frames that are decompressed, and pieces that are decoded.
 	framing, unframing, decoding *Budget
+
+	codec *frame.Codec
+	md5   *md5lanes.Scheduler
 
 	bases bases
 	hints *hinter
@@ -110,6 +115,8 @@ func NewStore(p Placement, opt Options) *Store {
 		framing:   NewBudget(max(opt.BudgetBytes/4, codingBytesMin), 0, opt.BudgetWait),
 		unframing: NewBudget(max(opt.BudgetBytes/8, codingBytesMin), 0, opt.BudgetWait),
 		decoding:  NewBudget(max(opt.BudgetBytes/8, codingBytesMin), 0, opt.BudgetWait),
+
+		codec: frame.NewCodec(), md5: md5lanes.NewScheduler(),
 
 		stragglers: stragglerWait, hedge: hedgeAfter, stripeWait: stripeWait, stripeHang: stripeHang,
 

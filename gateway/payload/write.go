@@ -123,6 +123,7 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 	}
 	h := digest.NewHasher(opt.Digests)
 	defer h.Release()
+	h.ShareMD5(s.md5)
 	f := &filler{r: r, h: h, size: opt.Size, sizeMax: opt.SizeMax, inlineMax: opt.InlineMax, tags: w.cipher != nil}
 	var z *framer
 	if err = f.peek(); err == nil && opt.Compress {

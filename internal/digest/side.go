@@ -3,6 +3,8 @@ package digest
 import (
 	"sync"
 	"time"
+
+	"minikv/internal/digest/md5lanes"
 )
 
 // side is a goroutine that feeds all digests of a Hasher except MD5,
@@ -43,8 +45,8 @@ func (s *side) stop() {
 const FeedBytesMin = 64 << 10
 
 // Feed is Write in the background: p must stay as it is until Wait, Write, Sums or Release has
-// returned. It shortens a stream's time when a core is idle, and lets concurrent streams share the
-// work of MD5. CRCs alone are computed at once: they are fast while p is in the cache.
+// returned. It shortens a stream's time when a core is idle. CRCs alone are computed at once: they
+// are fast while p is in the cache.
 func (h *Hasher) Feed(p []byte) {
 	h.n += uint64(len(p))
 	if h.opt.MD5 {
@@ -68,6 +70,10 @@ func (h *Hasher) Mark() (wait func()) {
 	}
 	return h.md5.Mark()
 }
+
+// ShareMD5 lets the hasher share the work of MD5 with the other streams of a scheduler. Call it
+// before Feed.
+func (h *Hasher) ShareMD5(with *md5lanes.Scheduler) { h.md5.Scheduler = with }
 
 // AllowDelay lets the MD5 of fed bytes begin up to d later, unless somebody waits for it. That
 // saves CPU time if other streams arrive meanwhile. Call it before Feed.

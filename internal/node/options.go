@@ -15,6 +15,7 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/reach"
 	"minikv/internal/vfs"
+	"minikv/volume"
 )
 
 // Options configure a node. Config and Fatal are required. The zero values of the others give a
@@ -46,10 +47,11 @@ type Options struct {
 	ClockOffset func() time.Duration
 	Intervals   Intervals
 
-	// AdjustCoordinator and AdjustGateway let a test change what no setting offers, such as the format
-	// level of a new store, just before the role opens.
+	// These let a test change what no setting offers, such as the format level of a new store or the
+	// size of segments, just before the role opens.
 	AdjustCoordinator func(*coordinator.Config)
 	AdjustGateway     func(*gateway.Options)
+	AdjustVolume      func(*volume.Config)
 
 	// ownsProcess is set by Run. Only then does the node change what the whole process shares: the
 	// runtime's limits, tracing and the state at the service manager.

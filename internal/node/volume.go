@@ -51,7 +51,7 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*volumePar
 	if err != nil {
 		return nil, err
 	}
-	srv, err := volume.Open(dir, volume.Config{
+	settings := volume.Config{
 		Store: store.Options{
 			OwnIDs: true,
 			FS:     fs, Fsync: policy, FsyncInterval: cfg.FsyncInterval, Reserve: cfg.VolumeReserve, Ballast: orNone(cfg.Ballast),
@@ -62,7 +62,11 @@ func (b *backend) openVolume(fs vfs.FS, dir string, log *zap.Logger) (*volumePar
 			},
 		},
 		CollectEvery: cfg.CollectInterval,
-	})
+	}
+	if b.opt.AdjustVolume != nil {
+		b.opt.AdjustVolume(&settings)
+	}
+	srv, err := volume.Open(dir, settings)
 	if err != nil {
 		return nil, err
 	}

@@ -128,3 +128,34 @@ func (c *cloner) survivor(old, now []byte) (kept []byte, end int) {
 	}
 	return kept, end
 }
+
+// Clone returns an independent copy in which everything that is not synced here is not synced
+// either. It is what the next process finds after kill -9: a later CrashClone can still lose what
+// the killed one wrote. No lock is held in the clone.
+func (m *Mem) Clone() *Mem {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return &Mem{root: copyNode(m.root, map[*memNode]*memNode{}), locked: map[string]bool{}, capacity: m.capacity, used: m.used}
+}
+
+func copyNode(n *memNode, made map[*memNode]*memNode) *memNode {
+	if n == nil || made[n] != nil {
+		return made[n]
+	}
+	n.owned = nil // from here on the blocks are shared
+	out := new(*n)
+	made[n] = out
+	out.blocks, out.syncedBlocks, out.dirty = slices.Clone(n.blocks), slices.Clone(n.syncedBlocks), maps.Clone(n.dirty)
+	copyNames := func(names map[string]*memNode) map[string]*memNode {
+		names = maps.Clone(names)
+		for name, child := range names {
+			names[name] = copyNode(child, made)
+		}
+		return names
+	}
+	out.children, out.syncedChildren, out.pending = copyNames(n.children), copyNames(n.syncedChildren), nil
+	for _, op := range n.pending {
+		out.pending = append(out.pending, &dirOp{set: copyNames(op.set)})
+	}
+	return out
+}

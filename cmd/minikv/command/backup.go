@@ -175,7 +175,10 @@ func newRestore(e *env) *cobra.Command {
 			return usagef("--data: name the data directory to restore into")
 		}
 		data := to.paths[0]
-		to.warn = e.err
+		to.fs, to.warn = e.files(), e.err
+		if e.fs == nil {
+			to.mounts = disks.ReadMounts
+		}
 		keys := &outerKeys{data: data, flags: cmd.Flags()}
 		for _, path := range to.paths {
 			defer giveToOwner(e, path)
@@ -255,11 +258,13 @@ func volumeNumbers(all []uint) (numbers []uint32) {
 // restoreTarget is the data directory, or the disks, that a restore writes to.
 type restoreTarget struct {
 	paths, lostDisks []string
+	fs               vfs.FS
+	mounts           func() *disks.Mounts
 	warn             io.Writer
 }
 
 func (t restoreTarget) options() disks.Options {
-	return disks.Options{FS: vfs.OS(), Lost: t.lostDisks, MetadataOptional: true, Mounts: disks.ReadMounts, Logf: func(format string, args ...any) {
+	return disks.Options{FS: t.fs, Lost: t.lostDisks, MetadataOptional: true, Mounts: t.mounts, Logf: func(format string, args ...any) {
 		fmt.Fprintln(t.warn, "minikv:", fmt.Sprintf(format, args...))
 	}}
 }
@@ -269,7 +274,7 @@ func restoreInto(to restoreTarget, in io.Reader, lost []uint32) (*coordinator.Re
 	if err != nil {
 		return nil, err
 	}
-	r, err := coordinator.Restore(vfs.OS(), dir.Coordinator(), in, lost...)
+	r, err := coordinator.Restore(to.fs, dir.Coordinator(), in, lost...)
 	if rerr := dir.Restored(err); err == nil {
 		err = rerr
 	} else {

@@ -66,7 +66,7 @@ func (c *connection) open() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.ServerCert = pinned
+	cfg.ServerCert, cfg.Transport = pinned, c.env.transport
 	cl, err := client.New(cfg)
 	if err != nil {
 		return nil, usageError{err}

@@ -20,7 +20,6 @@ import (
 	"minikv/internal/config"
 	"minikv/internal/node"
 	"minikv/internal/node/datadir"
-	"minikv/internal/vfs"
 )
 
 // vaultMax bounds how long a restore waits for a Vault.
@@ -51,7 +50,7 @@ func (o *outerKeys) tell(ctx context.Context, e *env, line *progress.Line, h bac
 	}
 	var lacks []string
 	var slots []keyring.Slot
-	if key, err := datadir.ReadRingKey(vfs.OS(), o.data); key != nil && err == nil {
+	if key, err := datadir.ReadRingKey(e.files(), o.data); key != nil && err == nil {
 		slots = append(slots, keyring.File{Read: func() ([]byte, error) { return key, nil }})
 	}
 	for _, s := range []string{cfg.ClusterSecret, cfg.ClusterSecretOld} {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"minikv/internal/vfs"
 )
 
 // actAsOwner makes root, for the rest of the process, the user to whom all files of a folder
@@ -52,7 +54,7 @@ func actAsOwner(dir string) error {
 // folder, as whom the server runs. Other folders are left alone: a mistyped path must not give
 // anything away.
 func giveToOwner(e *env, dir string) {
-	if os.Geteuid() != 0 || !exists(filepath.Join(dir, "minikv.json")) && !exists(filepath.Join(dir, "NODE")) {
+	if os.Geteuid() != 0 || e.fs != nil || !exists(vfs.OS(), filepath.Join(dir, "minikv.json")) && !exists(vfs.OS(), filepath.Join(dir, "NODE")) {
 		return
 	}
 	if err := chownToOwner(dir); err != nil {

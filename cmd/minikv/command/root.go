@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"regexp"
@@ -22,6 +23,7 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/ops"
 	"minikv/internal/units/unitflags"
+	"minikv/internal/vfs"
 )
 
 // Exit codes. Scripts may rely on them.
@@ -54,8 +56,19 @@ type env struct {
 	out, err io.Writer
 	json     bool
 
+	fs        vfs.FS            // see Machine
+	transport http.RoundTripper // see Machine
+
 	keysFrom    string // where the credentials came from; empty: there are none
 	interrupted string // what became, or becomes, of what a signal ended; empty: nothing is to be said
+}
+
+// files returns the file system of the data directories.
+func (e *env) files() vfs.FS {
+	if e.fs == nil {
+		return vfs.OS()
+	}
+	return e.fs
 }
 
 // Main runs the command line and gives the exit code.
@@ -63,7 +76,23 @@ func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process
-	e := &env{in: os.Stdin, out: os.Stdout, err: os.Stderr}
+	return Run(ctx, Machine{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, args)
+}
+
+// Machine is what a command sees of the machine that it runs on. The simulator replaces it.
+type Machine struct {
+	In       io.Reader
+	Out, Err io.Writer
+	// FS, if set, holds the data directories of minikv restore. Other files are always those of the
+	// operating system.
+	FS vfs.FS
+	// Transport, if set, carries the requests to the REST API.
+	Transport http.RoundTripper
+}
+
+// Run runs a command line on a machine, and returns the exit code.
+func Run(ctx context.Context, m Machine, args []string) int {
+	e := &env{in: m.In, out: m.Out, err: m.Err, fs: m.FS, transport: m.Transport}
 	root := newRoot(e)
 	root.SetArgs(args)
 	root.SetIn(e.in)

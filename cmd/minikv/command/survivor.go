@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 
 	"minikv/cmd/minikv/progress"
@@ -27,7 +26,7 @@ func openSurvivor(path string, to restoreTarget) (s survivor, err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return s, err
 	}
-	if _, err := os.Stat(path); err != nil {
+	if _, err := to.fs.Stat(path); err != nil {
 		return s, err
 	}
 	root := path
@@ -35,13 +34,13 @@ func openSurvivor(path string, to restoreTarget) (s survivor, err error) {
 		root = filepath.Dir(path)
 	}
 	s.folder = path
-	if root != path || exists(filepath.Join(path, "coordinator")) {
+	if root != path || exists(to.fs, filepath.Join(path, "coordinator")) {
 		s.folder = filepath.Join(root, "coordinator")
 	}
-	if exists(filepath.Join(root, "minikv.json")) {
+	if exists(to.fs, filepath.Join(root, "minikv.json")) {
 		paths := []string{root}
 		for _, other := range to.paths { // whose paths may have changed
-			if abs, err := filepath.Abs(other); err == nil && abs != root && len(to.paths) > 1 && datadir.OneOfSeveral(vfs.OS(), root) {
+			if abs, err := filepath.Abs(other); err == nil && abs != root && len(to.paths) > 1 && datadir.OneOfSeveral(to.fs, root) {
 				paths = append(paths, abs)
 			}
 		}
@@ -52,8 +51,8 @@ func openSurvivor(path string, to restoreTarget) (s survivor, err error) {
 	return s, err
 }
 
-func exists(name string) bool {
-	_, err := os.Stat(name)
+func exists(fs vfs.FS, name string) bool {
+	_, err := fs.Stat(name)
 	return err == nil
 }
 
@@ -74,7 +73,7 @@ func restoreSurvivor(ctx context.Context, e *env, from string, to restoreTarget,
 	}
 	defer giveToOwner(e, s.folder) // reading it can create files in it
 	defer func() { err = errors.Join(err, s.close()) }()
-	h, loss, err := coordinator.SalvageDamaged(vfs.OS(), s.folder, io.Discard)
+	h, loss, err := coordinator.SalvageDamaged(to.fs, s.folder, io.Discard)
 	if err != nil {
 		return err
 	}
@@ -105,7 +104,7 @@ same way, and take the one with the highest term, and among those the one with t
 	closed := make(chan struct{}) // the old folder is
 	go func() {
 		defer close(closed)
-		_, err := coordinator.Salvage(vfs.OS(), s.folder, w)
+		_, err := coordinator.Salvage(to.fs, s.folder, w)
 		w.CloseWithError(err)
 	}()
 	defer func() { r.Close(); <-closed }()
@@ -122,10 +121,10 @@ same way, and take the one with the highest term, and among those the one with t
 		return printRestored(e, restored, data, keys.lacks)
 	}
 	next := s.dir.Coordinator() + ".restored"
-	if err := os.RemoveAll(next); err != nil { // of an earlier attempt
+	if err := to.fs.RemoveAll(next); err != nil { // of an earlier attempt
 		return err
 	}
-	restored, err := coordinator.Restore(vfs.OS(), next, in, lost...)
+	restored, err := coordinator.Restore(to.fs, next, in, lost...)
 	if err != nil {
 		return err
 	}

@@ -31,9 +31,9 @@ import (
 // openMax bounds the start of a node. It only ends a test that hangs.
 const openMax = 2 * time.Minute
 
-// loadConfig reads the flags and the environment of minikv serve, after the defaults of all nodes
+// LoadConfig reads the flags and the environment of minikv serve, after the defaults of all nodes
 // in memory.
-func loadConfig(args, env []string) (*config.Config, error) {
+func LoadConfig(args, env []string) (*config.Config, error) {
 	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	config.AddFlags(flags)
 	if err := flags.Parse(args); err != nil {
@@ -115,7 +115,7 @@ func StartNode(t testing.TB, network *memnet.Network, name string, args ...strin
 
 // Open starts the node, and waits until it serves.
 func (n *Node) Open() error {
-	cfg, err := loadConfig(n.Args, n.Env)
+	cfg, err := LoadConfig(n.Args, n.Env)
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func StartWithDay(t testing.TB, instead objects.Volume, day time.Duration, chang
 // StartAtLevel also sets the format level of the new store; 0: the newest.
 func StartAtLevel(t testing.TB, level uint32, instead objects.Volume, day time.Duration, change ...func(*gateway.Options)) *Store {
 	t.Helper()
-	cfg, err := loadConfig([]string{
+	cfg, err := LoadConfig([]string{
 		"--s3=127.0.0.1:0", "--rest=127.0.0.1:0", "--console.address=off", "--shutdown-delay=0s", "--log-level=error",
 		"--staging.mode=off", "--inline.max=0", "--compression=off", "--soft-delete.period=off",
 	}, nil)

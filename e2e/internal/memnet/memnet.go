@@ -1,5 +1,5 @@
-// Package memnet is a TCP network in memory, whose hosts can be cut off. It has no names: addresses
-// are IP:PORT.
+// Package memnet is a TCP network in memory, whose hosts can be cut off and whose links can be
+// disturbed. It has no names: addresses are IP:PORT.
 package memnet
 
 import (
@@ -25,6 +25,9 @@ type Network struct {
 	mu        sync.Mutex // guards the network and all its hosts
 	hosts     int
 	listeners map[netip.AddrPort]*listener
+	conns     map[*conn]bool
+	rules     []*Rule
+	changed   chan struct{} // closed when a rule is removed; nil: nobody waits
 }
 
 // Host is one machine of a Network.
@@ -34,7 +37,6 @@ type Host struct {
 	network *Network
 	ports   uint16 // how many free ports were given out
 	cut     bool
-	conns   map[*conn]bool
 }
 
 // NewHost adds a host. Its address is in 127.0.0.0/8, so that code which bypasses this network by
@@ -43,7 +45,7 @@ func (n *Network) NewHost() *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hosts++
-	return &Host{IP: netip.AddrFrom4([4]byte{127, 77, byte(n.hosts >> 8), byte(n.hosts)}), network: n, conns: map[*conn]bool{}}
+	return &Host{IP: netip.AddrFrom4([4]byte{127, 77, byte(n.hosts >> 8), byte(n.hosts)}), network: n}
 }
 
 // Address returns the address of one of the host's ports.
@@ -90,10 +92,10 @@ func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("memnet: %w", err)
 	}
-	if err := ctx.Err(); err != nil {
+	n := h.network
+	if err := n.awaitLink(ctx, h.IP, to.Addr()); err != nil {
 		return nil, failure("dial", to, err)
 	}
-	n := h.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.listeners[to]
@@ -106,7 +108,11 @@ func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	from := h.freePort()
 	up, down := newPipe(), newPipe()
 	client, server := &conn{down, up, h, from, to}, &conn{up, down, l.host, to, from}
-	h.conns[client], l.host.conns[server] = true, true
+	if n.conns == nil {
+		n.conns = map[*conn]bool{}
+	}
+	n.conns[client], n.conns[server] = true, true
+	n.applyRules(client)
 	l.waiting <- server
 	return client, nil
 }
@@ -121,10 +127,24 @@ func (h *Host) Cut() {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()
 	h.cut = true
-	for c := range h.conns {
-		c.closePipes()
+	h.closeConns()
+}
+
+// Reset closes the host's connections, as a router that has forgotten them would.
+func (h *Host) Reset() {
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	h.closeConns()
+}
+
+// closeConns needs the network's lock.
+func (h *Host) closeConns() {
+	for c := range h.network.conns {
+		if c.host == h {
+			c.closePipes()
+			delete(h.network.conns, c)
+		}
 	}
-	clear(h.conns)
 }
 
 // Reconnect ends a Cut.
@@ -142,7 +162,7 @@ func (h *Host) Replace() *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	maps.DeleteFunc(n.listeners, func(_ netip.AddrPort, l *listener) bool { return l.host == h })
-	return &Host{IP: h.IP, network: n, conns: map[*conn]bool{}}
+	return &Host{IP: h.IP, network: n}
 }
 
 func failure(op string, at netip.AddrPort, err error) error {
@@ -178,7 +198,7 @@ func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) 
 func (c *conn) Close() error {
 	c.host.network.mu.Lock()
 	defer c.host.network.mu.Unlock()
-	delete(c.host.conns, c)
+	delete(c.host.network.conns, c)
 	c.closePipes()
 	return nil
 }

@@ -3,6 +3,7 @@ package memnet
 import (
 	"bytes"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"sync"
@@ -11,7 +12,7 @@ import (
 )
 
 // bufferBytes is what one direction of a connection holds.
-const bufferBytes = 64 << 10
+const bufferBytes = 256 << 10
 
 // pipe is one direction of a connection. net.Pipe has no buffer, so it blocks when both sides write
 // first, and in gRPC's bufconn a deadline can still fire after it has been cleared.
@@ -19,8 +20,16 @@ type pipe struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	data    bytes.Buffer
+	packets []packet // divide data, in order
 
+	link, back     Link // towards the reader, and towards the writer
 	reader, writer end
+}
+
+// packet is the bytes of one write that have not been read.
+type packet struct {
+	length  int
+	arrives time.Time
 }
 
 // end is the state of the reader or the writer of a pipe.
@@ -54,10 +63,10 @@ func (p *pipe) update(change func()) {
 	p.changed.Broadcast()
 }
 
-// wait waits for a change, or for the deadline of e. The caller holds p.mu.
-func (p *pipe) wait(e *end) {
-	if !e.deadline.IsZero() {
-		defer time.AfterFunc(time.Until(e.deadline), func() { p.update(func() {}) }).Stop()
+// wait waits for a change, or until a time if that is not zero. The caller holds p.mu.
+func (p *pipe) wait(until time.Time) {
+	if !until.IsZero() {
+		defer time.AfterFunc(time.Until(until), func() { p.update(func() {}) }).Stop()
 	}
 	p.changed.Wait()
 }
@@ -65,31 +74,50 @@ func (p *pipe) wait(e *end) {
 func (p *pipe) Read(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for ; ; p.wait(&p.reader) {
+	for {
+		until := p.reader.deadline
 		switch err := p.reader.err(); {
-		case err != nil:
+		case err != nil || len(b) == 0:
 			return 0, err
-		case p.data.Len() > 0 || len(b) == 0:
-			p.changed.Broadcast()
-			return p.data.Read(b)
-		case p.writer.closed:
+		case p.link.Blocked:
+		case len(p.packets) == 0 && p.writer.closed:
 			return 0, io.EOF
+		case len(p.packets) == 0:
+		case !time.Now().Before(p.packets[0].arrives):
+			p.changed.Broadcast()
+			return p.data.Read(b[:p.take(len(b))])
+		case until.IsZero() || p.packets[0].arrives.Before(until):
+			until = p.packets[0].arrives
+		}
+		p.wait(until)
+	}
+}
+
+// take removes up to most bytes from the packets that have arrived, and returns their number.
+func (p *pipe) take(most int) (n int) {
+	for now := time.Now(); n < most && len(p.packets) > 0 && !now.Before(p.packets[0].arrives); {
+		part := min(most-n, p.packets[0].length)
+		n += part
+		if p.packets[0].length -= part; p.packets[0].length == 0 {
+			p.packets = p.packets[1:]
 		}
 	}
+	return n
 }
 
 func (p *pipe) Write(b []byte) (n int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for ; ; p.wait(&p.writer) {
+	for ; ; p.wait(p.writer.deadline) {
 		if err := p.writer.err(); err != nil {
 			return n, err
 		}
-		if p.reader.closed {
+		if p.reader.closed && !p.back.Blocked {
 			return n, syscall.EPIPE
 		}
 		if room := min(len(b)-n, bufferBytes-p.data.Len()); room > 0 {
 			p.data.Write(b[n : n+room])
+			p.packets = append(p.packets, packet{room, time.Now().Add(p.link.Delay - rand.N(p.link.Delay/2+1))})
 			p.changed.Broadcast()
 			n += room
 		}

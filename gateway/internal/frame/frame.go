@@ -55,20 +55,27 @@ type compressor struct {
 	out  []byte
 }
 
-// compressors has one for each processor, which bounds their memory of about 1 MiB each.
-var compressors = sync.OnceValue(func() chan *compressor {
-	all := make(chan *compressor, runtime.GOMAXPROCS(0))
-	for range cap(all) {
-		all <- new(compressor)
+// Codec compresses and decompresses frames. It allocates its memory at the first use. Safe for
+// concurrent use.
+type Codec struct {
+	compressors chan *compressor // one for each processor, which bounds their memory of about 1 MiB each
+	decoder     func() *zstd.Decoder
+}
+
+// NewCodec returns a Codec.
+func NewCodec() *Codec {
+	c := &Codec{compressors: make(chan *compressor, runtime.GOMAXPROCS(0)), decoder: sync.OnceValue(newDecoder)}
+	for range cap(c.compressors) {
+		c.compressors <- new(compressor)
 	}
-	return all
-})
+	return c
+}
 
 // Compress compresses the bytes of one frame, unless that saves less than an eighth. It calls use
 // with the result, which is valid during the call, and reports whether it did.
-func Compress(body []byte, use func(data []byte)) bool {
-	c := <-compressors()
-	defer func() { compressors() <- c }()
+func (codec *Codec) Compress(body []byte, use func(data []byte)) bool {
+	c := <-codec.compressors
+	defer func() { codec.compressors <- c }()
 	if c.zstd == nil {
 		c.zstd = must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 			zstd.WithWindowSize(object.FrameBytes), zstd.WithEncoderCRC(true), zstd.WithAllLitEntropyCompression(true)))
@@ -81,15 +88,15 @@ func Compress(body []byte, use func(data []byte)) bool {
 	return true
 }
 
-var decoder = sync.OnceValue(func() *zstd.Decoder {
+func newDecoder() *zstd.Decoder {
 	return must(zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecodeAllCapLimit(true),
 		zstd.WithDecoderMaxMemory(object.FrameBytes), zstd.WithDecoderMaxWindow(object.FrameBytes)))
-})
+}
 
 // Decompress fills body from the data of a compressed frame. Errors: errs.Corrupt.
-func Decompress(body, data []byte) error {
+func (codec *Codec) Decompress(body, data []byte) error {
 	const op = "frame.Decompress"
-	out, err := decoder().DecodeAll(data, body[:0:len(body)])
+	out, err := codec.decoder().DecodeAll(data, body[:0:len(body)])
 	switch {
 	case err != nil:
 		return errs.WrapKind(op, errs.Corrupt, err)

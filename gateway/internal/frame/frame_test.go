@@ -13,8 +13,10 @@ import (
 	"minikv/internal/object"
 )
 
+var codec = NewCodec()
+
 func compressed(body []byte) (data []byte) {
-	Compress(body, func(d []byte) { data = bytes.Clone(d) })
+	codec.Compress(body, func(d []byte) { data = bytes.Clone(d) })
 	return data
 }
 
@@ -45,7 +47,7 @@ func TestADamagedFrameIsNeverAccepted(t *testing.T) {
 	for bit := range 8 * len(data) {
 		damaged := bytes.Clone(data)
 		damaged[bit/8] ^= 1 << (bit % 8)
-		if Decompress(got, damaged) == nil {
+		if codec.Decompress(got, damaged) == nil {
 			require.Equal(t, body, got, "bit %d", bit)
 		}
 	}
@@ -56,10 +58,10 @@ func TestAFrameCannotExpandBeyondItsBody(t *testing.T) {
 	bomb := append([]byte{0x28, 0xb5, 0x2f, 0xfd, 0, 7 << 3}, bytes.Repeat([]byte{2, 0, 0x10, 'x'}, 60_000)...)
 	bomb = append(bomb, 1, 0, 0)
 	body := make([]byte, object.FrameBytes)
-	require.NoError(t, Decompress(body, append(bomb[:14:14], 1, 0, 0)), "two of its blocks are a valid frame")
+	require.NoError(t, codec.Decompress(body, append(bomb[:14:14], 1, 0, 0)), "two of its blocks are a valid frame")
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	require.True(t, errs.Is(Decompress(body, bomb), errs.Corrupt))
+	require.True(t, errs.Is(codec.Decompress(body, bomb), errs.Corrupt))
 	runtime.ReadMemStats(&after)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16<<20))
 }
@@ -74,13 +76,13 @@ func FuzzFrames(f *testing.F) {
 			require.LessOrEqual(t, h.Length, int(size))
 		}
 		room := make([]byte, int(size)+64)
-		_ = Decompress(room[:size], b)
+		_ = codec.Decompress(room[:size], b)
 		require.Equal(t, make([]byte, 64), room[size:], "bytes behind the body were written")
 
 		body := b[:min(len(b), object.FrameBytes)]
 		if data := compressed(body); data != nil {
 			got := make([]byte, len(body))
-			require.NoError(t, Decompress(got, data))
+			require.NoError(t, codec.Decompress(got, data))
 			require.Equal(t, body, got)
 		}
 	})

@@ -28,23 +28,24 @@ const (
 	lanesWanted = 4
 )
 
-// shared schedules all streams of the process.
-var shared = sync.OnceValue(func() *scheduler {
-	cores := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
-	return &scheduler{kernel: choose(supported(), kernel.correct), cores: max(1, cores/2)}
-})
+// bestKernel tests the kernels once.
+var bestKernel = sync.OnceValue(func() kernel { return choose(supported(), kernel.correct) })
 
 // Stream feeds a hash of crypto/md5 in the background. Not for concurrent use.
 type Stream struct {
 	Hash hash.Hash // must not be used between Feed and Wait
 
+	// Scheduler has the streams with which this one shares workers. If it is nil at the first Feed,
+	// the stream gets one of its own.
+	Scheduler *Scheduler
+
 	// Delay is how long fed bytes may wait for other streams, because their owner is going to wait
 	// for something else anyway.
 	Delay time.Duration
 
-	scheduler *scheduler // nil until the first Feed, and after Close
-	pieces    []piece    // guarded by scheduler.mu
-	due       time.Time  // when its delay ends; guarded by scheduler.mu
+	open   bool      // from the first Feed until Close
+	pieces []piece   // guarded by Scheduler.mu
+	due    time.Time // when its delay ends; guarded by Scheduler.mu
 }
 
 type piece struct {
@@ -53,7 +54,12 @@ type piece struct {
 }
 
 // Feed queues p and returns at once. p must not change until Wait or Close has returned.
-func (s *Stream) Feed(p []byte) { shared().feed(s, p) }
+func (s *Stream) Feed(p []byte) {
+	if s.Scheduler == nil {
+		s.Scheduler = NewScheduler()
+	}
+	s.Scheduler.feed(s, p)
+}
 
 // Wait returns when everything that was fed is hashed.
 func (s *Stream) Wait() { s.Mark()() }
@@ -61,8 +67,8 @@ func (s *Stream) Wait() { s.Mark()() }
 // Mark returns a function that waits until everything fed so far is hashed. Any goroutine may call
 // that function, while the stream is fed further.
 func (s *Stream) Mark() (wait func()) {
-	q := s.scheduler
-	if q == nil {
+	q := s.Scheduler
+	if !s.open {
 		return func() {}
 	}
 	q.mu.Lock()
@@ -91,8 +97,8 @@ func (s *Stream) Mark() (wait func()) {
 // Close waits, and stops other streams from waiting for this one. Feed opens the stream again.
 func (s *Stream) Close() {
 	s.Wait()
-	if q := s.scheduler; q != nil {
-		s.scheduler = nil
+	if q := s.Scheduler; s.open {
+		s.open = false
 		q.mu.Lock()
 		q.open--
 		q.signal()
@@ -100,8 +106,8 @@ func (s *Stream) Close() {
 	}
 }
 
-// scheduler distributes streams over workers. A worker ends when it finds nothing to do.
-type scheduler struct {
+// Scheduler distributes streams over workers. A worker ends when it finds nothing to do.
+type Scheduler struct {
 	kernel kernel
 	cores  int // how many workers run before streams share one
 
@@ -114,22 +120,28 @@ type scheduler struct {
 	changed chan struct{} // closed to wake the workers that wait; nil: none does
 }
 
+// NewScheduler returns a scheduler that uses half of the cores before streams share workers.
+func NewScheduler() *Scheduler {
+	cores := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
+	return &Scheduler{kernel: bestKernel(), cores: max(1, cores/2)}
+}
+
 // signal wakes the workers that wait for more streams. The caller holds mu.
-func (q *scheduler) signal() {
+func (q *Scheduler) signal() {
 	if q.changed != nil {
 		close(q.changed)
 		q.changed = nil
 	}
 }
 
-func (q *scheduler) feed(s *Stream, p []byte) {
+func (q *Scheduler) feed(s *Stream, p []byte) {
 	if len(p) == 0 {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if s.scheduler == nil {
-		s.scheduler = q
+	if !s.open {
+		s.open = true
 		q.open++
 	}
 	if s.pieces = append(s.pieces, piece{data: p}); len(s.pieces) == 1 {
@@ -144,14 +156,14 @@ func (q *scheduler) feed(s *Stream, p []byte) {
 func divideUp(a, b int) int { return (a + b - 1) / b }
 
 // workersWanted is how many workers the busy streams need. The caller holds mu.
-func (q *scheduler) workersWanted() int {
+func (q *Scheduler) workersWanted() int {
 	if q.kernel == scalar {
 		return q.busy
 	}
 	return max(min(q.busy, q.cores), divideUp(q.busy, lanes))
 }
 
-func (q *scheduler) startWorkers() {
+func (q *Scheduler) startWorkers() {
 	for ; q.workers < q.workersWanted(); q.workers++ {
 		go q.work()
 	}
@@ -159,7 +171,7 @@ func (q *scheduler) startWorkers() {
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-func (q *scheduler) work() {
+func (q *Scheduler) work() {
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
 	q.mu.Lock()
@@ -177,7 +189,7 @@ func (q *scheduler) work() {
 }
 
 // delay is how long the queue may wait for more streams. The caller holds mu.
-func (q *scheduler) delay() time.Duration {
+func (q *Scheduler) delay() time.Duration {
 	if q.kernel == scalar || q.open <= q.cores || q.busy >= min(q.open, lanesWanted*q.cores) {
 		return 0
 	}
@@ -185,7 +197,7 @@ func (q *scheduler) delay() time.Duration {
 }
 
 // waitForStreams waits at most d for a change. It releases mu meanwhile.
-func (q *scheduler) waitForStreams(d time.Duration) {
+func (q *Scheduler) waitForStreams(d time.Duration) {
 	if q.changed == nil {
 		q.changed = make(chan struct{})
 	}
@@ -200,7 +212,7 @@ func (q *scheduler) waitForStreams(d time.Duration) {
 }
 
 // step hashes some bytes of the first n streams of the queue. It releases mu meanwhile.
-func (q *scheduler) step(memory *scratch, n int) {
+func (q *Scheduler) step(memory *scratch, n int) {
 	var (
 		streams [lanes]*Stream
 		hashes  [lanes]hash.Hash

@@ -66,16 +66,16 @@ func TestConcurrentStreams(t *testing.T) {
 	data := randomBytes(512 << 10)
 	for _, k := range append(supported(), scalar) {
 		for _, cores := range []int{1, 4} {
-			q := &scheduler{kernel: k, cores: cores}
+			q := &Scheduler{kernel: k, cores: cores}
 			var wg sync.WaitGroup
 			for seed := range uint64(20) {
 				wg.Go(func() {
-					r, s := rand.New(rand.NewPCG(seed, 0)), &Stream{Hash: md5.New(), Delay: time.Duration(seed%3) * time.Millisecond}
+					r, s := rand.New(rand.NewPCG(seed, 0)), &Stream{Hash: md5.New(), Scheduler: q, Delay: time.Duration(seed%3) * time.Millisecond}
 					for range 4 {
 						body := data[r.IntN(len(data)):]
 						for rest := body; len(rest) > 0; {
 							n := min(len(rest), r.IntN(1<<r.IntN(20)))
-							q.feed(s, rest[:n])
+							s.Feed(rest[:n])
 							if rest = rest[n:]; r.IntN(8) == 0 {
 								s.Wait()
 							} else if r.IntN(8) == 0 {
@@ -112,13 +112,13 @@ func (h gatedHash) Write(p []byte) (int, error) {
 func TestStreamsDoNotShareWhileCoresAreFree(t *testing.T) {
 	synctest.Test(t, func(*testing.T) { // which fails if the streams block each other
 		const cores = 16
-		q := &scheduler{kernel: avx2, cores: cores}
+		q := &Scheduler{kernel: avx2, cores: cores}
 		var writing, wg sync.WaitGroup
 		writing.Add(cores)
 		for range cores {
 			wg.Go(func() {
-				s := &Stream{Hash: gatedHash{writing: &writing}}
-				q.feed(s, make([]byte, 1024))
+				s := &Stream{Scheduler: q, Hash: gatedHash{writing: &writing}}
+				s.Feed(make([]byte, 1024))
 				s.Close()
 			})
 		}
@@ -128,8 +128,8 @@ func TestStreamsDoNotShareWhileCoresAreFree(t *testing.T) {
 
 func TestDelays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := &scheduler{kernel: avx2, cores: 1}
-		a, b := &Stream{Hash: md5.New(), Delay: time.Second}, &Stream{Hash: md5.New(), Delay: time.Second}
+		q := &Scheduler{kernel: avx2, cores: 1}
+		a, b := &Stream{Hash: md5.New(), Scheduler: q, Delay: time.Second}, &Stream{Hash: md5.New(), Scheduler: q, Delay: time.Second}
 		idle := func() bool {
 			synctest.Wait()
 			q.mu.Lock()
@@ -137,7 +137,7 @@ func TestDelays(t *testing.T) {
 			return q.busy == 0
 		}
 		hashedAtOnce := func(s *Stream) bool {
-			q.feed(s, []byte("too short for a kernel"))
+			s.Feed([]byte("too short for a kernel"))
 			return idle()
 		}
 		require.True(t, hashedAtOnce(a), "a stream that is alone")

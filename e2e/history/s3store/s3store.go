@@ -1,6 +1,5 @@
-//go:build e2e
-
-package faults
+// Package s3store lets package history record the requests to a real store.
+package s3store
 
 import (
 	"bytes"
@@ -22,27 +21,26 @@ import (
 	hist "minikv/e2e/history"
 )
 
-// restBucket is the bucket that the REST port shows, so that batches and S3 requests meet.
-const restBucket = "minikv"
+var _ hist.Store = (*Store)(nil)
 
-var _ hist.Store = (*s3Store)(nil)
+// Store is a bucket through S3, and through REST where S3 has no such operation.
+type Store struct {
+	S3     *s3.Client
+	HTTP   *http.Client
+	REST   string // URL
+	Bucket string // the one that the REST port shows, so that batches and S3 requests meet
 
-// s3Store is a bucket through S3, and through REST where S3 has no such operation.
-type s3Store struct {
-	s3     *s3.Client
-	http   *http.Client
-	rest   string // URL
-	bucket string
-	// clocks says that a gateway's clock may be wrong: it refuses signatures then, before it does
+	AccessKey, SecretKey string // for REST
+	// Clocks says that a gateway's clock may be wrong. It then refuses signatures, before it does
 	// anything.
-	clocks bool
-	// surprise is told of answers that no request of ours deserves.
-	surprise func(format string, args ...any)
+	Clocks bool
+	// Surprise is called for responses that none of the requests deserves.
+	Surprise func(format string, args ...any)
 }
 
 // outcome says what an error tells of the state: a refused connection, that nothing was done; a 5xx
 // or a broken connection, nothing.
-func (s *s3Store) outcome(what string, err error) error {
+func (s *Store) outcome(what string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -53,7 +51,7 @@ func (s *s3Store) outcome(what string, err error) error {
 	return s.judge(what, st, code, err)
 }
 
-func (s *s3Store) judge(what string, st int, code string, err error) error {
+func (s *Store) judge(what string, st int, code string, err error) error {
 	switch {
 	case st == http.StatusPreconditionFailed:
 		return fmt.Errorf("%w: %w", hist.ErrPrecondition, err)
@@ -61,18 +59,18 @@ func (s *s3Store) judge(what string, st int, code string, err error) error {
 		return fmt.Errorf("%w: %w", hist.ErrAbsent, err)
 	case st == http.StatusConflict && code == "ConditionalRequestConflict":
 		return fmt.Errorf("%w: %w", hist.ErrRefused, err)
-	case s.clocks && st == http.StatusForbidden && (code == codeSkewed || code == "Forbidden"): // a HEAD's answer has no code
+	case s.Clocks && st == http.StatusForbidden && (code == "RequestTimeTooSkewed" || code == "Forbidden"): // a HEAD's answer has no code
 		return fmt.Errorf("%w: %w", hist.ErrRefused, err)
 	case st >= 400 && st < 500:
-		s.surprise("%s: %d %s: %v", what, st, code, err)
+		s.Surprise("%s: %d %s: %v", what, st, code, err)
 	}
 	return err
 }
 
 func bare(etag *string) string { return strings.Trim(aws.ToString(etag), `"`) }
 
-func (s *s3Store) Get(ctx context.Context, key string) (hist.Object, error) {
-	out, err := s.s3.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: &key})
+func (s *Store) Get(ctx context.Context, key string) (hist.Object, error) {
+	out, err := s.S3.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.Bucket, Key: &key})
 	if err != nil {
 		return hist.Object{}, s.outcome("get", err)
 	}
@@ -81,50 +79,50 @@ func (s *s3Store) Get(ctx context.Context, key string) (hist.Object, error) {
 	return hist.Object{Key: key, ETag: bare(out.ETag), Body: body}, err
 }
 
-func (s *s3Store) Head(ctx context.Context, key string) (hist.Object, error) {
-	out, err := s.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: &key})
+func (s *Store) Head(ctx context.Context, key string) (hist.Object, error) {
+	out, err := s.S3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.Bucket, Key: &key})
 	if err != nil {
 		return hist.Object{}, s.outcome("head", err)
 	}
 	return hist.Object{Key: key, ETag: bare(out.ETag)}, nil
 }
 
-func (s *s3Store) Put(ctx context.Context, key string, body []byte, c hist.Condition) error {
-	in := &s3.PutObjectInput{Bucket: &s.bucket, Key: &key, Body: bytes.NewReader(body)}
+func (s *Store) Put(ctx context.Context, key string, body []byte, c hist.Condition) error {
+	in := &s3.PutObjectInput{Bucket: &s.Bucket, Key: &key, Body: bytes.NewReader(body)}
 	switch c.When {
 	case hist.IfAbsent:
 		in.IfNoneMatch = aws.String("*")
 	case hist.IfMatch:
 		in.IfMatch = aws.String(`"` + c.ETag + `"`)
 	}
-	_, err := s.s3.PutObject(ctx, in)
+	_, err := s.S3.PutObject(ctx, in)
 	return s.outcome("put", err)
 }
 
-func (s *s3Store) Delete(ctx context.Context, key string, c hist.Condition) error {
-	in := &s3.DeleteObjectInput{Bucket: &s.bucket, Key: &key}
+func (s *Store) Delete(ctx context.Context, key string, c hist.Condition) error {
+	in := &s3.DeleteObjectInput{Bucket: &s.Bucket, Key: &key}
 	if c.When == hist.IfMatch {
 		in.IfMatch = aws.String(`"` + c.ETag + `"`)
 	}
-	_, err := s.s3.DeleteObject(ctx, in)
+	_, err := s.S3.DeleteObject(ctx, in)
 	return s.outcome("delete", err)
 }
 
-func (s *s3Store) Copy(ctx context.Context, from, to string) error {
-	source := s.bucket + "/" + url.PathEscape(from)
-	_, err := s.s3.CopyObject(ctx, &s3.CopyObjectInput{Bucket: &s.bucket, Key: &to, CopySource: &source})
+func (s *Store) Copy(ctx context.Context, from, to string) error {
+	source := s.Bucket + "/" + url.PathEscape(from)
+	_, err := s.S3.CopyObject(ctx, &s3.CopyObjectInput{Bucket: &s.Bucket, Key: &to, CopySource: &source})
 	return s.outcome("copy", err)
 }
 
-func (s *s3Store) Move(ctx context.Context, from, to string) error {
+func (s *Store) Move(ctx context.Context, from, to string) error {
 	source := url.PathEscape(from)
-	_, err := s.s3.RenameObject(ctx, &s3.RenameObjectInput{Bucket: &s.bucket, Key: &to, RenameSource: &source})
+	_, err := s.S3.RenameObject(ctx, &s3.RenameObjectInput{Bucket: &s.Bucket, Key: &to, RenameSource: &source})
 	return s.outcome("rename", err)
 }
 
-func (s *s3Store) List(ctx context.Context, prefix, after string, limit int) (hist.Page, error) {
-	out, err := s.s3.ListObjectsV2(ctx, &s3.ListObjectsV2Input{
-		Bucket: &s.bucket, Prefix: &prefix, StartAfter: &after, MaxKeys: aws.Int32(int32(limit)),
+func (s *Store) List(ctx context.Context, prefix, after string, limit int) (hist.Page, error) {
+	out, err := s.S3.ListObjectsV2(ctx, &s3.ListObjectsV2Input{
+		Bucket: &s.Bucket, Prefix: &prefix, StartAfter: &after, MaxKeys: aws.Int32(int32(limit)),
 	})
 	if err != nil {
 		return hist.Page{}, s.outcome("list", err)
@@ -154,7 +152,7 @@ type (
 	}
 )
 
-func (s *s3Store) Batch(ctx context.Context, ops []hist.BatchOp) ([]hist.BatchResult, error) {
+func (s *Store) Batch(ctx context.Context, ops []hist.BatchOp) ([]hist.BatchResult, error) {
 	var in []jsonOp
 	for _, o := range ops {
 		in = append(in, jsonOpOf(o))
@@ -163,13 +161,13 @@ func (s *s3Store) Batch(ctx context.Context, ops []hist.BatchOp) ([]hist.BatchRe
 	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.rest+"/batch", bytes.NewReader(text))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.REST+"/batch", bytes.NewReader(text))
 	if err != nil {
 		return nil, err
 	}
-	req.SetBasicAuth(harness.RootUser, harness.RootPassword)
+	req.SetBasicAuth(s.AccessKey, s.SecretKey)
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := s.http.Do(req)
+	resp, err := s.HTTP.Do(req)
 	if err != nil {
 		return nil, s.outcome("batch", err)
 	}
@@ -199,7 +197,7 @@ func jsonOpOf(o hist.BatchOp) jsonOp {
 }
 
 // batchError: an If-Match on an absent key is a false precondition of the batch, too.
-func (s *s3Store) batchError(st int, text []byte) error {
+func (s *Store) batchError(st int, text []byte) error {
 	var e struct {
 		Code string `json:"code"`
 	}

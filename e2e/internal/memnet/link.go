@@ -1,0 +1,80 @@
+package memnet
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// Link is the state of one direction between two hosts. As in TCP, a connection delivers its bytes
+// in order or not at all, so lost packets show as a delay.
+type Link struct {
+	Delay   time.Duration // the longest time that bytes travel; they take at least half of it
+	Blocked bool          // nothing arrives, not even the end of a connection, until it is unblocked
+}
+
+// Rule returns how it disturbs the link from one host to another. Its answers must not change.
+type Rule func(from, to netip.Addr) Link
+
+// Disturb applies a rule to all present and future connections, until undo is called. The delays of
+// several rules add up.
+func (n *Network) Disturb(rule Rule) (undo func()) {
+	n.changeRules(func() { n.rules = append(n.rules, &rule) })
+	return func() {
+		n.changeRules(func() { n.rules = slices.DeleteFunc(n.rules, func(r *Rule) bool { return r == &rule }) })
+	}
+}
+
+func (n *Network) changeRules(change func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	change()
+	for c := range n.conns {
+		n.applyRules(c)
+	}
+	if n.changed != nil {
+		close(n.changed)
+		n.changed = nil
+	}
+}
+
+// link combines all rules. The caller holds the network's lock.
+func (n *Network) link(from, to netip.Addr) (sum Link) {
+	if from == to {
+		return Link{}
+	}
+	for _, rule := range n.rules {
+		l := (*rule)(from, to)
+		sum = Link{Delay: sum.Delay + l.Delay, Blocked: sum.Blocked || l.Blocked}
+	}
+	return sum
+}
+
+// applyRules updates both directions of a connection. The caller holds the network's lock.
+func (n *Network) applyRules(c *conn) {
+	out, in := n.link(c.local.Addr(), c.remote.Addr()), n.link(c.remote.Addr(), c.local.Addr())
+	c.out.update(func() { c.out.link, c.out.back = out, in })
+	c.in.update(func() { c.in.link, c.in.back = in, out })
+}
+
+// awaitLink waits until two hosts can reach each other.
+func (n *Network) awaitLink(ctx context.Context, a, b netip.Addr) error {
+	for ctx.Err() == nil {
+		n.mu.Lock()
+		if !n.link(a, b).Blocked && !n.link(b, a).Blocked {
+			n.mu.Unlock()
+			return nil
+		}
+		if n.changed == nil {
+			n.changed = make(chan struct{})
+		}
+		changed := n.changed
+		n.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,344 @@
+package simulator
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/internal/ops"
+	"minikv/internal/vfs"
+)
+
+// excuses are the documented losses that the next audit accepts.
+type excuses struct {
+	data     bool // more was destroyed than the store promises to survive, so objects may be unreadable
+	metadata bool // and an operator has accepted a loss of metadata, so objects may be old or gone
+	restored bool // the metadata was restored: the history and the positions in feeds are gone
+	reverted bool // the site has gone back in time, so its remotes may be ahead
+}
+
+// settleTime is how long a write without an answer may still take effect once the faults have ended.
+const settleTime = 30 * time.Second
+
+// recoverAndAudit brings the stores back to health, and compares them with the model.
+func (s *sim) recoverAndAudit(calm time.Time) {
+	for _, st := range s.sites() {
+		st.recover(s.excused.data)
+	}
+	time.Sleep(time.Until(calm.Add(settleTime)))
+	s.logf("audit", "begins, with the excuses %+v", s.excused)
+	if s.excused.restored {
+		s.home.mustRun("resume")
+	}
+	if s.dataWasDestroyed || s.excused.data {
+		s.home.minikv("verify", "--deep", "--repair") // the scrub would take a day
+		s.home.recover(s.excused.data)
+	}
+	for _, b := range s.buckets {
+		b.auditObjects()
+	}
+	if s.excused.data {
+		s.deleteLostObjects()
+	}
+	for _, st := range s.sites() {
+		st.recover(false)
+	}
+	for _, b := range s.buckets {
+		b.auditTheRest()
+	}
+	s.auditReports()
+	s.count("total: audits")
+	s.excused, s.dataWasDestroyed, s.changesWereLost = excuses{}, false, false
+	s.spaceRanOut.Store(false)
+	s.diskWasFull.Store(false)
+	for _, m := range s.home.all() {
+		m.wiped = false
+	}
+}
+
+// versionOf names a version of a key.
+type versionOf struct {
+	key string
+	version
+}
+
+// observe reads all versions in the bucket at a site, and checks their bytes. It also returns those
+// whose data cannot be read.
+func (b *bucket) observe(st *site) (shown state, unreadable []versionOf) {
+	shown = state{}
+	for _, l := range st.listVersions(b.name) {
+		if strings.HasPrefix(l.Key, expiringPrefix) {
+			continue
+		}
+		if l.IsLatest != (len(shown[l.Key]) == 0) {
+			b.failf("the listing has a wrong IsLatest for %+v", l)
+		}
+		v, readable := version{id: l.VersionID}, true
+		if !l.marker() {
+			v, readable = b.readVersion(st, l)
+		}
+		if shown[l.Key] = append(shown[l.Key], v); !readable {
+			unreadable = append(unreadable, versionOf{l.Key, v})
+		}
+	}
+	return shown, unreadable
+}
+
+func (b *bucket) readVersion(st *site, l listed) (v version, readable bool) {
+	target := b.name + "/" + l.Key + "?versionId=" + l.VersionID
+	r := st.read(http.MethodGet, target)
+	if readable = r.ok(); readable {
+		b.checkBytes(target, r, 0)
+	} else if b.logf("audit", "GET %s: %s", target, r); r.failed() {
+		r = st.read(http.MethodHead, target)
+	}
+	if !r.ok() || l.Size != b.contents[r.serial()].size {
+		b.failf("%s lists %s with %d bytes, but a read gets %s with #%d", st.name, target, l.Size, r, r.serial())
+	}
+	v = version{
+		id: l.VersionID, serial: r.serial(),
+		hold: r.header.Get("x-amz-object-lock-legal-hold") == "ON", retained: r.header.Get("x-amz-object-lock-mode") != "",
+	}
+	if count := r.header.Get("x-amz-tagging-count"); count != "" || !readable {
+		var tags struct {
+			Value string `xml:"TagSet>Tag>Value"`
+		}
+		b.must(xml.Unmarshal(st.mustSend(request{method: http.MethodGet, target: target + "&tagging"}).body, &tags), "parsing tags")
+		v.tag = tags.Value
+	}
+	b.count("checked: versions")
+	return v, readable
+}
+
+// auditObjects checks that no acknowledged write is lost or revived, except as excused.
+func (b *bucket) auditObjects() {
+	if b.paused = false; b.paired {
+		b.findPrimary()
+	}
+	b.settleRestore()
+	shown, unreadable := b.observe(b.at)
+	if b.excused.metadata {
+		b.must(b.checkPast(shown), "bucket "+b.name)
+		b.adopt(shown)
+	} else if err := b.settle(shown); err != nil {
+		b.failf("%v", err)
+	}
+	for _, lost := range unreadable {
+		if !b.excused.data || b.mayBeLost != nil && !b.mayBeLost[lost.serial] {
+			b.failf("%s %v cannot be read", lost.key, lost.version)
+		}
+	}
+	b.lost, b.mayBeLost = unreadable, nil
+	b.abortUploads()
+}
+
+func (b *bucket) abortUploads() {
+	var open struct {
+		Uploads []struct{ Key, UploadId string } `xml:"Upload"`
+	}
+	b.must(xml.Unmarshal(b.at.mustSend(request{method: http.MethodGet, target: b.name + "?uploads"}).body, &open), "parsing a listing")
+	for _, u := range open.Uploads {
+		b.at.mustSend(request{method: http.MethodDelete, target: b.name + "/" + u.Key + "?uploadId=" + u.UploadId})
+	}
+}
+
+// deleteLostObjects checks that verify names each object that cannot be read. It then deletes them
+// with all their past, as the status advises.
+func (s *sim) deleteLostObjects() {
+	report := s.home.minikv("verify", "--deep")
+	for _, b := range s.buckets {
+		for _, lost := range b.lost {
+			if report.code == 0 || !strings.Contains(report.out, fmt.Sprintf("%q", lost.key)) {
+				b.failf("%s %v cannot be read, but verify does not name it", lost.key, lost.version)
+			}
+			s.count("outcome: verify names a lost object")
+			b.remove(lost.key, lost.version)
+			b.set(lost.key, b.keys[lost.key].without(lost.id))
+		}
+		b.removeSnapshots()
+		b.past.moments = nil
+		b.removeAll(expiringPrefix)
+	}
+	(&bucket{sim: s, name: restBucket, at: s.home}).removeAll("")
+	s.home.mustRun("undo", "purge", "--all", "--yes")
+	s.historyWasCut.Store(true)
+	s.excused.reverted = true // the remotes may have what is lost here
+}
+
+// remove deletes a version, whatever protects it.
+func (b *bucket) remove(key string, v version) {
+	q := request{method: http.MethodDelete, target: b.name + "/" + key + "?versionId=" + v.id}
+	if b.lockable {
+		q.header = []string{"x-amz-bypass-governance-retention", "true"}
+	}
+	if v.hold {
+		v.hold = false
+		b.at.mustSend(b.holdRequest(key, v))
+	}
+	b.at.mustSend(q)
+}
+
+// removeAll deletes all versions with a prefix.
+func (b *bucket) removeAll(prefix string) {
+	for _, l := range b.at.listVersions(b.name) {
+		if strings.HasPrefix(l.Key, prefix) {
+			b.remove(l.Key, version{id: l.VersionID, hold: b.lockable && !l.marker()})
+		}
+	}
+}
+
+func (b *bucket) removeSnapshots() {
+	for _, snapshot := range ask(b.at, ops.SnapshotList, &ops.SnapshotListRequest{Bucket: b.name}).Snapshots {
+		ask(b.at, ops.SnapshotRemove, &ops.SnapshotRequest{Bucket: b.name, Name: snapshot.Name})
+	}
+}
+
+// auditTheRest checks all that follows from the objects: the past, the feed, remotes and expiry.
+func (b *bucket) auditTheRest() {
+	e := b.excused
+	if e.restored {
+		b.forgetTimes()
+	}
+	b.auditPast()
+	if b.expires {
+		b.auditExpiry()
+	}
+	if b.mirrored && (e.restored || e.reverted || b.changesWereLost) {
+		b.at.minikv("replicate", "resume", b.name)
+		b.at.mustRun("replicate", "resync", b.name, "--delete")
+	}
+	if b.mirrored || b.paired {
+		b.auditRemote()
+	}
+	if b.at != b.home {
+		b.at.mustRun("replicate", "switch", b.name)
+		b.findPrimary()
+		b.auditRemote()
+	}
+	if e == (excuses{}) {
+		b.auditFeed()
+		return
+	}
+	b.awaitWorkers()
+	b.receiver.take(b.name)
+	b.restartFeed()
+}
+
+// auditExpiry waits until the lifecycle rule has deleted its objects.
+func (b *bucket) auditExpiry() {
+	if b.clocksJump() { // objects from a clock that was ahead expire late
+		b.removeAll(expiringPrefix)
+	}
+	b.eventually(10*lifecycleDay, func() error {
+		if keys, r := b.at.listKeys(b.name, expiringPrefix); !r.ok() || len(keys) > 0 {
+			return fmt.Errorf("%s: %v do not expire: %s", b.name, keys, r)
+		}
+		return nil
+	})
+	b.add("checked: expirations", len(b.expiring))
+	clear(b.expiring)
+}
+
+// auditReports checks what a healthy store says of itself.
+func (s *sim) auditReports() {
+	var usage struct {
+		Buckets []struct {
+			BucketName     string
+			Objects, Bytes uint64
+		}
+	}
+	s.home.mustParse(&usage, "usage")
+	for _, u := range usage.Buckets {
+		for _, b := range where(s.buckets, func(b *bucket) bool { return b.name == u.BucketName }) {
+			objects, bytes := b.usage()
+			if u.Objects != objects || u.Bytes != bytes || b.limited && objects > quotaObjects {
+				b.failf("the usage is %d objects with %d bytes, but there are %d with %d", u.Objects, u.Bytes, objects, bytes)
+			}
+		}
+	}
+	for _, st := range s.sites() {
+		st.auditRedundancy()
+		st.auditAgreement()
+		st.disksDisturbed.Store(false)
+	}
+	s.inUse = nil
+	for _, d := range ask(s.home, ops.DiskList, nil).Disks {
+		if d.Number != 0 && d.Health == ops.DiskUp {
+			s.inUse = append(s.inUse, s.home.machineOf(d.Node).diskAt(d.Path))
+		}
+	}
+	maps.DeleteFunc(s.images, func(d *disk, _ *vfs.Mem) bool { return !slices.Contains(s.inUse, d) })
+}
+
+// auditRedundancy checks that every replica and piece is there and intact. The store may first need
+// its anti-entropy to notice replicas that a volume has missed.
+func (st *site) auditRedundancy() {
+	if first := st.minikv("verify", "--deep"); first.code != 0 {
+		st.count("outcome: verify finds something in a healthy store")
+		st.recover(false)
+		st.must(st.minikv("verify", "--deep").failure(), "verify at the healthy site "+st.name)
+	}
+	for _, p := range ask(st, ops.PoolList, nil).Pools {
+		if p.Present != p.Whole {
+			st.failf("%s is healthy, but a pool is not whole: %+v", st.name, p)
+		}
+	}
+}
+
+// auditAgreement waits until the coordinators have compared their metadata, and found it equal.
+func (st *site) auditAgreement() {
+	if !st.clustered() {
+		return
+	}
+	var since uint64
+	st.eventually(5*time.Minute, func() error {
+		all := ask(st, ops.Status, nil).Coordinators
+		for _, c := range all {
+			if since == 0 {
+				since = c.AppliedIndex
+			}
+			if c.Metadata == "differs" {
+				st.failf("the metadata of %s differs: %+v", c.Node, all)
+			}
+			if c.Metadata != "same" || c.ComparedIndex < since {
+				return fmt.Errorf("the coordinators do not compare their metadata: %+v", all)
+			}
+		}
+		return nil
+	})
+}
+
+// auditLeaks deletes everything, and checks that the store keeps nothing.
+func (s *sim) auditLeaks() {
+	s.logf("audit", "deleting everything")
+	for _, b := range append(s.buckets, &bucket{sim: s, name: restBucket, at: s.home}) {
+		b.removeSnapshots()
+		b.removeAll("")
+	}
+	var all struct {
+		Names []string `xml:"Buckets>Bucket>Name"`
+	}
+	s.must(xml.Unmarshal(s.home.mustSend(request{method: http.MethodGet}).body, &all), "parsing a listing")
+	for _, name := range where(all.Names, func(name string) bool { return strings.Contains(name, "-diverged-") }) {
+		(&bucket{sim: s, name: name, at: s.home}).removeAll("")
+	}
+	s.home.mustRun("undo", "purge", "--all", "--yes")
+	s.eventually(10*time.Minute, func() error {
+		time.Sleep(10 * time.Second)
+		st, found := ask(s.home, ops.Status, nil), ask(s.home, ops.Verify, &ops.VerifyRequest{})
+		if st.Counts == nil {
+			return fmt.Errorf("the store has no leader: %q", st.Reasons)
+		}
+		c, kept := st.Counts, *cmp.Or(st.SoftDelete, new(ops.StatusSoftDelete))
+		if c.Objects+c.Bytes+c.InlineObjects+c.InlineBytes+c.StagedObjects+c.StagedBytes+c.Uploads+c.UnderReplicated+c.Queued > 0 ||
+			kept.Objects+kept.Bytes+kept.MetadataBytes+kept.SnapshotBytes > 0 || found.Runs+found.Held > 0 {
+			return fmt.Errorf("something is left: %+v\nsoft delete: %+v\nverify: %+v", c, kept, found)
+		}
+		return nil
+	})
+}

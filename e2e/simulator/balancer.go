@@ -1,0 +1,42 @@
+package simulator
+
+import (
+	"context"
+	"io"
+	"net"
+	"time"
+
+	"minikv/e2e/internal/inproc"
+)
+
+// startBalancer starts the load balancer through which the other site reaches this one.
+func (st *site) startBalancer(port uint16) {
+	st.balancer = st.outside.Address(port)
+	l, err := st.outside.Listen(context.Background(), "tcp", st.balancer)
+	st.must(err, "starting a load balancer")
+	go func() {
+		for {
+			client, err := l.Accept()
+			st.must(err, "the load balancer")
+			go st.forward(client)
+		}
+	}()
+}
+
+func (st *site) balancerURL() string { return "http://" + st.balancer }
+
+// forward joins a connection to one of the site's gateways, until either side ends it.
+func (st *site) forward(client net.Conn) {
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	server, err := st.outside.Dial(ctx, "tcp", st.gateway().address(inproc.S3Port))
+	if err != nil {
+		return
+	}
+	go func() {
+		defer server.Close()
+		_, _ = io.Copy(server, client) // an error only ends the connection
+	}()
+	_, _ = io.Copy(client, server)
+}

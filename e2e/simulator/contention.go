@@ -1,0 +1,62 @@
+package simulator
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awscredentials "github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"minikv/e2e/history"
+	"minikv/e2e/history/s3store"
+)
+
+// restBucket is the bucket that the REST API serves.
+const restBucket = "minikv"
+
+// contest is several clients that read and write the same few keys, through S3 and with the batches
+// of the REST API. Porcupine checks its history (I2 to I5).
+type contest struct {
+	load     history.Workload
+	recorder *history.Recorder
+}
+
+// contend runs a contest until ctx ends.
+func (s *sim) contend(ctx context.Context, seed uint64) *contest {
+	c := &contest{load: history.Workload{
+		Seed: seed, Prefix: fmt.Sprintf("%x/", seed), SizeMax: 150_000, Ops: 40, Pause: 2 * time.Second, Timeout: 5 * time.Second, UnknownMax: 6,
+	}}
+	var keys []string
+	for i := range 4 {
+		keys = append(keys, fmt.Sprint(c.load.Prefix, "k", i))
+	}
+	c.recorder = history.NewRecorder(keys, nil)
+	var stores []history.Store
+	for i := range 4 {
+		all := s.home.all()
+		stores = append(stores, s.storeAt(all[i%len(all)]))
+	}
+	c.load.Run(ctx, c.recorder, stores)
+	return c
+}
+
+func (s *sim) storeAt(m *machine) history.Store {
+	client := s3.New(s3.Options{
+		Region: "us-east-1", BaseEndpoint: aws.String(m.s3URL()), UsePathStyle: true, HTTPClient: s.http, Retryer: aws.NopRetryer{},
+		Credentials: awscredentials.NewStaticCredentialsProvider(root.accessKey, root.secretKey, ""),
+	})
+	return &s3store.Store{
+		S3: client, HTTP: s.http, REST: m.restURL(), Bucket: restBucket,
+		AccessKey: root.accessKey, SecretKey: root.secretKey, Clocks: s.clocksJump(), Surprise: s.failf,
+	}
+}
+
+// checkContest reads all keys once more, and checks that the history is linearizable.
+func (s *sim) checkContest(c *contest) {
+	c.load.Settle(context.Background(), c.recorder, s.storeAt(s.home.gateway()))
+	h := c.recorder.History()
+	s.must(history.Check(h, 0), "the clients that share keys")
+	s.add("checked: operations for linearizability", len(h.Entries))
+}

@@ -1,0 +1,140 @@
+package simulator
+
+import (
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"minikv/internal/vfs"
+)
+
+const diskBytes = 2 << 30
+
+// disk is a file system that belongs at one path of a machine.
+type disk struct {
+	machine *machine
+	path    string
+
+	// Guarded by machine.mu.
+	files     *vfs.Mem // replaced by a copy whenever a process ends
+	unmounted bool
+
+	dead  atomic.Bool // every operation fails, for good
+	fault atomic.Pointer[func(vfs.Op) vfs.Fault]
+}
+
+func newDisk(m *machine, path string) *disk {
+	d := &disk{machine: m, path: path, files: vfs.NewMem()}
+	d.files.SetCapacity(diskBytes)
+	m.must(vfs.MkdirAll(d.files, path, 0o700), "formatting a disk")
+	return d
+}
+
+func (d *disk) String() string { return d.machine.name + ":" + d.path }
+
+// contents returns the file system as the machine has it at present.
+func (d *disk) contents() *vfs.Mem {
+	d.machine.mu.Lock()
+	defer d.machine.mu.Unlock()
+	return d.files
+}
+
+// blank reports whether the disk has no files.
+func (d *disk) blank() bool { return len(regularFiles(d.contents(), d.path)) == 0 }
+
+// resize sets the space that the store's files can have.
+func (d *disk) resize(bytes int64) {
+	d.machine.mu.Lock()
+	defer d.machine.mu.Unlock()
+	d.files.SetCapacity(max(bytes, 1))
+}
+
+// inject lets fault disturb the disk's operations until undo is called.
+func (d *disk) inject(fault func(vfs.Op) vfs.Fault) (undo func()) {
+	d.fault.Store(&fault)
+	return func() { d.fault.CompareAndSwap(&fault, nil) }
+}
+
+// regularFiles returns the names of all files on a file system below dir that are not empty.
+func regularFiles(fs vfs.FS, dir string) (names []string) {
+	entries, _ := fs.List(dir) // the process may have removed it
+	for _, entry := range entries {
+		name := fs.PathJoin(dir, entry)
+		if info, err := fs.Stat(name); err == nil && info.IsDir() {
+			names = append(names, regularFiles(fs, name)...)
+		} else if err == nil && info.Size() > 0 {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// mounts is the file system of one process. It passes each call to the disk that is mounted at the
+// first element of its path, or else to a root file system with empty mount points.
+type mounts struct {
+	vfs.FS // the root
+
+	mu    sync.Mutex
+	disks map[string]vfs.FS
+}
+
+func newMounts() *mounts { return &mounts{FS: vfs.NewMem(), disks: map[string]vfs.FS{}} }
+
+// mount puts a file system at a path. With nil, it unmounts. Open files stay usable.
+func (m *mounts) mount(path string, fs vfs.FS) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_ = m.FS.MkdirAll(path, 0o700) // the root never fails
+	m.disks[path] = fs
+}
+
+func (m *mounts) at(name string) vfs.FS {
+	first, _, _ := strings.Cut(strings.TrimPrefix(name, "/"), "/")
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if fs := m.disks["/"+first]; fs != nil {
+		return fs
+	}
+	return m.FS
+}
+
+// The methods of vfs.FS and vfs.Opener.
+
+func (m *mounts) Create(name string, c vfs.Category) (vfs.File, error) {
+	return m.at(name).Create(name, c)
+}
+
+func (m *mounts) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	return m.at(name).Open(name, opts...)
+}
+
+func (m *mounts) OpenFile(name string, flag int, perm os.FileMode) (vfs.File, error) {
+	return vfs.OpenFile(m.at(name), name, flag, perm)
+}
+
+func (m *mounts) OpenReadWrite(name string, c vfs.Category, opts ...vfs.OpenOption) (vfs.File, error) {
+	return m.at(name).OpenReadWrite(name, c, opts...)
+}
+
+func (m *mounts) ReuseForWrite(from, to string, c vfs.Category) (vfs.File, error) {
+	return m.at(to).ReuseForWrite(from, to, c)
+}
+
+func (m *mounts) OpenDir(name string) (vfs.File, error)  { return m.at(name).OpenDir(name) }
+func (m *mounts) Link(from, to string) error             { return m.at(to).Link(from, to) }
+func (m *mounts) Rename(from, to string) error           { return m.at(to).Rename(from, to) }
+func (m *mounts) Remove(name string) error               { return m.at(name).Remove(name) }
+func (m *mounts) RemoveAll(name string) error            { return m.at(name).RemoveAll(name) }
+func (m *mounts) MkdirAll(d string, p os.FileMode) error { return m.at(d).MkdirAll(d, p) }
+func (m *mounts) Lock(name string) (io.Closer, error)    { return m.at(name).Lock(name) }
+func (m *mounts) List(dir string) ([]string, error)      { return m.at(dir).List(dir) }
+func (m *mounts) Stat(name string) (vfs.FileInfo, error) { return m.at(name).Stat(name) }
+
+// GetDiskUsage shows a disk whose capacity was lowered as one that other files have filled.
+func (m *mounts) GetDiskUsage(name string) (vfs.DiskUsage, error) {
+	u, err := m.at(name).GetDiskUsage(name)
+	free := min(u.AvailBytes, diskBytes)
+	return vfs.DiskUsage{AvailBytes: free, TotalBytes: diskBytes, UsedBytes: diskBytes - free}, err
+}

@@ -1,0 +1,373 @@
+package simulator
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"minikv/e2e/internal/memnet"
+	"minikv/internal/ops"
+	"minikv/internal/vfs"
+)
+
+// storm is a time in which faults come and go. Its faults stay within what the store promises to
+// survive. Either any number of disks misbehave but keep their data, or one disk is the victim of
+// all faults of disks, and may lose its data.
+type storm struct {
+	*sim
+	rng    *rand.Rand
+	victim *disk // nil: no disk loses data
+	// sparesDisks is for a storm during the recovery from lost disks, when no other may fail.
+	sparesDisks bool
+	full        atomic.Int64 // disks that are full
+}
+
+// fault is a kind of fault. It lasts until undo is called, if that is not nil.
+type fault struct {
+	name    string
+	applies func(*storm) bool // nil: always
+	start   func(*storm) (undo func())
+}
+
+const (
+	clockJump = "clock jump"
+	hungDisk  = "hung disk"
+)
+
+// faults are the kinds of fault in a storm.
+var faults = []fault{
+	{"kill -9", nil, func(x *storm) func() { return x.down(x.machine(), (*machine).kill) }},
+	{"power cut", nil, func(x *storm) func() { return x.down(x.machine(), (*machine).cutPower) }},
+	{"power cut of a site", nil, (*storm).blackout},
+	{"power cut at a write", nil, (*storm).lightFuse},
+	{"power cut after kill -9", nil, (*storm).killAndLightFuse},
+	{"restart", nil, (*storm).restart},
+	{"isolated node", nil, (*storm).isolate},
+	{"isolated leader", inCluster, (*storm).isolateLeader},
+	{"partition", inCluster, (*storm).partition},
+	{"one-way link", inCluster, (*storm).blockOneWay},
+	{"slow network", nil, (*storm).delay},
+	{"reset connections", nil, (*storm).reset},
+	{"unreachable target", func(x *storm) bool { return x.plan.has(events) || x.away != nil }, (*storm).cutTargets},
+	{clockJump, nil, (*storm).jumpClock},
+	{"failed write", hitsDisks, func(x *storm) func() { return x.failOnce(vfs.OpWrite) }},
+	{"failed fsync", hitsDisks, func(x *storm) func() { return x.failOnce(vfs.OpSync, vfs.OpSyncDir) }},
+	{"failing disk", hitsDisks, (*storm).failAll},
+	{"full disk", hitsDisks, (*storm).fill},
+	{"unmounted disk", func(x *storm) bool { return hitsDisks(x) && x.plan.disks > 1 }, (*storm).unmount},
+	{hungDisk, func(x *storm) bool { return hitsDisks(x) && x.realTime }, (*storm).hang},
+	{"damaged sector", hasVictim, func(x *storm) func() { x.damage(x.rng, x.victim); return nil }},
+	{"lost disk", hasVictim, func(x *storm) func() { x.lose(x.victim); return nil }},
+	{"rolled-back disk", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 && x.images[x.victim] != nil }, (*storm).rollBack},
+}
+
+func inCluster(x *storm) bool { return x.home.clustered() }
+func hitsDisks(x *storm) bool { return !x.sparesDisks }
+func hasVictim(x *storm) bool { return x.victim != nil && !x.victim.dead.Load() }
+
+func (s *sim) clocksJump() bool { return s.plan.faults[clockJump] }
+
+// rage starts faults, some of which overlap, until ctx ends. It returns when all have ended.
+func (x *storm) rage(ctx context.Context) {
+	var lasting sync.WaitGroup
+	defer lasting.Wait()
+	for {
+		select {
+		case <-time.After(x.duration(12 * time.Second)):
+		case <-ctx.Done():
+			return
+		}
+		kinds := where(faults, func(f fault) bool { return x.plan.faults[f.name] && (f.applies == nil || f.applies(x)) })
+		if len(kinds) == 0 {
+			continue
+		}
+		f, length := pick(x.rng, kinds), x.duration(pick(x.rng, []time.Duration{time.Second, 5 * time.Second, 10 * time.Second, 40 * time.Second}))
+		x.logf("fault", "%s, for %v", f.name, length)
+		x.count("fault: " + f.name)
+		x.count("total: faults")
+		if undo := f.start(x); undo != nil {
+			lasting.Go(func() {
+				time.Sleep(length)
+				x.logf("fault", "end of the %s", f.name)
+				undo()
+			})
+		}
+	}
+}
+
+func (x *storm) duration(most time.Duration) time.Duration {
+	return time.Duration(x.rng.Int64N(most.Milliseconds())) * time.Millisecond
+}
+
+// machine chooses a machine, mostly of the first site.
+func (x *storm) machine() *machine {
+	st := x.home
+	if x.away != nil && x.rng.IntN(5) == 0 {
+		st = x.away
+	}
+	m := pick(x.rng, st.all())
+	x.logf("fault", "it hits %s", m.name)
+	return m
+}
+
+func (x *storm) down(m *machine, end func(*machine)) func() {
+	release := m.hold()
+	end(m)
+	return release
+}
+
+func (x *storm) blackout() func() {
+	var undo []func()
+	for _, m := range x.home.all() {
+		undo = append(undo, x.down(m, (*machine).cutPower))
+	}
+	return together(undo)
+}
+
+// lightFuse cuts the power at one of the next changes of a file.
+func (x *storm) lightFuse() func() { return x.fuse(x.machine(), 60) }
+
+func (x *storm) fuse(m *machine, changesMax int) func() {
+	m.fuse.Store(int64(1 + x.rng.IntN(changesMax)))
+	return func() { m.fuse.Store(0) }
+}
+
+// killAndLightFuse cuts the power during the recovery from a crash.
+func (x *storm) killAndLightFuse() func() {
+	m := x.machine()
+	m.kill()
+	return x.fuse(m, 150*x.plan.disks)
+}
+
+func (x *storm) restart() func() {
+	stopped := make(chan func(), 1)
+	m := x.machine()
+	go func() { stopped <- m.stop() }()
+	return func() { (<-stopped)() }
+}
+
+// block cuts the links for which cut is true.
+func (x *storm) block(cut func(from, to netip.Addr) bool) func() {
+	return x.network.Disturb(func(from, to netip.Addr) memnet.Link { return memnet.Link{Blocked: cut(from, to)} })
+}
+
+func (x *storm) isolate() func() {
+	ip := x.machine().ip
+	return x.block(func(from, to netip.Addr) bool { return from == ip || to == ip })
+}
+
+// separate cuts some nodes off from the others. Clients still reach all.
+func (x *storm) separate(some []*machine) func() {
+	side := map[netip.Addr]int{}
+	for _, m := range x.home.all() {
+		side[m.ip] = 1
+	}
+	for _, m := range some {
+		x.logf("fault", "it hits %s", m.name)
+		side[m.ip] = 2
+	}
+	return x.block(func(from, to netip.Addr) bool { return side[from]+side[to] == 3 })
+}
+
+func (x *storm) isolateLeader() func() {
+	st, err := call(x.home.gateway(), time.Second, ops.Status, nil)
+	if err != nil {
+		return nil
+	}
+	return x.separate([]*machine{x.home.machineOf(st.Leader)})
+}
+
+func (x *storm) partition() func() { return x.separate(pickSome(x.rng, x.home.all(), 1+x.rng.IntN(2))) }
+
+func (x *storm) blockOneWay() func() {
+	pair := pickSome(x.rng, x.home.all(), 2)
+	x.logf("fault", "nothing passes from %s to %s", pair[0].name, pair[1].name)
+	return x.block(func(from, to netip.Addr) bool { return from == pair[0].ip && to == pair[1].ip })
+}
+
+func (x *storm) delay() func() {
+	ip, by := x.machine().ip, x.duration(600*time.Millisecond)
+	return x.network.Disturb(func(from, to netip.Addr) memnet.Link {
+		if from == ip || to == ip {
+			return memnet.Link{Delay: by}
+		}
+		return memnet.Link{}
+	})
+}
+
+func (x *storm) reset() func() {
+	m := x.machine()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.host.Reset()
+	return nil
+}
+
+// cutTargets cuts the first site off from the notification target and from the other site.
+func (x *storm) cutTargets() func() {
+	return x.block(func(from, to netip.Addr) bool { return from == x.outside.IP || to == x.outside.IP })
+}
+
+func (x *storm) jumpClock() func() {
+	m := x.machine()
+	by := pick(x.rng, []time.Duration{3 * time.Second, 10 * time.Minute, time.Hour, 3 * time.Hour, 400 * 24 * time.Hour})
+	if x.rng.IntN(2) == 0 {
+		by = -by
+	}
+	x.logf("fault", "its clock jumps by %v", by)
+	m.clockAhead.Store(int64(by))
+	return func() { m.clockAhead.Store(0) }
+}
+
+// disk chooses the disk of a fault.
+func (x *storm) disk() *disk {
+	d := x.victim
+	if d == nil {
+		d = pick(x.rng, x.home.allDisks())
+	}
+	x.logf("fault", "it hits %s", d)
+	x.home.disksDisturbed.Store(true)
+	return d
+}
+
+// failOnce lets one of the next operations of some kinds fail. A write may be done in part.
+func (x *storm) failOnce(kinds ...vfs.OpKind) func() {
+	var left atomic.Int64
+	left.Store(int64(1 + x.rng.IntN(10)))
+	d := x.disk()
+	return d.inject(func(op vfs.Op) vfs.Fault {
+		if !slices.Contains(kinds, op.Kind) || left.Add(-1) != 0 {
+			return vfs.Fault{}
+		}
+		x.logf("fault", "%s fails to %s %s", d, op.Kind, op.Path)
+		return vfs.Fault{Err: syscall.EIO, Short: rand.N(op.Len+1) &^ (sectorBytes*8 - 1)}
+	})
+}
+
+func (x *storm) failAll() func() {
+	return x.disk().inject(func(vfs.Op) vfs.Fault { return vfs.Fault{Err: syscall.EIO} })
+}
+
+// hang lets all operations of a disk wait.
+func (x *storm) hang() func() {
+	over := make(chan struct{})
+	undo := x.disk().inject(func(vfs.Op) vfs.Fault { <-over; return vfs.Fault{} })
+	return func() { undo(); close(over) }
+}
+
+// fill lets other files take the free space of a disk, or nearly all of it.
+func (x *storm) fill() func() {
+	d := x.disk()
+	u, err := d.contents().GetDiskUsage(d.path)
+	x.must(err, "measuring a disk")
+	d.resize(int64(u.UsedBytes) + pick(x.rng, []int64{0, 64 << 10, 4 << 20, 12 << 20}))
+	x.diskWasFull.Store(true)
+	// With replicas on three disks or more, writes go on while one of them is full.
+	if x.full.Add(1) > 1 || x.coded.Load() || x.plan.nodes*x.plan.disks < 3 || x.othersDisturbed() {
+		x.spaceRanOut.Store(true)
+		x.historyWasCut.Store(true)
+	}
+	return func() {
+		d.resize(diskBytes)
+		x.full.Add(-1)
+	}
+}
+
+// othersDisturbed reports whether the plan has faults that take further volumes away.
+func (x *storm) othersDisturbed() bool { return x.plan.has(changes) }
+
+// unmount takes a disk away from its path, unless no other disk of its machine is mounted: a store
+// cannot tell that from a first start.
+func (x *storm) unmount() func() {
+	d, done := x.disk(), false
+	d.machine.change(d, func() {
+		for _, other := range d.machine.disks {
+			if other != d && !other.unmounted && slices.Contains(x.inUse, other) && !d.unmounted {
+				d.unmounted, done = true, true
+			}
+		}
+	})
+	if !done {
+		return nil
+	}
+	return func() { d.machine.change(d, func() { d.unmounted = false }) }
+}
+
+// lose destroys a disk. It returns errors until it is replaced.
+func (s *sim) lose(d *disk) {
+	s.logf("fault", "%s is lost", d)
+	d.machine.site.disksDisturbed.Store(true)
+	d.dead.Store(true)
+}
+
+// rollBack crashes the victim's machine, and gives the victim its contents of an earlier audit.
+func (x *storm) rollBack() func() {
+	d := x.disk()
+	release := x.down(d.machine, (*machine).kill)
+	d.machine.change(d, func() { d.files = x.images[d].Clone() })
+	return release
+}
+
+const sectorBytes = 512
+
+// fileKinds divide the files of a disk, so that the small ones are damaged as often as the large.
+var fileKinds = []string{"/log/", "/snapshots/", ".sst", "/coordinator/", ".seg", "/volume-", "/"}
+
+// damage zeroes a sector of a file that is not all zeros, or flips a bit in it.
+func (s *sim) damage(rng *rand.Rand, d *disk) {
+	d.machine.site.disksDisturbed.Store(true)
+	fs, byKind := d.contents(), map[string][]string{}
+	for _, name := range regularFiles(fs, d.path) {
+		kind := fileKinds[slices.IndexFunc(fileKinds, func(part string) bool { return strings.Contains(name, part) })]
+		byKind[kind] = append(byKind[kind], name)
+	}
+	if len(byKind) == 0 {
+		return
+	}
+	names := byKind[pick(rng, keysOf(byKind))]
+	slices.Sort(names)
+	name := pick(rng, names)
+	how, err := damageFile(rng, fs, name)
+	s.logf("fault", "%s:%s: %s %v", d.machine.name, name, how, err)
+}
+
+func damageFile(rng *rand.Rand, fs vfs.FS, name string) (how string, err error) {
+	data, err := vfs.ReadFile(fs, name, diskBytes)
+	if err != nil {
+		return "", err
+	}
+	var used []int
+	for at := 0; at < len(data); at += sectorBytes {
+		if slices.ContainsFunc(data[at:min(len(data), at+sectorBytes)], func(b byte) bool { return b != 0 }) {
+			used = append(used, at)
+		}
+	}
+	if len(used) == 0 {
+		return "it has only zeros", nil
+	}
+	at := pick(rng, used)
+	sector := data[at:min(len(data), at+sectorBytes)]
+	if how = "zeroed"; rng.IntN(2) == 0 {
+		clear(sector)
+	} else {
+		how = "has a flipped bit"
+		sector[rng.IntN(len(sector))] ^= 1 << rng.IntN(8)
+	}
+	f, err := vfs.OpenFile(fs, name, os.O_RDWR, 0)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	if _, err = f.WriteAt(sector, int64(at)); err == nil {
+		err = f.Sync()
+	}
+	return fmt.Sprintf("the sector at %d of %d is %s", at, used[len(used)-1], how), err
+}

@@ -1,0 +1,208 @@
+package simulator
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"minikv/internal/changestream"
+	"minikv/internal/ops"
+)
+
+// feedOf is what the watcher of a bucket has read since the last audit.
+type feedOf struct {
+	after   string // the ID to continue from; "": the present
+	changes []changestream.Change
+}
+
+var errFeedGone = errors.New("the feed no longer has the changes")
+
+// readFeed continues to read the change feed, up to the present.
+func (b *bucket) readFeed() error {
+	ctx, cancel := context.WithTimeout(context.Background(), requestMax)
+	defer cancel()
+	query := url.Values{"bucket": {b.name}, "follow": {"false"}}
+	if b.feed.after != "" {
+		query.Set("after", b.feed.after)
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, b.at.gateway().restURL()+"/watch?"+query.Encode(), nil)
+	b.must(err, "making a request")
+	req.SetBasicAuth(root.accessKey, root.secretKey)
+	a, err := b.http.Do(req)
+	if err != nil {
+		return err
+	}
+	defer a.Body.Close()
+	if a.StatusCode == http.StatusGone {
+		return errFeedGone
+	}
+	ended := fmt.Errorf("the feed of %s ends early, with the status %d", b.name, a.StatusCode)
+	_ = changestream.Read(a.Body, func(e changestream.Event) error { // ended says whether it was complete
+		switch e.Type {
+		case "error":
+			return ended
+		case "end":
+			ended = nil
+		case "":
+		default:
+			var c changestream.Change
+			b.must(json.Unmarshal(e.Data, &c), "parsing a change")
+			b.feed.changes = append(b.feed.changes, c)
+		}
+		if e.ID != "" {
+			b.feed.after = e.ID
+		}
+		return nil
+	})
+	return ended
+}
+
+// restartFeed begins to watch at the present.
+func (b *bucket) restartFeed() {
+	clear(b.changes)
+	if b.feed = (feedOf{}); b.watched {
+		b.eventually(time.Minute, b.readFeed)
+	}
+}
+
+// auditFeed checks that the feed has had each change once and in order (I17), and that each has
+// reached the notification target (I18).
+func (b *bucket) auditFeed() {
+	gone := false
+	if b.watched {
+		b.eventually(time.Minute, func() error {
+			err := b.readFeed()
+			if gone = errors.Is(err, errFeedGone) && b.diskWasFull.Load(); gone {
+				return nil
+			}
+			return err
+		})
+	}
+	if !b.watched || gone {
+		b.restartFeed()
+		return
+	}
+	read := map[string][]change{}
+	for _, c := range b.feed.changes {
+		if strings.HasPrefix(c.Key, expiringPrefix) || strings.HasPrefix(c.AccessKey, "restore-") || c.Kind == "reveal" {
+			continue // the model does not predict these
+		}
+		got := change{kind: c.Kind}
+		if c.Size != nil && eventOf(c) == "created" {
+			got.size = int(*c.Size)
+		}
+		read[c.Key] = append(read[c.Key], got)
+	}
+	for _, key := range keysOf(read, b.changes) {
+		if !slices.Equal(read[key], b.changes[key]) {
+			b.failf("the feed has %v for %s, but the changes were %v", read[key], key, b.changes[key])
+		}
+	}
+	b.add("checked: changes in feeds", len(b.feed.changes))
+	if b.notifies {
+		b.auditEvents()
+	}
+	clear(b.changes)
+	b.feed.changes = nil
+}
+
+// eventOf returns the group of the event that a change causes; "" if the rule selects none.
+func eventOf(c changestream.Change) string {
+	switch {
+	case slices.Contains([]string{"put", "copy", "complete", "rename", "restore"}, c.Kind):
+		return "created"
+	case slices.Contains([]string{"delete", "delete-marker", "delete-version", "rename-source"}, c.Kind) && c.Cause == "":
+		return "removed"
+	}
+	return ""
+}
+
+// auditEvents compares the first deliveries of each key with the feed.
+func (b *bucket) auditEvents() {
+	want := map[string][]string{}
+	for _, c := range b.feed.changes {
+		switch group := eventOf(c); {
+		case group == "created" && c.Size != nil:
+			want[c.Key] = append(want[c.Key], fmt.Sprint(group, " ", *c.Size))
+		case group != "":
+			want[c.Key] = append(want[c.Key], group+" 0")
+		}
+	}
+	b.awaitWorkers()
+	got := b.receiver.take(b.name)
+	for _, key := range keysOf(want, got) {
+		if !slices.Equal(got[key], want[key]) && !b.changesWereLost && !strings.HasPrefix(key, expiringPrefix) {
+			b.failf("the target has got %q for %s, but the events were %q", got[key], key, want[key])
+		}
+		b.add("checked: notifications", len(got[key]))
+	}
+}
+
+// awaitWorkers waits until the store says that the bucket's workers have delivered everything.
+func (b *bucket) awaitWorkers() {
+	b.eventually(10*time.Minute, func() error {
+		for _, w := range ask(b.home, ops.Status, nil).BucketWorkers {
+			if w.Bucket == b.name && w.LagChanges > 0 {
+				return fmt.Errorf("a worker does not catch up: %+v", w)
+			}
+		}
+		return nil
+	})
+}
+
+// receiver is a webhook that takes notifications.
+type receiver struct {
+	mu     sync.Mutex
+	seen   map[string]bool
+	events map[string]map[string][]string // first deliveries, by bucket and key
+}
+
+func (h *receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var message struct {
+		Records []struct {
+			EventName string
+			S3        struct {
+				Bucket struct{ Name string }
+				Object struct {
+					Key, Sequencer string
+					Size           uint64
+				}
+			}
+		}
+	}
+	if err := json.NewDecoder(r.Body).Decode(&message); err != nil {
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, e := range message.Records {
+		if id := fmt.Sprint(e); !h.seen[id] {
+			h.seen[id] = true
+			bucket, group := e.S3.Bucket.Name, "removed"
+			if strings.HasPrefix(e.EventName, "ObjectCreated") {
+				group = "created"
+			}
+			if h.events[bucket] == nil {
+				h.events[bucket] = map[string][]string{}
+			}
+			key, _ := url.QueryUnescape(e.S3.Object.Key) // a wrong key shows in the audit
+			h.events[bucket][key] = append(h.events[bucket][key], fmt.Sprint(group, " ", e.S3.Object.Size))
+		}
+	}
+}
+
+// take returns the first deliveries of a bucket's events since the last call.
+func (h *receiver) take(bucket string) map[string][]string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	defer delete(h.events, bucket)
+	return h.events[bucket]
+}

@@ -1,0 +1,330 @@
+package simulator
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"minikv/coordinator"
+	"minikv/coordinator/kv"
+	"minikv/e2e/internal/inproc"
+	"minikv/e2e/internal/memnet"
+	"minikv/internal/node"
+	"minikv/internal/vfs"
+	"minikv/volume"
+)
+
+// A service manager starts a process again this long after it has ended, or has refused to start.
+const (
+	restartAfter = time.Second
+	retryAfter   = 10 * time.Second
+)
+
+// machine has disks, a network address and a clock. Its service manager keeps one node running.
+type machine struct {
+	*sim
+	site        *site
+	name        string
+	ip          netip.Addr
+	args        []string // of minikv serve, without the disks
+	coordinator bool
+	clockAhead  atomic.Int64 // nanoseconds
+	fuse        atomic.Int64 // the power fails at the change of a file that makes it 0
+	wiped       bool         // the operator has replaced all its disks since the last audit
+
+	mu        sync.Mutex // guards what follows
+	host      *memnet.Host
+	disks     map[string]*disk
+	process   *process // nil: none runs
+	holds     int      // reasons why no process starts
+	due       time.Time
+	powerOn   func()    // ends the silence after a power cut; nil: the power is on
+	refusal   error     // why the last start has failed; nil once one has succeeded
+	refusedAt time.Time // when that start began; zero once the operator has read why
+	onceFlags []string  // for the next start that succeeds
+}
+
+// process is one start of a node. Once it has ended, it closes unseen, on a network and disks that
+// nothing else uses any more.
+type process struct {
+	machine *machine
+	began   time.Time
+	files   *mounts
+	cancel  context.CancelFunc // as SIGTERM
+	ended   chan struct{}
+
+	io      sync.RWMutex // shared by file operations, so that all disks are copied at one moment
+	dead    atomic.Bool
+	serving atomic.Bool
+}
+
+// supervise is the service manager.
+func (m *machine) supervise() {
+	for ; ; time.Sleep(restartAfter / 2) {
+		m.mu.Lock()
+		if m.process == nil && m.holds == 0 && !time.Now().Before(m.due) {
+			m.start()
+		}
+		m.mu.Unlock()
+	}
+}
+
+// hold keeps the service manager from starting a process until release is called.
+func (m *machine) hold() (release func()) {
+	change := func(by int) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.holds += by
+		m.due = time.Time{}
+	}
+	change(1)
+	return sync.OnceFunc(func() { change(-1) })
+}
+
+// start needs m.mu.
+func (m *machine) start() {
+	if m.powerOn != nil {
+		m.powerOn()
+		m.powerOn = nil
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	p := &process{machine: m, began: time.Now(), files: newMounts(), cancel: cancel, ended: make(chan struct{})}
+	m.process = p
+	args := slices.Concat(m.args, m.onceFlags)
+	for _, path := range slices.Sorted(maps.Keys(m.disks)) {
+		args = append(args, "--data", path)
+		p.mount(m.disks[path])
+	}
+	cfg, err := inproc.LoadConfig(args, m.site.env)
+	m.must(err, "the settings of "+m.name)
+	m.logf(m.name, "starting %s", strings.Join(m.onceFlags, " "))
+	go p.run(ctx, node.Options{
+		Config: cfg, Log: p, FS: p.files, Listen: m.host.Listen, DialNode: m.host.Dial, DialOutside: m.host.Dial,
+		ClockOffset: func() time.Duration { return time.Duration(m.clockAhead.Load()) },
+		Fatal:       p.fatal, AdjustCoordinator: p.adjustCoordinator, AdjustVolume: p.adjustVolume,
+	})
+}
+
+// adjustCoordinator makes files small, so that a short run has many tables, segments and snapshots.
+func (p *process) adjustCoordinator(c *coordinator.Config) {
+	plan := &p.machine.plan
+	c.KV = kv.Options{CacheBytes: 1 << 20, MemTableBytes: 256 << 10, OnFatal: func(why string) {
+		p.fatal(errors.New(why))
+		runtime.Goexit() // in place of the panic that would follow
+	}}
+	c.Raft.SegmentBytes, c.Raft.SnapshotEveryBytes, c.Raft.TrailingEntries = 128<<10, plan.snapshotBytes, plan.trailingEntries
+}
+
+func (p *process) adjustVolume(c *volume.Config) {
+	c.Store.SmallSegment, c.Store.FirstSegment, c.Store.LargeSegment = 1<<20, 1<<20, 4<<20
+	c.Store.BlobMax, c.Store.GroupBytes, c.Store.OverlayMax = 1<<20, 512<<10, 50
+	c.Store.ScrubRate = 64 << 10
+}
+
+func (p *process) run(ctx context.Context, opt node.Options) {
+	m := p.machine
+	defer m.end(p, nil)
+	n, err := node.Open(ctx, opt)
+	if err != nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if !p.dead.Load() && ctx.Err() == nil {
+			m.logf(m.name, "refuses to start: %v", err)
+			m.refusal, m.refusedAt, m.due = err, p.began, time.Now().Add(retryAfter)
+		}
+		return
+	}
+	m.mu.Lock()
+	if !p.dead.Load() {
+		m.refusal, m.onceFlags = nil, nil
+		p.serving.Store(true)
+	}
+	m.mu.Unlock()
+	<-ctx.Done()
+	if err := n.Close(); err != nil && !p.dead.Load() {
+		m.logf(m.name, "the shutdown has failed: %v", err)
+	}
+}
+
+// fatal ends the process, as it does in the binary.
+func (p *process) fatal(err error) {
+	m := p.machine
+	if p.dead.Load() {
+		return
+	}
+	if !m.site.disksDisturbed.Load() {
+		m.failf("%s exits although nothing is wrong with any disk: %v", m.name, err)
+	}
+	m.count("recovery: exit after a fatal error")
+	m.mu.Lock()
+	if !p.serving.Load() {
+		m.refusal, m.refusedAt = err, p.began
+	}
+	m.mu.Unlock()
+	m.end(p, nil)
+}
+
+// Write takes the node's log.
+func (p *process) Write(line []byte) (int, error) {
+	if m := p.machine; !p.dead.Load() {
+		_, text, _ := strings.Cut(string(line), "\t") // behind the time
+		m.logf(m.name, "%s", text)
+		m.countRecoveries(text)
+	}
+	return len(line), nil
+}
+
+// mount shows the process a disk, or its empty mount point. It needs machine.mu.
+func (p *process) mount(d *disk) {
+	if d.unmounted {
+		p.files.mount(d.path, nil)
+		return
+	}
+	p.files.mount(d.path, vfs.NewInject(d.files, vfs.Hooks{
+		Before: func(op vfs.Op) vfs.Fault {
+			fault := p.disturb(d, op)
+			time.Sleep(fault.Delay)
+			p.io.RLock()
+			return vfs.Fault{Err: fault.Err, Short: fault.Short}
+		},
+		After: func(vfs.Op, error) { p.io.RUnlock() },
+	}))
+}
+
+// disturb returns what happens to a file operation.
+func (p *process) disturb(d *disk, op vfs.Op) vfs.Fault {
+	if op.Kind.Changes() && !p.dead.Load() && p.machine.fuse.Load() > 0 && p.machine.fuse.Add(-1) == 0 {
+		p.machine.logf("fault", "%s loses power before %s %s", p.machine.name, op.Kind, op.Path)
+		p.machine.end(p, randomSurvival())
+	}
+	switch fault := d.fault.Load(); {
+	case p.dead.Load() || op.Kind == vfs.OpClose:
+	case d.dead.Load():
+		return vfs.Fault{Err: syscall.EIO}
+	case fault != nil:
+		return (*fault)(op)
+	}
+	return vfs.Fault{}
+}
+
+// randomSurvival chooses what a power cut leaves of the data that was not synced.
+func randomSurvival() *vfs.Survival {
+	s := vfs.Survivals[rand.N(len(vfs.Survivals))]
+	s.Seed = rand.Uint64()
+	return &s
+}
+
+// end ends a process at once, if it still runs. With powerCut, the disks lose data that was not
+// synced, and the other hosts do not learn that their connections are gone.
+func (m *machine) end(p *process, powerCut *vfs.Survival) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p != m.process && p != nil {
+		return
+	}
+	if powerCut != nil && m.powerOn == nil {
+		m.powerOn = m.network.Disturb(func(from, to netip.Addr) memnet.Link { return memnet.Link{Blocked: from == m.ip || to == m.ip} })
+	}
+	if p = m.process; p != nil {
+		p.dead.Store(true)
+		m.process, m.host = nil, m.host.Replace()
+		if due := time.Now().Add(restartAfter); due.After(m.due) {
+			m.due = due
+		}
+		defer close(p.ended)
+		defer p.cancel()
+		p.io.Lock()
+		defer p.io.Unlock()
+	}
+	for _, d := range m.disks {
+		if powerCut != nil {
+			d.files = d.files.CrashClone(*powerCut)
+		} else {
+			d.files = d.files.Clone()
+		}
+	}
+}
+
+func (m *machine) kill()     { m.end(nil, nil) }
+func (m *machine) cutPower() { m.end(nil, randomSurvival()) }
+
+func (m *machine) running() *process {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.process
+}
+
+func (m *machine) serves() bool {
+	p := m.running()
+	return p != nil && p.serving.Load()
+}
+
+// stop shuts the node down cleanly, and keeps it stopped until release is called.
+func (m *machine) stop() (release func()) {
+	release = m.hold()
+	if p := m.running(); p != nil {
+		p.cancel()
+		select {
+		case <-p.ended:
+		case <-time.After(3 * time.Minute):
+			m.failf("%s does not shut down", m.name)
+		}
+	}
+	return release
+}
+
+// change changes a disk, or puts a new one at its path, and shows that to the running process.
+func (m *machine) change(d *disk, how func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	how()
+	if m.process != nil && m.disks[d.path] == d {
+		m.process.mount(d)
+	}
+}
+
+// mountNew mounts an empty disk, in place of any other at that path.
+func (m *machine) mountNew(path string) {
+	d := newDisk(m, path)
+	m.change(d, func() { m.disks[path] = d })
+}
+
+// allDisks returns the disks by path.
+func (m *machine) allDisks() (all []*disk) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, path := range slices.Sorted(maps.Keys(m.disks)) {
+		all = append(all, m.disks[path])
+	}
+	return all
+}
+
+func (m *machine) diskAt(path string) *disk {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.disks[path]
+}
+
+// offlineFiles returns the file system for a command that runs while the node is stopped.
+func (m *machine) offlineFiles() vfs.FS {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p := &process{machine: m, files: newMounts()}
+	for _, d := range m.disks {
+		p.mount(d)
+	}
+	return p.files
+}
+
+func (m *machine) address(port uint16) string { return netip.AddrPortFrom(m.ip, port).String() }
+func (m *machine) s3URL() string              { return "http://" + m.address(inproc.S3Port) }
+func (m *machine) restURL() string            { return "http://" + m.address(inproc.RESTPort) }

@@ -1,0 +1,96 @@
+package simulator
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"minikv/internal/ops"
+)
+
+const (
+	nodesMax = 5
+	disksMax = 8 // of a machine
+)
+
+// chore is planned work of an operator. It runs during storms, and may fail there.
+type chore struct {
+	name    string
+	needs   feature
+	applies func(*sim) bool // nil: always
+	do      func(*sim, *rand.Rand)
+}
+
+func runs(args ...string) func(*sim, *rand.Rand) {
+	return func(s *sim, _ *rand.Rand) { s.home.minikv(args...) }
+}
+
+func isCluster(s *sim) bool    { return s.home.clustered() }
+func severalDisks(s *sim) bool { return s.plan.disks > 1 }
+
+var chores = []chore{
+	{"rotate the key ring", maintenance, nil, runs("keyring", "rotate")},
+	{"compact", maintenance, nil, runs("compact", "--dead", "0.05")},
+	{"verify", maintenance, nil, runs("verify")},
+	{"transfer leadership", maintenance, isCluster, runs("raft", "transfer")},
+	{"rebalance", changes, func(s *sim) bool { return isCluster(s) || severalDisks(s) }, runs("rebalance", "start")},
+	{"add a disk", changes, severalDisks, func(s *sim, rng *rand.Rand) { s.addDisk(pick(rng, s.home.all())) }},
+	{"replace a healthy disk", changes, severalDisks, (*sim).replaceHealthyDisk},
+	{"add a node", changes, func(s *sim) bool { return isCluster(s) && len(s.home.all()) < nodesMax }, (*sim).addNode},
+	{"drain a node", changes, isCluster, (*sim).drainNode},
+	{"add a pool", changes, func(s *sim) bool { return len(s.inUse) >= 4 }, (*sim).addPool},
+}
+
+// doChores does some chores until ctx ends.
+func (s *sim) doChores(ctx context.Context, rng *rand.Rand) {
+	for {
+		select {
+		case <-time.After(time.Duration(rng.IntN(40)) * time.Second):
+		case <-ctx.Done():
+			return
+		}
+		if due := where(chores, func(c chore) bool { return s.plan.has(c.needs) && (c.applies == nil || c.applies(s)) }); len(due) > 0 {
+			c := pick(rng, due)
+			s.count("operation: " + c.name)
+			c.do(s, rng)
+		}
+	}
+}
+
+// addDisk mounts an empty disk at a new path of a machine, and adds it.
+func (s *sim) addDisk(m *machine, flags ...string) {
+	if n := len(m.allDisks()); n < disksMax {
+		path := fmt.Sprint("/d", n+1)
+		m.mountNew(path)
+		s.home.minikv(append(m.diskAdd(path), flags...)...)
+	}
+}
+
+func (s *sim) replaceHealthyDisk(rng *rand.Rand) {
+	if a, err := call(s.home.gateway(), requestMax, ops.DiskList, nil); err == nil && len(a.Disks) > 0 {
+		if d := pick(rng, a.Disks); d.Health == ops.DiskUp && d.State == "in" && d.ReplacedBy == 0 {
+			s.addDisk(s.home.machineOf(d.Node), "--replace", strconv.Itoa(int(d.Number)))
+		}
+	}
+}
+
+func (s *sim) addNode(*rand.Rand) {
+	m := s.home.newMachine(s.plan.disks)
+	s.logf("operator", "adding the node %s", m.name)
+	s.home.launch(m)
+}
+
+// drainNode moves the data off a node for some time.
+func (s *sim) drainNode(rng *rand.Rand) {
+	name := pick(rng, s.home.all()).name
+	s.home.minikv("node", "drain", name)
+	time.Sleep(time.Duration(rng.IntN(20)) * time.Second)
+	s.home.minikv("node", "add", name)
+}
+
+func (s *sim) addPool(*rand.Rand) {
+	s.coded.Store(true)
+	s.home.minikv("pool", "add", "--default")
+}

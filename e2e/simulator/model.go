@@ -1,0 +1,264 @@
+package simulator
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// The reference model holds what clients were told. It shares no code with the store.
+//
+// Each bucket has one client, so the model is sequential. A write without an answer may take effect
+// at any later time, so its key gets no further write until a read or an audit has shown the
+// outcome. Concurrent writes to one key are the subject of contention.go.
+
+// content is the data of an object.
+type content struct {
+	seed     uint64
+	size     int
+	text     bool // it compresses well
+	customer bool // it is encrypted with SSE-C
+}
+
+func (c content) bytes() []byte {
+	b := make([]byte, c.size)
+	var seed [32]byte
+	copy(seed[:], fmt.Sprint(c.seed))
+	if !c.text {
+		_, _ = rand.NewChaCha8(seed).Read(b) // it never fails
+		return b
+	}
+	for at := 0; at < len(b); {
+		at += copy(b[at:], fmt.Sprintf("%d at %d %s\n", c.seed, at, strings.Repeat("-", 200)))
+	}
+	return b
+}
+
+// nullID is the ID of a version that was written without versioning.
+const nullID = "null"
+
+// version is a version of an object, or a delete marker.
+type version struct {
+	id       string // "": the client has not learned it
+	serial   int    // of the write that has made it, which is in its metadata; 0: a delete marker
+	tag      string
+	hold     bool
+	retained bool
+}
+
+func (v version) locked() bool { return v.hold || v.retained }
+
+func (v version) String() string {
+	text := fmt.Sprintf("#%d", v.serial)
+	if v.serial == 0 {
+		text = "marker"
+	}
+	for _, part := range []struct {
+		is   bool
+		text string
+	}{{v.id != nullID, "@" + strings.TrimLeft(v.id, "0")}, {v.tag != "", " tag=" + v.tag}, {v.hold, " held"}, {v.retained, " retained"}} {
+		if part.is {
+			text += part.text
+		}
+	}
+	return text
+}
+
+// chain is the versions of a key, with the newest first. It is never changed in place.
+type chain []version
+
+// current returns the serial number of the key's object; 0 if it has none.
+func (c chain) current() int {
+	if len(c) == 0 {
+		return 0
+	}
+	return c[0].serial
+}
+
+// explains reports whether the store may show these versions for c.
+func (c chain) explains(shown chain) bool {
+	return slices.EqualFunc(c, shown, func(v, s version) bool {
+		if v.id == "" {
+			v.id = s.id
+		}
+		return v == s
+	})
+}
+
+func (c chain) without(id string) chain { return where(c, func(v version) bool { return v.id != id }) }
+
+func (c chain) with(i int, v version) chain {
+	c = slices.Clone(c)
+	c[i] = v
+	return c
+}
+
+// versioning is the state of a bucket, as S3 names it.
+type versioning string
+
+const (
+	unversioned versioning = ""
+	enabled     versioning = "Enabled"
+	suspended   versioning = "Suspended"
+)
+
+// put returns the versions after a write of an object or a delete marker.
+func (mode versioning) put(c chain, v version) chain {
+	if mode != enabled {
+		v.id, c = nullID, c.without(nullID)
+	}
+	return append(chain{v}, c...)
+}
+
+// change is an entry of the change feed.
+type change struct {
+	kind string
+	size int // of a new object
+}
+
+// effect is what a write does to one key.
+type effect struct {
+	key     string
+	after   chain
+	changes []change
+}
+
+// doubt is a write that has got no answer. All its effects happen, or none does.
+type doubt struct {
+	effects []effect
+}
+
+func (d *doubt) on(key string) effect {
+	return d.effects[slices.IndexFunc(d.effects, func(e effect) bool { return e.key == key })]
+}
+
+// state is the versions of all keys of a bucket.
+type state map[string]chain
+
+// model is the reference model of one bucket.
+type model struct {
+	mode     versioning
+	keys     state
+	doubts   map[string]*doubt   // by key
+	changes  map[string][]change // by key, since the feed was last checked
+	contents map[int]content     // by serial number, of every write that was sent
+	everHad  map[string][]int    // the serial numbers that each key may have had at any time
+}
+
+func newModel() model {
+	return model{keys: state{}, doubts: map[string]*doubt{}, changes: map[string][]change{}, contents: map[int]content{}, everHad: map[string][]int{}}
+}
+
+// newSerial registers the content of a write.
+func (m *model) newSerial(c content) int {
+	m.contents[len(m.contents)+1] = c
+	return len(m.contents)
+}
+
+// apply records a write that has taken effect.
+func (m *model) apply(effects []effect) {
+	for _, e := range effects {
+		m.set(e.key, e.after)
+		m.changes[e.key] = append(m.changes[e.key], e.changes...)
+		delete(m.doubts, e.key)
+	}
+}
+
+// suppose records a write that may take effect.
+func (m *model) suppose(effects []effect) {
+	d := &doubt{effects}
+	for _, e := range effects {
+		m.doubts[e.key] = d
+		m.remember(e.key, e.after)
+	}
+}
+
+func (m *model) set(key string, c chain) {
+	if m.keys[key] = c; len(c) == 0 {
+		delete(m.keys, key)
+	}
+	m.remember(key, c)
+}
+
+func (m *model) remember(key string, c chain) {
+	for _, v := range c {
+		if !slices.Contains(m.everHad[key], v.serial) {
+			m.everHad[key] = append(m.everHad[key], v.serial)
+		}
+	}
+}
+
+// mayShow reports whether a read of a key may find the object with a serial number, or none for 0.
+func (m *model) mayShow(key string, serial int) bool {
+	d := m.doubts[key]
+	return m.keys[key].current() == serial || d != nil && d.on(key).after.current() == serial
+}
+
+// settle compares the model with all that a store shows once no write is on its way any more, and
+// learns the outcomes of the writes in doubt.
+func (m *model) settle(shown state) error {
+	for _, key := range slices.Sorted(maps.Keys(m.doubts)) {
+		d := m.doubts[key]
+		if d == nil {
+			continue // it was settled with another key
+		}
+		if !slices.ContainsFunc(d.effects, func(e effect) bool { return !e.after.explains(shown[e.key]) }) {
+			m.apply(d.effects)
+		}
+	}
+	for _, key := range keysOf(m.keys, shown) {
+		if !m.keys[key].explains(shown[key]) {
+			other := ""
+			if d := m.doubts[key]; d != nil {
+				other = fmt.Sprintf(", or after a write without an answer %v", d.on(key).after)
+			}
+			return fmt.Errorf("%s has %v, but should have %v%s", key, shown[key], m.keys[key], other)
+		}
+	}
+	m.adopt(shown)
+	return nil
+}
+
+// adopt makes the model what a store shows.
+func (m *model) adopt(shown state) {
+	clear(m.keys)
+	clear(m.doubts)
+	for key, c := range shown {
+		m.set(key, c)
+	}
+}
+
+// checkPast is all that holds after a loss of metadata: no key has an object that it never had.
+func (m *model) checkPast(shown state) error {
+	for key, c := range shown {
+		for _, v := range c {
+			if v.serial != 0 && !slices.Contains(m.everHad[key], v.serial) {
+				return fmt.Errorf("%s has %v, which was never written to it", key, v)
+			}
+		}
+	}
+	return nil
+}
+
+// usage returns the number of objects in all versions, and their size.
+func (m *model) usage() (objects, bytes uint64) {
+	for _, c := range m.keys {
+		for _, v := range c {
+			if v.serial != 0 {
+				objects, bytes = objects+1, bytes+uint64(m.contents[v.serial].size)
+			}
+		}
+	}
+	return objects, bytes
+}
+
+// keysOf returns the keys that any of the maps has, in order.
+func keysOf[M ~map[string]V, V any](all ...M) (keys []string) {
+	for _, m := range all {
+		keys = slices.AppendSeq(keys, maps.Keys(m))
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}

@@ -1,0 +1,253 @@
+package simulator
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/internal/ops"
+	"minikv/internal/vfs"
+)
+
+// The operator does only what the status and the refusals advise, and what the pages of the manual
+// say to which they refer. Beyond that, the operator knows which disks are dead, and has new ones.
+
+// recoveryMax is how long the operator may need to bring a store back.
+const recoveryMax = 20 * time.Minute
+
+// lossProblems are those that stay until the objects with lost data are deleted.
+var lossProblems = []ops.ProblemCode{
+	ops.ProblemDataLost.Code, ops.ProblemObjectsWrong.Code, ops.ProblemVolumeLost.Code, ops.ProblemVolumeDamaged.Code,
+	ops.ProblemRebuildBlocked.Code, ops.ProblemReplicasMissing.Code, ops.ProblemDeliveryFailing.Code, ops.ProblemReplicationIncomplete.Code,
+}
+
+// recover returns when the store is healthy and no shard moves. With untilLoss, it also returns
+// when the status has reported lost data for some time.
+func (st *site) recover(untilLoss bool) {
+	var last string
+	quiet, lossy := 0, 0
+	for late := time.Now().Add(recoveryMax); quiet < 2 && lossy < 20; time.Sleep(3 * time.Second) {
+		if time.Now().After(late) {
+			st.failf("%s is not healthy after %v: %s", st.name, recoveryMax, last)
+		}
+		for _, m := range st.all() {
+			m.attend()
+		}
+		a, err := call(st.gateway(), requestMax, ops.Status, nil)
+		seen := st.describe(a, err)
+		if seen != last {
+			st.logf("operator", "%s: %s", st.name, seen)
+		}
+		last = seen
+		if quiet++; seen != "healthy" {
+			quiet = 0
+		}
+		if err != nil {
+			continue
+		}
+		if untilLoss && slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return slices.Contains(lossProblems[:3], p.Code) }) {
+			lossy++
+		}
+		for _, p := range a.Problems {
+			if st.count("problem: " + string(p.Code)); st.follow(a, p) {
+				break // the other problems may have changed
+			}
+		}
+	}
+}
+
+// describe returns "healthy", or what is not.
+func (st *site) describe(a *ops.StatusAnswer, err error) string {
+	var all []string
+	for _, m := range st.all() {
+		m.mu.Lock()
+		if m.process == nil || !m.process.serving.Load() {
+			all = append(all, fmt.Sprintf("%s does not serve (%v)", m.name, m.refusal))
+		}
+		m.mu.Unlock()
+	}
+	if err != nil {
+		return strings.Join(append(all, err.Error()), "\n")
+	}
+	for _, p := range a.Problems {
+		all = append(all, fmt.Sprintf("%s: %s [%s]", p.Code, p.Message, p.Remedy))
+	}
+	if r := a.Rebalance; r != nil && r.State != "idle" {
+		all = append(all, fmt.Sprintf("rebalancing is %s: %+v", r.State, r.Blocks))
+	}
+	if len(all) == 0 {
+		return string(a.Health)
+	}
+	return strings.Join(all, "\n")
+}
+
+// follow acts on a problem, and reports whether it has done anything.
+func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
+	switch p.Code {
+	case ops.ProblemDiskFailed.Code, ops.ProblemDiskMissing.Code:
+		return st.mendDisk(a, p)
+	case ops.ProblemNoLeader.Code:
+		return strings.Contains(p.Message, "--from-coordinator") && st.recoverFromSurvivor()
+	case ops.ProblemPairStuck.Code:
+		for _, b := range where(st.buckets, func(b *bucket) bool { return b.paired }) {
+			st.mendPair(b)
+		}
+		return true
+	case ops.ProblemChangesLost.Code:
+		if !st.diskWasFull.Load() {
+			st.failf("changes are lost although no disk was full: %s", p.Message)
+		}
+		st.changesWereLost = true
+	}
+	if p.Remedy == "" {
+		return false
+	}
+	st.runRemedy(p.Remedy)
+	return true
+}
+
+func (st *site) runRemedy(line string) outcome {
+	words := strings.Fields(line)[1:]
+	st.count("remedy: " + strings.Join(where(words, regexp.MustCompile(`^(--)?[a-z]+$`).MatchString), " "))
+	return st.minikv(words...)
+}
+
+// mendDisk replaces a dead disk. One that works again is only asked for.
+func (st *site) mendDisk(a *ops.StatusAnswer, p ops.Problem) bool {
+	i := slices.IndexFunc(a.Disks, func(d ops.Disk) bool { return d.Advice == p.Message })
+	if i < 0 || p.Remedy == "" {
+		return false
+	}
+	m, path := st.machineOf(a.Disks[i].Node), a.Disks[i].Path
+	d := m.diskAt(path)
+	if d != nil && !d.dead.Load() && !d.blank() {
+		st.minikv(m.diskAdd(path)...)
+		return true
+	}
+	if d != nil && d.dead.Load() {
+		st.logf("operator", "mounting an empty disk at %s", d)
+		m.mountNew(path)
+	}
+	if st.runRemedy(p.Remedy).code == 0 && d != nil && !strings.Contains(p.Remedy, "--replace") {
+		st.minikv(m.diskAdd(path)...) // so that the store does not shrink
+	}
+	return true
+}
+
+func (m *machine) diskAdd(path string) []string {
+	if m.site.clustered() {
+		return []string{"disk", "add", path, "--node", m.name}
+	}
+	return []string{"disk", "add", path}
+}
+
+var (
+	lostDisksAdvice = regexp.MustCompile(`(?:start once with|add) --disks\.lost ([0-9a-f,]+)`)
+	salvageAdvice   = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
+)
+
+// attend looks after a machine whose disks are all dead, or whose node refuses to start.
+func (m *machine) attend() {
+	all := m.allDisks()
+	if !slices.ContainsFunc(all, func(d *disk) bool { return !d.dead.Load() && !d.blank() }) && slices.ContainsFunc(all, func(d *disk) bool { return d.dead.Load() }) {
+		m.logf("operator", "giving %s new disks", m.name)
+		m.count("recovery: a node with new disks")
+		defer m.hold()()
+		m.kill()
+		m.wiped = true
+		for _, d := range all {
+			m.mountNew(d.path)
+		}
+		m.takeRefusal()
+		return
+	}
+	refusal := m.takeRefusal()
+	if refusal == "" || m.site.stormy.Load() { // the cause may pass
+		return
+	}
+	if advice := lostDisksAdvice.FindStringSubmatch(refusal); advice != nil {
+		m.acceptLoss("--disks.lost")
+		m.mu.Lock()
+		m.onceFlags = []string{"--disks.lost", advice[1]}
+		m.mu.Unlock()
+	} else if advice := salvageAdvice.FindStringSubmatch(refusal); advice != nil {
+		m.acceptLoss("restore --from-coordinator")
+		defer m.stop()()
+		m.offline(nil, append(strings.Fields(advice[1]), "--yes")...)
+		m.excused.restored = true
+	}
+}
+
+// takeRefusal returns why the node has refused to start since the last call, if it has.
+func (m *machine) takeRefusal() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.refusal == nil || m.refusedAt.Before(m.site.calmSince()) {
+		return ""
+	}
+	m.refusedAt = time.Time{}
+	return m.refusal.Error()
+}
+
+// acceptLoss notes a step that may give up writes. It must not, within the stated redundancy.
+func (s *sim) acceptLoss(step string) {
+	s.count("recovery: " + step)
+	if !s.dataWasDestroyed {
+		s.failf("the store asks for %s, although no disk has lost data (I29)", step)
+	}
+	s.excused.metadata = s.excused.data
+}
+
+// recoverFromSurvivor follows "Recover from one coordinator" in docs/guides/backup.md, if most
+// coordinators have lost their disks.
+func (st *site) recoverFromSurvivor() bool {
+	coordinators := where(st.all(), func(m *machine) bool { return m.coordinator })
+	left := where(coordinators, func(m *machine) bool { return !m.wiped })
+	if 2*len(left) > len(coordinators) || len(left) == 0 || st.stormy.Load() {
+		return false
+	}
+	st.acceptLoss("restore --from-coordinator")
+	defer st.stop()()
+	path := left[0].metadataDisk().path
+	st.must(left[0].offline(nil, "restore", "--from-coordinator", path, "--data", path, "--yes").failure(), "the recovery from one coordinator")
+	for _, m := range st.all() {
+		if m.wiped = false; m != left[0] {
+			m.removeMetadata()
+		}
+	}
+	st.excused.restored = true
+	return true
+}
+
+// metadataDisk returns a disk that has the directory of the coordinator.
+func (m *machine) metadataDisk() *disk {
+	for _, d := range m.allDisks() {
+		if _, err := d.contents().Stat(d.path + "/coordinator"); err == nil && !d.dead.Load() && slices.Contains(m.inUse, d) {
+			return d
+		}
+	}
+	m.failf("no disk of %s has a coordinator", m.name)
+	return nil
+}
+
+// removeMetadata removes the directories of the coordinator of a stopped node.
+func (m *machine) removeMetadata() {
+	for _, d := range m.allDisks() {
+		fs := d.contents()
+		m.must(fs.RemoveAll(d.path+"/coordinator"), "removing a coordinator")
+		m.must(vfs.SyncDir(fs, d.path), "removing a coordinator")
+	}
+}
+
+// recoveries are the ways in which nodes recover by themselves, with a part of their log line.
+var recoveries = map[string]string{}
+
+func (s *sim) countRecoveries(line string) {
+	for name, text := range recoveries {
+		if strings.Contains(line, text) {
+			s.count("recovery: " + name)
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package simulator
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"minikv/internal/ops"
+)
+
+// remoteFlags returns the arguments that name the bucket of the same name at a site.
+func remoteFlags(at *site) []string {
+	return []string{at.balancerURL(), "--remote-access-key", root.accessKey, "--remote-secret-key", root.secretKey, "--allow-unencrypted"}
+}
+
+func (s *sim) otherSite(st *site) *site {
+	if st == s.home {
+		return s.away
+	}
+	return s.home
+}
+
+// replicationAt returns the state of the bucket's only remote.
+func (b *bucket) replicationAt(st *site) ops.Replication {
+	all := ask(st, ops.ReplicateStatus, &ops.ReplicationScope{Bucket: b.name}).Replications
+	if len(all) != 1 {
+		b.failf("%s has %d replications", st.name, len(all))
+	}
+	return all[0]
+}
+
+// switchSites lets the sites change roles. If that fails, the audit finds the primary.
+func (b *bucket) switchSites() {
+	if b.paused = b.at.minikv("replicate", "switch", b.name, "--timeout=10s").code != 0; !b.paused {
+		b.count("outcome: a planned switch")
+		b.at = b.otherSite(b.at)
+	}
+}
+
+// findPrimary waits until exactly one site accepts writes.
+func (b *bucket) findPrimary() {
+	b.eventually(5*time.Minute, func() error {
+		home, away := b.replicationAt(b.home).Pair, b.replicationAt(b.away).Pair
+		switch {
+		case home.Role == ops.RolePrimary && away.Role == ops.RoleStandby:
+			b.at = b.home
+		case home.Role == ops.RoleStandby && away.Role == ops.RolePrimary:
+			b.at = b.away
+		default:
+			b.home.mendPair(b)
+			b.away.mendPair(b)
+			return fmt.Errorf("the pair of %s is stuck: %+v at home, %+v away", b.name, home, away)
+		}
+		return nil
+	})
+}
+
+// mendPair does what docs/guides/disaster-recovery.md advises for the role of a bucket at a site.
+func (st *site) mendPair(b *bucket) {
+	a, err := call(st.gateway(), requestMax, ops.ReplicateStatus, &ops.ReplicationScope{Bucket: b.name})
+	if err != nil || len(a.Replications) == 0 {
+		return
+	}
+	switch p := a.Replications[0].Pair; {
+	case p.Role == ops.RoleLeaving:
+		st.count("recovery: an interrupted switch")
+		st.minikv("replicate", "switch", b.name)
+	case p.Role == ops.RoleDiverged:
+		st.count("recovery: rejoin")
+		if p.RolledBack {
+			st.otherSite(st).minikv("replicate", "promote", b.name, "--force")
+		}
+		st.minikv("replicate", "rejoin", b.name)
+	}
+}
+
+// auditRemote waits until the store reports in-sync, and checks that this is true (I18, I19).
+func (b *bucket) auditRemote() {
+	b.eventually(10*time.Minute, func() error {
+		q := &ops.ReplicateWaitRequest{ReplicationScope: ops.ReplicationScope{Bucket: b.name}, TimeoutMs: 30_000}
+		if r := ask(b.at, ops.ReplicateWait, q).Replications[0]; r.State != ops.ReplicationInSync {
+			return fmt.Errorf("the replication does not catch up: %+v", r)
+		}
+		return nil
+	})
+	other := b.otherSite(b.at)
+	shown, unreadable := b.observe(other)
+	if len(unreadable) > 0 {
+		b.failf("%s cannot read %v", other.name, unreadable)
+	}
+	for _, key := range keysOf(shown, b.keys) {
+		want, got := b.keys[key], shown[key]
+		if b.paired && !slices.Equal(want, got) || want.current() != got.current() || want.current() != 0 && want[0].tag != got[0].tag {
+			b.failf("the replication is in-sync, but %s has %v at %s, and %v at %s", key, want, b.at.name, got, other.name)
+		}
+	}
+	b.add("checked: replicated keys", len(shown))
+}

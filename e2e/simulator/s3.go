@@ -1,0 +1,191 @@
+package simulator
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"minikv/e2e/internal/inproc"
+	"minikv/sigv4"
+)
+
+// requestMax is how long a client waits for a response.
+const requestMax = 20 * time.Second
+
+type credentials struct{ accessKey, secretKey string }
+
+var root = credentials{inproc.RootKey, inproc.RootSecret}
+
+// request is an S3 request, which is sent once.
+type request struct {
+	method, target string   // target is BUCKET/KEY?QUERY
+	header         []string // names and values
+	body           []byte
+	as             credentials // root, if it is empty
+}
+
+// response is what a client has learned.
+type response struct {
+	status int // 0: there was no complete response
+	code   string
+	header http.Header
+	body   []byte
+	err    error
+}
+
+func (r *response) ok() bool { return r.status/100 == 2 }
+
+// refused reports that the request has had no effect, for a reason that says nothing of the data.
+func (r *response) refused() bool {
+	return errors.Is(r.err, syscall.ECONNREFUSED) || r.code == "RequestTimeTooSkewed"
+}
+
+// failed reports that the request got no answer from the store's data. A write may take effect.
+func (r *response) failed() bool { return r.status == 0 || r.status >= 500 || r.refused() }
+
+func (r *response) String() string {
+	if r.err != nil {
+		return r.err.Error()
+	}
+	if r.code != "" {
+		var e struct{ Message string }
+		_ = xml.Unmarshal(r.body, &e) // the response to a HEAD has no body
+		return fmt.Sprintf("%d %s: %s", r.status, r.code, e.Message)
+	}
+	return strings.TrimSpace(fmt.Sprint(r.status, " ", r.header.Get("x-amz-version-id")))
+}
+
+// send sends a request to one of the site's gateways.
+func (st *site) send(q request) *response {
+	ctx, cancel := context.WithTimeout(context.Background(), requestMax)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, q.method, st.gateway().s3URL()+"/"+q.target, bytes.NewReader(q.body))
+	st.must(err, "making a request")
+	for i := 0; i < len(q.header); i += 2 {
+		req.Header.Set(q.header[i], q.header[i+1])
+	}
+	if q.as == (credentials{}) {
+		q.as = root
+	}
+	signer := sigv4.Signer{AccessKey: q.as.accessKey, SecretKey: q.as.secretKey, Region: "us-east-1", Service: "s3"}
+	_, err = signer.Sign(req, "UNSIGNED-PAYLOAD", time.Now())
+	st.must(err, "signing a request")
+	a, err := st.http.Do(req)
+	if err != nil {
+		return &response{err: errors.Unwrap(err)}
+	}
+	defer a.Body.Close()
+	r := &response{status: a.StatusCode, header: a.Header, code: a.Header.Get("x-minio-error-code")}
+	if r.body, r.err = io.ReadAll(a.Body); r.err != nil {
+		r.status = 0
+	}
+	var e struct {
+		XMLName xml.Name `xml:"Error"`
+		Code    string
+	}
+	if (!r.ok() || q.method != http.MethodGet) && xml.Unmarshal(r.body, &e) == nil {
+		if r.code = e.Code; r.ok() { // a slow copy or completion fails after its status
+			r.status = http.StatusInternalServerError
+		}
+	}
+	return r
+}
+
+// mustSend repeats a request until it succeeds. It is for times without faults.
+func (st *site) mustSend(q request) (r *response) {
+	st.eventually(time.Minute, func() error {
+		if r = st.send(q); !r.ok() {
+			return fmt.Errorf("%s %s at %s: %s", q.method, q.target, st.name, r)
+		}
+		return nil
+	})
+	return r
+}
+
+// document returns a PUT of an XML document.
+func document(target, format string, args ...any) request {
+	body := fmt.Appendf(nil, format, args...)
+	return request{method: http.MethodPut, target: target, body: body, header: []string{"Content-MD5", base64MD5(body)}}
+}
+
+func base64MD5(b []byte) string {
+	sum := md5.Sum(b)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+var customerKey = bytes.Repeat([]byte("k"), 32)
+
+// customerHeaders returns the headers of SSE-C, for an object or, with "copy-source-", a source.
+func customerHeaders(infix string) []string {
+	prefix := "x-amz-" + infix + "server-side-encryption-customer-"
+	return []string{prefix + "algorithm", "AES256", prefix + "key", base64.StdEncoding.EncodeToString(customerKey), prefix + "key-MD5", base64MD5(customerKey)}
+}
+
+// read sends a GET or a HEAD of an object, and again with the customer's key if it needs one.
+func (st *site) read(method, target string, header ...string) *response {
+	r := st.send(request{method: method, target: target, header: header})
+	if r.status == http.StatusBadRequest {
+		r = st.send(request{method: method, target: target, header: append(header, customerHeaders("")...)})
+	}
+	return r
+}
+
+const serialHeader = "x-amz-meta-serial"
+
+// serial returns the number of the write that has made the object; 0 if there is none.
+func (r *response) serial() int {
+	n, _ := strconv.Atoi(r.header.Get(serialHeader))
+	return n
+}
+
+// listed is an entry of a listing of versions.
+type listed struct {
+	XMLName   xml.Name // Version or DeleteMarker
+	Key       string
+	VersionID string `xml:"VersionId"`
+	IsLatest  bool
+	Size      int
+}
+
+func (l *listed) marker() bool { return l.XMLName.Local == "DeleteMarker" }
+
+// listVersions returns all versions in a bucket, those of a key with the newest first.
+func (st *site) listVersions(bucket string) (all []listed) {
+	for after := ""; ; {
+		var page struct {
+			IsTruncated                        bool
+			NextKeyMarker, NextVersionIdMarker string
+			Entries                            []listed `xml:",any"`
+		}
+		r := st.mustSend(request{method: http.MethodGet, target: bucket + "?versions&max-keys=50" + after})
+		st.must(xml.Unmarshal(r.body, &page), "parsing a listing")
+		all = append(all, where(page.Entries, func(l listed) bool { return l.Key != "" })...)
+		if !page.IsTruncated {
+			return all
+		}
+		after = "&key-marker=" + url.QueryEscape(page.NextKeyMarker) + "&version-id-marker=" + page.NextVersionIdMarker
+	}
+}
+
+// listKeys returns the keys of the current objects with a prefix, from one page.
+func (st *site) listKeys(bucket, prefix string) (keys []string, r *response) {
+	if r = st.send(request{method: http.MethodGet, target: bucket + "?list-type=2&prefix=" + prefix}); r.ok() {
+		var page struct {
+			Keys []string `xml:"Contents>Key"`
+		}
+		st.must(xml.Unmarshal(r.body, &page), "parsing a listing")
+		keys = page.Keys
+	}
+	return keys, r
+}

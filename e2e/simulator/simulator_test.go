@@ -1,0 +1,237 @@
+package simulator
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"runtime/pprof"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	seedList = flag.String("sim.seeds", "1-3", "the seeds to run, such as 1-20,77; new for random ones")
+	duration = flag.Duration("sim.for", 0, "start runs for so long, and repeat the seeds if they are too few; 0: each seed once")
+	failures = flag.Int("sim.failures", 1, "stop after so many failed runs")
+	logDir   = flag.String("sim.logs", "", "directory for the logs of all runs; by default only those of failed runs are kept")
+	realTime = flag.Bool("sim.real-time", false, "run in real time, in which disks can also hang")
+	complete = flag.Bool("sim.complete", false, "fail unless every kind of fault, operation and recovery has occurred")
+)
+
+// childVariable holds the seed in the process of a run.
+const childVariable = "SIMULATOR_SEED"
+
+// result is the last line that the process of a run prints.
+type result struct {
+	Failure string
+	Counts  map[string]int
+}
+
+// TestSimulator runs each seed in a process of its own.
+func TestSimulator(t *testing.T) {
+	if seed, err := strconv.ParseUint(os.Getenv(childVariable), 10, 64); err == nil {
+		runChild(t, seed)
+	}
+	var (
+		mu           sync.Mutex
+		counts       = map[string]int{}
+		runs, failed int
+		workers      sync.WaitGroup
+	)
+	next, began := seeds(t), time.Now()
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for {
+				mu.Lock()
+				seed, ok := next()
+				ok = ok && failed < *failures && (*duration == 0 || time.Since(began) < *duration)
+				mu.Unlock()
+				if !ok {
+					return
+				}
+				r := runSeed(t, seed)
+				mu.Lock()
+				if runs++; r.Failure != "" {
+					failed++
+				}
+				for name, n := range r.Counts {
+					counts[name] += n
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	workers.Wait()
+	var report strings.Builder
+	for _, name := range keysOf(counts) {
+		fmt.Fprintf(&report, "%10d %s\n", counts[name], name)
+	}
+	t.Logf("%d runs in %v, of which %d have failed\n%s", runs, time.Since(began).Round(time.Second), failed, &report)
+	require.Positive(t, counts["total: acknowledged writes"])
+	if *complete {
+		require.Empty(t, where(expectedCounts(*realTime), func(name string) bool { return counts[name] == 0 }), "these have never occurred")
+	}
+}
+
+// seeds returns a function that gives the seeds of the flags, one after the other.
+func seeds(t *testing.T) func() (uint64, bool) {
+	if *seedList == "new" {
+		require.Positive(t, *duration, "new seeds need -sim.for")
+		return func() (uint64, bool) { return uint64(rand.Uint32()), true }
+	}
+	var all []uint64
+	for part := range strings.SplitSeq(*seedList, ",") {
+		first, last, isRange := strings.Cut(part, "-")
+		if !isRange {
+			last = first
+		}
+		from, err := strconv.ParseUint(first, 10, 64)
+		require.NoError(t, err, "-sim.seeds")
+		to, err := strconv.ParseUint(last, 10, 64)
+		require.NoError(t, err, "-sim.seeds")
+		for ; from <= to; from++ {
+			all = append(all, from)
+		}
+	}
+	require.NotEmpty(t, all, "-sim.seeds")
+	i := -1
+	return func() (uint64, bool) {
+		i++
+		return all[i%len(all)], i < len(all) || *duration > 0
+	}
+}
+
+// runSeed runs a seed, and reports a failure with the way to repeat it.
+func runSeed(t *testing.T, seed uint64) (r result) {
+	var out, log bytes.Buffer
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSimulator$", fmt.Sprint("-sim.real-time=", *realTime))
+	child.Env = []string{fmt.Sprint(childVariable, "=", seed), "GOMAXPROCS=2", "GOGC=300", "GORACE=halt_on_error=1", "SIMPROF=" + os.Getenv("SIMPROF")}
+	child.Stdout, child.Stderr = &out, &log
+	began := time.Now()
+	if err := child.Run(); err != nil || json.Unmarshal(out.Bytes(), &r) != nil {
+		r.Failure = fmt.Sprintf("the process has crashed: %v: %s", err, crashLine(log.String()))
+		log.Write(out.Bytes())
+	}
+	if r.Failure == "" && *logDir == "" {
+		return r
+	}
+	f, err := os.CreateTemp(*logDir, fmt.Sprintf("minikv-simulator-%d-*.log", seed))
+	if err == nil {
+		_, err = f.Write(log.Bytes())
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		t.Errorf("saving the log of seed %d: %v", seed, err)
+	} else if r.Failure == "" {
+		t.Logf("seed %d: %v, %d s simulated", seed, child.ProcessState.UserTime()+child.ProcessState.SystemTime(), r.Counts["total: simulated seconds"])
+	} else {
+		t.Errorf("seed %d has failed after %v: %s\n\nIts faults and steps:\n%s\nThe whole log: %s\nRepeat it until it fails again:\n"+
+			"\tgo test ./e2e/simulator -run TestSimulator -sim.seeds %[1]d -sim.for 9m -sim.real-time=%[6]t",
+			seed, time.Since(began).Round(time.Second), r.Failure, outline(log.String()), filepath.Clean(f.Name()), *realTime)
+	}
+	return r
+}
+
+func crashLine(log string) string {
+	for line := range strings.Lines(log) {
+		if strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:") || strings.HasPrefix(line, "WARNING: DATA RACE") {
+			return line
+		}
+	}
+	return ""
+}
+
+// outline returns the lines of a log that say what was done to the store.
+func outline(log string) string {
+	var b strings.Builder
+	for line := range strings.Lines(log) {
+		if words := strings.Fields(line); len(words) > 1 && slices.Contains([]string{"plan", "storm", "fault", "audit"}, words[1]) {
+			b.WriteString(line)
+		}
+	}
+	return b.String()
+}
+
+// runChild runs one seed, with its log on standard error, and ends the process.
+func runChild(t *testing.T, seed uint64) {
+	if name := os.Getenv("SIMPROF"); name != "" {
+		f, _ := os.Create(name)
+		pprof.StartCPUProfile(f)
+	}
+	ended := make(chan result, 1) // outside the bubble
+	end := func(failure string, counts map[string]int) {
+		ended <- result{failure, counts}
+		select {}
+	}
+	var ticks atomic.Int64
+	simulate := func(*testing.T) {
+		go func() {
+			for range time.Tick(100 * time.Millisecond) {
+				ticks.Add(1)
+			}
+		}()
+		run(seed, *realTime, os.Stderr, end)
+	}
+	if *realTime {
+		go simulate(t)
+	} else {
+		go synctest.Test(t, simulate)
+	}
+	r := awaitResult(ended, &ticks)
+	pprof.StopCPUProfile()
+	require.NoError(t, json.NewEncoder(os.Stdout).Encode(r))
+	syscall.Exit(0)
+}
+
+// awaitResult waits for the end of a run. Simulated time passes only while no goroutine runs or
+// waits for a mutex. If it stands still while none runs, the run has failed.
+func awaitResult(ended <-chan result, ticks *atomic.Int64) result {
+	for last, still := int64(-1), 0; ; {
+		select {
+		case r := <-ended:
+			return r
+		case <-time.After(time.Second):
+		}
+		if still++; ticks.Load() != last {
+			last, still = ticks.Load(), 0
+		}
+		if still < 2 {
+			continue
+		}
+		stacks := make([]byte, 64<<20)
+		stacks = stacks[:runtime.Stack(stacks, true)]
+		if waiting, stuck := stalled(string(stacks)); stuck || still > 300 {
+			_, _ = os.Stderr.Write(stacks) // the failure is reported all the same
+			return result{Failure: "simulated time stands still. These goroutines wait for a mutex, or spin:\n" + waiting}
+		}
+	}
+}
+
+// stalled returns the goroutines of the bubble that keep its time from passing, and whether all of
+// them are blocked.
+func stalled(stacks string) (waiting string, stuck bool) {
+	stuck = true
+	for stack := range strings.SplitSeq(stacks, "\n\n") {
+		if head, _, _ := strings.Cut(stack, "\n"); strings.Contains(head, "synctest bubble") && !strings.Contains(head, "(durable)") {
+			waiting += stack + "\n"
+			stuck = stuck && !strings.Contains(head, "[run") && !strings.Contains(head, "[GC") && !strings.Contains(head, "[syscall")
+		}
+	}
+	return waiting, stuck && waiting != ""
+}

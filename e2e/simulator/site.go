@@ -1,0 +1,212 @@
+package simulator
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"minikv/cmd/minikv/client"
+	"minikv/cmd/minikv/command"
+	"minikv/e2e/internal/inproc"
+	"minikv/internal/ops"
+)
+
+// site is one store.
+type site struct {
+	*sim
+	name     string
+	env      []string // of every node
+	founders []string // as the setting cluster has them; empty for a single process
+
+	balancer string // address
+
+	disksDisturbed atomic.Bool // since the last audit; only then may a process exit by itself
+
+	mu       sync.Mutex
+	machines []*machine
+}
+
+// newSite starts a store.
+func (s *sim) newSite(name string, l layout, env ...string) *site {
+	st := &site{sim: s, name: name, env: env}
+	for i := range l.nodes {
+		m := st.newMachine(l.disks, "--code="+l.code)
+		if m.coordinator = i < l.coordinators; m.coordinator && l.nodes > 1 {
+			st.founders = append(st.founders, m.name+"="+m.address(inproc.RPCPort))
+		}
+	}
+	if l.nodes > 1 {
+		st.env = append(st.env, "MINIKV_CLUSTER_SECRET=the-secret-of-a-simulated-cluster")
+	}
+	for _, m := range st.machines {
+		st.launch(m, fmt.Sprint("--cluster-volumes=", l.nodes*l.disks))
+	}
+	return st
+}
+
+func (st *site) newMachine(disks int, args ...string) *machine {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	host := st.network.NewHost()
+	m := &machine{sim: st.sim, site: st, name: fmt.Sprint(st.name, len(st.machines)+1), ip: host.IP, host: host, disks: map[string]*disk{}}
+	m.args = slices.Concat(st.plan.settings(), args, []string{"--s3", m.address(inproc.S3Port), "--rest", m.address(inproc.RESTPort)})
+	for i := range disks {
+		m.mountNew(fmt.Sprint("/d", i+1))
+	}
+	st.machines = append(st.machines, m)
+	return m
+}
+
+// launch starts the service manager of a machine. clusterArgs apply only in a cluster.
+func (st *site) launch(m *machine, clusterArgs ...string) {
+	if st.clustered() {
+		m.args = slices.Concat(m.args, clusterArgs,
+			[]string{"--node", m.name, "--rpc", m.address(inproc.RPCPort), "--cluster", strings.Join(st.founders, ","), "--roles=auto"})
+	}
+	go m.supervise()
+}
+
+func (st *site) clustered() bool { return len(st.founders) > 0 }
+
+func (st *site) all() []*machine {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return slices.Clone(st.machines)
+}
+
+func (st *site) allDisks() (all []*disk) {
+	for _, m := range st.all() {
+		all = append(all, m.allDisks()...)
+	}
+	return all
+}
+
+// machineOf returns the machine of a node that the store has named.
+func (st *site) machineOf(node string) *machine {
+	all := st.all()
+	if i := slices.IndexFunc(all, func(m *machine) bool { return m.name == node }); i >= 0 {
+		return all[i]
+	}
+	return all[0]
+}
+
+// gateway chooses a node as a load balancer would: one that serves, if there is any.
+func (st *site) gateway() *machine {
+	all := st.all()
+	if serving := where(all, (*machine).serves); len(serving) > 0 {
+		all = serving
+	}
+	return all[rand.N(len(all))]
+}
+
+// stop shuts all nodes down together, and keeps them stopped until release is called.
+func (st *site) stop() (release func()) {
+	all := st.all()
+	releases := make([]func(), len(all))
+	var wg sync.WaitGroup
+	for i, m := range all {
+		wg.Go(func() { releases[i] = m.stop() })
+	}
+	wg.Wait()
+	return together(releases)
+}
+
+func together(calls []func()) func() {
+	return func() {
+		for _, call := range calls {
+			call()
+		}
+	}
+}
+
+// commandMax bounds a command or an admin operation.
+const commandMax = 5 * time.Minute
+
+// outcome is what a command has printed, and its exit code.
+type outcome struct {
+	out, err string
+	code     int
+}
+
+func (o outcome) failure() error {
+	if o.code == 0 {
+		return nil
+	}
+	return fmt.Errorf("exit code %d: %s%s", o.code, o.out, o.err)
+}
+
+// minikv runs a command against a node of the site.
+func (st *site) minikv(args ...string) outcome {
+	return st.gateway().command(command.Machine{Transport: st.http.Transport}, args)
+}
+
+// offline runs a command on the disks of a stopped node.
+func (m *machine) offline(stdin []byte, args ...string) outcome {
+	return m.command(command.Machine{In: bytes.NewReader(stdin), FS: m.offlineFiles()}, args)
+}
+
+func (m *machine) command(on command.Machine, args []string) outcome {
+	ctx, cancel := context.WithTimeout(context.Background(), commandMax)
+	defer cancel()
+	var out, errOut strings.Builder
+	on.Out, on.Err = &out, &errOut
+	all := args
+	if on.Transport != nil {
+		all = slices.Concat(args, []string{"--endpoint", m.restURL(), "--access-key", inproc.RootKey, "--secret-key", inproc.RootSecret})
+	}
+	m.logf("operator", "%s$ minikv %s", m.name, strings.Join(args, " "))
+	code := command.Run(ctx, on, all)
+	shown := out.String()
+	if args[0] == "backup" {
+		shown = ""
+	}
+	m.logf("operator", "exit code %d: %.2000s%.2000s", code, shown, errOut.String())
+	return outcome{out.String(), errOut.String(), code}
+}
+
+// mustRun repeats a command until it succeeds. It is for times without faults.
+func (st *site) mustRun(args ...string) (o outcome) {
+	st.eventually(time.Minute, func() error {
+		if o = st.minikv(args...); o.code != 0 {
+			return fmt.Errorf("minikv %s: %w", strings.Join(args, " "), o.failure())
+		}
+		return nil
+	})
+	return o
+}
+
+// mustParse is mustRun for a command that prints JSON.
+func (st *site) mustParse(into any, args ...string) {
+	st.must(json.Unmarshal([]byte(st.mustRun(append(args, "--json")...).out), into), "the output of minikv "+args[0])
+}
+
+func (m *machine) admin() *client.Client {
+	c, err := client.New(client.Config{Endpoint: m.restURL(), AccessKey: inproc.RootKey, SecretKey: inproc.RootSecret, Transport: m.http.Transport})
+	m.must(err, "making a client")
+	return c
+}
+
+// call runs an admin operation at a node.
+func call[Q, A any](m *machine, limit time.Duration, op ops.Op[Q, A], q *Q) (*A, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	return ops.Call(ctx, m.admin(), op, q, nil)
+}
+
+// ask repeats an admin operation until it succeeds. It is for times without faults.
+func ask[Q, A any](st *site, op ops.Op[Q, A], q *Q) (a *A) {
+	st.eventually(time.Minute, func() (err error) {
+		if a, err = call(st.gateway(), commandMax, op, q); err != nil {
+			return fmt.Errorf("%s at %s: %w", op.Name, st.name, err)
+		}
+		return nil
+	})
+	return a
+}

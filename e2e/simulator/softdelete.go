@@ -1,0 +1,236 @@
+package simulator
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/internal/ops"
+)
+
+// moment is a point in a bucket's past, with what the bucket had then.
+type moment struct {
+	name     string // of a snapshot, or a time as an alias has it
+	snapshot bool
+	keys     state
+	unknown  []string // the keys that were in doubt
+}
+
+// pastOf is what the model knows of a bucket's past.
+type pastOf struct {
+	moments   []moment
+	restoring *restoration // a restore whose end the client has not seen
+	jobs      []string     // the IDs of the restores that have ended
+}
+
+// restoration is a restore of a prefix to a state.
+type restoration struct {
+	prefix string
+	to     state
+}
+
+const momentsMax = 4
+
+func restorable(b *bucket) bool { return keepsPast(b) && !b.limited && !b.lockable }
+
+func (b *bucket) present(name string) moment {
+	return moment{name: name, keys: maps.Clone(b.keys), unknown: keysOf(b.doubts)}
+}
+
+// now returns a whole second that lies clear of the client's writes.
+func (b *bucket) now() moment {
+	at := time.Now().Truncate(time.Second).Add(2 * time.Second)
+	time.Sleep(time.Until(at) + time.Second)
+	return b.present(at.UTC().Format("20060102t150405z"))
+}
+
+func (b *bucket) noteMoment() { b.keep(b.now()) }
+
+func (b *bucket) snapshot() {
+	m := b.present(fmt.Sprint("s", b.rng.Uint32()))
+	m.snapshot = true
+	_, err := call(b.at.gateway(), requestMax, ops.SnapshotAdd, &ops.SnapshotRequest{Bucket: b.name, Name: m.name})
+	if b.logf(b.name, "snapshot %s: %v", m.name, err); err == nil {
+		b.keep(m)
+	}
+}
+
+// keep adds a moment, and forgets a random one if there are too many.
+func (b *bucket) keep(m moment) {
+	p := &b.past
+	if len(p.moments) == momentsMax {
+		i := b.rng.IntN(momentsMax)
+		if old := p.moments[i]; old.snapshot {
+			_, err := call(b.at.gateway(), requestMax, ops.SnapshotRemove, &ops.SnapshotRequest{Bucket: b.name, Name: old.name})
+			b.logf(b.name, "removing the snapshot %s: %v", old.name, err)
+		}
+		p.moments = slices.Delete(slices.Clone(p.moments), i, i+1)
+	}
+	p.moments = append(slices.Clip(p.moments), m)
+}
+
+// forgetTimes forgets the moments that need the history, and keeps the snapshots.
+func (b *bucket) forgetTimes() {
+	b.past.moments = where(b.past.moments, func(m moment) bool { return m.snapshot })
+}
+
+func (b *bucket) purge() {
+	b.forgetTimes()
+	b.historyWasCut.Store(true)
+	_, err := call(b.at.gateway(), requestMax, ops.UndoPurge, &ops.UndoPurgeRequest{Bucket: b.name})
+	b.logf(b.name, "purge: %v", err)
+	b.paused = err != nil // it could erase later moments
+}
+
+func (b *bucket) alias(m moment) string { return b.name + "--" + m.name + "-s3alias" }
+
+func (b *bucket) readPast() {
+	if len(b.past.moments) > 0 {
+		m := pick(b.rng, b.past.moments)
+		_ = b.checkAlias(m, pick(b.rng, b.writableKeys())) // a read may fail during faults
+	}
+}
+
+// checkAlias reads a key as of a moment (I20). The error says that there was no answer.
+func (b *bucket) checkAlias(m moment, key string) error {
+	if slices.Contains(m.unknown, key) {
+		return nil
+	}
+	target := b.alias(m) + "/" + key
+	r := b.at.read(http.MethodGet, target)
+	switch {
+	case r.failed():
+		return fmt.Errorf("GET %s gets %s", target, r)
+	case r.code == "NoSuchBucket" && !m.snapshot && b.spaceRanOut.Load():
+		b.count("outcome: a full disk has cut the history")
+	case !r.ok() && r.code != "NoSuchKey" || r.serial() != m.keys[key].current():
+		b.failf("GET %s gets %s with #%d, but the key had %v", target, r, r.serial(), m.keys[key])
+	case r.ok():
+		b.checkBytes(target, r, 0)
+	}
+	return nil
+}
+
+// auditPast reads every key as of every moment.
+func (b *bucket) auditPast() {
+	for _, m := range b.past.moments {
+		for _, key := range keysOf(m.keys, b.keys) {
+			b.eventually(time.Minute, func() error { return b.checkAlias(m, key) })
+		}
+	}
+	if b.spaceRanOut.Load() {
+		b.forgetTimes()
+	}
+}
+
+func anyWithPrefix(keys []string, prefix string) bool {
+	return slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+func (b *bucket) restore() {
+	if len(b.past.moments) == 0 {
+		return
+	}
+	if m, prefix := pick(b.rng, b.past.moments), pick(b.rng, prefixes); !anyWithPrefix(m.unknown, prefix) {
+		b.runRestore(&ops.RestoreRequest{Bucket: b.name, Prefix: prefix, To: m.name}, m.keys)
+	}
+}
+
+// theft lets a stolen key destroy a prefix some time after a moment, and reverts what that key did.
+func (b *bucket) theft() {
+	m, prefix := b.now(), pick(b.rng, prefixes)
+	under := func() []string {
+		return where(b.writableKeys(), func(key string) bool { return strings.HasPrefix(key, prefix) })
+	}
+	for range b.rng.IntN(6) {
+		if keys := under(); len(keys) > 0 {
+			b.putAt(keys[0])
+		}
+	}
+	before := b.present("")
+	if anyWithPrefix(append(before.unknown, m.unknown...), prefix) {
+		return
+	}
+	b.as = b.thief
+	for _, key := range under() {
+		switch b.rng.IntN(3) {
+		case 0:
+			b.putAt(key)
+		case 1:
+			b.deleteAt(key)
+		default:
+			for _, v := range b.keys[key] {
+				if b.mode != unversioned && b.doubts[key] == nil {
+					b.deleteVersionOf(key, v, false)
+				}
+			}
+		}
+	}
+	b.as = root
+	b.runRestore(&ops.RestoreRequest{Bucket: b.name, Prefix: prefix, To: m.name, AccessKey: b.thief.accessKey}, before.keys)
+}
+
+// runRestore starts a restore and waits for it. If the client cannot learn its result, the audit
+// does.
+func (b *bucket) runRestore(q *ops.RestoreRequest, to state) {
+	if anyWithPrefix(keysOf(b.doubts), q.Prefix) {
+		return
+	}
+	b.past.restoring, b.paused = &restoration{q.Prefix, to}, true
+	a, err := call(b.at.gateway(), requestMax, ops.UndoRestore, q)
+	b.logf(b.name, "restoring %s to %s %s: %+v, %v", q.Prefix, q.To, q.AccessKey, a, err)
+}
+
+// settleRestore waits for the restore that the client has started, and checks its result (I21).
+func (b *bucket) settleRestore() {
+	r := b.past.restoring
+	if r == nil {
+		return
+	}
+	b.past.restoring = nil
+	var job *ops.RestoreJob
+	b.eventually(5*time.Minute, func() error {
+		for _, j := range ask(b.at, ops.UndoJobs, &ops.RestoreJobsRequest{}).Jobs {
+			if j.Bucket == b.name && !slices.Contains(b.past.jobs, j.ID) {
+				if job = &j; j.EndedMs == 0 {
+					return fmt.Errorf("the restore %+v does not end", j)
+				}
+			}
+		}
+		return nil
+	})
+	if job == nil {
+		return // it has not started, so the bucket must be unchanged
+	}
+	b.past.jobs = append(slices.Clip(b.past.jobs), job.ID)
+	shown, _ := b.observe(b.at)
+	complete := job.State == "done" && !job.Incomplete && job.Counts.Conflicts == 0
+	if !complete && !b.spaceRanOut.Load() {
+		b.failf("the restore %+v is not complete", job)
+	}
+	b.count("outcome: a restore has ended")
+	for _, key := range keysOf(b.keys, shown, r.to) {
+		if !strings.HasPrefix(key, r.prefix) {
+			continue
+		}
+		if complete && !b.excused.data {
+			b.checkRestored(key, shown[key], r.to[key])
+		}
+		b.set(key, shown[key])
+	}
+}
+
+// checkRestored checks that a key has the object that it had, and has lost no version.
+func (b *bucket) checkRestored(key string, shown, had chain) {
+	if shown.current() != had.current() || had.current() != 0 && shown[0].tag != had[0].tag {
+		b.failf("after a restore to %v, %s has %v; it had %v", had, key, shown, b.keys[key])
+	}
+	for _, v := range slices.Concat(had, b.keys[key]) {
+		if v.id != nullID && v.serial != 0 && !slices.ContainsFunc(shown, func(s version) bool { return s.serial == v.serial }) {
+			b.failf("after a restore to %v, %s has %v and lacks %v; it had %v", had, key, shown, v, b.keys[key])
+		}
+	}
+}

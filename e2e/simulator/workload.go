@@ -1,0 +1,437 @@
+package simulator
+
+import (
+	"bytes"
+	"context"
+	"encoding/xml"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	keysPerBucket = 12 // that are written; keys in doubt add to them
+	chainMax      = 6  // versions of a key, from which on the client deletes some
+	quotaObjects  = 20
+	lifecycleDay  = 20 * time.Second
+)
+
+// bucket is a bucket with its model and its only client.
+type bucket struct {
+	*sim
+	model
+	name string
+	at   *site // that accepts writes
+	rng  *rand.Rand
+	as   credentials
+
+	lockable, limited, expires bool
+	watched, notifies          bool
+	mirrored, paired           bool // at the other site: by a replication rule, or as a standby
+
+	past      pastOf
+	feed      feedOf
+	expiring  map[string]time.Time // keys under the lifecycle rule, with the start of their upload
+	mayBeLost map[int]bool         // if not nil, the only serial numbers whose data the next audit may miss
+	lost      []versionOf          // what the last audit could not read
+	// paused says that the outcome of an operation on the whole bucket is unknown. The client then
+	// waits for the audit.
+	paused bool
+}
+
+// operation is something that the client of a bucket does.
+type operation struct {
+	name    string
+	weight  int
+	applies func(*bucket) bool // nil: always
+	do      func(*bucket)
+}
+
+func uses(f feature) func(*bucket) bool { return func(b *bucket) bool { return b.plan.has(f) } }
+
+func keepsPast(b *bucket) bool { return b.plan.has(softDelete) && !b.paired }
+
+func hasVersions(b *bucket) bool { return b.mode != unversioned }
+
+// operations is the workload. A new feature adds its operations here.
+var operations = []operation{
+	{"put", 60, nil, (*bucket).put},
+	{"conditional put", 10, nil, (*bucket).putIfAbsent},
+	{"get", 40, nil, (*bucket).get},
+	{"list", 8, nil, (*bucket).list},
+	{"delete", 20, nil, (*bucket).delete},
+	{"copy", 12, nil, (*bucket).copy},
+	{"rename", 10, func(b *bucket) bool { return !hasVersions(b) }, (*bucket).rename},
+	{"tag", 8, nil, (*bucket).tag},
+	{"multipart upload", 6, uses(multipart), (*bucket).upload},
+	{"delete version", 25, hasVersions, (*bucket).deleteVersion},
+	{"legal hold", 10, func(b *bucket) bool { return b.lockable }, (*bucket).toggleHold},
+	{"expiring put", 6, func(b *bucket) bool { return b.expires }, (*bucket).putExpiring},
+	{"read the feed", 5, func(b *bucket) bool { return b.watched }, func(b *bucket) { _ = b.readFeed() }},
+	{"note a moment", 3, func(b *bucket) bool { return keepsPast(b) && !b.clocksJump() }, (*bucket).noteMoment},
+	{"snapshot", 2, keepsPast, (*bucket).snapshot},
+	{"read the past", 8, keepsPast, (*bucket).readPast},
+	{"restore", 2, restorable, (*bucket).restore},
+	{"restore after a theft", 2, func(b *bucket) bool { return restorable(b) && !b.clocksJump() }, (*bucket).theft},
+	{"purge", 1, func(b *bucket) bool { return keepsPast(b) && b.plan.has(maintenance) }, (*bucket).purge},
+	{"switch sites", 1, func(b *bucket) bool { return b.paired }, (*bucket).switchSites},
+}
+
+// work does random operations until ctx ends.
+func (b *bucket) work(ctx context.Context) {
+	var deck []operation
+	for _, op := range operations {
+		if op.applies == nil || op.applies(b) {
+			deck = append(deck, slices.Repeat([]operation{op}, op.weight)...)
+		}
+	}
+	for ctx.Err() == nil && !b.paused {
+		op := pick(b.rng, deck)
+		b.count("operation: " + op.name)
+		op.do(b)
+		time.Sleep(time.Duration(b.rng.IntN(600)) * time.Millisecond)
+	}
+}
+
+func (b *bucket) failf(format string, args ...any) {
+	b.sim.failf("bucket %s: %s", b.name, fmt.Sprintf(format, args...))
+}
+
+// writableKeys returns the keys without a write in doubt.
+func (b *bucket) writableKeys() (keys []string) {
+	for i := 0; len(keys) < keysPerBucket; i++ {
+		if key := fmt.Sprintf("%c/%d", 'a'+i%3, i); b.doubts[key] == nil {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// target chooses a key for a new version.
+func (b *bucket) target() string {
+	keys := b.writableKeys()
+	if short := where(keys, func(key string) bool { return len(b.keys[key]) < chainMax }); len(short) > 0 {
+		keys = short
+	}
+	return pick(b.rng, keys)
+}
+
+// existing chooses a key that has a current object or, with anyVersion, any version.
+func (b *bucket) existing(anyVersion bool) (key string, ok bool) {
+	keys := where(keysOf(b.keys), func(key string) bool { return b.doubts[key] == nil && (anyVersion || b.keys[key].current() != 0) })
+	if len(keys) == 0 {
+		return "", false
+	}
+	return pick(b.rng, keys), true
+}
+
+// newContent chooses data of one of the size classes: empty, inline, staged, one blob that is
+// replicated or erasure-coded, and several blobs.
+func (b *bucket) newContent() content {
+	most := pick(b.rng, []int{0, 500, 500, 500, 4000, 4000, 4000, 4000, 30_000, 30_000, 30_000, 30_000, 100_000, 400_000, 400_000, 1_200_000})
+	return content{seed: b.rng.Uint64(), size: most - b.rng.IntN(most/2+1), text: b.rng.IntN(2) == 0}
+}
+
+// newVersion chooses the properties of a new object, and returns them with their headers.
+func (b *bucket) newVersion(c content) (version, []string) {
+	var header []string
+	c.customer = false
+	if b.plan.has(encryption) {
+		switch b.rng.IntN(5) {
+		case 0:
+			header = []string{"x-amz-server-side-encryption", "AES256"}
+		case 1:
+			header = []string{"x-amz-server-side-encryption", "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id", "alias/" + kmsKey}
+		case 2:
+			if c.customer = !b.mirrored && !b.paired; c.customer {
+				header = customerHeaders("")
+			}
+		}
+	}
+	v := version{serial: b.newSerial(c), retained: b.lockable && b.rng.IntN(8) == 0}
+	if v.retained {
+		header = append(header, "x-amz-object-lock-mode", "GOVERNANCE", "x-amz-object-lock-retain-until-date", "2100-01-01T00:00:00Z")
+	}
+	return v, append(header, serialHeader, strconv.Itoa(v.serial))
+}
+
+// creation is the effect of a write of a new object.
+func (b *bucket) creation(kind, key string, v version) effect {
+	return effect{key, b.mode.put(b.keys[key], v), []change{{kind, b.contents[v.serial].size}}}
+}
+
+// write sends a request, and records its effects as done or in doubt.
+func (b *bucket) write(q request, effects ...effect) {
+	q.as = b.as
+	r := b.at.send(q)
+	b.logf(b.name, "%s %s, to give %v: %s", q.method, q.target, effects[0].after, r)
+	switch {
+	case r.ok():
+		b.count("total: acknowledged writes")
+		if after := effects[0].after; len(after) > 0 && after[0].id == "" {
+			if after[0].id = r.header.Get("x-amz-version-id"); after[0].id == "" {
+				b.failf("the response to %s %s has no version ID", q.method, q.target)
+			}
+		}
+		b.apply(effects)
+	case r.refused():
+	case r.code == "QuotaExceeded" && b.limited:
+		b.count("outcome: quota exceeded")
+	case r.failed():
+		b.count("total: writes without an answer")
+		b.suppose(effects)
+		b.awaitService()
+	default:
+		b.failf("%s %s gets %s", q.method, q.target, r)
+	}
+}
+
+// refuse sends a write that the model forbids, and expects a status.
+func (b *bucket) refuse(q request, status int) {
+	q.as = b.as
+	r := b.at.send(q)
+	b.logf(b.name, "%s %s, which must get %d: %s", q.method, q.target, status, r)
+	key, _, _ := strings.Cut(strings.TrimPrefix(q.target, b.name+"/"), "?")
+	switch {
+	case r.status == status || r.refused() || r.code == "QuotaExceeded" && b.limited:
+	case r.failed(): // it may arrive later, and must still be refused then
+		b.suppose([]effect{{key: key, after: b.keys[key]}})
+	default:
+		b.failf("%s %s gets %s instead of %d", q.method, q.target, r, status)
+	}
+}
+
+// awaitService pauses after a failure, so that one outage does not leave all keys in doubt.
+func (b *bucket) awaitService() {
+	for range 5 {
+		time.Sleep(time.Second)
+		if b.at.send(request{method: http.MethodHead, target: b.name}).ok() {
+			return
+		}
+	}
+}
+
+func (b *bucket) put() { b.putAt(b.target()) }
+
+func (b *bucket) putAt(key string, header ...string) {
+	c := b.newContent()
+	v, own := b.newVersion(c)
+	b.write(request{method: http.MethodPut, target: b.name + "/" + key, header: append(own, header...), body: c.bytes()}, b.creation("put", key, v))
+}
+
+func (b *bucket) putIfAbsent() {
+	key, condition := b.target(), []string{"If-None-Match", "*"}
+	if b.keys[key].current() == 0 {
+		b.putAt(key, condition...)
+		return
+	}
+	b.refuse(request{method: http.MethodPut, target: b.name + "/" + key, header: condition, body: b.newContent().bytes()}, http.StatusPreconditionFailed)
+}
+
+func (b *bucket) delete() { b.deleteAt(b.target()) }
+
+func (b *bucket) deleteAt(key string) {
+	q, old := request{method: http.MethodDelete, target: b.name + "/" + key}, b.keys[key]
+	switch {
+	case old.current() == 0: // the outcome could not be told from the versions
+	case b.mode == unversioned:
+		b.write(q, effect{key, nil, []change{{kind: "delete"}}})
+	default:
+		b.write(q, effect{key, b.mode.put(old, version{}), []change{{kind: "delete-marker"}}})
+	}
+}
+
+func (b *bucket) deleteVersion() {
+	if key, ok := b.existing(true); ok {
+		b.deleteVersionOf(key, pick(b.rng, b.keys[key]), b.rng.IntN(2) == 0)
+	}
+}
+
+func (b *bucket) deleteVersionOf(key string, v version, bypass bool) {
+	q := request{method: http.MethodDelete, target: b.name + "/" + key + "?versionId=" + v.id}
+	if bypass && b.lockable {
+		q.header = []string{"x-amz-bypass-governance-retention", "true"}
+	}
+	if v.hold || v.retained && !bypass {
+		b.count("outcome: a lock protects a version")
+		b.refuse(q, http.StatusForbidden)
+		return
+	}
+	b.write(q, effect{key, b.keys[key].without(v.id), []change{{kind: "delete-version"}}})
+}
+
+func (b *bucket) copy() {
+	from, ok := b.existing(false)
+	if !ok {
+		return
+	}
+	key, source := b.target(), b.contents[b.keys[from].current()]
+	v, header := b.newVersion(source)
+	header = append(header, "x-amz-copy-source", b.name+"/"+from, "x-amz-metadata-directive", "REPLACE", "x-amz-tagging-directive", "REPLACE")
+	if source.customer {
+		header = append(header, customerHeaders("copy-source-")...)
+	}
+	effects := []effect{b.creation("copy", key, v)}
+	if from != key { // a late copy must find the same source
+		effects = append(effects, effect{key: from, after: b.keys[from]})
+	}
+	b.write(request{method: http.MethodPut, target: b.name + "/" + key, header: header}, effects...)
+}
+
+func (b *bucket) rename() {
+	from, ok := b.existing(false)
+	if key := b.target(); ok && key != from {
+		b.write(request{method: http.MethodPut, target: b.name + "/" + key + "?renameObject", header: []string{"x-amz-rename-source", from}},
+			b.creation("rename", key, b.keys[from][0]), effect{from, nil, []change{{kind: "rename-source"}}})
+	}
+}
+
+func (b *bucket) tag() {
+	key, ok := b.existing(false)
+	if !ok {
+		return
+	}
+	v := b.keys[key][0]
+	v.tag = fmt.Sprint("t", b.rng.Uint32())
+	b.write(document(b.name+"/"+key+"?tagging", "<Tagging><TagSet><Tag><Key>k</Key><Value>%s</Value></Tag></TagSet></Tagging>", v.tag),
+		effect{key, b.keys[key].with(0, v), []change{{kind: "put-tags"}}})
+}
+
+func (b *bucket) toggleHold() {
+	key, ok := b.existing(true)
+	if !ok {
+		return
+	}
+	i := b.rng.IntN(len(b.keys[key]))
+	if v := b.keys[key][i]; v.serial != 0 {
+		v.hold = !v.hold
+		b.write(b.holdRequest(key, v), effect{key, b.keys[key].with(i, v), []change{{kind: "legal-hold"}}})
+	}
+}
+
+// holdRequest gives a version the legal hold that v has.
+func (b *bucket) holdRequest(key string, v version) request {
+	return document(b.name+"/"+key+"?legal-hold&versionId="+v.id, "<LegalHold><Status>%s</Status></LegalHold>", map[bool]string{true: "ON", false: "OFF"}[v.hold])
+}
+
+// upload is a multipart upload. Most have one part, because every other part needs 5 MiB.
+func (b *bucket) upload() {
+	const partMin = 5 << 20
+	key, c := b.target(), b.newContent()
+	if b.rng.IntN(10) == 0 {
+		c.size += partMin
+	}
+	v, header := b.newVersion(c)
+	target := b.name + "/" + key
+	r := b.at.send(request{method: http.MethodPost, target: target + "?uploads", header: header})
+	var created struct{ UploadId string }
+	if !b.stepDone("creating an upload", r) || xml.Unmarshal(r.body, &created) != nil {
+		return
+	}
+	target, header = target+"?uploadId="+created.UploadId, nil
+	if b.contents[v.serial].customer {
+		header = customerHeaders("")
+	}
+	parts, data := "", c.bytes()
+	for number := 1; number == 1 || len(data) > 0; number++ {
+		part := data[:min(len(data), partMin)]
+		data = data[len(part):]
+		if r = b.at.send(request{method: http.MethodPut, target: fmt.Sprint(target, "&partNumber=", number), header: header, body: part}); !b.stepDone("uploading a part", r) {
+			return
+		}
+		parts += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", number, r.header.Get("ETag"))
+	}
+	if b.rng.IntN(6) == 0 {
+		b.stepDone("aborting an upload", b.at.send(request{method: http.MethodDelete, target: target}))
+		return
+	}
+	body := "<CompleteMultipartUpload>" + parts + "</CompleteMultipartUpload>"
+	b.write(request{method: http.MethodPost, target: target, header: header, body: []byte(body)}, b.creation("complete", key, v))
+}
+
+// stepDone reports the success of a request that changes no object.
+func (b *bucket) stepDone(what string, r *response) bool {
+	if !r.ok() && !r.failed() && (r.code != "QuotaExceeded" || !b.limited) {
+		b.failf("%s: %s", what, r)
+	}
+	return r.ok()
+}
+
+// get reads the current object of a key, or a range of it.
+func (b *bucket) get() {
+	key := pick(b.rng, append(keysOf(b.doubts), b.writableKeys()...))
+	var header []string
+	from := 0
+	if size := b.contents[b.keys[key].current()].size; size > 0 && b.doubts[key] == nil && b.rng.IntN(3) == 0 {
+		from = b.rng.IntN(size)
+		header = []string{"Range", fmt.Sprintf("bytes=%d-", from)}
+	}
+	r := b.at.read(http.MethodGet, b.name+"/"+key, header...)
+	b.logf(b.name, "GET %s %v: %s, #%d", key, header, r, r.serial())
+	if r.failed() {
+		return
+	}
+	b.count("total: answered reads")
+	if !r.ok() && r.code != "NoSuchKey" || !b.mayShow(key, r.serial()) {
+		b.failf("GET %s gets %s with #%d, but the key has %v", key, r, r.serial(), b.keys[key])
+	}
+	if r.ok() {
+		b.checkBytes(key, r, from)
+	}
+	// A write in doubt that shows has taken effect, and must not do so again (I3).
+	if d := b.doubts[key]; d != nil && r.serial() != b.keys[key].current() {
+		if after := d.on(key).after; len(after) > 0 && after[0].id == "" {
+			if after[0].id = r.header.Get("x-amz-version-id"); after[0].id == "" {
+				return
+			}
+		}
+		b.count("outcome: a write without an answer has taken effect")
+		b.apply(d.effects)
+	}
+}
+
+// checkBytes compares the body of a response with what was written under its serial number (I10).
+func (b *bucket) checkBytes(what string, r *response, from int) {
+	c, known := b.contents[r.serial()]
+	if !known || from > c.size || !bytes.Equal(r.body, c.bytes()[from:]) {
+		b.failf("%s returns wrong bytes for #%d: %d of them from offset %d, of an object of %d", what, r.serial(), len(r.body), from, c.size)
+	}
+}
+
+// list compares a listing with the model (I4).
+func (b *bucket) list() {
+	prefix := pick(b.rng, prefixes)
+	keys, r := b.at.listKeys(b.name, prefix)
+	if !b.stepDone("listing", r) {
+		return
+	}
+	for _, key := range append(keysOf(b.keys), keys...) {
+		if isListed := slices.Contains(keys, key); strings.HasPrefix(key, prefix) && b.doubts[key] == nil && isListed != (b.keys[key].current() != 0) {
+			b.failf("a listing has %v, but %s has %v", keys, key, b.keys[key])
+		}
+	}
+}
+
+// prefixes divide the keys of the model.
+var prefixes = []string{"a/", "b/", "c/"}
+
+// expiringPrefix has the keys that a lifecycle rule deletes after a day. The model leaves them out.
+const expiringPrefix = "tmp/"
+
+// putExpiring writes an object under the lifecycle rule, and checks that none has expired early.
+func (b *bucket) putExpiring() {
+	key, began := fmt.Sprint(expiringPrefix, b.rng.Uint32()), time.Now()
+	if b.stepDone("writing "+key, b.at.send(request{method: http.MethodPut, target: b.name + "/" + key, body: b.newContent().bytes()})) {
+		b.expiring[key] = began
+	}
+	keys, r := b.at.listKeys(b.name, expiringPrefix)
+	for key, began := range b.expiring {
+		if r.ok() && !b.clocksJump() && time.Since(began) < lifecycleDay && !slices.Contains(keys, key) {
+			b.failf("%s has expired after %v", key, time.Since(began))
+		}
+	}
+}
