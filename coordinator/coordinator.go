@@ -15,6 +15,7 @@ import (
 	"minikv/coordinator/upkeep"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/internal/vfs"
 	"minikv/proto/metapb"
 )
@@ -54,7 +55,7 @@ type Coordinator struct {
 	close  sync.Once
 	closed error
 
-	collecting sync.Mutex // held while the deletion queue is gone through; guards what follows
+	collecting pace.Mutex // held while the deletion queue is gone through; guards what follows
 	collected  upkeep.Place
 	backlog    atomic.Bool   // the last step left rows that are due and can be collected
 	hurryUntil atomic.Int64  // of the steady clock: see hurried

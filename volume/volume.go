@@ -44,6 +44,7 @@ import (
 	"time"
 
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/internal/tracing"
 	"minikv/volume/store"
 )
@@ -77,7 +78,7 @@ type Server struct {
 	doubt  atomic.Pointer[InDoubt] // nil: not counted yet
 	fences fences
 
-	sweeping sync.Mutex    // guards below
+	sweeping pace.Mutex    // guards below
 	swept    object.BlobID // committed blobs up to here were asked about in this sweep
 }
 

@@ -209,7 +209,6 @@ func (b *bucket) auditTheRest() {
 		b.auditExpiry()
 	}
 	if b.mirrored && (e.restored || e.reverted || b.changesWereLost) {
-		b.at.minikv("replicate", "resume", b.name)
 		b.at.mustRun("replicate", "resync", b.name, "--delete")
 	}
 	if b.mirrored || b.paired {

@@ -173,14 +173,16 @@ func (p *process) fatal(err error) {
 	m.end(p, nil)
 }
 
-// Write takes the node's log.
-func (p *process) Write(line []byte) (int, error) {
-	if m := p.machine; !p.dead.Load() {
-		_, text, _ := strings.Cut(string(line), "\t") // behind the time
-		m.logf(m.name, "%s", text)
-		m.countRecoveries(text)
+// Write takes the node's log, without the lines about single requests.
+func (p *process) Write(lines []byte) (int, error) {
+	for line := range strings.Lines(string(lines)) {
+		_, text, _ := strings.Cut(line, "\t") // behind the time
+		if m := p.machine; !p.dead.Load() && !strings.Contains(text, "\trequest\t") && !strings.Contains(text, "compared the replicas of a restarted") {
+			m.logf(m.name, "%s", text)
+			m.countRecoveries(text)
+		}
 	}
-	return len(line), nil
+	return len(lines), nil
 }
 
 // mount shows the process a disk, or its empty mount point. It needs machine.mu.

@@ -15,20 +15,17 @@ import (
 // say to which they refer. Beyond that, the operator knows which disks are dead, and has new ones.
 
 // recoveryMax is how long the operator may need to bring a store back.
-const recoveryMax = 20 * time.Minute
+const recoveryMax = 12 * time.Minute
 
 // lossProblems are those that stay until the objects with lost data are deleted.
-var lossProblems = []ops.ProblemCode{
-	ops.ProblemDataLost.Code, ops.ProblemObjectsWrong.Code, ops.ProblemVolumeLost.Code, ops.ProblemVolumeDamaged.Code,
-	ops.ProblemRebuildBlocked.Code, ops.ProblemReplicasMissing.Code, ops.ProblemDeliveryFailing.Code, ops.ProblemReplicationIncomplete.Code,
-}
+var lossProblems = []ops.ProblemCode{ops.ProblemDataLost.Code, ops.ProblemObjectsWrong.Code, ops.ProblemVolumeLost.Code}
 
 // recover returns when the store is healthy and no shard moves. With untilLoss, it also returns
 // when the status has reported lost data for some time.
 func (st *site) recover(untilLoss bool) {
 	var last string
 	quiet, lossy := 0, 0
-	for late := time.Now().Add(recoveryMax); quiet < 2 && lossy < 20; time.Sleep(3 * time.Second) {
+	for late := time.Now().Add(recoveryMax); quiet < 2 && lossy < 10; time.Sleep(2 * time.Second) {
 		if time.Now().After(late) {
 			st.failf("%s is not healthy after %v: %s", st.name, recoveryMax, last)
 		}
@@ -47,7 +44,7 @@ func (st *site) recover(untilLoss bool) {
 		if err != nil {
 			continue
 		}
-		if untilLoss && slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return slices.Contains(lossProblems[:3], p.Code) }) {
+		if untilLoss && slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return slices.Contains(lossProblems, p.Code) }) {
 			lossy++
 		}
 		for _, p := range a.Problems {
@@ -95,6 +92,10 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 			st.mendPair(b)
 		}
 		return true
+	case ops.ProblemDeliveryFailing.Code:
+		if paused := pausedAdvice.FindStringSubmatch(p.Message); paused != nil {
+			p.Remedy = "minikv replicate resume " + paused[1]
+		}
 	case ops.ProblemChangesLost.Code:
 		if !st.diskWasFull.Load() {
 			st.failf("changes are lost although no disk was full: %s", p.Message)
@@ -145,6 +146,7 @@ func (m *machine) diskAdd(path string) []string {
 
 var (
 	lostDisksAdvice = regexp.MustCompile(`(?:start once with|add) --disks\.lost ([0-9a-f,]+)`)
+	pausedAdvice    = regexp.MustCompile(`of bucket (\S+) fails.*minikv replicate resume`)
 	salvageAdvice   = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
 

@@ -105,7 +105,7 @@ func (p *plan) settings() []string {
 	}
 	return []string{
 		"--shards=8", "--blob.size=512KiB", "--volume.reserve=8MiB", "--ballast.size=1MiB", "--console.address=off",
-		"--epoch.interval=20s", "--epoch.lag=6", "--queue.delay=20s", "--collect.interval=5s", "--compare.interval=1m",
+		"--epoch.interval=10s", "--epoch.lag=6", "--queue.delay=20s", "--collect.interval=5s", "--compare.interval=1m",
 		"--down-after=10s", "--rebalance.delay=1m", "--lifecycle.day=" + lifecycleDay.String(), "--changes.keep=1d",
 		"--customer-keys-plaintext", "--plaintext-basic",
 		"--out-after=" + choose(quickRebuild, "20s", "10m"),

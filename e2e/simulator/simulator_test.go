@@ -121,7 +121,7 @@ func seeds(t *testing.T) func() (uint64, bool) {
 func runSeed(t *testing.T, seed uint64) (r result) {
 	var out, log bytes.Buffer
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSimulator$", fmt.Sprint("-sim.real-time=", *realTime))
-	child.Env = []string{fmt.Sprint(childVariable, "=", seed), "GOMAXPROCS=2", "GOGC=300", "GORACE=halt_on_error=1", "SIMPROF=" + os.Getenv("SIMPROF")}
+	child.Env = []string{fmt.Sprint(childVariable, "=", seed), "GOMAXPROCS=" + fmt.Sprint(1+seed%2), "GOGC=300", "GORACE=halt_on_error=1", "SIMPROF=" + os.Getenv("SIMPROF")}
 	child.Stdout, child.Stderr = &out, &log
 	began := time.Now()
 	if err := child.Run(); err != nil || json.Unmarshal(out.Bytes(), &r) != nil {

@@ -17,7 +17,7 @@ const (
 	keysPerBucket = 12 // that are written; keys in doubt add to them
 	chainMax      = 6  // versions of a key, from which on the client deletes some
 	quotaObjects  = 20
-	lifecycleDay  = 20 * time.Second
+	lifecycleDay  = 10 * time.Second
 )
 
 // bucket is a bucket with its model and its only client.

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"minikv/internal/pace"
 	"minikv/internal/vfs"
 )
 
@@ -36,8 +37,8 @@ type Mirror struct {
 	sole func() *Disk
 
 	gate     sync.RWMutex // shared by changes, and exclusive while a new copy catches up
-	naming   sync.Mutex   // gives changes of names the same order on all copies
-	changing sync.Mutex   // held while the list of copies changes
+	naming   pace.Mutex   // gives changes of names the same order on all copies
+	changing pace.Mutex   // held while the list of copies changes
 
 	mu       sync.Mutex
 	copies   []*replica // replaced, never modified

@@ -14,6 +14,7 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/integrity"
+	"minikv/internal/pace"
 	"minikv/internal/vfs"
 )
 
@@ -74,10 +75,10 @@ type Set struct {
 	// guarded by committing.
 	postponed func() error
 
-	copying    sync.Mutex // held while a copy of the metadata is made or removed
-	joining    sync.Mutex // held while a disk joins or leaves, or a file is put on all disks
+	copying    pace.Mutex // held while a copy of the metadata is made or removed
+	joining    pace.Mutex // held while a disk joins or leaves, or a file is put on all disks
 	adopting   bool       // the first disk has no record yet; guarded by joining
-	committing sync.Mutex // held while a record is written
+	committing pace.Mutex // held while a record is written
 	broken     error      // a record did not count; guarded by committing
 
 	mu       sync.Mutex

@@ -1,5 +1,6 @@
 // Package pace throttles background copies and reads to a rate of bytes per second. Sleep is a rest
-// that a context ends, and Backoff gives the pauses between retries.
+// that a context ends, and Backoff gives the pauses between retries. Mutex is a lock that may be
+// held during such waits.
 //
 // golang.org/x/time/rate does not fit: it refuses what is larger than its burst, lets a burst
 // through at once, and does not know the clock of a simulation.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"minikv/internal/errs"
+	"minikv/internal/pace"
 	"minikv/volume/segment"
 )
 
@@ -25,10 +26,10 @@ type janitor struct {
 	stopped bool
 	tasks   sync.WaitGroup // of callers: compaction, scrub
 
-	rebuilding  sync.Mutex // held, before tidy, while the index is built again; guards below
+	rebuilding  pace.Mutex // held, before tidy, while the index is built again; guards below
 	rebuildNext time.Time  // when that may be tried again, after a failure
 
-	tidy      sync.Mutex // one at a time; guards below
+	tidy      pace.Mutex // one at a time; guards below
 	removals  int64
 	closed    bool
 	indexNext time.Time // when the index may be written down again by itself, after a failure

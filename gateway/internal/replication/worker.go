@@ -15,6 +15,7 @@ import (
 	"minikv/gateway/internal/feed"
 	"minikv/internal/errs"
 	"minikv/internal/object"
+	"minikv/internal/pace"
 	"minikv/internal/pairing"
 	"minikv/internal/s3client"
 	"minikv/proto/metapb"
@@ -53,7 +54,7 @@ type worker struct {
 	delivery *feed.Delivery
 	state    progress
 
-	configuring sync.Mutex
+	configuring pace.Mutex
 	current     atomic.Pointer[configured]
 
 	parking    sync.RWMutex // held for writing to clear someParked
