@@ -42,6 +42,9 @@ func (s *sim) recoverAndAudit(calm time.Time) {
 	for _, b := range s.buckets {
 		b.auditObjects()
 	}
+	for _, st := range s.sites() {
+		st.removeSavedWrites()
+	}
 	if s.excused.data {
 		s.deleteLostObjects()
 	}
@@ -318,13 +321,6 @@ func (s *sim) auditLeaks() {
 	for _, b := range append(s.buckets, &bucket{sim: s, name: restBucket, at: s.home}) {
 		b.removeSnapshots()
 		b.removeAll("")
-	}
-	var all struct {
-		Names []string `xml:"Buckets>Bucket>Name"`
-	}
-	s.must(xml.Unmarshal(s.home.mustSend(request{method: http.MethodGet}).body, &all), "parsing a listing")
-	for _, name := range where(all.Names, func(name string) bool { return strings.Contains(name, "-diverged-") }) {
-		(&bucket{sim: s, name: name, at: s.home}).removeAll("")
 	}
 	s.home.mustRun("undo", "purge", "--all", "--yes")
 	s.eventually(10*time.Minute, func() error {

@@ -2,7 +2,6 @@ package simulator
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"math/rand/v2"
 	"net/netip"
@@ -18,6 +17,8 @@ import (
 	"minikv/coordinator/kv"
 	"minikv/e2e/internal/inproc"
 	"minikv/e2e/internal/memnet"
+	"minikv/gateway"
+	"minikv/gateway/keyring"
 	"minikv/internal/node"
 	"minikv/internal/vfs"
 	"minikv/volume"
@@ -110,17 +111,14 @@ func (m *machine) start() {
 	go p.run(ctx, node.Options{
 		Config: cfg, Log: p, FS: p.files, Listen: m.host.Listen, DialNode: m.host.Dial, DialOutside: m.host.Dial,
 		ClockOffset: func() time.Duration { return time.Duration(m.clockAhead.Load()) },
-		Fatal:       p.fatal, AdjustCoordinator: p.adjustCoordinator, AdjustVolume: p.adjustVolume,
+		Fatal:       p.fatal, AdjustCoordinator: p.adjustCoordinator, AdjustVolume: p.adjustVolume, AdjustGateway: p.adjustGateway,
 	})
 }
 
 // adjustCoordinator makes files small, so that a short run has many tables, segments and snapshots.
 func (p *process) adjustCoordinator(c *coordinator.Config) {
 	plan := &p.machine.plan
-	c.KV = kv.Options{CacheBytes: 1 << 20, MemTableBytes: 256 << 10, OnFatal: func(why string) {
-		p.fatal(errors.New(why))
-		runtime.Goexit() // in place of the panic that would follow
-	}}
+	c.KV = kv.Options{CacheBytes: 1 << 20, MemTableBytes: 256 << 10}
 	c.Raft.SegmentBytes, c.Raft.SnapshotEveryBytes, c.Raft.TrailingEntries = 128<<10, plan.snapshotBytes, plan.trailingEntries
 }
 
@@ -128,6 +126,14 @@ func (p *process) adjustVolume(c *volume.Config) {
 	c.Store.SmallSegment, c.Store.FirstSegment, c.Store.LargeSegment = 1<<20, 1<<20, 4<<20
 	c.Store.BlobMax, c.Store.GroupBytes, c.Store.OverlayMax = 1<<20, 512<<10, 50
 	c.Store.ScrubRate = 64 << 10
+}
+
+// adjustGateway gives a cluster a fixed key for its key ring. Deriving one from the cluster secret
+// would take most of the processor time of a start.
+func (p *process) adjustGateway(o *gateway.Options) {
+	if p.machine.site.clustered() {
+		o.RingSlots = []keyring.Slot{keyring.File{Read: func() ([]byte, error) { return make([]byte, 32), nil }}}
+	}
 }
 
 func (p *process) run(ctx context.Context, opt node.Options) {
@@ -155,8 +161,9 @@ func (p *process) run(ctx context.Context, opt node.Options) {
 	}
 }
 
-// fatal ends the process, as it does in the binary.
+// fatal ends the process. As in the binary it does not return, since Raft and Pebble would panic.
 func (p *process) fatal(err error) {
+	defer runtime.Goexit()
 	m := p.machine
 	if p.dead.Load() {
 		return

@@ -1,8 +1,11 @@
 package simulator
 
 import (
+	"encoding/xml"
 	"fmt"
+	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"minikv/internal/ops"
@@ -95,4 +98,16 @@ func (b *bucket) auditRemote() {
 		}
 	}
 	b.add("checked: replicated keys", len(shown))
+}
+
+// removeSavedWrites deletes the buckets in which a rejoin has saved writes.
+func (st *site) removeSavedWrites() {
+	var all struct {
+		Names []string `xml:"Buckets>Bucket>Name"`
+	}
+	st.must(xml.Unmarshal(st.mustSend(request{method: http.MethodGet}).body, &all), "parsing a listing")
+	for _, name := range where(all.Names, func(name string) bool { return strings.Contains(name, "-diverged-") }) {
+		(&bucket{sim: st.sim, name: name, at: st}).removeAll("")
+		st.mustSend(request{method: http.MethodDelete, target: name})
+	}
 }

@@ -173,6 +173,7 @@ func runChild(t *testing.T, seed uint64) {
 	if name := os.Getenv("SIMPROF"); name != "" {
 		f, _ := os.Create(name)
 		pprof.StartCPUProfile(f)
+		time.AfterFunc(60*time.Second, func() { pprof.StopCPUProfile(); syscall.Exit(3) })
 	}
 	ended := make(chan result, 1) // outside the bubble
 	end := func(failure string, counts map[string]int) {

@@ -167,7 +167,7 @@ func (m *machine) command(on command.Machine, args []string) outcome {
 	if args[0] == "backup" {
 		shown = ""
 	}
-	m.logf("operator", "exit code %d: %.2000s%.2000s", code, shown, errOut.String())
+	m.logf("operator", "exit code %d: %s%s", code, shown[max(0, len(shown)-2000):], errOut.String())
 	return outcome{out.String(), errOut.String(), code}
 }
 
