@@ -57,10 +57,11 @@ type Coordinator struct {
 
 	collecting pace.Mutex // held while the deletion queue is gone through; guards what follows
 	collected  upkeep.Place
-	backlog    atomic.Bool   // the last step left rows that are due and can be collected
-	hurryUntil atomic.Int64  // of the steady clock: see hurried
-	counted    atomic.Bool   // all buckets were, or are from their beginning
-	collectAt  time.Duration // when the next step is due
+	backlog    atomic.Bool            // the last step left rows that are due and can be collected
+	clusterID  atomic.Pointer[[]byte] // nil until it is known; reading it decodes the whole layout
+	hurryUntil atomic.Int64           // of the steady clock: see hurried
+	counted    atomic.Bool            // all buckets were, or are from their beginning
+	collectAt  time.Duration          // when the next step is due
 }
 
 // Open opens the folder and starts. It does not wait for a leader: see WaitReady.

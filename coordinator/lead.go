@@ -39,7 +39,16 @@ func (c *Coordinator) TransferTo(id string) error { return c.node.TransferTo(id)
 
 // ClusterID is that of the cluster as far as this coordinator has heard, perhaps a while ago; nil:
 // of none yet. It never changes.
-func (c *Coordinator) ClusterID() []byte { return c.LastLayout().GetCluster().GetId() }
+func (c *Coordinator) ClusterID() []byte {
+	if id := c.clusterID.Load(); id != nil {
+		return *id
+	}
+	id := c.LastLayout().GetCluster().GetId()
+	if len(id) > 0 {
+		c.clusterID.Store(&id)
+	}
+	return id
+}
 
 // LastLayout is the layout as far as this coordinator has heard, perhaps a while ago;
 // nil: it can't be read.
