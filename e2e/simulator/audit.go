@@ -1,7 +1,6 @@
 package simulator
 
 import (
-	"cmp"
 	"encoding/xml"
 	"fmt"
 	"maps"
@@ -17,7 +16,8 @@ import (
 // excuses are the documented losses that the next audit accepts.
 type excuses struct {
 	data     bool // more was destroyed than the store promises to survive, so objects may be unreadable
-	metadata bool // and an operator has accepted a loss of metadata, so objects may be old or gone
+	onlyCopy bool // and it may have been the only copy of some metadata
+	metadata bool // and an operator has accepted that loss, so objects may be old or gone
 	restored bool // the metadata was restored: the history and the positions in feeds are gone
 	reverted bool // the site has gone back in time, so its remotes may be ahead
 }
@@ -43,7 +43,7 @@ func (s *sim) recoverAndAudit(calm time.Time) {
 		b.auditObjects()
 	}
 	for _, st := range s.sites() {
-		st.removeSavedWrites()
+		st.auditSavedWrites()
 	}
 	if s.excused.data {
 		s.deleteLostObjects()
@@ -310,29 +310,6 @@ func (st *site) auditAgreement() {
 			if c.Metadata != "same" || c.ComparedIndex < since {
 				return fmt.Errorf("the coordinators do not compare their metadata: %+v", all)
 			}
-		}
-		return nil
-	})
-}
-
-// auditLeaks deletes everything, and checks that the store keeps nothing.
-func (s *sim) auditLeaks() {
-	s.logf("audit", "deleting everything")
-	for _, b := range append(s.buckets, &bucket{sim: s, name: restBucket, at: s.home}) {
-		b.removeSnapshots()
-		b.removeAll("")
-	}
-	s.home.mustRun("undo", "purge", "--all", "--yes")
-	s.eventually(10*time.Minute, func() error {
-		time.Sleep(10 * time.Second)
-		st, found := ask(s.home, ops.Status, nil), ask(s.home, ops.Verify, &ops.VerifyRequest{})
-		if st.Counts == nil {
-			return fmt.Errorf("the store has no leader: %q", st.Reasons)
-		}
-		c, kept := st.Counts, *cmp.Or(st.SoftDelete, new(ops.StatusSoftDelete))
-		if c.Objects+c.Bytes+c.InlineObjects+c.InlineBytes+c.StagedObjects+c.StagedBytes+c.Uploads+c.UnderReplicated+c.Queued > 0 ||
-			kept.Objects+kept.Bytes+kept.MetadataBytes+kept.SnapshotBytes > 0 || found.Runs+found.Held > 0 {
-			return fmt.Errorf("something is left: %+v\nsoft delete: %+v\nverify: %+v", c, kept, found)
 		}
 		return nil
 	})

@@ -1,5 +1,47 @@
 package simulator
 
+import "strings"
+
+// recoveries are the ways in which nodes recover by themselves, with a part of their log line.
+var recoveries = map[string]string{
+	"an election":                                 "starting election",
+	"a Raft log is cut back to the leader's":      "clearing log suffix",
+	"a coordinator catches up":                    "a coordinator has caught up",
+	"a damaged coordinator joins as a new member": "this coordinator joins as a new member",
+	"a database is rebuilt from its log":          "is rebuilt from its intact files",
+	"the scrub repairs metadata":                  "a file of the metadata was damaged, and has been repaired",
+	"a damaged copy of the metadata is replaced":  "is damaged: /d",
+	"an old copy of the metadata is replaced":     "is not current (entry",
+	"a rolled-back disk is noticed":               "was put back from an older copy",
+	"a disk is taken out of use":                  "is out of use:",
+	"a disk returns":                              "is in use again",
+	"a segment is sealed after an error":          "; sealed at ",
+	"an index is rebuilt":                         "rebuilding it from the segments",
+	"a corrupt blob is found":                     " is bad: ",
+	"a damaged segment is emptied":                "its unreadable data is kept in",
+	"a full disk has space again":                 "has free space again",
+	"missing replicas are noticed":                "replicas lack blobs that they should have",
+	"a silent volume is rebuilt":                  "sent no heartbeat for longer than out-after",
+	"a lost volume is rebuilt":                    "a volume was declared lost",
+	"a restored store finds its data":             "searched the volumes for the data of the restored store",
+	"a leader with a wrong clock steps down":      "differ from the leader's: transferring leadership",
+	"a delivery is resumed":                       "changes are delivered again",
+}
+
+// remedies are the recoveries that the operator or the service manager counts.
+var remedies = []string{
+	"exit after a fatal error", "a node with new disks", "--disks.lost", "restore --from-coordinator", "restore --lost-volumes",
+	"an interrupted switch", "rejoin",
+}
+
+func (s *sim) countRecoveries(line string) {
+	for name, text := range recoveries {
+		if strings.Contains(line, text) {
+			s.count("recovery: " + name)
+		}
+	}
+}
+
 // expectedCounts returns the names of all that a long campaign must have done at least once.
 func expectedCounts(realTime bool) (names []string) {
 	for _, f := range faults {
@@ -16,7 +58,7 @@ func expectedCounts(realTime bool) (names []string) {
 	for _, c := range chores {
 		names = append(names, "operation: "+c.name)
 	}
-	for name := range recoveries {
+	for _, name := range append(keysOf(recoveries), remedies...) {
 		names = append(names, "recovery: "+name)
 	}
 	return names

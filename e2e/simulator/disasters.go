@@ -1,12 +1,11 @@
 package simulator
 
 import (
-	"maps"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"minikv/internal/ops"
-	"minikv/internal/vfs"
 )
 
 // disaster hits a healthy store without clients, so that its effect is known exactly.
@@ -20,6 +19,10 @@ var disasters = []disaster{
 	{"as many lost disks as the store claims", func(s *sim) bool { return s.claim().Disks > 0 }, (*sim).loseClaimedDisks},
 	{"as many lost nodes as the store claims", func(s *sim) bool { return s.home.clustered() && s.claim().Nodes > 0 }, (*sim).loseClaimedNodes},
 	{"damage on as many disks as the store claims", func(s *sim) bool { return s.claim().Disks > 0 }, (*sim).damageClaimedDisks},
+	{"more lost disks than the store claims", func(s *sim) bool { return len(s.inUse) > s.claim().Disks+1 }, (*sim).loseTooManyDisks},
+	{"power cut without fsync", func(s *sim) bool { return !s.plan.syncs() }, (*sim).loseUnsyncedWrites},
+	{"failover", func(s *sim) bool { return s.plan.has(standby) }, (*sim).failOver},
+	{"rolled-back node", func(s *sim) bool { return s.home.clustered() && slices.ContainsFunc(s.home.all(), s.hasImages) }, (*sim).rollBackNode},
 	{"damage on the only disk", func(s *sim) bool { return len(s.inUse) == 1 }, (*sim).damageOnlyDisk},
 	{"restore of an older backup", func(s *sim) bool { return s.backup != nil }, (*sim).restoreBackup},
 	{"rolled-back site", func(s *sim) bool { return s.archive.fits(s.home) }, (*sim).rollBackHome},
@@ -80,105 +83,38 @@ func (s *sim) damageClaimedDisks(rng *rand.Rand) {
 
 // damageOnlyDisk may cost data. The store must say so.
 func (s *sim) damageOnlyDisk(rng *rand.Rand) {
-	s.excused.data, s.backup = true, nil
+	s.excused.data, s.excused.onlyCopy, s.backup = true, true, nil
 	s.destroy(rng, func() { s.damage(rng, s.inUse[0]) })
 }
 
-// saved is the model of a bucket at an earlier audit.
-type saved struct {
-	mode versioning
-	keys state
-	past pastOf
-}
-
-func (s *sim) saveModels() map[*bucket]saved {
-	all := map[*bucket]saved{}
-	for _, b := range s.buckets {
-		all[b] = saved{b.mode, maps.Clone(b.keys), b.past}
-	}
-	return all
-}
-
-// revertModels goes back to saved models. A pair keeps its objects, because its standby has them.
-func (s *sim) revertModels(all map[*bucket]saved) {
-	for b, old := range all {
-		if !b.paired {
-			b.mode, b.keys, b.past = old.mode, maps.Clone(old.keys), old.past
+// loseTooManyDisks may cost data, but no metadata: it spares a disk that has all of it.
+func (s *sim) loseTooManyDisks(rng *rand.Rand) {
+	spared := pick(rng, where(s.home.all(), func(m *machine) bool { return m.coordinator })).metadataDisk()
+	lost := pickSome(rng, where(s.inUse, func(d *disk) bool { return d != spared }), s.claim().Disks+1)
+	s.excused.data, s.backup = true, nil
+	s.destroy(rng, func() {
+		for _, d := range lost {
+			s.lose(d)
 		}
-	}
-	s.excused.reverted = true
-	s.backup, s.archive = nil, nil
+	})
 }
 
-// backup is a backup of the metadata.
-type backup struct {
-	data   []byte
-	models map[*bucket]saved
-}
-
-func (s *sim) takeBackup() {
-	s.backup = &backup{[]byte(s.home.mustRun("backup", "-").out), s.saveModels()}
-	s.historyWasCut.Store(false)
-}
-
-// restoreBackup follows "Restore the metadata" in docs/guides/backup.md. Only the objects that were
-// deleted since the backup may have lost their data, and none that soft delete has kept.
-func (s *sim) restoreBackup(rng *rand.Rand) {
-	defer s.home.stop()()
-	target := pick(rng, where(s.home.all(), func(m *machine) bool { return m.coordinator }))
-	path := target.metadataDisk().path
-	for _, m := range s.home.all() {
-		m.removeMetadata()
-	}
-	s.must(target.offline(s.backup.data, "restore", "-", "--data", path).failure(), "the restore of a backup")
-	for b, old := range s.backup.models {
-		b.mayBeLost = map[int]bool{}
-		for key, c := range old.keys {
-			for _, v := range c {
-				deleted := !slices.ContainsFunc(b.keys[key], func(kept version) bool { return kept.serial == v.serial })
-				b.mayBeLost[v.serial] = b.mayBeLost[v.serial] || deleted && (!s.plan.has(softDelete) || s.historyWasCut.Load())
+// loseUnsyncedWrites cuts the power of the site right after some writes. Their data may be lost and,
+// with fsync never, that of all others.
+func (s *sim) loseUnsyncedWrites(*rand.Rand) {
+	time.Sleep(2 * fsyncInterval)
+	for _, b := range s.buckets {
+		first := len(b.contents) + 1
+		if b.burst(); s.plan.fsync == "interval" {
+			b.mayBeLost = map[int]bool{}
+			for serial := first; serial <= len(b.contents); serial++ {
+				b.mayBeLost[serial] = true
 			}
 		}
 	}
-	s.revertModels(s.backup.models)
-	s.excused.data, s.excused.restored = true, true
-}
-
-// archive is a copy of all disks of a stopped site.
-type archive struct {
-	disks  map[*disk]*vfs.Mem
-	models map[*bucket]saved
-}
-
-func (st *site) takeArchive() *archive {
-	defer st.recover(false)
-	defer st.stop()()
-	a := &archive{map[*disk]*vfs.Mem{}, st.saveModels()}
-	for _, d := range st.allDisks() {
-		a.disks[d] = d.contents().Clone()
+	s.excused.data, s.backup = true, nil
+	s.home.disksDisturbed.Store(true)
+	for _, m := range s.home.all() {
+		m.cutPower()
 	}
-	return a
-}
-
-// fits reports whether a site still has the disks of the archive, and no others.
-func (a *archive) fits(st *site) bool {
-	return a != nil && len(a.disks) == len(st.allDisks()) && !slices.ContainsFunc(st.allDisks(), func(d *disk) bool { return a.disks[d] == nil })
-}
-
-func (a *archive) putBack(st *site) {
-	defer st.stop()()
-	for d, files := range a.disks {
-		d.machine.change(d, func() { d.files = files.Clone() })
-	}
-}
-
-func (s *sim) rollBackHome(*rand.Rand) {
-	s.archive.putBack(s.home)
-	s.revertModels(s.archive.models)
-	clear(s.images) // they would be from the future
-}
-
-func (s *sim) rollBackAway(*rand.Rand) {
-	s.awayArchive.putBack(s.away)
-	s.awayArchive, s.excused.reverted = nil, true
 }

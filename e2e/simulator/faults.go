@@ -45,10 +45,10 @@ const (
 // faults are the kinds of fault in a storm.
 var faults = []fault{
 	{"kill -9", nil, func(x *storm) func() { return x.down(x.machine(), (*machine).kill) }},
-	{"power cut", nil, func(x *storm) func() { return x.down(x.machine(), (*machine).cutPower) }},
-	{"power cut of a site", nil, (*storm).blackout},
-	{"power cut at a write", nil, (*storm).lightFuse},
-	{"power cut after kill -9", nil, (*storm).killAndLightFuse},
+	{"power cut", syncs, func(x *storm) func() { return x.down(x.machine(), (*machine).cutPower) }},
+	{"power cut of a site", syncs, (*storm).blackout},
+	{"power cut at a write", syncs, (*storm).lightFuse},
+	{"power cut after kill -9", syncs, (*storm).killAndLightFuse},
 	{"restart", nil, (*storm).restart},
 	{"isolated node", nil, (*storm).isolate},
 	{"isolated leader", inCluster, (*storm).isolateLeader},
@@ -58,20 +58,25 @@ var faults = []fault{
 	{"reset connections", nil, (*storm).reset},
 	{"unreachable target", func(x *storm) bool { return x.plan.has(events) || x.away != nil }, (*storm).cutTargets},
 	{clockJump, nil, (*storm).jumpClock},
-	{"failed write", hitsDisks, func(x *storm) func() { return x.failOnce(vfs.OpWrite) }},
-	{"failed fsync", hitsDisks, func(x *storm) func() { return x.failOnce(vfs.OpSync, vfs.OpSyncDir) }},
-	{"failing disk", hitsDisks, (*storm).failAll},
+	{"failed write", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpWrite) }},
+	{"failed fsync", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpSync, vfs.OpSyncDir) }},
+	{"failing disk", failsWrites, (*storm).failAll},
 	{"full disk", hitsDisks, (*storm).fill},
-	{"unmounted disk", func(x *storm) bool { return hitsDisks(x) && x.plan.disks > 1 }, (*storm).unmount},
-	{hungDisk, func(x *storm) bool { return hitsDisks(x) && x.realTime }, (*storm).hang},
+	{"unmounted disk", func(x *storm) bool { return failsWrites(x) && x.plan.disks > 1 }, (*storm).unmount},
+	{hungDisk, hitsDisks, (*storm).hang},
 	{"damaged sector", hasVictim, func(x *storm) func() { x.damage(x.rng, x.victim); return nil }},
 	{"lost disk", hasVictim, func(x *storm) func() { x.lose(x.victim); return nil }},
 	{"rolled-back disk", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 && x.images[x.victim] != nil }, (*storm).rollBack},
 }
 
-func inCluster(x *storm) bool { return x.home.clustered() }
-func hitsDisks(x *storm) bool { return !x.sparesDisks }
-func hasVictim(x *storm) bool { return x.victim != nil && !x.victim.dead.Load() }
+func inCluster(x *storm) bool   { return x.home.clustered() }
+func hitsDisks(x *storm) bool   { return !x.sparesDisks }
+func failsWrites(x *storm) bool { return hitsDisks(x) && syncs(x) }
+func hasVictim(x *storm) bool   { return x.victim != nil && !x.victim.dead.Load() }
+
+// syncs keeps the faults that lose unsynced data away from a store with a weaker fsync setting. A
+// disaster tests what that may lose.
+func syncs(x *storm) bool { return x.plan.syncs() }
 
 func (s *sim) clocksJump() bool { return s.plan.faults[clockJump] }
 
@@ -155,8 +160,8 @@ func (x *storm) restart() func() {
 }
 
 // block cuts the links for which cut is true.
-func (x *storm) block(cut func(from, to netip.Addr) bool) func() {
-	return x.network.Disturb(func(from, to netip.Addr) memnet.Link { return memnet.Link{Blocked: cut(from, to)} })
+func (s *sim) block(cut func(from, to netip.Addr) bool) func() {
+	return s.network.Disturb(func(from, to netip.Addr) memnet.Link { return memnet.Link{Blocked: cut(from, to)} })
 }
 
 func (x *storm) isolate() func() {
@@ -212,8 +217,8 @@ func (x *storm) reset() func() {
 }
 
 // cutTargets cuts the first site off from the notification target and from the other site.
-func (x *storm) cutTargets() func() {
-	return x.block(func(from, to netip.Addr) bool { return from == x.outside.IP || to == x.outside.IP })
+func (s *sim) cutTargets() func() {
+	return s.block(func(from, to netip.Addr) bool { return from == s.outside.IP || to == s.outside.IP })
 }
 
 func (x *storm) jumpClock() func() {

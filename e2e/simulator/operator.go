@@ -87,6 +87,8 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 		return st.mendDisk(a, p)
 	case ops.ProblemNoLeader.Code:
 		return strings.Contains(p.Message, "--from-coordinator") && st.recoverFromSurvivor()
+	case ops.ProblemShardsUnreadable.Code, ops.ProblemPoolUnreadable.Code:
+		return strings.Contains(p.Message, "--lost-volumes") && st.giveUpVolumes(a)
 	case ops.ProblemPairStuck.Code:
 		for _, b := range where(st.buckets, func(b *bucket) bool { return b.paired }) {
 			st.mendPair(b)
@@ -199,7 +201,7 @@ func (s *sim) acceptLoss(step string) {
 	if !s.dataWasDestroyed {
 		s.failf("the store asks for %s, although no disk has lost data (I29)", step)
 	}
-	s.excused.metadata = s.excused.data
+	s.excused.metadata = s.excused.onlyCopy
 }
 
 // recoverFromSurvivor follows "Recover from one coordinator" in docs/guides/backup.md, if most
@@ -223,10 +225,41 @@ func (st *site) recoverFromSurvivor() bool {
 	return true
 }
 
+// giveUpVolumes follows "Recover without lost volumes" in docs/guides/backup.md, if the volumes that
+// are down will not return.
+func (st *site) giveUpVolumes(a *ops.StatusAnswer) bool {
+	if st.stormy.Load() || time.Since(st.calmSince()) < time.Minute || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.serves() }) {
+		return false
+	}
+	var lost []string
+	for _, v := range a.Volumes {
+		if !v.Up {
+			lost = append(lost, fmt.Sprint(v.Number))
+		}
+	}
+	if len(lost) == 0 {
+		return false
+	}
+	st.count("recovery: restore --lost-volumes")
+	st.machineOf(a.Leader).restoreMetadata([]byte(st.mustRun("backup", "-").out), "--lost-volumes", strings.Join(lost, ","))
+	st.excused.restored = true
+	return true
+}
+
+// restoreMetadata follows "Restore the metadata" in docs/guides/backup.md.
+func (m *machine) restoreMetadata(backup []byte, flags ...string) {
+	defer m.site.stop()()
+	path := m.metadataDisk().path
+	for _, other := range m.site.all() {
+		other.removeMetadata()
+	}
+	m.must(m.offline(backup, append([]string{"restore", "-", "--data", path}, flags...)...).failure(), "the restore of a backup")
+}
+
 // metadataDisk returns a disk that has the directory of the coordinator.
 func (m *machine) metadataDisk() *disk {
 	for _, d := range m.allDisks() {
-		if _, err := d.contents().Stat(d.path + "/coordinator"); err == nil && !d.dead.Load() && slices.Contains(m.inUse, d) {
+		if _, err := d.contents().Stat(d.path + "/coordinator"); err == nil && !d.dead.Load() && (slices.Contains(m.inUse, d) || m.wiped) {
 			return d
 		}
 	}
@@ -240,16 +273,5 @@ func (m *machine) removeMetadata() {
 		fs := d.contents()
 		m.must(fs.RemoveAll(d.path+"/coordinator"), "removing a coordinator")
 		m.must(vfs.SyncDir(fs, d.path), "removing a coordinator")
-	}
-}
-
-// recoveries are the ways in which nodes recover by themselves, with a part of their log line.
-var recoveries = map[string]string{}
-
-func (s *sim) countRecoveries(line string) {
-	for name, text := range recoveries {
-		if strings.Contains(line, text) {
-			s.count("recovery: " + name)
-		}
 	}
 }

@@ -56,12 +56,13 @@ type plan struct {
 	features map[feature]bool
 	faults   map[string]bool // by name; also disasters
 	rounds   int
+	fsync    string // the setting of the first site
 
 	snapshotBytes   uint64 // of the Raft log between two snapshots
 	trailingEntries uint64 // that stay behind a snapshot; few, so that snapshots are sent
 }
 
-func newPlan(rng *rand.Rand) plan {
+func newPlan(rng *rand.Rand, realTime bool) plan {
 	p := plan{
 		layout: pick(rng, layouts), features: map[feature]bool{}, faults: map[string]bool{}, rounds: 2 + rng.IntN(3),
 		snapshotBytes: pick(rng, []uint64{16 << 10, 64 << 10, 1 << 20}), trailingEntries: pick(rng, []uint64{5, 50, 1000}),
@@ -75,14 +76,21 @@ func newPlan(rng *rand.Rand) plan {
 	for _, d := range disasters {
 		p.faults[d.name] = rng.IntN(2) == 0
 	}
+	p.fsync = pick(rng, append(slices.Repeat([]string{"always"}, 8), "interval", "never"))
+	if p.faults[hungDisk] = realTime; realTime {
+		p.rounds = 1
+	}
 	return p
 }
 
 func (p *plan) has(f feature) bool { return p.features[f] }
 
+// syncs reports whether the first site syncs each write before it acknowledges it.
+func (p *plan) syncs() bool { return p.fsync == "always" }
+
 func (p *plan) String() string {
-	return fmt.Sprintf("%d nodes (%d coordinators) with %d disks each, code %s, %d rounds\nfeatures: %s\nfaults: %s",
-		p.nodes, p.coordinators, p.disks, p.code, p.rounds, chosen(p.features), chosen(p.faults))
+	return fmt.Sprintf("%d nodes (%d coordinators) with %d disks each, code %s, fsync %s, %d rounds\nfeatures: %s\nfaults: %s",
+		p.nodes, p.coordinators, p.disks, p.code, p.fsync, p.rounds, chosen(p.features), chosen(p.faults))
 }
 
 func chosen[K ~string](set map[K]bool) string {

@@ -3,6 +3,8 @@ package simulator
 import (
 	"encoding/xml"
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -58,20 +60,43 @@ func (b *bucket) findPrimary() {
 	})
 }
 
-// mendPair does what docs/guides/disaster-recovery.md advises for the role of a bucket at a site.
-func (st *site) mendPair(b *bucket) {
+// roleAt returns the role of the bucket at a site; "" if the site does not answer.
+func (b *bucket) roleAt(st *site) string {
 	a, err := call(st.gateway(), requestMax, ops.ReplicateStatus, &ops.ReplicationScope{Bucket: b.name})
 	if err != nil || len(a.Replications) == 0 {
-		return
+		return ""
 	}
-	switch p := a.Replications[0].Pair; {
-	case p.Role == ops.RoleLeaving:
+	return a.Replications[0].Pair.Role
+}
+
+// failOver cuts the sites apart, and promotes the standby while the primary still takes writes.
+func (s *sim) failOver(*rand.Rand) {
+	b := where(s.buckets, func(b *bucket) bool { return b.paired })[0]
+	defer s.cutTargets()()
+	arrived, first := maps.Clone(b.keys), len(b.contents)+1
+	b.burst()
+	for key, c := range b.keys {
+		for _, v := range where(c, func(v version) bool { return v.serial >= first }) {
+			b.unsent = append(b.unsent, versionOf{key, v})
+		}
+	}
+	s.away.mustRun("replicate", "promote", b.name)
+	b.at = s.away
+	b.adopt(arrived)
+	b.burst()
+	s.excused.reverted = true
+}
+
+// mendPair does what docs/guides/disaster-recovery.md advises for the role of a bucket at a site.
+func (st *site) mendPair(b *bucket) {
+	switch b.roleAt(st) {
+	case ops.RoleLeaving:
 		st.count("recovery: an interrupted switch")
 		st.minikv("replicate", "switch", b.name)
-	case p.Role == ops.RoleDiverged:
+	case ops.RoleDiverged:
 		st.count("recovery: rejoin")
-		if p.RolledBack {
-			st.otherSite(st).minikv("replicate", "promote", b.name, "--force")
+		if other := st.otherSite(st); b.roleAt(other) == ops.RoleStandby {
+			other.minikv("replicate", "promote", b.name, "--force")
 		}
 		st.minikv("replicate", "rejoin", b.name)
 	}
@@ -100,14 +125,29 @@ func (b *bucket) auditRemote() {
 	b.add("checked: replicated keys", len(shown))
 }
 
-// removeSavedWrites deletes the buckets in which a rejoin has saved writes.
-func (st *site) removeSavedWrites() {
+// auditSavedWrites checks that a rejoin has saved the writes that a failover has left behind (I19).
+// It then deletes the buckets with saved writes.
+func (st *site) auditSavedWrites() {
 	var all struct {
 		Names []string `xml:"Buckets>Bucket>Name"`
 	}
 	st.must(xml.Unmarshal(st.mustSend(request{method: http.MethodGet}).body, &all), "parsing a listing")
-	for _, name := range where(all.Names, func(name string) bool { return strings.Contains(name, "-diverged-") }) {
-		(&bucket{sim: st.sim, name: name, at: st}).removeAll("")
-		st.mustSend(request{method: http.MethodDelete, target: name})
+	for _, b := range where(st.buckets, func(b *bucket) bool { return b.paired }) {
+		for _, name := range where(all.Names, func(name string) bool { return strings.HasPrefix(name, b.name+"-diverged-") }) {
+			b.unsent = where(b.unsent, func(v versionOf) bool {
+				target := name + "/" + v.key + "?versionId=" + v.id
+				r := st.read(http.MethodGet, target)
+				if r.ok() {
+					b.checkBytes(target, r, 0)
+					b.count("checked: writes that a rejoin has saved")
+				}
+				return r.serial() != v.serial
+			})
+			(&bucket{sim: st.sim, name: name, at: st}).removeAll("")
+			st.mustSend(request{method: http.MethodDelete, target: name})
+		}
+		if len(b.unsent) > 0 {
+			b.failf("the rejoin has not saved %v", b.unsent)
+		}
 	}
 }

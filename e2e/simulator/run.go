@@ -18,9 +18,8 @@ import (
 // sim is one run.
 type sim struct {
 	*journal
-	plan     plan
-	rng      *rand.Rand // of the goroutine that runs the steps
-	realTime bool
+	plan plan
+	rng  *rand.Rand // of the goroutine that runs the steps
 
 	network    *memnet.Network
 	http       *http.Client // of all clients
@@ -54,7 +53,7 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 	rng := rand.New(rand.NewPCG(seed, 0))
 	s := &sim{
 		journal: &journal{began: time.Now(), out: log, end: end, counts: map[string]int{}},
-		plan:    newPlan(rng), rng: rng, realTime: realTime, network: new(memnet.Network), images: map[*disk]*vfs.Mem{},
+		plan:    newPlan(rng, realTime), rng: rng, network: new(memnet.Network), images: map[*disk]*vfs.Mem{},
 	}
 	s.calm.Store(new(time.Now()))
 	s.logf("plan", "seed %d: %s", seed, &s.plan)
@@ -79,7 +78,10 @@ func (s *sim) sites() []*site {
 	return where([]*site{s.home, s.away}, func(st *site) bool { return st != nil })
 }
 
-const hookPort = 8080
+const (
+	hookPort      = 8080
+	fsyncInterval = 2 * time.Second
+)
 
 func (s *sim) startSites() {
 	s.network.Disturb(func(_, _ netip.Addr) memnet.Link { return memnet.Link{Delay: time.Millisecond} })
@@ -90,7 +92,8 @@ func (s *sim) startSites() {
 	go func() { s.must(http.Serve(l, s.receiver), "the webhook") }()
 
 	s.coded.Store(s.plan.code != "off")
-	s.home = s.newSite("n", s.plan.layout, fmt.Sprintf(`MINIKV_NOTIFY_TARGETS=[{name: hook, type: webhook, url: "http://%s/"}]`, l.Addr()))
+	s.home = s.newSite("n", s.plan.layout, "MINIKV_FSYNC="+s.plan.fsync, "MINIKV_FSYNC_INTERVAL="+fsyncInterval.String(),
+		fmt.Sprintf(`MINIKV_NOTIFY_TARGETS=[{name: hook, type: webhook, url: "http://%s/"}]`, l.Addr()))
 	if s.plan.has(replication) || s.plan.has(standby) {
 		s.away = s.newSite("away", layouts[0])
 	}
@@ -187,8 +190,11 @@ func (s *sim) prepareDisasters() {
 	if sometimes("rolled-back remote site") && s.away != nil {
 		s.awayArchive = s.away.takeArchive()
 	}
-	for _, d := range s.inUse {
-		if s.images[d] == nil || s.rng.IntN(2) == 0 {
+	for _, m := range s.home.all() {
+		if s.hasImages(m) && s.rng.IntN(2) == 0 {
+			continue
+		}
+		for _, d := range where(s.inUse, func(d *disk) bool { return d.machine == m }) {
 			s.images[d] = d.contents().CrashClone(vfs.Survival{Percent: 100})
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"runtime/pprof"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,8 +53,11 @@ func TestSimulator(t *testing.T) {
 		runs, failed int
 		workers      sync.WaitGroup
 	)
-	next, began := seeds(t), time.Now()
-	for range runtime.GOMAXPROCS(0) {
+	next, began, atOnce := seeds(t), time.Now(), runtime.GOMAXPROCS(0)
+	if *realTime {
+		atOnce *= 4 // such runs mostly wait
+	}
+	for range atOnce {
 		workers.Go(func() {
 			for {
 				mu.Lock()
@@ -121,7 +123,7 @@ func seeds(t *testing.T) func() (uint64, bool) {
 func runSeed(t *testing.T, seed uint64) (r result) {
 	var out, log bytes.Buffer
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSimulator$", fmt.Sprint("-sim.real-time=", *realTime))
-	child.Env = []string{fmt.Sprint(childVariable, "=", seed), "GOMAXPROCS=" + fmt.Sprint(1+seed%2), "GOGC=300", "GORACE=halt_on_error=1", "SIMPROF=" + os.Getenv("SIMPROF")}
+	child.Env = []string{fmt.Sprint(childVariable, "=", seed), "GOMAXPROCS=" + fmt.Sprint(1+seed%2), "GOGC=300", "GORACE=halt_on_error=1"}
 	child.Stdout, child.Stderr = &out, &log
 	began := time.Now()
 	if err := child.Run(); err != nil || json.Unmarshal(out.Bytes(), &r) != nil {
@@ -170,11 +172,6 @@ func outline(log string) string {
 
 // runChild runs one seed, with its log on standard error, and ends the process.
 func runChild(t *testing.T, seed uint64) {
-	if name := os.Getenv("SIMPROF"); name != "" {
-		f, _ := os.Create(name)
-		pprof.StartCPUProfile(f)
-		time.AfterFunc(60*time.Second, func() { pprof.StopCPUProfile(); syscall.Exit(3) })
-	}
 	ended := make(chan result, 1) // outside the bubble
 	end := func(failure string, counts map[string]int) {
 		ended <- result{failure, counts}
@@ -195,7 +192,6 @@ func runChild(t *testing.T, seed uint64) {
 		go synctest.Test(t, simulate)
 	}
 	r := awaitResult(ended, &ticks)
-	pprof.StopCPUProfile()
 	require.NoError(t, json.NewEncoder(os.Stdout).Encode(r))
 	syscall.Exit(0)
 }

@@ -38,6 +38,7 @@ type bucket struct {
 	expiring  map[string]time.Time // keys under the lifecycle rule, with the start of their upload
 	mayBeLost map[int]bool         // if not nil, the only serial numbers whose data the next audit may miss
 	lost      []versionOf          // what the last audit could not read
+	unsent    []versionOf          // what a failover has left at the old primary, for a rejoin to save
 	// paused says that the outcome of an operation on the whole bucket is unknown. The client then
 	// waits for the audit.
 	paused bool
@@ -97,6 +98,13 @@ func (b *bucket) work(ctx context.Context) {
 	}
 }
 
+// burst does a few writes at once. It is for disasters that hit writes on their way.
+func (b *bucket) burst() {
+	for range 1 + b.rng.IntN(8) {
+		pick(b.rng, []func(){b.put, b.put, b.put, b.copy, b.delete, b.tag})()
+	}
+}
+
 func (b *bucket) failf(format string, args ...any) {
 	b.sim.failf("bucket %s: %s", b.name, fmt.Sprintf(format, args...))
 }
@@ -145,7 +153,9 @@ func (b *bucket) newVersion(c content) (version, []string) {
 		case 0:
 			header = []string{"x-amz-server-side-encryption", "AES256"}
 		case 1:
-			header = []string{"x-amz-server-side-encryption", "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id", "alias/" + kmsKey}
+			if b.as != b.thief { // who may not use the key
+				header = []string{"x-amz-server-side-encryption", "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id", "alias/" + kmsKey}
+			}
 		case 2:
 			if c.customer = !b.mirrored && !b.paired; c.customer {
 				header = customerHeaders("")

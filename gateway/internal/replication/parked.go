@@ -23,7 +23,8 @@ const (
 
 const (
 	retriesAtOnce = 8
-	keyPageSize   = 100 // parked changes of one key that are read at a time
+	keyPageSize   = 100     // parked changes of one key that are read at a time
+	parkingUnits  = 1 << 30 // of worker.parking; more than are ever taken one by one
 )
 
 // parkedOf returns the first parked changes of a key, oldest first.
@@ -49,8 +50,10 @@ func (w *worker) park(ctx context.Context, row *metapb.ParkedRow, what proto.Mes
 	if cause != nil {
 		row.Error = describe(cause)
 	}
-	w.parking.RLock()
-	defer w.parking.RUnlock()
+	if err := w.parking.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer w.parking.Release(1)
 	if !w.someParked.Swap(true) {
 		defer w.retryNow()
 	}
@@ -125,8 +128,10 @@ func (w *worker) retryRound(ctx context.Context) error {
 		more = a.Truncated
 	}
 	w.delivery.Checkpoint()
-	w.parking.Lock()
-	defer w.parking.Unlock()
+	if err := w.parking.Acquire(ctx, parkingUnits); err != nil {
+		return err
+	}
+	defer w.parking.Release(parkingUnits)
 	a, err := w.query(ctx, &metapb.ReplicationQuery{BucketId: q.BucketId, Worker: q.Worker, Limit: 1})
 	w.someParked.Store(err != nil || len(a.Parked) > 0)
 	return err

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/protobuf/proto"
 
@@ -32,7 +33,7 @@ func (s *Service) Kind() feed.Kind {
 			if d.Worker().Restored {
 				return feed.Sender{}, errs.E("replication", errs.InvalidRequest, "%s", object.ReplicationPaused)
 			}
-			w := &worker{Service: s, delivery: d, retry: make(chan struct{}, 1)}
+			w := &worker{Service: s, delivery: d, parking: semaphore.NewWeighted(parkingUnits), retry: make(chan struct{}, 1)}
 			w.someParked.Store(d.Worker().GetReplication().GetParked() > 0)
 			return feed.Sender{
 				Configure: func(b *feed.Bucket) error {
@@ -57,8 +58,10 @@ type worker struct {
 	configuring pace.Mutex
 	current     atomic.Pointer[configured]
 
-	parking    sync.RWMutex // held for writing to clear someParked
-	someParked atomic.Bool  // false: no key has parked changes
+	// parking is a read-write lock that is held across calls to the leader. Parking a change takes
+	// one unit, and clearing someParked takes all.
+	parking    *semaphore.Weighted
+	someParked atomic.Bool // false: no key has parked changes
 	retry      chan struct{}
 }
 

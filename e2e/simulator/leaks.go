@@ -1,0 +1,90 @@
+package simulator
+
+import (
+	"archive/tar"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	backupfile "minikv/coordinator/backup"
+	"minikv/coordinator/kv"
+	"minikv/internal/ops"
+	"minikv/internal/vfs"
+)
+
+// objectTables are the first bytes of the keys of the metadata tables that hold objects, references
+// to their data, and their history. coordinator/meta/keys.go describes them.
+const objectTables = "ovnuypriWfqmXhOIQN"
+
+// auditLeaks deletes everything, and checks that the store keeps nothing.
+func (s *sim) auditLeaks() {
+	s.logf("audit", "deleting everything")
+	for _, b := range append(s.buckets, &bucket{sim: s, name: restBucket, at: s.home}) {
+		b.removeSnapshots()
+		b.removeAll("")
+	}
+	s.home.mustRun("undo", "purge", "--all", "--yes")
+	s.eventually(10*time.Minute, func() error {
+		time.Sleep(10 * time.Second)
+		st, found := ask(s.home, ops.Status, nil), ask(s.home, ops.Verify, &ops.VerifyRequest{})
+		if st.Counts == nil {
+			return fmt.Errorf("the store has no leader: %q", st.Reasons)
+		}
+		c, kept := st.Counts, *cmp.Or(st.SoftDelete, new(ops.StatusSoftDelete))
+		if c.Objects+c.Bytes+c.InlineObjects+c.InlineBytes+c.StagedObjects+c.StagedBytes+c.Uploads+c.UnderReplicated+c.Queued > 0 ||
+			kept.Objects+kept.Bytes+kept.MetadataBytes+kept.SnapshotBytes > 0 || found.Runs+found.Held > 0 {
+			return fmt.Errorf("something is left: %+v\nsoft delete: %+v\nverify: %+v", c, kept, found)
+		}
+		if rows := s.home.rowsIn(objectTables); len(rows) > 0 {
+			return fmt.Errorf("rows are left in the metadata: %q", rows[:min(len(rows), 10)])
+		}
+		return nil
+	})
+}
+
+// rowsIn returns the keys that a backup of the metadata has in some tables.
+func (st *site) rowsIn(tables string) (keys []string) {
+	fs := vfs.NewMem()
+	st.must(unpack(st.mustRun("backup", "-").out, fs, "/db"), "unpacking a backup")
+	db, err := kv.Open(fs, "/db", kv.Options{CacheBytes: 1 << 20, MemTableBytes: 256 << 10})
+	st.must(err, "opening a backup")
+	rows, err := db.Iter(nil, nil)
+	st.must(err, "reading a backup")
+	for rows.First(); rows.Valid(); rows.Next() {
+		if strings.IndexByte(tables, rows.Key()[0]) >= 0 {
+			keys = append(keys, string(rows.Key()))
+		}
+	}
+	st.must(errors.Join(rows.Close(), db.Close()), "reading a backup")
+	return keys
+}
+
+// unpack writes the database of a backup to a directory.
+func unpack(backup string, fs vfs.FS, dir string) error {
+	body, err := backupfile.NewReader(strings.NewReader(backup))
+	if err != nil {
+		return err
+	}
+	if err := fs.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	for files := tar.NewReader(body); ; {
+		header, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		f, err := fs.Create(fs.PathJoin(dir, header.Name), "")
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(f, files)
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+	}
+}
