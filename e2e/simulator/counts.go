@@ -55,6 +55,7 @@ func expectedCounts(realTime bool) (names []string) {
 	for _, op := range operations {
 		names = append(names, "operation: "+op.name)
 	}
+	names = append(names, "operation: "+retirement)
 	for _, c := range chores {
 		names = append(names, "operation: "+c.name)
 	}

@@ -13,6 +13,8 @@ import (
 const (
 	nodesMax = 5
 	disksMax = 8 // of a machine
+
+	retirement = "remove a node"
 )
 
 // chore is planned work of an operator. It runs during storms, and may fail there.
@@ -80,6 +82,24 @@ func (s *sim) addNode(*rand.Rand) {
 	m := s.home.newMachine(s.plan.disks)
 	s.logf("operator", "adding the node %s", m.name)
 	s.home.launch(m)
+}
+
+// retireNode drains a node that is no coordinator, removes it and switches it off, unless the store
+// needs it. It is for times without faults.
+func (s *sim) retireNode() {
+	spare := where(s.home.all(), func(m *machine) bool { return !m.coordinator })
+	if len(spare) == 0 {
+		return
+	}
+	m := pick(s.rng, spare)
+	if s.home.minikv("node", "drain", m.name).code != 0 {
+		return
+	}
+	s.count("operation: " + retirement)
+	s.eventually(recoveryMax, func() error { return s.home.minikv("node", "remove", m.name).failure() })
+	m.stop()
+	s.home.forget(m)
+	s.recoverAndAudit(time.Time{})
 }
 
 // drainNode moves the data off a node for some time.

@@ -85,6 +85,10 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 	switch p.Code {
 	case ops.ProblemDiskFailed.Code, ops.ProblemDiskMissing.Code:
 		return st.mendDisk(a, p)
+	case ops.ProblemVolumeUnreachable.Code:
+		if slices.ContainsFunc(st.all(), func(m *machine) bool { return strings.HasSuffix(p.Remedy, " "+m.name) }) {
+			return false // the remedy removes a node, but this one will start again
+		}
 	case ops.ProblemNoLeader.Code:
 		return strings.Contains(p.Message, "--from-coordinator") && st.recoverFromSurvivor()
 	case ops.ProblemShardsUnreadable.Code, ops.ProblemPoolUnreadable.Code:
@@ -125,6 +129,9 @@ func (st *site) mendDisk(a *ops.StatusAnswer, p ops.Problem) bool {
 	}
 	m, path := st.machineOf(a.Disks[i].Node), a.Disks[i].Path
 	d := m.diskAt(path)
+	if slices.ContainsFunc(a.Disks, func(o ops.Disk) bool { return o.Node == a.Disks[i].Node && o.Path == path && o.Health == ops.DiskUp }) {
+		d = nil // its successor is at that path
+	}
 	if d != nil && !d.dead.Load() && !d.blank() {
 		st.minikv(m.diskAdd(path)...)
 		return true

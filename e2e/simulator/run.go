@@ -65,6 +65,9 @@ func run(seed uint64, realTime bool, log io.Writer, end func(failure string, cou
 		s.prepareDisasters()
 		s.storm()
 		s.maybeDisaster()
+		if s.plan.has(changes) && s.rng.IntN(3) == 0 {
+			s.retireNode()
+		}
 	}
 	s.auditLeaks()
 	s.finish("")

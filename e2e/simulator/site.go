@@ -31,6 +31,7 @@ type site struct {
 
 	mu       sync.Mutex
 	machines []*machine
+	named    int // machines so far
 }
 
 // newSite starts a store.
@@ -55,7 +56,8 @@ func (st *site) newMachine(disks int, args ...string) *machine {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	host := st.network.NewHost()
-	m := &machine{sim: st.sim, site: st, name: fmt.Sprint(st.name, len(st.machines)+1), ip: host.IP, host: host, disks: map[string]*disk{}}
+	st.named++
+	m := &machine{sim: st.sim, site: st, name: fmt.Sprint(st.name, st.named), ip: host.IP, host: host, disks: map[string]*disk{}}
 	m.args = slices.Concat(st.plan.settings(), args, []string{"--s3", m.address(inproc.S3Port), "--rest", m.address(inproc.RESTPort)})
 	for i := range disks {
 		m.mountNew(fmt.Sprint("/d", i+1))
@@ -79,6 +81,13 @@ func (st *site) all() []*machine {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	return slices.Clone(st.machines)
+}
+
+// forget takes a stopped machine out of the site.
+func (st *site) forget(m *machine) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.machines = where(st.machines, func(other *machine) bool { return other != m })
 }
 
 func (st *site) allDisks() (all []*disk) {

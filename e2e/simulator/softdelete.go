@@ -52,6 +52,9 @@ func (b *bucket) noteMoment() { b.keep(b.now()) }
 func (b *bucket) snapshot() {
 	m := b.present(fmt.Sprint("s", b.rng.Uint32()))
 	m.snapshot = true
+	for key, c := range m.keys {
+		m.keys[key] = c[:1] // a snapshot keeps only the current objects
+	}
 	_, err := call(b.at.gateway(), requestMax, ops.SnapshotAdd, &ops.SnapshotRequest{Bucket: b.name, Name: m.name})
 	if b.logf(b.name, "snapshot %s: %v", m.name, err); err == nil {
 		b.keep(m)
