@@ -166,7 +166,13 @@ func (t *txn) meet(b *metapb.BucketRow, w *metapb.WorkerRow, op *metapb.SetPair)
 	if op.Position != nil {
 		w.Replication.Held, changed = pairing.Follow(p, w.Replication.Held, op.Peer, op.Position)
 	}
-	if b.Pair = pairing.Meet(p, op.Peer, w); len(b.Pair.Walking) > 0 && !bytes.Equal(b.Pair.Walking, p.Walking) {
+	b.Pair = pairing.Meet(p, op.Peer, w)
+	awaited := len(b.Pair.Walking) > 0 && !bytes.Equal(b.Pair.Walking, p.Walking)
+	// Of the writes that a rejoin has saved, those with a lock or SSE-C are still here, and only here.
+	// The worker is new since that rejoin, so it has not looked for them unless it has walked.
+	failsBack := t.m.cluster.Level >= object.LevelTimelines && p.State.Role == pairing.Standby && pairing.Sends(b.Pair.State) &&
+		p.SavedIn != "" && w.Replication.Walk == nil
+	if awaited || failsBack {
 		t.startWalk(w, true, true)
 		changed = true
 	}

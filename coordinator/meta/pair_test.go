@@ -342,6 +342,24 @@ func TestRejoinSavesVersions(t *testing.T) {
 	require.Positive(t, bytes.Compare(a.put(a.ref(), "new", 3).Version, b.get(b.ref(), "new").Version))
 }
 
+// TestFailbackSendsWhatARejoinHasLeft (I19): locked versions stay in a bucket that rejoins, so the
+// other site lacks them when the bucket becomes the primary again.
+func TestFailbackSendsWhatARejoinHasLeft(t *testing.T) {
+	a, b := newSites(t)
+	b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
+	a.meet()
+	rejoin := a.set(metapb.PairAction_PAIR_REJOIN)
+	rejoin.GetSetPair().SavedIn = "saved"
+	a.do(rejoin)
+	b.settle()
+	for _, first := range []bool{true, false} {
+		b.switchOver()
+		require.Equal(t, pairing.Primary, a.role())
+		require.Equal(t, first, object.Walking(a.worker()))
+		a.switchOver()
+	}
+}
+
 func TestRestoredSitesDoNotGoOn(t *testing.T) {
 	a, b := newSites(t)
 	was := proto.CloneOf(b.pair())

@@ -148,10 +148,12 @@ func (c *census) joins(v *metapb.VolumeRow, shard uint32) bool {
 }
 
 // vacant reports whether a seat may go to a volume that has none of its blobs. That needs the word
-// of an operator, or a shard that has nothing to lose.
+// of an operator, or a shard that has nothing to lose. A replicated shard has removed members only
+// if restore --lost-volumes has named all of them, and no move could end without a source.
 func (c *census) vacant(s *seat) bool {
 	p := c.presences[s.member]
-	return p == Retired || p == Down && !c.living[s.shard]
+	allLost := !layout.IsSlot(s.shard) && c.t.volumes[s.member].GetState() == meta.VolumeRemoved
+	return p == Retired || allLost || p == Down && !c.living[s.shard]
 }
 
 // spare chooses a volume for a seat that has no candidate: in the least used zone, then with the

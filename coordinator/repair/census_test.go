@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/coordinator/meta"
 	"minikv/internal/layout"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
@@ -63,6 +64,18 @@ func TestCensusOfAReplicatedShard(t *testing.T) {
 			require.Equal(t, x.want, members)
 		})
 	}
+}
+
+// TestCensusOfALostShard: restore --lost-volumes has removed all members of a shard with living
+// blobs. The shard gets other volumes, so that it takes writes and its blobs are reported as lost.
+func TestCensusOfALostShard(t *testing.T) {
+	c := censusOf(&metapb.Layout{Shards: []*metapb.ShardRow{{Members: []uint32{1, 2, 3}}}}, 6, map[uint32]Presence{1: Down, 2: Down, 3: Down})
+	c.living[0] = true
+	require.Empty(t, c.plan(), "they may return")
+	for _, v := range c.t.Volumes[:3] {
+		v.State = meta.VolumeRemoved
+	}
+	require.Equal(t, [][]reassignment{{{0, []uint32{4, 5, 6}}}}, c.plan())
 }
 
 // TestCensusOfAGroup: wherever the slots have moved, each ends on the volume with its pieces, and

@@ -163,6 +163,9 @@ func (s *sim) deleteLostObjects() {
 			b.remove(lost.key, lost.version)
 			b.set(lost.key, b.keys[lost.key].without(lost.id))
 		}
+		if b.at != s.home {
+			b.repairStandby()
+		}
 		b.removeSnapshots()
 		b.past.moments = nil
 		b.removeAll(expiringPrefix)
@@ -214,13 +217,11 @@ func (b *bucket) auditTheRest() {
 	if b.mirrored && (e.restored || e.reverted || b.changesWereLost) {
 		b.at.mustRun("replicate", "resync", b.name, "--delete")
 	}
-	if b.mirrored || b.paired {
+	if b.mirrored {
 		b.auditRemote()
 	}
-	if b.at != b.home {
-		b.at.mustRun("replicate", "switch", b.name)
-		b.findPrimary()
-		b.auditRemote()
+	if b.paired {
+		b.auditPair()
 	}
 	if e == (excuses{}) {
 		b.auditFeed()

@@ -272,9 +272,12 @@ func (m *machine) running() *process {
 	return m.process
 }
 
-func (m *machine) serves() bool {
+func (m *machine) serves() bool { return m.servesFor(0) }
+
+// servesFor reports whether the node serves, and has started at least so long ago.
+func (m *machine) servesFor(least time.Duration) bool {
 	p := m.running()
-	return p != nil && p.serving.Load()
+	return p != nil && p.serving.Load() && time.Since(p.began) >= least
 }
 
 // stop shuts the node down cleanly, and keeps it stopped until release is called.

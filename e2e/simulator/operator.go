@@ -235,7 +235,9 @@ func (st *site) recoverFromSurvivor() bool {
 // giveUpVolumes follows "Recover without lost volumes" in docs/guides/backup.md, if the volumes that
 // are down will not return.
 func (st *site) giveUpVolumes(a *ops.StatusAnswer) bool {
-	if st.stormy.Load() || time.Since(st.calmSince()) < time.Minute || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.serves() }) {
+	searching := slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return p.Code == ops.ProblemRestoreSearching.Code })
+	if searching || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.servesFor(time.Minute) }) ||
+		st.stormy.Load() || time.Since(st.calmSince()) < time.Minute {
 		return false
 	}
 	var lost []string

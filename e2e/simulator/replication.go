@@ -118,11 +118,68 @@ func (b *bucket) auditRemote() {
 	}
 	for _, key := range keysOf(shown, b.keys) {
 		want, got := b.keys[key], shown[key]
+		if b.paired && b.excused.reverted {
+			got = b.withoutLeftovers(key, got)
+		}
 		if b.paired && !slices.Equal(want, got) || want.current() != got.current() || want.current() != 0 && want[0].tag != got[0].tag {
 			b.failf("the replication is in-sync, but %s has %v at %s, and %v at %s", key, want, b.at.name, got, other.name)
 		}
 	}
 	b.add("checked: replicated keys", len(shown))
+}
+
+// repairStandby sends the data again that the first site has lost as a standby. That cannot replace
+// a locked version, so the client deletes those at the primary.
+func (b *bucket) repairStandby() {
+	resync := func() {
+		b.at.mustRun("replicate", "resync", b.name, "--deep")
+		b.eventually(10*time.Minute, func() error {
+			if r := b.replicationAt(b.at); r.Scan != nil && r.Scan.EndedMs == 0 {
+				return fmt.Errorf("the resync does not end: %+v", r)
+			}
+			return nil
+		})
+	}
+	resync()
+	_, unreadable := b.observe(b.home)
+	for _, lost := range unreadable {
+		if !lost.locked() {
+			b.failf("the standby cannot read %s %v after a resync", lost.key, lost.version)
+		}
+		b.remove(lost.key, lost.version)
+		b.set(lost.key, b.keys[lost.key].without(lost.id))
+	}
+	resync()
+}
+
+// withoutLeftovers leaves out the locked versions that only the standby has. A rejoin cannot remove
+// them, and replicate verify must name their key (I19).
+func (b *bucket) withoutLeftovers(key string, atStandby chain) chain {
+	return where(atStandby, func(v version) bool {
+		if !v.locked() || slices.ContainsFunc(b.keys[key], func(own version) bool { return own.id == v.id }) {
+			return true
+		}
+		if report := b.at.minikv("replicate", "verify", b.name); report.code == 0 || !strings.Contains(report.out, key) {
+			b.failf("only the standby has %s %v, but replicate verify does not name it", key, v)
+		}
+		b.count("outcome: a rejoin leaves a locked version")
+		b.leftovers = append(b.leftovers, versionOf{key, v})
+		return false
+	})
+}
+
+// auditPair makes the first site the primary again. If a rejoin has left locked versions at the
+// standby, it makes that the primary, and checks that the other site then gets them.
+func (b *bucket) auditPair() {
+	for b.auditRemote(); b.at != b.home || len(b.leftovers) > 0; b.auditRemote() {
+		b.at.mustRun("replicate", "switch", b.name)
+		b.findPrimary()
+		shown, _ := b.observe(b.at)
+		for _, left := range b.leftovers {
+			b.set(left.key, shown[left.key])
+		}
+		b.leftovers = nil
+	}
 }
 
 // auditSavedWrites checks that a rejoin has saved the writes that a failover has left behind (I19).

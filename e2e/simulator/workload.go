@@ -39,6 +39,7 @@ type bucket struct {
 	mayBeLost map[int]bool         // if not nil, the only serial numbers whose data the next audit may miss
 	lost      []versionOf          // what the last audit could not read
 	unsent    []versionOf          // what a failover has left at the old primary, for a rejoin to save
+	leftovers []versionOf          // locked versions that a rejoin has left at the standby
 	// paused says that the outcome of an operation on the whole bucket is unknown. The client then
 	// waits for the audit.
 	paused bool
