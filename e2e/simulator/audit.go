@@ -35,9 +35,9 @@ func (s *sim) recoverAndAudit(calm time.Time) {
 	if s.excused.restored {
 		s.home.mustRun("resume")
 	}
-	if s.dataWasDestroyed || s.excused.data {
+	if s.excused.onlyCopy { // the recovery may lose metadata, so it must come first
 		s.home.minikv("verify", "--deep", "--repair") // the scrub would take a day
-		s.home.recover(s.excused.data)
+		s.home.recover(true)
 	}
 	for _, b := range s.buckets {
 		b.auditObjects()
@@ -47,6 +47,9 @@ func (s *sim) recoverAndAudit(calm time.Time) {
 	}
 	if s.excused.data {
 		s.deleteLostObjects()
+	}
+	if s.movesPaused.Swap(false) {
+		s.home.mustRun("rebalance", "resume")
 	}
 	for _, st := range s.sites() {
 		st.recover(false)
@@ -122,6 +125,9 @@ func (b *bucket) readVersion(st *site, l listed) (v version, readable bool) {
 func (b *bucket) auditObjects() {
 	if b.paused = false; b.paired {
 		b.findPrimary()
+	}
+	if b.modeInDoubt {
+		b.setVersioning(b.mode)
 	}
 	b.settleRestore()
 	shown, unreadable := b.observe(b.at)
@@ -269,14 +275,19 @@ func (s *sim) auditReports() {
 		st.auditAgreement()
 		st.disksDisturbed.Store(false)
 	}
+	disks := ask(s.home, ops.DiskList, nil).Disks
+	s.auditDamage(disks)
 	s.inUse = nil
-	for _, d := range ask(s.home, ops.DiskList, nil).Disks {
+	for _, d := range disks {
 		if d.Number != 0 && d.Health == ops.DiskUp {
-			s.inUse = append(s.inUse, s.home.machineOf(d.Node).diskAt(d.Path))
+			s.inUse = append(s.inUse, s.diskOf(d))
 		}
 	}
 	maps.DeleteFunc(s.images, func(d *disk, _ *vfs.Mem) bool { return !slices.Contains(s.inUse, d) })
 }
+
+// diskOf returns the disk that the first site has listed.
+func (s *sim) diskOf(listed ops.Disk) *disk { return s.home.machineOf(listed.Node).diskAt(listed.Path) }
 
 // auditRedundancy checks that every replica and piece is there and intact. The store may first need
 // its anti-entropy to notice replicas that a volume has missed.

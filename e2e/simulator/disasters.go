@@ -20,6 +20,7 @@ var disasters = []disaster{
 	{"as many lost nodes as the store claims", func(s *sim) bool { return s.home.clustered() && s.claim().Nodes > 0 }, (*sim).loseClaimedNodes},
 	{"damage on as many disks as the store claims", func(s *sim) bool { return s.claim().Disks > 0 }, (*sim).damageClaimedDisks},
 	{"more lost disks than the store claims", func(s *sim) bool { return len(s.inUse) > s.claim().Disks+1 }, (*sim).loseTooManyDisks},
+	{"disks that are given up and return", func(s *sim) bool { return s.plan.disks > 1 }, (*sim).mislayDisks},
 	{"power cut without fsync", func(s *sim) bool { return !s.plan.syncs() }, (*sim).loseUnsyncedWrites},
 	{"failover", func(s *sim) bool { return s.plan.has(standby) }, (*sim).failOver},
 	{"rolled-back node", func(s *sim) bool { return s.home.clustered() && slices.ContainsFunc(s.home.all(), s.hasImages) }, (*sim).rollBackNode},
@@ -38,9 +39,13 @@ func (s *sim) claim() ops.PoolSurvival {
 	return least
 }
 
-// destroy does damage to a store that runs, or that has crashed.
+// destroy does damage to a store that runs, or that has crashed. Some writes come just before.
 func (s *sim) destroy(rng *rand.Rand, damage func()) {
 	s.dataWasDestroyed = true
+	if s.plan.syncs() && rng.IntN(2) == 0 {
+		pick(rng, s.buckets).burst()
+		time.Sleep(time.Second) // for the replicas beyond a write's quorum
+	}
 	if rng.IntN(2) == 0 {
 		for _, m := range s.home.all() {
 			defer m.hold()()
@@ -117,4 +122,30 @@ func (s *sim) loseUnsyncedWrites(*rand.Rand) {
 	for _, m := range s.home.all() {
 		m.cutPower()
 	}
+}
+
+// mislayDisks lets a node start without some disks, which are often those with its metadata. They
+// stay away for so long that the operator follows the advice for lost ones.
+func (s *sim) mislayDisks(rng *rand.Rand) {
+	m := pick(rng, s.inUse).machine
+	own := where(s.inUse, func(d *disk) bool { return d.machine == m })
+	absent := pickSome(rng, own, rng.IntN(len(own)))
+	if copies := where(own, (*disk).hasMetadata); rng.IntN(2) == 0 && len(copies) < len(own) {
+		absent = copies
+	}
+	s.logf("fault", "%v are absent", absent)
+	s.dataWasDestroyed = true
+	s.home.disksDisturbed.Store(true)
+	mount := func(mounted bool) {
+		for _, d := range absent {
+			m.change(d, func() { d.unmounted = !mounted })
+		}
+	}
+	defer m.hold()()
+	m.kill()
+	mount(false)
+	time.AfterFunc(40*time.Second, func() {
+		s.logf("fault", "%v are back", absent)
+		mount(true)
+	})
 }

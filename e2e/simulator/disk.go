@@ -41,8 +41,24 @@ func (d *disk) contents() *vfs.Mem {
 	return d.files
 }
 
+// image returns a copy of the disk, as a snapshot of a block device would after a sync.
+func (d *disk) image() *vfs.Mem { return d.contents().CrashClone(vfs.Survival{Percent: 100}) }
+
+// putBack gives the disk of a stopped node the contents of an image.
+func (d *disk) putBack(image *vfs.Mem) {
+	d.machine.change(d, func() {
+		d.files = image.Clone()
+		d.files.SetCapacity(diskBytes)
+	})
+}
+
 // blank reports whether the disk has no files.
 func (d *disk) blank() bool { return len(regularFiles(d.contents(), d.path)) == 0 }
+
+func (d *disk) hasMetadata() bool {
+	_, err := d.contents().Stat(d.path + "/coordinator")
+	return err == nil
+}
 
 // resize sets the space that the store's files can have.
 func (d *disk) resize(bytes int64) {

@@ -2,12 +2,9 @@ package simulator
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"net/netip"
-	"os"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -65,8 +62,11 @@ var faults = []fault{
 	{"unmounted disk", func(x *storm) bool { return failsWrites(x) && x.plan.disks > 1 }, (*storm).unmount},
 	{hungDisk, hitsDisks, (*storm).hang},
 	{"damaged sector", hasVictim, func(x *storm) func() { x.damage(x.rng, x.victim); return nil }},
+	{"damaged sector and a crash", hasVictim, func(x *storm) func() { x.damage(x.rng, x.victim); return x.down(x.victim.machine, (*machine).kill) }},
+	{"deleted file", hasVictim, func(x *storm) func() { x.deleteFile(x.rng, x.victim); return nil }},
 	{"lost disk", hasVictim, func(x *storm) func() { x.lose(x.victim); return nil }},
 	{"rolled-back disk", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 && x.images[x.victim] != nil }, (*storm).rollBack},
+	{"disk that forgets its last writes", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 }, (*storm).forget},
 }
 
 func inCluster(x *storm) bool   { return x.home.clustered() }
@@ -223,7 +223,7 @@ func (s *sim) cutTargets() func() {
 
 func (x *storm) jumpClock() func() {
 	m := x.machine()
-	by := pick(x.rng, []time.Duration{3 * time.Second, 10 * time.Minute, time.Hour, 3 * time.Hour, 400 * 24 * time.Hour})
+	by := pick(x.rng, x.plan.jumps)
 	if x.rng.IntN(2) == 0 {
 		by = -by
 	}
@@ -276,7 +276,7 @@ func (x *storm) fill() func() {
 	d.resize(int64(u.UsedBytes) + pick(x.rng, []int64{0, 64 << 10, 4 << 20, 12 << 20}))
 	x.diskWasFull.Store(true)
 	// With replicas on three disks or more, writes go on while one of them is full.
-	if x.full.Add(1) > 1 || x.coded.Load() || x.plan.nodes*x.plan.disks < 3 || x.othersDisturbed() {
+	if x.full.Add(1) > 1 || x.fragile.Load() || x.plan.nodes*x.plan.disks < 3 || x.plan.has(changes) {
 		x.spaceRanOut.Store(true)
 		x.historyWasCut.Store(true)
 	}
@@ -285,9 +285,6 @@ func (x *storm) fill() func() {
 		x.full.Add(-1)
 	}
 }
-
-// othersDisturbed reports whether the plan has faults that take further volumes away.
-func (x *storm) othersDisturbed() bool { return x.plan.has(changes) }
 
 // unmount takes a disk away from its path, unless no other disk of its machine is mounted: a store
 // cannot tell that from a first start.
@@ -314,65 +311,18 @@ func (s *sim) lose(d *disk) {
 }
 
 // rollBack crashes the victim's machine, and gives the victim its contents of an earlier audit.
-func (x *storm) rollBack() func() {
+func (x *storm) rollBack() func() { return x.crashInto(x.images[x.victim]) }
+
+// forget is rollBack by a few seconds.
+func (x *storm) forget() func() {
+	image := x.victim.image()
+	time.Sleep(x.duration(4 * time.Second))
+	return x.crashInto(image)
+}
+
+func (x *storm) crashInto(image *vfs.Mem) func() {
 	d := x.disk()
 	release := x.down(d.machine, (*machine).kill)
-	d.machine.change(d, func() { d.files = x.images[d].Clone() })
+	d.putBack(image)
 	return release
-}
-
-const sectorBytes = 512
-
-// fileKinds divide the files of a disk, so that the small ones are damaged as often as the large.
-var fileKinds = []string{"/log/", "/snapshots/", ".sst", "/coordinator/", ".seg", "/volume-", "/"}
-
-// damage zeroes a sector of a file that is not all zeros, or flips a bit in it.
-func (s *sim) damage(rng *rand.Rand, d *disk) {
-	d.machine.site.disksDisturbed.Store(true)
-	fs, byKind := d.contents(), map[string][]string{}
-	for _, name := range regularFiles(fs, d.path) {
-		kind := fileKinds[slices.IndexFunc(fileKinds, func(part string) bool { return strings.Contains(name, part) })]
-		byKind[kind] = append(byKind[kind], name)
-	}
-	if len(byKind) == 0 {
-		return
-	}
-	names := byKind[pick(rng, keysOf(byKind))]
-	slices.Sort(names)
-	name := pick(rng, names)
-	how, err := damageFile(rng, fs, name)
-	s.logf("fault", "%s:%s: %s %v", d.machine.name, name, how, err)
-}
-
-func damageFile(rng *rand.Rand, fs vfs.FS, name string) (how string, err error) {
-	data, err := vfs.ReadFile(fs, name, diskBytes)
-	if err != nil {
-		return "", err
-	}
-	var used []int
-	for at := 0; at < len(data); at += sectorBytes {
-		if slices.ContainsFunc(data[at:min(len(data), at+sectorBytes)], func(b byte) bool { return b != 0 }) {
-			used = append(used, at)
-		}
-	}
-	if len(used) == 0 {
-		return "it has only zeros", nil
-	}
-	at := pick(rng, used)
-	sector := data[at:min(len(data), at+sectorBytes)]
-	if how = "zeroed"; rng.IntN(2) == 0 {
-		clear(sector)
-	} else {
-		how = "has a flipped bit"
-		sector[rng.IntN(len(sector))] ^= 1 << rng.IntN(8)
-	}
-	f, err := vfs.OpenFile(fs, name, os.O_RDWR, 0)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	if _, err = f.WriteAt(sector, int64(at)); err == nil {
-		err = f.Sync()
-	}
-	return fmt.Sprintf("the sector at %d of %d is %s", at, used[len(used)-1], how), err
 }

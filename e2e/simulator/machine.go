@@ -118,8 +118,8 @@ func (m *machine) start() {
 // adjustCoordinator makes files small, so that a short run has many tables, segments and snapshots.
 func (p *process) adjustCoordinator(c *coordinator.Config) {
 	plan := &p.machine.plan
-	c.KV = kv.Options{CacheBytes: 1 << 20, MemTableBytes: 256 << 10}
-	c.Raft.SegmentBytes, c.Raft.SnapshotEveryBytes, c.Raft.TrailingEntries = 128<<10, plan.snapshotBytes, plan.trailingEntries
+	c.KV = kv.Options{CacheBytes: 1 << 20, MemTableBytes: 2 * uint64(plan.segmentBytes)}
+	c.Raft.SegmentBytes, c.Raft.SnapshotEveryBytes, c.Raft.TrailingEntries = plan.segmentBytes, plan.snapshotBytes, plan.trailingEntries
 }
 
 func (p *process) adjustVolume(c *volume.Config) {

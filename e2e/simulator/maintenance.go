@@ -32,12 +32,16 @@ func runs(args ...string) func(*sim, *rand.Rand) {
 func isCluster(s *sim) bool    { return s.home.clustered() }
 func severalDisks(s *sim) bool { return s.plan.disks > 1 }
 
+func severalVolumes(s *sim) bool { return isCluster(s) || severalDisks(s) }
+
 var chores = []chore{
 	{"rotate the key ring", maintenance, nil, runs("keyring", "rotate")},
 	{"compact", maintenance, nil, runs("compact", "--dead", "0.05")},
 	{"verify", maintenance, nil, runs("verify")},
 	{"transfer leadership", maintenance, isCluster, runs("raft", "transfer")},
-	{"rebalance", changes, func(s *sim) bool { return isCluster(s) || severalDisks(s) }, runs("rebalance", "start")},
+	{"rebalance", changes, severalVolumes, runs("rebalance", "start")},
+	{"pause rebalancing", changes, severalVolumes, (*sim).pauseMoves},
+	{"change the replication factor", changes, func(s *sim) bool { return len(s.inUse) >= 3 }, (*sim).changeReplication},
 	{"add a disk", changes, severalDisks, func(s *sim, rng *rand.Rand) { s.addDisk(pick(rng, s.home.all())) }},
 	{"replace a healthy disk", changes, severalDisks, (*sim).replaceHealthyDisk},
 	{"add a node", changes, func(s *sim) bool { return isCluster(s) && len(s.home.all()) < nodesMax }, (*sim).addNode},
@@ -111,6 +115,17 @@ func (s *sim) drainNode(rng *rand.Rand) {
 }
 
 func (s *sim) addPool(*rand.Rand) {
-	s.coded.Store(true)
+	s.fragile.Store(true)
 	s.home.minikv("pool", "add", "--default")
+}
+
+// pauseMoves leaves it to the status to say when they are needed. The audit resumes them.
+func (s *sim) pauseMoves(*rand.Rand) {
+	s.movesPaused.Store(true)
+	s.home.minikv("rebalance", "pause")
+}
+
+func (s *sim) changeReplication(rng *rand.Rand) {
+	s.fragile.Store(true)
+	s.home.minikv("pool", "set-replication", fmt.Sprint(2+rng.IntN(3)), "--yes")
 }

@@ -71,7 +71,7 @@ func (st *site) describe(a *ops.StatusAnswer, err error) string {
 	for _, p := range a.Problems {
 		all = append(all, fmt.Sprintf("%s: %s [%s]", p.Code, p.Message, p.Remedy))
 	}
-	if r := a.Rebalance; r != nil && r.State != "idle" {
+	if r := a.Rebalance; r != nil && r.State != "idle" && r.State != "paused" {
 		all = append(all, fmt.Sprintf("rebalancing is %s: %+v", r.State, r.Blocks))
 	}
 	if len(all) == 0 {
@@ -268,7 +268,7 @@ func (m *machine) restoreMetadata(backup []byte, flags ...string) {
 // metadataDisk returns a disk that has the directory of the coordinator.
 func (m *machine) metadataDisk() *disk {
 	for _, d := range m.allDisks() {
-		if _, err := d.contents().Stat(d.path + "/coordinator"); err == nil && !d.dead.Load() && (slices.Contains(m.inUse, d) || m.wiped) {
+		if d.hasMetadata() && !d.dead.Load() && (slices.Contains(m.inUse, d) || m.wiped) {
 			return d
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 )
 
 // layout is the shape of a new store.
@@ -35,6 +36,7 @@ const (
 	lifecycle    feature = "lifecycle"
 	quotas       feature = "quotas"
 	softDelete   feature = "soft delete"
+	shortPeriod  feature = "short period of soft delete"
 	watchers     feature = "watchers"
 	events       feature = "notifications"
 	replication  feature = "replication"
@@ -50,6 +52,9 @@ var features = []feature{
 	replication, standby, contention, maintenance, changes, quickRebuild,
 }
 
+// farJump is an error of a clock that the store never takes for the right time.
+const farJump = 400 * 24 * time.Hour
+
 // plan is what a seed has chosen.
 type plan struct {
 	layout
@@ -58,6 +63,9 @@ type plan struct {
 	rounds   int
 	fsync    string // the setting of the first site
 
+	jumps []time.Duration // by which clocks jump, in both directions
+
+	segmentBytes    int    // of the Raft log, and half of a memtable
 	snapshotBytes   uint64 // of the Raft log between two snapshots
 	trailingEntries uint64 // that stay behind a snapshot; few, so that snapshots are sent
 }
@@ -65,11 +73,14 @@ type plan struct {
 func newPlan(rng *rand.Rand, realTime bool) plan {
 	p := plan{
 		layout: pick(rng, layouts), features: map[feature]bool{}, faults: map[string]bool{}, rounds: 2 + rng.IntN(3),
+		jumps:         pickSome(rng, []time.Duration{3 * time.Second, 10 * time.Minute, time.Hour, 3 * time.Hour, farJump}, 1+rng.IntN(3)),
+		segmentBytes:  pick(rng, []int{128 << 10, 128 << 10, 2 << 20}),
 		snapshotBytes: pick(rng, []uint64{16 << 10, 64 << 10, 1 << 20}), trailingEntries: pick(rng, []uint64{5, 50, 1000}),
 	}
 	for _, f := range features {
 		p.features[f] = rng.IntN(2) == 0
 	}
+	p.features[shortPeriod] = rng.IntN(4) == 0
 	for _, f := range faults {
 		p.faults[f.name] = rng.IntN(2) == 0
 	}
@@ -84,6 +95,14 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 }
 
 func (p *plan) has(f feature) bool { return p.features[f] }
+
+// period returns how long soft delete keeps objects, if it is on.
+func (p *plan) period() time.Duration {
+	if p.has(shortPeriod) {
+		return 2 * time.Minute
+	}
+	return 24 * time.Hour
+}
 
 // syncs reports whether the first site syncs each write before it acknowledges it.
 func (p *plan) syncs() bool { return p.fsync == "always" }
@@ -119,7 +138,7 @@ func (p *plan) settings() []string {
 		"--out-after=" + choose(quickRebuild, "20s", "10m"),
 		"--staging.mode=" + choose(staging, "on", "off"),
 		"--compression=" + choose(compression, "encrypted", "off"),
-		"--soft-delete.period=" + choose(softDelete, "24h", "off"),
+		"--soft-delete.period=" + choose(softDelete, p.period().String(), "off"),
 	}
 }
 

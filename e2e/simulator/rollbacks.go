@@ -64,7 +64,7 @@ func (s *sim) restoreBackup(rng *rand.Rand) {
 		for key, c := range old.keys {
 			for _, v := range c {
 				deleted := !slices.ContainsFunc(b.keys[key], func(kept version) bool { return kept.serial == v.serial })
-				b.mayBeLost[v.serial] = b.mayBeLost[v.serial] || deleted && (!s.plan.has(softDelete) || s.historyWasCut.Load())
+				b.mayBeLost[v.serial] = b.mayBeLost[v.serial] || deleted && (!s.plan.has(softDelete) || s.plan.has(shortPeriod) || s.historyWasCut.Load())
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func (a *archive) fits(st *site) bool {
 func (a *archive) putBack(st *site) {
 	defer st.stop()()
 	for d, files := range a.disks {
-		d.machine.change(d, func() { d.files = files.Clone() })
+		d.putBack(files)
 	}
 }
 
@@ -126,6 +126,6 @@ func (s *sim) rollBackNode(rng *rand.Rand) {
 	defer m.hold()()
 	m.kill()
 	for _, d := range where(m.allDisks(), func(d *disk) bool { return s.images[d] != nil }) {
-		m.change(d, func() { d.files = s.images[d].Clone() })
+		d.putBack(s.images[d])
 	}
 }

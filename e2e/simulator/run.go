@@ -37,13 +37,15 @@ type sim struct {
 
 	// What has happened since the last audit.
 	excused          excuses
+	badSectors       []badSector
 	dataWasDestroyed bool
 	changesWereLost  bool
 	diskWasFull      atomic.Bool
 	spaceRanOut      atomic.Bool // writes may have lacked space, which cuts the history
 
 	historyWasCut atomic.Bool // since the last backup
-	coded         atomic.Bool // the store may have an erasure-coded pool
+	fragile       atomic.Bool // one full disk may stop writes: there may be a coded pool, or two replicas
+	movesPaused   atomic.Bool // by a chore
 	stormy        atomic.Bool
 	calm          atomic.Pointer[time.Time] // when the last storm has ended
 }
@@ -94,7 +96,7 @@ func (s *sim) startSites() {
 	s.must(err, "starting the webhook")
 	go func() { s.must(http.Serve(l, s.receiver), "the webhook") }()
 
-	s.coded.Store(s.plan.code != "off")
+	s.fragile.Store(s.plan.code != "off")
 	s.home = s.newSite("n", s.plan.layout, "MINIKV_FSYNC="+s.plan.fsync, "MINIKV_FSYNC_INTERVAL="+fsyncInterval.String(),
 		fmt.Sprintf(`MINIKV_NOTIFY_TARGETS=[{name: hook, type: webhook, url: "http://%s/"}]`, l.Addr()))
 	if s.plan.has(replication) || s.plan.has(standby) {
@@ -177,8 +179,8 @@ func (b *bucket) create() {
 
 func (b *bucket) setVersioning(mode versioning) {
 	b.logf(b.name, "versioning is %s", mode)
-	b.at.mustSend(document(b.name+"?versioning", "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", mode))
-	b.mode = mode
+	b.at.mustSend(b.versioningRequest(mode))
+	b.mode, b.modeInDoubt = mode, false
 }
 
 // prepareDisasters keeps copies of the present, to which later faults can go back.
@@ -198,21 +200,16 @@ func (s *sim) prepareDisasters() {
 			continue
 		}
 		for _, d := range where(s.inUse, func(d *disk) bool { return d.machine == m }) {
-			s.images[d] = d.contents().CrashClone(vfs.Survival{Percent: 100})
+			s.images[d] = d.image()
 		}
 	}
 }
 
 // storm lets the clients work under faults, and audits the result.
 func (s *sim) storm() {
-	for _, b := range s.buckets {
-		if b.name == "versioned" && !b.mirrored && s.rng.IntN(3) == 0 {
-			b.setVersioning(pick(s.rng, []versioning{enabled, suspended}))
-		}
-	}
 	x := &storm{sim: s, rng: s.newRand()}
 	if s.claim().Disks > 0 && s.rng.IntN(3) > 0 {
-		x.victim, s.dataWasDestroyed = pick(s.rng, s.inUse), true
+		x.victim, s.dataWasDestroyed = pick(s.rng, append(s.inUse[:1:1], pick(s.rng, s.inUse))), true // the first often wins ties
 	}
 	s.logf("storm", "begins, with the victim %v", x.victim)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(20+s.rng.IntN(50))*time.Second)

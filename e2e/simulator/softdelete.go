@@ -15,6 +15,7 @@ import (
 type moment struct {
 	name     string // of a snapshot, or a time as an alias has it
 	snapshot bool
+	noted    time.Time
 	keys     state
 	unknown  []string // the keys that were in doubt
 }
@@ -37,7 +38,7 @@ const momentsMax = 4
 func restorable(b *bucket) bool { return keepsPast(b) && !b.limited && !b.lockable }
 
 func (b *bucket) present(name string) moment {
-	return moment{name: name, keys: maps.Clone(b.keys), unknown: keysOf(b.doubts)}
+	return moment{name: name, noted: time.Now(), keys: maps.Clone(b.keys), unknown: keysOf(b.doubts)}
 }
 
 // now returns a whole second that lies clear of the client's writes.
@@ -109,6 +110,8 @@ func (b *bucket) checkAlias(m moment, key string) error {
 		return fmt.Errorf("GET %s gets %s", target, r)
 	case r.code == "NoSuchBucket" && !m.snapshot && b.spaceRanOut.Load():
 		b.count("outcome: a full disk has cut the history")
+	case r.code == "NoSuchBucket" && b.expired(m):
+		b.count("outcome: the period of soft delete has ended")
 	case !r.ok() && r.code != "NoSuchKey" || r.serial() != m.keys[key].current():
 		b.failf("GET %s gets %s with #%d, but the key had %v", target, r, r.serial(), m.keys[key])
 	case r.ok():
@@ -117,8 +120,19 @@ func (b *bucket) checkAlias(m moment, key string) error {
 	return nil
 }
 
-// auditPast reads every key as of every moment.
+// expired reports whether the history may no longer reach back to a moment.
+func (b *bucket) expired(m moment) bool {
+	return !m.snapshot && time.Since(m.noted)+2*time.Second >= b.plan.period()
+}
+
+// auditPast reads every key as of every moment. Jumps of clocks shift the times of changes, so there
+// are no such moments then. But a clock that was far off must not hide a new one (I15).
 func (b *bucket) auditPast() {
+	if keepsPast(b) && b.clocksJump() && slices.Equal(b.plan.jumps, []time.Duration{farJump}) {
+		b.put()
+		m := b.now()
+		b.eventually(time.Minute, func() error { return b.checkAlias(m, b.target()) })
+	}
 	for _, m := range b.past.moments {
 		for _, key := range keysOf(m.keys, b.keys) {
 			b.eventually(time.Minute, func() error { return b.checkAlias(m, key) })
@@ -232,7 +246,9 @@ func (b *bucket) checkRestored(key string, shown, had chain) {
 		b.failf("after a restore to %v, %s has %v; it had %v", had, key, shown, b.keys[key])
 	}
 	for _, v := range slices.Concat(had, b.keys[key]) {
-		if v.id != nullID && v.serial != 0 && !slices.ContainsFunc(shown, func(s version) bool { return s.serial == v.serial }) {
+		// A write may replace the null version, unless that was noncurrent at both times.
+		spared := v.id != nullID || slices.Index(had, v) > 0 && slices.Index(b.keys[key], v) > 0
+		if spared && v.serial != 0 && !slices.ContainsFunc(shown, func(s version) bool { return s.serial == v.serial }) {
 			b.failf("after a restore to %v, %s has %v and lacks %v; it had %v", had, key, shown, v, b.keys[key])
 		}
 	}

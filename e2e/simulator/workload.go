@@ -42,7 +42,8 @@ type bucket struct {
 	leftovers []versionOf          // locked versions that a rejoin has left at the standby
 	// paused says that the outcome of an operation on the whole bucket is unknown. The client then
 	// waits for the audit.
-	paused bool
+	paused      bool
+	modeInDoubt bool // the audit must set the versioning state again
 }
 
 // operation is something that the client of a bucket does.
@@ -71,6 +72,7 @@ var operations = []operation{
 	{"tag", 8, nil, (*bucket).tag},
 	{"multipart upload", 6, uses(multipart), (*bucket).upload},
 	{"delete version", 25, hasVersions, (*bucket).deleteVersion},
+	{"change versioning", 4, func(b *bucket) bool { return b.name == "versioned" && !b.mirrored }, (*bucket).changeVersioning},
 	{"legal hold", 10, func(b *bucket) bool { return b.lockable }, (*bucket).toggleHold},
 	{"expiring put", 6, func(b *bucket) bool { return b.expires }, (*bucket).putExpiring},
 	{"read the feed", 5, func(b *bucket) bool { return b.watched }, func(b *bucket) { _ = b.readFeed() }},
@@ -310,6 +312,21 @@ func (b *bucket) tag() {
 	v.tag = fmt.Sprint("t", b.rng.Uint32())
 	b.write(document(b.name+"/"+key+"?tagging", "<Tagging><TagSet><Tag><Key>k</Key><Value>%s</Value></Tag></TagSet></Tagging>", v.tag),
 		effect{key, b.keys[key].with(0, v), []change{{kind: "put-tags"}}})
+}
+
+// changeVersioning enables or suspends versioning, unless a write may still arrive.
+func (b *bucket) changeVersioning() {
+	if len(b.doubts) > 0 {
+		return
+	}
+	b.mode = pick(b.rng, []versioning{enabled, enabled, suspended})
+	b.logf(b.name, "versioning is %s", b.mode)
+	b.modeInDoubt = !b.stepDone("changing the versioning", b.at.send(b.versioningRequest(b.mode)))
+	b.paused = b.modeInDoubt
+}
+
+func (b *bucket) versioningRequest(mode versioning) request {
+	return document(b.name+"?versioning", "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", mode)
 }
 
 func (b *bucket) toggleHold() {

@@ -1,0 +1,116 @@
+package simulator
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"minikv/internal/ops"
+	"minikv/internal/vfs"
+)
+
+const sectorBytes = 512
+
+// fileKinds divide the files of a disk, so that the small ones are damaged as often as the large.
+var fileKinds = []string{".wal", "/log/", ".sst", "/snapshots/", "/coordinator/", ".seg", "/volume-", "/"}
+
+// pickFile chooses a kind of file, and often its newest. It returns "" for an empty disk.
+func pickFile(rng *rand.Rand, d *disk) string {
+	d.machine.site.disksDisturbed.Store(true)
+	byKind := map[string][]string{}
+	for _, name := range regularFiles(d.contents(), d.path) {
+		kind := fileKinds[slices.IndexFunc(fileKinds, func(part string) bool { return strings.Contains(name, part) })]
+		byKind[kind] = append(byKind[kind], name)
+	}
+	if len(byKind) == 0 {
+		return ""
+	}
+	kind := pick(rng, keysOf(byKind))
+	names := slices.Sorted(slices.Values(byKind[kind]))
+	if strings.HasPrefix(kind, ".") && rng.IntN(2) == 0 { // these have numbers as names
+		return names[len(names)-1]
+	}
+	return pick(rng, names)
+}
+
+func (s *sim) deleteFile(rng *rand.Rand, d *disk) {
+	if name := pickFile(rng, d); name != "" {
+		s.logf("fault", "%s:%s is deleted: %v", d.machine.name, name, d.contents().Remove(name))
+	}
+}
+
+// badSector is damage that was done to a file.
+type badSector struct {
+	disk     *disk
+	file     string
+	at, size int // of the sector, and of the file
+	content  []byte
+}
+
+// damage zeroes a sector of a file that is not all zeros, or flips a bit in it.
+func (s *sim) damage(rng *rand.Rand, d *disk) {
+	bad := badSector{disk: d, file: pickFile(rng, d)}
+	how, err := bad.inflict(rng)
+	s.logf("fault", "%s:%s: %s %v", d.machine.name, bad.file, how, err)
+	if err == nil && bad.content != nil {
+		s.badSectors = append(s.badSectors, bad)
+	}
+}
+
+func (b *badSector) inflict(rng *rand.Rand) (how string, err error) {
+	fs := b.disk.contents()
+	data, err := vfs.ReadFile(fs, b.file, diskBytes)
+	if err != nil {
+		return "", err
+	}
+	var used []int
+	for at := 0; at < len(data); at += sectorBytes {
+		if slices.ContainsFunc(data[at:min(len(data), at+sectorBytes)], func(b byte) bool { return b != 0 }) {
+			used = append(used, at)
+		}
+	}
+	if len(used) == 0 {
+		return "it has only zeros", nil
+	}
+	b.at, b.size = pick(rng, used), len(data)
+	b.content = slices.Clone(data[b.at:min(len(data), b.at+sectorBytes)])
+	if how = "is zeroed"; rng.IntN(2) == 0 {
+		clear(b.content)
+	} else {
+		how = "has a flipped bit"
+		b.content[rng.IntN(len(b.content))] ^= 1 << rng.IntN(8)
+	}
+	f, err := vfs.OpenFile(fs, b.file, os.O_RDWR, 0)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	if _, err = f.WriteAt(b.content, int64(b.at)); err == nil {
+		err = f.Sync()
+	}
+	return fmt.Sprintf("the sector at %d of %d %s", b.at, used[len(used)-1], how), err
+}
+
+// auditDamage checks, without asking the store, that a sound verify has left no damage in the
+// tables of the metadata (I31). Other files have parts that nothing will read again.
+func (s *sim) auditDamage(disks []ops.Disk) {
+	const footerMax = 64 // a part of it has no checksum
+	for _, b := range s.badSectors {
+		current := slices.ContainsFunc(disks, func(d ops.Disk) bool { return d.Metadata && s.diskOf(d) == b.disk })
+		if !current || !strings.HasSuffix(b.file, ".sst") || !strings.Contains(b.file, "/coordinator/") || b.at+sectorBytes > b.size-footerMax {
+			continue
+		}
+		s.count("checked: repairs of tables")
+		s.eventually(10*time.Second, func() error { // an obsolete table is deleted soon
+			if data, _ := vfs.ReadFile(b.disk.contents(), b.file, diskBytes); len(data) == b.size && bytes.HasPrefix(data[b.at:], b.content) {
+				return fmt.Errorf("verify --deep is sound, but %s:%s is still damaged at %d", b.disk.machine.name, b.file, b.at)
+			}
+			return nil
+		})
+	}
+	s.badSectors = nil
+}
