@@ -276,13 +276,16 @@ func (s *sim) auditReports() {
 		st.disksDisturbed.Store(false)
 	}
 	disks := ask(s.home, ops.DiskList, nil).Disks
-	s.auditDamage(disks)
-	s.inUse = nil
+	s.inUse, s.withMetadata = nil, nil
 	for _, d := range disks {
 		if d.Number != 0 && d.Health == ops.DiskUp {
 			s.inUse = append(s.inUse, s.diskOf(d))
 		}
+		if d.Metadata {
+			s.withMetadata = append(s.withMetadata, s.diskOf(d))
+		}
 	}
+	s.auditDamage()
 	maps.DeleteFunc(s.images, func(d *disk, _ *vfs.Mem) bool { return !slices.Contains(s.inUse, d) })
 }
 

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"minikv/internal/ops"
 	"minikv/internal/vfs"
 )
 
@@ -97,10 +96,10 @@ func (b *badSector) inflict(rng *rand.Rand) (how string, err error) {
 
 // auditDamage checks, without asking the store, that a sound verify has left no damage in the
 // tables of the metadata (I31). Other files have parts that nothing will read again.
-func (s *sim) auditDamage(disks []ops.Disk) {
+func (s *sim) auditDamage() {
 	const footerMax = 64 // a part of it has no checksum
 	for _, b := range s.badSectors {
-		current := slices.ContainsFunc(disks, func(d ops.Disk) bool { return d.Metadata && s.diskOf(d) == b.disk })
+		current := slices.Contains(s.withMetadata, b.disk)
 		if !current || !strings.HasSuffix(b.file, ".sst") || !strings.Contains(b.file, "/coordinator/") || b.at+sectorBytes > b.size-footerMax {
 			continue
 		}

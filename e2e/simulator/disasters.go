@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"minikv/internal/ops"
+	"minikv/internal/vfs"
 )
 
 // disaster hits a healthy store without clients, so that its effect is known exactly.
@@ -89,6 +90,7 @@ func (s *sim) damageClaimedDisks(rng *rand.Rand) {
 // damageOnlyDisk may cost data. The store must say so.
 func (s *sim) damageOnlyDisk(rng *rand.Rand) {
 	s.excused.data, s.excused.onlyCopy, s.backup = true, true, nil
+	s.ringKey, _ = vfs.ReadFile(s.inUse[0].contents(), ringKeyFile, sectorBytes) // a new store has none yet
 	s.destroy(rng, func() { s.damage(rng, s.inUse[0]) })
 }
 
@@ -130,7 +132,7 @@ func (s *sim) mislayDisks(rng *rand.Rand) {
 	m := pick(rng, s.inUse).machine
 	own := where(s.inUse, func(d *disk) bool { return d.machine == m })
 	absent := pickSome(rng, own, rng.IntN(len(own)))
-	if copies := where(own, (*disk).hasMetadata); rng.IntN(2) == 0 && len(copies) < len(own) {
+	if copies := where(s.withMetadata, func(d *disk) bool { return d.machine == m }); rng.IntN(2) == 0 && len(copies) < len(own) {
 		absent = copies
 	}
 	s.logf("fault", "%v are absent", absent)

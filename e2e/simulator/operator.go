@@ -93,6 +93,12 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 		return strings.Contains(p.Message, "--from-coordinator") && st.recoverFromSurvivor()
 	case ops.ProblemShardsUnreadable.Code, ops.ProblemPoolUnreadable.Code:
 		return strings.Contains(p.Message, "--lost-volumes") && st.giveUpVolumes(a)
+	case ops.ProblemKeyringLocked.Code:
+		return st.all()[0].putBackRingKey()
+	case ops.ProblemReplicationIncomplete.Code:
+		for _, b := range where(st.buckets, func(b *bucket) bool { return b.mirrored && b.lockable && !st.stormy.Load() }) {
+			b.unlockReplicas()
+		}
 	case ops.ProblemPairStuck.Code:
 		for _, b := range where(st.buckets, func(b *bucket) bool { return b.paired }) {
 			st.mendPair(b)
@@ -188,7 +194,23 @@ func (m *machine) attend() {
 		defer m.stop()()
 		m.offline(nil, append(strings.Fields(advice[1]), "--yes")...)
 		m.excused.restored = true
+	} else if strings.Contains(refusal, ringKeyFile) {
+		m.putBackRingKey()
 	}
+}
+
+const ringKeyFile = "/d1/ring.key"
+
+// putBackRingKey is for a store with one disk, whose key file is damaged. The manual says to keep a
+// copy of it.
+func (m *machine) putBackRingKey() bool {
+	if !m.excused.onlyCopy || m.site.stormy.Load() {
+		return false
+	}
+	m.logf("operator", "putting back %s", ringKeyFile)
+	defer m.stop()()
+	m.must(vfs.AtomicWriteFile(m.offlineFiles(), ringKeyFile, m.ringKey, 0o600), "putting back the key file")
+	return true
 }
 
 // takeRefusal returns why the node has refused to start since the last call, if it has.
@@ -265,12 +287,11 @@ func (m *machine) restoreMetadata(backup []byte, flags ...string) {
 	m.must(m.offline(backup, append([]string{"restore", "-", "--data", path}, flags...)...).failure(), "the restore of a backup")
 }
 
-// metadataDisk returns a disk that has the directory of the coordinator.
+// metadataDisk returns a disk that has the directory of the coordinator, with the current copy.
 func (m *machine) metadataDisk() *disk {
-	for _, d := range m.allDisks() {
-		if d.hasMetadata() && !d.dead.Load() && (slices.Contains(m.inUse, d) || m.wiped) {
-			return d
-		}
+	all := where(m.allDisks(), func(d *disk) bool { return d.hasMetadata() && !d.dead.Load() })
+	if all = append(where(all, func(d *disk) bool { return slices.Contains(m.withMetadata, d) }), all...); len(all) > 0 {
+		return all[0]
 	}
 	m.failf("no disk of %s has a coordinator", m.name)
 	return nil

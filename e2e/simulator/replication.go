@@ -128,6 +128,23 @@ func (b *bucket) auditRemote() {
 	b.add("checked: replicated keys", len(shown))
 }
 
+// unlockReplicas deletes the locked replicas of versions that the client has deleted. Replication
+// never bypasses a lock, and parks such changes.
+func (b *bucket) unlockReplicas() {
+	remote := &bucket{sim: b.sim, model: b.model, name: b.name, at: b.away, lockable: true}
+	here, _ := b.observe(b.at)
+	there, _ := remote.observe(b.away)
+	for key, c := range there {
+		for _, v := range c {
+			if v.locked() && !slices.ContainsFunc(here[key], func(own version) bool { return own.serial == v.serial }) {
+				b.count("outcome: a locked replica outlives its source")
+				remote.remove(key, v)
+			}
+		}
+	}
+	time.Sleep(20 * time.Second) // for the next retry
+}
+
 // repairStandby sends the data again that the first site has lost as a standby. That cannot replace
 // a locked version, so the client deletes those at the primary.
 func (b *bucket) repairStandby() {

@@ -31,8 +31,10 @@ type sim struct {
 
 	// What the last audit has left for later faults.
 	inUse                []*disk // of the first site
+	withMetadata         []*disk // those of them with a current copy
 	images               map[*disk]*vfs.Mem
 	backup               *backup
+	ringKey              []byte
 	archive, awayArchive *archive
 
 	// What has happened since the last audit.
