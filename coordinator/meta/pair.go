@@ -167,12 +167,16 @@ func (t *txn) meet(b *metapb.BucketRow, w *metapb.WorkerRow, op *metapb.SetPair)
 		w.Replication.Held, changed = pairing.Follow(p, w.Replication.Held, op.Peer, op.Position)
 	}
 	b.Pair = pairing.Meet(p, op.Peer, w)
-	awaited := len(b.Pair.Walking) > 0 && !bytes.Equal(b.Pair.Walking, p.Walking)
-	// Of the writes that a rejoin has saved, those with a lock or SSE-C are still here, and only here.
-	// The worker is new since that rejoin, so it has not looked for them unless it has walked.
-	failsBack := t.m.cluster.Level >= object.LevelTimelines && p.State.Role == pairing.Standby && pairing.Sends(b.Pair.State) &&
-		p.SavedIn != "" && w.Replication.Walk == nil
-	if awaited || failsBack {
+	walk := len(b.Pair.Walking) > 0 && !bytes.Equal(b.Pair.Walking, p.Walking)
+	// The walk that completes a standby leaves the locked versions that only the standby has, and
+	// after a rejoin those with SSE-C. The bucket sends them when it next becomes the primary.
+	if r := w.Replication; t.m.cluster.Level >= object.LevelTimelines && p.State.Role == pairing.Standby {
+		if len(p.State.Behind) > 0 && r.Walk != nil && !object.Walking(w) {
+			r.Walk, changed = nil, true
+		}
+		walk = walk || pairing.Sends(b.Pair.State) && r.Walk == nil && (b.ObjectLock || p.SavedIn != "")
+	}
+	if walk {
 		t.startWalk(w, true, true)
 		changed = true
 	}

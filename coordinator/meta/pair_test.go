@@ -342,21 +342,29 @@ func TestRejoinSavesVersions(t *testing.T) {
 	require.Positive(t, bytes.Compare(a.put(a.ref(), "new", 3).Version, b.get(b.ref(), "new").Version))
 }
 
-// TestFailbackSendsWhatARejoinHasLeft (I19): locked versions stay in a bucket that rejoins, so the
-// other site lacks them when the bucket becomes the primary again.
-func TestFailbackSendsWhatARejoinHasLeft(t *testing.T) {
-	a, b := newSites(t)
-	b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
-	a.meet()
-	rejoin := a.set(metapb.PairAction_PAIR_REJOIN)
-	rejoin.GetSetPair().SavedIn = "saved"
-	a.do(rejoin)
-	b.settle()
-	for _, first := range []bool{true, false} {
-		b.switchOver()
-		require.Equal(t, pairing.Primary, a.role())
-		require.Equal(t, first, object.Walking(a.worker()))
-		a.switchOver()
+// TestASwitchSendsWhatOnlyTheStandbyHad (I19): the walk that completes a standby leaves its locked
+// versions and those with SSE-C, so the other site lacks them when it becomes the primary.
+func TestASwitchSendsWhatOnlyTheStandbyHad(t *testing.T) {
+	for _, x := range []struct {
+		savedIn     string
+		lock, walks bool
+	}{{"", false, false}, {"saved", false, true}, {"", true, true}} {
+		a, b := newSites(t)
+		if x.lock {
+			a.do(&metapb.Command{Op: &metapb.Command_SetBucketLock{SetBucketLock: &metapb.SetBucketLock{Bucket: a.ref()}}})
+		}
+		b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
+		a.meet()
+		rejoin := a.set(metapb.PairAction_PAIR_REJOIN)
+		rejoin.GetSetPair().SavedIn = x.savedIn
+		a.do(rejoin)
+		b.settle()
+		for _, first := range []bool{true, false} {
+			b.switchOver()
+			require.Equal(t, pairing.Primary, a.role())
+			require.Equal(t, first && x.walks, object.Walking(a.worker()), "%+v", x)
+			a.switchOver()
+		}
 	}
 }
 

@@ -1,11 +1,13 @@
 package simulator
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -65,6 +67,7 @@ type process struct {
 
 	io      sync.RWMutex // shared by file operations, so that all disks are copied at one moment
 	dead    atomic.Bool
+	exited  atomic.Bool // by fatal
 	serving atomic.Bool
 }
 
@@ -139,6 +142,11 @@ func (p *process) adjustGateway(o *gateway.Options) {
 func (p *process) run(ctx context.Context, opt node.Options) {
 	m := p.machine
 	defer m.end(p, nil)
+	defer func() {
+		if p.exited.Load() {
+			_ = recover() // Pebble's Close panics if fatal has ended a goroutine that was reading
+		}
+	}()
 	n, err := node.Open(ctx, opt)
 	if err != nil {
 		m.mu.Lock()
@@ -162,8 +170,12 @@ func (p *process) run(ctx context.Context, opt node.Options) {
 }
 
 // fatal ends the process. As in the binary it does not return, since Raft and Pebble would panic.
+// Only the goroutine that rotates the Raft log goes on, because it must release its mutex.
 func (p *process) fatal(err error) {
-	defer runtime.Goexit()
+	if !bytes.Contains(debug.Stack(), []byte("raft-wal.(*WAL).runRotate")) {
+		defer runtime.Goexit()
+	}
+	p.exited.Store(true)
 	m := p.machine
 	if p.dead.Load() {
 		return

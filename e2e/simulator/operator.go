@@ -100,11 +100,12 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 			b.unlockReplicas()
 		}
 	case ops.ProblemPairStuck.Code:
-		for _, b := range where(st.buckets, func(b *bucket) bool { return b.paired }) {
-			st.mendPair(b)
-		}
+		st.mendPair(st.pairedBucket())
 		return true
 	case ops.ProblemDeliveryFailing.Code:
+		if strings.Contains(p.Message, "rejoin there") {
+			st.otherSite(st).mendPair(st.pairedBucket())
+		}
 		if paused := pausedAdvice.FindStringSubmatch(p.Message); paused != nil {
 			p.Remedy = "minikv replicate resume " + paused[1]
 		}

@@ -25,6 +25,11 @@ func (s *sim) otherSite(st *site) *site {
 	return s.home
 }
 
+// pairedBucket is for plans with a standby.
+func (s *sim) pairedBucket() *bucket {
+	return where(s.buckets, func(b *bucket) bool { return b.paired })[0]
+}
+
 // replicationAt returns the state of the bucket's only remote.
 func (b *bucket) replicationAt(st *site) ops.Replication {
 	all := ask(st, ops.ReplicateStatus, &ops.ReplicationScope{Bucket: b.name}).Replications
@@ -71,7 +76,7 @@ func (b *bucket) roleAt(st *site) string {
 
 // failOver cuts the sites apart, and promotes the standby while the primary still takes writes.
 func (s *sim) failOver(*rand.Rand) {
-	b := where(s.buckets, func(b *bucket) bool { return b.paired })[0]
+	b := s.pairedBucket()
 	defer s.cutTargets()()
 	arrived, first := maps.Clone(b.keys), len(b.contents)+1
 	b.burst()
@@ -167,6 +172,16 @@ func (b *bucket) repairStandby() {
 		b.set(lost.key, b.keys[lost.key].without(lost.id))
 	}
 	resync()
+	if _, unreadable = b.observe(b.home); len(unreadable) == 0 {
+		return
+	}
+	// Only the standby has these, and only as the primary can it delete them.
+	b.auditRemote()
+	b.failBack()
+	for _, lost := range unreadable {
+		b.remove(lost.key, lost.version)
+		b.set(lost.key, b.keys[lost.key].without(lost.id))
+	}
 }
 
 // withoutLeftovers leaves out the locked versions that only the standby has. A rejoin cannot remove
@@ -189,14 +204,19 @@ func (b *bucket) withoutLeftovers(key string, atStandby chain) chain {
 // standby, it makes that the primary, and checks that the other site then gets them.
 func (b *bucket) auditPair() {
 	for b.auditRemote(); b.at != b.home || len(b.leftovers) > 0; b.auditRemote() {
-		b.at.mustRun("replicate", "switch", b.name)
-		b.findPrimary()
-		shown, _ := b.observe(b.at)
-		for _, left := range b.leftovers {
-			b.set(left.key, shown[left.key])
-		}
-		b.leftovers = nil
+		b.failBack()
 	}
+}
+
+// failBack lets the sites change roles. What only the standby had is then part of the bucket.
+func (b *bucket) failBack() {
+	b.at.mustRun("replicate", "switch", b.name)
+	b.findPrimary()
+	shown, _ := b.observe(b.at)
+	for _, left := range b.leftovers {
+		b.set(left.key, shown[left.key])
+	}
+	b.leftovers = nil
 }
 
 // auditSavedWrites checks that a rejoin has saved the writes that a failover has left behind (I19).
