@@ -345,27 +345,27 @@ func TestRejoinSavesVersions(t *testing.T) {
 // TestASwitchSendsWhatOnlyTheStandbyHad (I19): the walk that completes a standby leaves its locked
 // versions and those with SSE-C, so the other site lacks them when it becomes the primary.
 func TestASwitchSendsWhatOnlyTheStandbyHad(t *testing.T) {
-	for _, x := range []struct {
-		savedIn     string
-		lock, walks bool
-	}{{"", false, false}, {"saved", false, true}, {"", true, true}} {
-		a, b := newSites(t)
-		if x.lock {
-			a.do(&metapb.Command{Op: &metapb.Command_SetBucketLock{SetBucketLock: &metapb.SetBucketLock{Bucket: a.ref()}}})
-		}
-		b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
-		a.meet()
-		rejoin := a.set(metapb.PairAction_PAIR_REJOIN)
-		rejoin.GetSetPair().SavedIn = x.savedIn
-		a.do(rejoin)
-		b.settle()
+	a, b := newSites(t)
+	requireOneWalk := func() {
 		for _, first := range []bool{true, false} {
 			b.switchOver()
 			require.Equal(t, pairing.Primary, a.role())
-			require.Equal(t, first && x.walks, object.Walking(a.worker()), "%+v", x)
+			require.Equal(t, first, object.Walking(a.worker()))
 			a.switchOver()
 		}
 	}
+	b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
+	a.meet()
+	a.do(a.set(metapb.PairAction_PAIR_REJOIN))
+	b.settle()
+	requireOneWalk()
+
+	rolledBack := a.set(metapb.PairAction_PAIR_MEET)
+	rolledBack.GetSetPair().Position = &metapb.PeerPosition{RolledBack: true}
+	a.do(rolledBack)
+	require.NotEmpty(t, a.pair().Behind)
+	b.settle()
+	requireOneWalk()
 }
 
 func TestRestoredSitesDoNotGoOn(t *testing.T) {

@@ -190,7 +190,7 @@ func (m *machine) attend() {
 		m.mu.Lock()
 		m.onceFlags = []string{"--disks.lost", advice[1]}
 		m.mu.Unlock()
-	} else if advice := salvageAdvice.FindStringSubmatch(refusal); advice != nil {
+	} else if advice := salvageAdvice.FindStringSubmatch(refusal); advice != nil && m.excused.onlyCopy {
 		m.acceptLoss("restore --from-coordinator")
 		defer m.stop()()
 		m.offline(nil, append(strings.Fields(advice[1]), "--yes")...)
