@@ -14,7 +14,7 @@ export GOFLAGS ?= -trimpath
 export CGO_ENABLED := 0
 # The tiers of tests are selected by build tags; see docs/testing.md. The first tier is every package
 # with untagged tests, except the tools, which `make check` tests. The slowest start first.
-LONGEST   = ./e2e/s3api ./e2e/iam ./e2e/nodes ./e2e/sim
+LONGEST   = ./e2e/s3api ./e2e/iam ./e2e/nodes ./e2e/simulator ./e2e/sim
 PACKAGES  = $(LONGEST) $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKGS) | \
 	sed 's,^minikv,.,' | grep -v /internal/tools/ | grep -vxF $(addprefix -e ,$(LONGEST)))
 E2E_PACKAGES = $$(grep -rlx --include='*_test.go' --exclude-dir=node_modules '//go:build e2e' . | sed 's,/[^/]*$$,,' | sort -u)
@@ -109,9 +109,9 @@ bin/testreport: $(wildcard internal/tools/testreport/*.go)
 # The first time it compiles everything once more, which takes longer than the tests. Random cases are a fifth
 # of those of `make test`: a race shows by how things meet, not by which bytes they carry. RACE= tries all.
 # The short run also leaves out slow packages whose code is sequential, or runs in e2e/s3api too,
-# and the clusters of e2e/nodes, which take three minutes.
+# and the clusters of e2e/nodes and e2e/simulator, which take minutes.
 RACE ?= -short
-RACE_SKIP = $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/nodes ./e2e/docs ./e2e/arch ./cmd/internal/reference,none)
+RACE_SKIP = $(if $(RACE),./coordinator/meta ./e2e/iam ./e2e/nodes ./e2e/simulator ./e2e/docs ./e2e/arch ./cmd/internal/reference,none)
 race: binary ## the packages under the race detector; needs a C compiler
 	@$(TESTENV) CGO_ENABLED=1 GOGC=400 $(GO) test -race $(RACE) -vet=off -timeout 40m \
 		$$(printf '%s\n' $(PACKAGES) | grep -vxF $(addprefix -e ,$(RACE_SKIP)))

@@ -43,6 +43,9 @@ type result struct {
 }
 
 // TestSimulator runs each seed in a process of its own.
+//
+//ci:part simulator
+//ci:part hangs
 func TestSimulator(t *testing.T) {
 	if seed, err := strconv.ParseUint(os.Getenv(childVariable), 10, 64); err == nil {
 		runChild(t, seed)
