@@ -91,8 +91,10 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 		}
 	case ops.ProblemNoLeader.Code:
 		return strings.Contains(p.Message, "--from-coordinator") && st.recoverFromSurvivor()
-	case ops.ProblemShardsUnreadable.Code, ops.ProblemPoolUnreadable.Code:
-		return strings.Contains(p.Message, "--lost-volumes") && st.giveUpVolumes(a)
+	case ops.ProblemShardsUnreadable.Code, ops.ProblemPoolUnreadable.Code, ops.ProblemPoolDegraded.Code:
+		if strings.Contains(p.Message, "--lost-volumes") {
+			return st.giveUpVolumes(a)
+		}
 	case ops.ProblemKeyringLocked.Code:
 		return st.all()[0].putBackRingKey()
 	case ops.ProblemReplicationIncomplete.Code:
@@ -140,8 +142,10 @@ func (st *site) mendDisk(a *ops.StatusAnswer, p ops.Problem) bool {
 		d = nil // its successor is at that path
 	}
 	if d != nil && !d.dead.Load() && !d.blank() {
-		st.minikv(m.diskAdd(path)...)
-		return true
+		if !strings.Contains(st.minikv(m.diskAdd(path)...).err, "not empty") || !st.dataWasDestroyed {
+			return true
+		}
+		d.dead.Store(true) // the store no longer recognizes it
 	}
 	if d != nil && d.dead.Load() {
 		st.logf("operator", "mounting an empty disk at %s", d)

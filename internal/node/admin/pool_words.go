@@ -89,6 +89,9 @@ func judgePools(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 			r.add(ops.ProblemPoolUnreadable, "%d of %d groups of the pool %v have fewer than %d reachable volumes: their objects cannot be read. "+
 				"Start the volumes that are down; if they are permanently lost, run minikv restore --lost-volumes, and then minikv verify to list the lost objects",
 				h.Unreadable, object.Groups, code, code.Data())
+		case h.Unreadable > 0:
+			r.add(ops.ProblemPoolDegraded, "%d of %d groups of the pool %v have fewer than %d reachable volumes, and cannot be rebuilt. The pool has no objects. "+
+				"Start the volumes that are down; if they are permanently lost, run minikv restore --lost-volumes", h.Unreadable, object.Groups, code, code.Data())
 		case h.Degraded > 0:
 			r.add(ops.ProblemPoolDegraded, "%d of %d groups of the pool %v lack a volume; the pool now %s. %s", h.Degraded, object.Groups, code,
 				toleranceText(min(survivesDamage(a, p.Pool, h.Volumes), layout.HealthOf(l, 0, up, nil).Volumes)), rebuildAdvice(a, l, p.Pool, up))
