@@ -97,6 +97,7 @@ type Mover struct {
 	paused   bool
 	jobs     map[uint32]*job
 	failed   map[uint32]failedMove
+	finished map[uint32]uint64 // by shard, the epoch of its last move that has ended
 	progress Progress
 	rate     rate                  // of copied bytes
 	work     rate                  // of what moveCost describes
@@ -141,6 +142,7 @@ func New(m upkeep.Metadata, v Volumes, cfg Config) *Mover {
 	return &Mover{
 		rebuilds: map[uint32]*pace.Pace{}, loads: loads{}, fresh: map[uint32]bool{}, limit: BytesPerSecondDefault,
 		m: m, v: v, cfg: cfg, pace: pace.New(cfg.Clock, BytesPerSecondDefault), wake: make(chan struct{}, 1), jobs: map[uint32]*job{}, failed: map[uint32]failedMove{},
+		finished: map[uint32]uint64{},
 	}
 }
 
@@ -328,12 +330,16 @@ func (m *Mover) join(ctx context.Context, l *metapb.Layout, move Move) error {
 	return nil
 }
 
-// start runs a job for a shard that moves, unless one runs or it has just failed.
+// start runs a job for a shard that moves, unless one runs or it has just failed. The move may also
+// have ended since the layout was read.
 func (m *Mover) start(ctx context.Context, l *metapb.Layout, row *metapb.ShardRow) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now, failed := m.cfg.Clock.Now(), m.failed[row.Shard]
 	if m.paused || m.jobs[row.Shard] != nil || len(m.jobs) >= m.cfg.MovesMax || now.Before(failed.again) || ctx.Err() != nil {
+		return
+	}
+	if epoch, ok := m.finished[row.Shard]; ok && epoch == row.Epoch {
 		return
 	}
 	j := &job{m: m, row: row, pool: l.Pools[0], volumes: slices.Clone(l.Volumes), epoch: l.GetCluster().GetEpoch(), at: position{began: now}}
@@ -360,6 +366,7 @@ func (m *Mover) ended(ctx context.Context, j *job, err error) {
 	switch {
 	case err == nil:
 		delete(m.failed, j.row.Shard)
+		m.finished[j.row.Shard] = j.row.Epoch
 		m.progress.Moved++
 		m.progress.movedBytes += j.at.bytes
 		m.work.add(now, moveCost)

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
@@ -40,4 +42,37 @@ func TestReplicationSurvivesItsSender(t *testing.T) {
 	maps.Copy(objects, later)
 	delete(objects, "existing000")
 	remote.requireContents(t, bucket, objects)
+}
+
+// A restore can put a delete marker back below the current version. That deletes nothing.
+func TestARestoredNoncurrentDeleteMarkerIsNotReplicated(t *testing.T) {
+	t.Parallel()
+	bucket, key := "bucket", "key"
+	network := new(memnet.Network)
+	client := network.NewHost().Client()
+	source, remote := siteAt(inproc.StartNode(t, network, "source"), client), siteAt(inproc.StartNode(t, network, "remote"), client)
+	for _, s := range []*site{source, remote} {
+		createBucket(t, s.s3, bucket)
+		_, err := s.s3.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
+			Bucket: &bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
+		})
+		require.NoError(t, err)
+	}
+	do(t, source, ops.ReplicateAdd, &ops.ReplicateAddRequest{RemoteAddRequest: *remote.asRemote(bucket)})
+	source.putAll(t, bucket, contents{key: []byte("old")})
+	marker, err := source.s3.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
+	require.NoError(t, err)
+	current := contents{key: []byte("current")}
+	source.putAll(t, bucket, current)
+	do(t, source, ops.SnapshotAdd, &ops.SnapshotRequest{Bucket: bucket, Name: "before"})
+	source.awaitInSync(t, bucket)
+
+	_, err = source.s3.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: &key, VersionId: marker.VersionId})
+	require.NoError(t, err)
+	source.awaitRestore(t, only(t, do(t, source, ops.UndoRestore, &ops.RestoreRequest{Bucket: bucket, To: "before"}).Jobs).ID, "done")
+	versions, err := source.s3.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket})
+	require.NoError(t, err)
+	require.Len(t, versions.DeleteMarkers, 1)
+	source.awaitInSync(t, bucket)
+	remote.requireContents(t, bucket, current)
 }

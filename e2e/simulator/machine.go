@@ -113,8 +113,8 @@ func (m *machine) start() {
 	m.logf(m.name, "starting %s", strings.Join(m.onceFlags, " "))
 	go p.run(ctx, node.Options{
 		Config: cfg, Log: p, FS: p.files, Listen: m.host.Listen, DialNode: m.host.Dial, DialOutside: m.host.Dial,
-		ClockOffset: func() time.Duration { return time.Duration(m.clockAhead.Load()) },
-		Fatal:       p.fatal, AdjustCoordinator: p.adjustCoordinator, AdjustVolume: p.adjustVolume, AdjustGateway: p.adjustGateway,
+		Now:   func() time.Time { return inproc.Now(time.Duration(m.clockAhead.Load())) },
+		Fatal: p.fatal, AdjustCoordinator: p.adjustCoordinator, AdjustVolume: p.adjustVolume, AdjustGateway: p.adjustGateway,
 	})
 }
 

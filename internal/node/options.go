@@ -42,10 +42,11 @@ type Options struct {
 	// Vault and the audit webhook. Host names are resolved by the operating system.
 	DialOutside reach.Dialer
 
-	// ClockOffset returns how far the node's wall clock is ahead of this machine's. It moves the time
-	// of the coordinator, of heartbeats, of signatures and of the moments of soft delete.
-	ClockOffset func() time.Duration
-	Intervals   Intervals
+	// Now reads the node's wall clock, which may be offset from this machine's. It gives the time of
+	// the coordinator, of heartbeats, of signatures and of the moments of soft delete. As with
+	// time.Now, the difference of two results must not change when the clock is set.
+	Now       func() time.Time
+	Intervals Intervals
 
 	// These let a test change what no setting offers, such as the format level of a new store or the
 	// size of segments, just before the role opens.
@@ -75,6 +76,9 @@ func (o *Options) setDefaults() error {
 	if o.Log == nil {
 		o.Log = os.Stderr
 	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
 	if o.Listen == nil {
 		o.Listen = new(net.ListenConfig).Listen
 	}
@@ -91,18 +95,10 @@ func (o *Options) files() vfs.FS {
 	return o.FS
 }
 
-// now reads the node's wall clock.
-func (o *Options) now() time.Time {
-	if o.ClockOffset == nil {
-		return time.Now()
-	}
-	return time.Now().Add(o.ClockOffset())
-}
-
 // nodeClock is the clock of the node's coordinator.
 type nodeClock struct {
 	upkeep.RealClock
 	opt *Options
 }
 
-func (c nodeClock) Now() time.Time { return c.opt.now() }
+func (c nodeClock) Now() time.Time { return c.opt.Now() }

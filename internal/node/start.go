@@ -23,7 +23,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	self.monitor, self.disks, self.now = n.monitor, n.disks, n.opt.now
+	self.monitor, self.disks, self.now = n.monitor, n.disks, n.opt.Now
 	n.accounts = gateway.NewAccounts(n.users, n.cfg.Former.Owners)
 	n.background("reloading", func(ctx context.Context) { n.reloads(ctx, self) })
 	opt := n.gatewayOptions()
@@ -67,7 +67,7 @@ func (n *Node) gatewayOptions() gateway.Options {
 		},
 		Compression: compression,
 		Node:        cmp.Or(c.Node, admin.Alone), ReachAllow: c.ReachAllow, NotifyTargets: c.NotifyTargets, S3URL: c.S3URL,
-		Dial: n.opt.DialOutside, Now: n.opt.now, WorkerInterval: n.opt.Intervals.Workers,
+		Dial: n.opt.DialOutside, Now: n.opt.Now, WorkerInterval: n.opt.Intervals.Workers,
 
 		Log: n.log, Metrics: telemetry.NewRegistry(), Rates: n.rates, Requests: n.monitor.Requests,
 		Audit: n.audit, AuditBucket: c.AuditBucket, LogInterval: c.AccessLogsInterval,

@@ -9,14 +9,17 @@ import (
 
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
+	"minikv/volume/segment"
 )
 
 // TestAFailedOpenLeavesNothingBehind: no file is open and nothing is done any more in a folder that
 // could not be opened; it may be another's by then.
 func TestAFailedOpenLeavesNothingBehind(t *testing.T) {
 	for name, fail := range map[string]func(t *testing.T, mem *vfs.Mem) (vfs.Hooks, Options){
-		"of another program": func(t *testing.T, mem *vfs.Mem) (vfs.Hooks, Options) {
-			must(t, mem.Remove("/v/"+volumeName))
+		"of a newer program": func(t *testing.T, mem *vfs.Mem) (vfs.Hooks, Options) {
+			newer := make([]byte, volumeLen)
+			segment.PutPreambleOf(newer, segment.MagicVolume, 999)
+			must(t, vfs.AtomicWriteFile(mem, "/v/"+volumeName, newer, 0o644))
 			return vfs.Hooks{}, tiny(nil)
 		},
 		"while a segment is made ahead": func(t *testing.T, mem *vfs.Mem) (vfs.Hooks, Options) {

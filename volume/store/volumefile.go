@@ -23,7 +23,7 @@ type identity struct {
 }
 
 // openIdentity reads the volume's file, makes it in a folder without segments, and makes it again,
-// when it is damaged, from what the segments that could be opened say.
+// when it is damaged or missing, from what the segments that could be opened say.
 func (st *Store) openIdentity(files []*segment.File, strays []string) (identity, error) {
 	o, name := &st.o, st.o.FS.PathJoin(st.dir, volumeName)
 	st.format.Store(segment.FormatVersion)
@@ -32,7 +32,7 @@ func (st *Store) openIdentity(files []*segment.File, strays []string) (identity,
 	case vfs.IsNotExist(err) && len(files)+len(strays) == 0:
 		return makeIdentity(o, name)
 	case vfs.IsNotExist(err):
-		return identity{}, errs.E("", errs.Corrupt, "%s holds segments but no file %s", st.dir, volumeName)
+		return rebuildIdentity(o, name, files, errs.E("", errs.Corrupt, "%s holds segments but no file %s", st.dir, volumeName))
 	case err != nil:
 		return identity{}, errs.WrapKind("", errs.Unavailable, err)
 	}
@@ -40,14 +40,19 @@ func (st *Store) openIdentity(files []*segment.File, strays []string) (identity,
 	if err == nil {
 		st.format.Store(uint32(binary.LittleEndian.Uint16(b[8:])))
 	}
-	if !errs.Is(err, errs.Corrupt) {
-		return id, err
+	if errs.Is(err, errs.Corrupt) {
+		return rebuildIdentity(o, name, files, err)
 	}
+	return id, err
+}
+
+// rebuildIdentity writes the volume's file again. It returns damage unless all segments agree.
+func rebuildIdentity(o *Options, name string, files []*segment.File, damage error) (identity, error) {
 	id, agreed := agreedIdentity(files)
 	if !agreed {
-		return identity{}, err
+		return identity{}, damage
 	}
-	o.Logf("%v; rebuilding it from the headers of %d segments", err, len(files))
+	o.Logf("%v; rebuilding it from the headers of %d segments", damage, len(files))
 	return id, writeIdentity(o, name, id, segment.FormatVersion)
 }
 

@@ -16,8 +16,13 @@ func TestDamagedVolumeFileIsMadeAgain(t *testing.T) {
 	id := st.id
 	put(t, st, 1, 3000)
 	must(t, st.Close())
-	for _, off := range []int64{3, 20, 40, 50} {
-		flipAt(t, mem, "/v/"+volumeName, off)
+	const deleted = -1
+	for _, off := range []int64{3, 20, 40, 50, deleted} {
+		if off == deleted {
+			must(t, mem.Remove("/v/"+volumeName))
+		} else {
+			flipAt(t, mem, "/v/"+volumeName, off)
+		}
 		st, err = Open("/v", tiny(mem))
 		must(t, err)
 		if st.id != id || len(st.Damage()) != 0 {

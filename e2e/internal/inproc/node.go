@@ -126,8 +126,8 @@ func (n *Node) Open() error {
 	defer cancel()
 	opt := node.Options{
 		Config: cfg, Log: run, FS: n.FS, Listen: n.Host.Listen, DialNode: n.Host.Dial, DialOutside: n.Host.Dial,
-		ClockOffset: func() time.Duration { return time.Duration(n.ClockOffset.Load()) },
-		Intervals:   node.Intervals{Heartbeat: 100 * time.Millisecond, Workers: 50 * time.Millisecond, Reports: 100 * time.Millisecond},
+		Now:       func() time.Time { return Now(time.Duration(n.ClockOffset.Load())) },
+		Intervals: node.Intervals{Heartbeat: 100 * time.Millisecond, Workers: 50 * time.Millisecond, Reports: 100 * time.Millisecond},
 		AdjustCoordinator: func(c *coordinator.Config) {
 			useLittleMemory(c)
 			c.FoundLevel = n.FoundLevel

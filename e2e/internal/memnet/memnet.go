@@ -175,8 +175,17 @@ type conn struct {
 	local, remote netip.AddrPort
 }
 
-func (c *conn) Read(b []byte) (int, error)  { return c.in.Read(b) }
-func (c *conn) Write(b []byte) (int, error) { return c.out.Write(b) }
+func (c *conn) Read(b []byte) (int, error) { return c.in.Read(b) }
+
+// Write fails if the peer has closed the connection. As in TCP, reads then no longer wait: gRPC
+// retries without a pause until its reader has noticed the end.
+func (c *conn) Write(b []byte) (int, error) {
+	n, err := c.out.Write(b)
+	if errors.Is(err, syscall.EPIPE) {
+		c.in.update(c.in.deliver)
+	}
+	return n, err
+}
 
 func (c *conn) SetDeadline(t time.Time) error {
 	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))

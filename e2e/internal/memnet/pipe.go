@@ -105,6 +105,13 @@ func (p *pipe) take(most int) (n int) {
 	return n
 }
 
+// deliver lets all packets arrive at once.
+func (p *pipe) deliver() {
+	for i := range p.packets {
+		p.packets[i].arrives = time.Time{}
+	}
+}
+
 func (p *pipe) Write(b []byte) (n int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -36,6 +36,9 @@ func (m *mirror) send(ctx context.Context, lane int, c *metapb.ChangeRow) (err e
 		metapb.ChangeKind_CHANGE_COMPLETE, metapb.ChangeKind_CHANGE_RENAME:
 		err = m.sendObject(ctx, lane, c)
 	case metapb.ChangeKind_CHANGE_DELETE, metapb.ChangeKind_CHANGE_DELETE_MARKER, metapb.ChangeKind_CHANGE_RENAME_SOURCE:
+		if c.Kind == metapb.ChangeKind_CHANGE_DELETE_MARKER && !c.Latest { // a restore has put it back below other versions
+			return feed.Ignored
+		}
 		err = m.sendDelete(ctx, c, (*documents.ReplicationRule).Deletes)
 	case metapb.ChangeKind_CHANGE_DELETE_VERSION:
 		err = m.sendDeleteVersion(ctx, c)

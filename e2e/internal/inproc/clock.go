@@ -1,0 +1,30 @@
+package inproc
+
+import (
+	"time"
+	"unsafe"
+)
+
+// timeFields is the layout of time.Time with a monotonic reading. TestNow checks it.
+type timeFields struct {
+	wall      uint64 // hasMonotonic, the seconds since 1885, and 30 bits of nanoseconds
+	monotonic int64
+	location  *time.Location
+}
+
+const hasMonotonic = 1 << 63
+
+// Now returns what time.Now returns on a machine whose clock was set ahead: the wall clock reading
+// has moved, and the monotonic one has not. Time.Add would move both, and under testing/synctest
+// time.Now has no monotonic reading at all.
+func Now(ahead time.Duration) time.Time {
+	now := time.Now()
+	wall, unixNano := now.Add(ahead), now.UnixNano()
+	f := (*timeFields)(unsafe.Pointer(&now))
+	if f.wall&hasMonotonic == 0 {
+		f.monotonic = unixNano
+	}
+	seconds := wall.Unix() - time.Date(1885, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
+	f.wall = hasMonotonic | uint64(seconds)<<30 | uint64(wall.Nanosecond())
+	return now
+}
