@@ -87,6 +87,8 @@ func (c chain) explains(shown chain) bool {
 	})
 }
 
+func (c chain) has(id string) bool { return len(c.without(id)) < len(c) }
+
 func (c chain) without(id string) chain { return where(c, func(v version) bool { return v.id != id }) }
 
 func (c chain) with(i int, v version) chain {

@@ -168,8 +168,10 @@ func (b *bucket) repairStandby() {
 		if !lost.locked() {
 			b.failf("the standby cannot read %s %v after a resync", lost.key, lost.version)
 		}
-		b.remove(lost.key, lost.version)
-		b.set(lost.key, b.keys[lost.key].without(lost.id))
+		if b.keys[lost.key].has(lost.id) {
+			b.remove(lost.key, lost.version)
+			b.set(lost.key, b.keys[lost.key].without(lost.id))
+		}
 	}
 	resync()
 	if _, unreadable = b.observe(b.home); len(unreadable) == 0 {
@@ -188,7 +190,7 @@ func (b *bucket) repairStandby() {
 // them, and replicate verify must name their key (I19).
 func (b *bucket) withoutLeftovers(key string, atStandby chain) chain {
 	return where(atStandby, func(v version) bool {
-		if !v.locked() || slices.ContainsFunc(b.keys[key], func(own version) bool { return own.id == v.id }) {
+		if !v.locked() || b.keys[key].has(v.id) {
 			return true
 		}
 		if report := b.at.minikv("replicate", "verify", b.name); report.code == 0 || !strings.Contains(report.out, key) {
