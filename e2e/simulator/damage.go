@@ -100,7 +100,8 @@ func (s *sim) auditDamage() {
 	const footerMax = 64 // a part of it has no checksum
 	for _, b := range s.badSectors {
 		current := slices.Contains(s.withMetadata, b.disk)
-		if !current || !strings.HasSuffix(b.file, ".sst") || !strings.Contains(b.file, "/coordinator/") || b.at+sectorBytes > b.size-footerMax {
+		inUse := strings.Contains(b.file, "/coordinator/") && !strings.Contains(b.file, ".bad/")
+		if !current || !inUse || !strings.HasSuffix(b.file, ".sst") || b.at+sectorBytes > b.size-footerMax {
 			continue
 		}
 		s.count("checked: repairs of tables")

@@ -118,8 +118,10 @@ func (b *bucket) auditRemote() {
 	})
 	other := b.otherSite(b.at)
 	shown, unreadable := b.observe(other)
-	if len(unreadable) > 0 {
-		b.failf("%s cannot read %v", other.name, unreadable)
+	for _, v := range unreadable {
+		if leftover := b.paired && v.locked() && !b.keys[v.key].has(v.id); !leftover || !b.excused.data {
+			b.failf("%s cannot read %s %v", other.name, v.key, v.version)
+		}
 	}
 	for _, key := range keysOf(shown, b.keys) {
 		want, got := b.keys[key], shown[key]

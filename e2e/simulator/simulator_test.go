@@ -197,6 +197,9 @@ func runChild(t *testing.T, seed uint64) {
 		go synctest.Test(t, simulate)
 	}
 	r := awaitResult(ended, &ticks)
+	if r.Failure != "" {
+		_, _ = os.Stderr.WriteString(allStacks()) // the failure is reported all the same
+	}
 	require.NoError(t, json.NewEncoder(os.Stdout).Encode(r))
 	syscall.Exit(0)
 }
@@ -216,13 +219,15 @@ func awaitResult(ended <-chan result, ticks *atomic.Int64) result {
 		if still < 2 {
 			continue
 		}
-		stacks := make([]byte, 64<<20)
-		stacks = stacks[:runtime.Stack(stacks, true)]
-		if waiting, stuck := stalled(string(stacks)); stuck || still > 300 {
-			_, _ = os.Stderr.Write(stacks) // the failure is reported all the same
+		if waiting, stuck := stalled(allStacks()); stuck || still > 60 {
 			return result{Failure: "simulated time stands still. These goroutines wait for a mutex, or spin:\n" + waiting}
 		}
 	}
+}
+
+func allStacks() string {
+	stacks := make([]byte, 64<<20)
+	return string(stacks[:runtime.Stack(stacks, true)])
 }
 
 // stalled returns the goroutines of the bubble that keep its time from passing, and whether all of
