@@ -174,15 +174,7 @@ var (
 func (m *machine) attend() {
 	all := m.allDisks()
 	if !slices.ContainsFunc(all, func(d *disk) bool { return !d.dead.Load() && !d.blank() }) && slices.ContainsFunc(all, func(d *disk) bool { return d.dead.Load() }) {
-		m.logf("operator", "giving %s new disks", m.name)
-		m.count("recovery: a node with new disks")
-		defer m.hold()()
-		m.kill()
-		m.wiped = true
-		for _, d := range all {
-			m.mountNew(d.path)
-		}
-		m.takeRefusal()
+		m.replaceAllDisks()
 		return
 	}
 	refusal := m.takeRefusal()
@@ -201,7 +193,22 @@ func (m *machine) attend() {
 		m.excused.restored = true
 	} else if strings.Contains(refusal, ringKeyFile) {
 		m.putBackRingKey()
+	} else if strings.Contains(refusal, "start with empty disks only") && m.site.clustered() {
+		m.acceptLoss("a start with empty disks")
+		m.replaceAllDisks()
 	}
+}
+
+func (m *machine) replaceAllDisks() {
+	m.logf("operator", "giving %s new disks", m.name)
+	m.count("recovery: a node with new disks")
+	defer m.hold()()
+	m.kill()
+	m.wiped = true
+	for _, d := range m.allDisks() {
+		m.mountNew(d.path)
+	}
+	m.takeRefusal()
 }
 
 const ringKeyFile = "/d1/ring.key"

@@ -189,6 +189,21 @@ func TestARefusedStartDeclaresNoDiskLost(t *testing.T) {
 	}
 }
 
+// A disk that was removed may still have a record, but a node cannot start from it.
+func TestAStartWithoutAnyDiskInUse(t *testing.T) {
+	fs, paths, _ := stopped(t, 2)
+	opt := testOptions(fs)
+	s, _ := mustStart(t, paths, opt)
+	require.NoError(t, s.Remove(s.InUse()[1].ID))
+	require.NoError(t, s.Close())
+	unmount(t, fs, paths[0])
+	opt.MetadataOptional = true
+	for _, opt.Lost = range [][]string{nil, paths[:1]} {
+		_, _, err := start(paths, opt)
+		require.ErrorContains(t, err, "If they are permanently lost, start with empty disks only")
+	}
+}
+
 func TestTheNumberOfCopiesChanges(t *testing.T) {
 	fs, paths, acked := stopped(t, 6)
 	s, _ := mustStart(t, paths, testOptions(fs))

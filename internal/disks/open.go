@@ -368,11 +368,17 @@ func (s *Set) tooFew(have int, voters []string) error {
 		absent, texts = append(absent, st.ID), append(texts, fmt.Sprintf("disk %s at %s (%v)", st.ID, st.Path, cause))
 	}
 	usable := func(st Status) bool { return st.Current && st.InUse && s.open[st.ID].knows(&st.Entry) }
+	const startEmpty = "If they are permanently lost, start with empty disks only"
 	switch {
+	case len(voters) == 0:
+		return errs.E("", errs.Unavailable, "disks.lost names all disks that were in use. Mount them and start without it. %s", startEmpty)
 	case len(absent) == 0:
 		return errs.E("", errs.StorageFull, "more than half of the disks have no space left for the file %s", RecordName)
 	case s.Record().Metadata && !s.opt.MetadataOptional && !slices.ContainsFunc(s.Status(), usable):
 		return s.errNoCurrentCopy(absent) // disks.lost would not help
+	case len(absent) == len(voters):
+		return errs.E("", errs.Unavailable, "none of the disks that were in use is available. Missing: %s. Mount them and start again. %s",
+			strings.Join(texts, ", "), startEmpty)
 	}
 	return errs.E("", errs.Unavailable, "only %d of %d disks are available, but more than half are needed to be sure that the metadata is current. "+
 		"Missing: %s. %s, start once with --disks.lost %s", have, len(voters), strings.Join(texts, ", "), advice, strings.Join(absent, ","))
