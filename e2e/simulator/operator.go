@@ -95,6 +95,12 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 		if strings.Contains(p.Message, "--lost-volumes") {
 			return st.giveUpVolumes(a)
 		}
+	case ops.ProblemCoordinatorOutdated.Code:
+		st.acceptLoss("an outdated coordinator is removed")
+		m := st.machineOf(strings.Fields(p.Message)[1])
+		defer m.stop()()
+		m.removeMetadata()
+		return true
 	case ops.ProblemKeyringLocked.Code:
 		return st.all()[0].putBackRingKey()
 	case ops.ProblemReplicationIncomplete.Code:

@@ -44,6 +44,9 @@ var (
 		"The leader's disk is full, so writes are refused.", "Free space. If another voter has space, the remedy is `minikv raft transfer`.")
 	ProblemCoordinatorUnreachable = newProblem("coordinator-unreachable", Degraded,
 		"A coordinator does not answer.", "Start its node.")
+	ProblemCoordinatorOutdated = newProblem("coordinator-outdated", Degraded,
+		"A node runs with an old `coordinator` directory, for example from a snapshot of its disks. A newer one has replaced it in the Raft group.",
+		"Stop the node. Put back its current disks, or move `coordinator` aside on each disk. Then start it.")
 	ProblemCoordinatorNotVoter = newProblem("coordinator-not-voter", Degraded,
 		"A coordinator has joined, but does not vote yet.", "It becomes a voter when it has caught up.")
 	ProblemCoordinatorNoContact = newProblem("coordinator-no-contact", Degraded,

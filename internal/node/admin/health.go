@@ -126,6 +126,10 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 	}
 	for _, c := range a.Coordinators {
 		switch {
+		case !c.Up && slices.ContainsFunc(a.Coordinators, func(old ops.StatusCoordinator) bool { return outdates(a, c, old) }):
+		case slices.ContainsFunc(a.Coordinators, func(member ops.StatusCoordinator) bool { return outdates(a, member, c) }):
+			r.add(ops.ProblemCoordinatorOutdated, "coordinator %s runs with an old directory, which a newer one has replaced in the Raft group: "+
+				"stop its node, put back its current disks or move the directory coordinator aside on each disk, and start it", c.Node)
 		case !c.Up:
 			r.add(ops.ProblemCoordinatorUnreachable, "coordinator %s at %s is unreachable%s", c.Node, c.Address, because(c.Cause))
 		case !c.Voter && c.Address == "" && c.AppliedIndex > 0 && a.Leader != "": // it was removed, and its node goes on
@@ -146,6 +150,13 @@ func judgeCoordinators(a *ops.StatusAnswer, r *report) {
 			r.add(ops.ProblemCoordinatorFull, "the disk of coordinator %s is full%s; it will not lead while another voter has free space", c.Node, untilFree(c.SpaceLacking))
 		}
 	}
+}
+
+// outdates reports whether the coordinator old, which has a log but is no member, answers at the
+// address of a member that is down.
+func outdates(a *ops.StatusAnswer, member, old ops.StatusCoordinator) bool {
+	return a.Leader != "" && !member.Up && old.Up && old.Address == "" && old.LastIndex > 0 &&
+		slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == old.Node && n.Address == member.Address })
 }
 
 // removedCoordinatorNote says how a removed coordinator returns. minikv node add brings back only

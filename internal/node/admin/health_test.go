@@ -52,6 +52,18 @@ func TestStatusNamesARemovedCoordinatorThatRuns(t *testing.T) {
 	require.Equal(t, []string{"coordinator n3 is running, but was removed and does not vote: to use it again, run minikv raft add host3:5001"}, a.Notes)
 }
 
+// The disks of n3 were put back from a time before its coordinator replaced itself.
+func TestAnOutdatedCoordinatorIsNamed(t *testing.T) {
+	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Coordinators: []ops.StatusCoordinator{
+		{Node: "n1", Address: "host1:5001", State: "leader", Up: true, Voter: true},
+		{Node: "n3", Incarnation: "new", Address: "host3:5001", State: "down", Voter: true},
+		{Node: "n3", Incarnation: "old", State: "candidate", Up: true, LastIndex: 7},
+	}, Nodes: []ops.StatusNode{{Node: "n3", Address: "host3:5001", Up: true}}}
+	judge(a, &metapb.Layout{})
+	require.Len(t, a.Problems, 1)
+	require.Equal(t, ops.ProblemCoordinatorOutdated.Code, a.Problems[0].Code)
+}
+
 // A group of coordinators elects a leader before there is a cluster.
 func TestHealthBeforeTheClusterIsFounded(t *testing.T) {
 	a := &ops.StatusAnswer{Leader: "n1", Counts: &ops.StatusCounts{}}
