@@ -71,6 +71,20 @@ func TestOneReplacementForTwoLostReplicas(t *testing.T) {
 	})
 }
 
+// Further replicas cannot join while a lost one lacks blobs, so that one must be replaced first.
+func TestMoreReplicasForAShardWithALostOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 3, 5)
+		ids := append(putMany(w, 20), w.put("without 1", 1))
+		w.volumes[1].down = true
+		w.declareLost(1)
+		w.replication(4)
+		require.Empty(t, lead(w, 10*time.Second).Progress().Blocks)
+		require.ElementsMatch(t, []uint32{2, 3, 4, 5}, w.layout().Shards[0].Members)
+		w.whole(ids...)
+	})
+}
+
 // TestALostVolumeReturnsDuringTheRebuild, and repair completes the last replica after that has been
 // listed. The new members must not pass for complete.
 func TestALostVolumeReturnsDuringTheRebuild(t *testing.T) {

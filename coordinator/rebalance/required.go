@@ -18,6 +18,10 @@ func (p *planner) required() {
 			joining, leaving := p.resize(shard)
 			if len(joining)+len(leaving) == 0 {
 				joining, leaving = p.replace(shard)
+			} else if _, waits := p.hindrance(shard, leaving); waits { // perhaps for a member that is lost
+				if to, from := p.replace(shard); len(from) > 0 {
+					joining, leaving = to, from
+				}
 			}
 			if len(joining)+len(leaving) == 0 {
 				break

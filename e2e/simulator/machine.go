@@ -42,7 +42,7 @@ type machine struct {
 	coordinator bool
 	clockAhead  atomic.Int64 // nanoseconds
 	fuse        atomic.Int64 // the power fails at the change of a file that makes it 0
-	wiped       bool         // the operator has replaced all its disks since the last audit
+	wiped       bool         // it has lost its metadata, or all its disks, since the last audit
 
 	mu        sync.Mutex // guards what follows
 	host      *memnet.Host

@@ -42,6 +42,9 @@ func (st *site) recover(untilLoss bool) {
 			quiet = 0
 		}
 		if err != nil {
+			if strings.Contains(err.Error(), damagedAdvice) {
+				st.giveUpDamagedCoordinators()
+			}
 			continue
 		}
 		if untilLoss && slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return slices.Contains(lossProblems, p.Code) }) {
@@ -270,6 +273,22 @@ func (st *site) recoverFromSurvivor() bool {
 	}
 	st.excused.restored = true
 	return true
+}
+
+const damagedAdvice = "If they are lost or damaged too"
+
+// giveUpDamagedCoordinators recovers from a survivor if most coordinators say that their metadata
+// is damaged.
+func (st *site) giveUpDamagedCoordinators() {
+	if st.stormy.Load() || time.Since(st.calmSince()) < time.Minute {
+		return
+	}
+	for _, m := range st.all() {
+		if _, err := call(m, requestMax, ops.Status, nil); err != nil && strings.Contains(err.Error(), damagedAdvice) {
+			m.wiped = true
+		}
+	}
+	st.recoverFromSurvivor()
 }
 
 // giveUpVolumes follows "Recover without lost volumes" in docs/guides/backup.md, if the volumes that
