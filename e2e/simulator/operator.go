@@ -174,9 +174,10 @@ func (m *machine) diskAdd(path string) []string {
 }
 
 var (
-	lostDisksAdvice = regexp.MustCompile(`(?:start once with|add) --disks\.lost ([0-9a-f,]+)`)
-	pausedAdvice    = regexp.MustCompile(`of bucket (\S+) fails.*minikv replicate resume`)
-	salvageAdvice   = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
+	lostDisksAdvice   = regexp.MustCompile(`(?:start once with|add) --disks\.lost ([0-9a-f,]+)`)
+	pausedAdvice      = regexp.MustCompile(`of bucket (\S+) fails.*minikv replicate resume`)
+	emptyVolumeAdvice = regexp.MustCompile(`holds no data: move (\S+) aside`)
+	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
 
 // attend looks after a machine whose disks are all dead, or whose node refuses to start.
@@ -200,6 +201,9 @@ func (m *machine) attend() {
 		defer m.stop()()
 		m.offline(nil, append(strings.Fields(advice[1]), "--yes")...)
 		m.excused.restored = true
+	} else if advice := emptyVolumeAdvice.FindStringSubmatch(refusal); advice != nil {
+		defer m.stop()()
+		m.must(m.offlineFiles().RemoveAll(advice[1]), "removing an empty volume")
 	} else if strings.Contains(refusal, ringKeyFile) {
 		m.putBackRingKey()
 	} else if strings.Contains(refusal, "start with empty disks only") && m.site.clustered() {

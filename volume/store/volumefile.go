@@ -40,10 +40,13 @@ func (st *Store) openIdentity(files []*segment.File, strays []string) (identity,
 	if err == nil {
 		st.format.Store(uint32(binary.LittleEndian.Uint16(b[8:])))
 	}
-	if errs.Is(err, errs.Corrupt) {
-		return rebuildIdentity(o, name, files, err)
+	switch {
+	case !errs.Is(err, errs.Corrupt):
+		return id, err
+	case len(files)+len(strays) == 0:
+		return id, errs.E("", errs.Corrupt, "%s. The volume has no segments, so it holds no data: move %s aside and start again", errs.Message(err), st.dir)
 	}
-	return id, err
+	return rebuildIdentity(o, name, files, err)
 }
 
 // rebuildIdentity writes the volume's file again. It returns damage unless all segments agree.

@@ -3,6 +3,8 @@ package store
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
 )
@@ -48,4 +50,5 @@ func TestDamagedVolumeFileIsMadeAgain(t *testing.T) {
 	must(t, vfs.AtomicWriteFile(mem, "/empty/"+volumeName, make([]byte, volumeLen), 0o644))
 	_, err = Open("/empty", tiny(mem))
 	wantKind(t, err, errs.Corrupt)
+	require.ErrorContains(t, err, "move /empty aside")
 }
