@@ -17,8 +17,9 @@ const sectorBytes = 512
 // fileKinds divide the files of a disk, so that the small ones are damaged as often as the large.
 var fileKinds = []string{".wal", "/log/", ".sst", "/snapshots/", "/coordinator/", ".seg", "/volume-", "/"}
 
-// pickFile chooses a kind of file, and often its newest. It returns "" for an empty disk.
-func pickFile(rng *rand.Rand, d *disk) string {
+// pickFile chooses a file of a kind, and often the newest. If the disk has none of that kind, it
+// chooses another kind. It returns "" for an empty disk.
+func pickFile(rng *rand.Rand, d *disk, kind string) string {
 	d.machine.site.disksDisturbed.Store(true)
 	byKind := map[string][]string{}
 	for _, name := range regularFiles(d.contents(), d.path) {
@@ -28,7 +29,9 @@ func pickFile(rng *rand.Rand, d *disk) string {
 	if len(byKind) == 0 {
 		return ""
 	}
-	kind := pick(rng, keysOf(byKind))
+	if byKind[kind] == nil {
+		kind = pick(rng, keysOf(byKind))
+	}
 	names := slices.Sorted(slices.Values(byKind[kind]))
 	if strings.HasPrefix(kind, ".") && rng.IntN(2) == 0 { // these have numbers as names
 		return names[len(names)-1]
@@ -37,7 +40,7 @@ func pickFile(rng *rand.Rand, d *disk) string {
 }
 
 func (s *sim) deleteFile(rng *rand.Rand, d *disk) {
-	if name := pickFile(rng, d); name != "" {
+	if name := pickFile(rng, d, ""); name != "" {
 		s.logf("fault", "%s:%s is deleted: %v", d.machine.name, name, d.contents().Remove(name))
 	}
 }
@@ -50,9 +53,11 @@ type badSector struct {
 	content  []byte
 }
 
-// damage zeroes a sector of a file that is not all zeros, or flips a bit in it.
-func (s *sim) damage(rng *rand.Rand, d *disk) {
-	bad := badSector{disk: d, file: pickFile(rng, d)}
+func (s *sim) damage(rng *rand.Rand, d *disk) { s.damageFile(rng, d, pickFile(rng, d, "")) }
+
+// damageFile zeroes a sector that is not all zeros, or flips a bit in it.
+func (s *sim) damageFile(rng *rand.Rand, d *disk, name string) {
+	bad := badSector{disk: d, file: name}
 	how, err := bad.inflict(rng)
 	s.logf("fault", "%s:%s: %s %v", d.machine.name, bad.file, how, err)
 	if err == nil && bad.content != nil {

@@ -36,6 +36,7 @@ type fault struct {
 
 const (
 	clockJump = "clock jump"
+	cutTarget = "unreachable target"
 	hungDisk  = "hung disk"
 )
 
@@ -53,7 +54,7 @@ var faults = []fault{
 	{"one-way link", inCluster, (*storm).blockOneWay},
 	{"slow network", nil, (*storm).delay},
 	{"reset connections", nil, (*storm).reset},
-	{"unreachable target", func(x *storm) bool { return x.plan.has(events) || x.away != nil }, (*storm).cutTargets},
+	{cutTarget, func(x *storm) bool { return x.plan.has(events) || x.away != nil }, (*storm).cutTargets},
 	{clockJump, nil, (*storm).jumpClock},
 	{"failed write", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpWrite) }},
 	{"failed fsync", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpSync, vfs.OpSyncDir) }},
@@ -62,7 +63,7 @@ var faults = []fault{
 	{"unmounted disk", func(x *storm) bool { return failsWrites(x) && x.plan.disks > 1 }, (*storm).unmount},
 	{hungDisk, hitsDisks, (*storm).hang},
 	{"damaged sector", hasVictim, func(x *storm) func() { x.damage(x.rng, x.victim); return nil }},
-	{"damaged sector and a crash", hasVictim, func(x *storm) func() { x.damage(x.rng, x.victim); return x.down(x.victim.machine, (*machine).kill) }},
+	{"damaged sector and a crash", hasVictim, (*storm).damageAndCrash},
 	{"deleted file", hasVictim, func(x *storm) func() { x.deleteFile(x.rng, x.victim); return nil }},
 	{"lost disk", hasVictim, func(x *storm) func() { x.lose(x.victim); return nil }},
 	{"rolled-back disk", func(x *storm) bool { return hasVictim(x) && x.plan.disks > 1 && x.images[x.victim] != nil }, (*storm).rollBack},
@@ -308,6 +309,12 @@ func (s *sim) lose(d *disk) {
 	s.logf("fault", "%s is lost", d)
 	d.machine.site.disksDisturbed.Store(true)
 	d.dead.Store(true)
+}
+
+// damageAndCrash often hits the Raft log, in which damage can look like a torn write.
+func (x *storm) damageAndCrash() func() {
+	x.damageFile(x.rng, x.victim, pickFile(x.rng, x.victim, pick(x.rng, []string{"", ".wal"})))
+	return x.down(x.victim.machine, (*machine).kill)
 }
 
 // rollBack crashes the victim's machine, and gives the victim its contents of an earlier audit.

@@ -41,6 +41,9 @@ func (b *bucket) replicationAt(st *site) ops.Replication {
 
 // switchSites lets the sites change roles. If that fails, the audit finds the primary.
 func (b *bucket) switchSites() {
+	if b.plan.faults[cutTarget] && b.rng.IntN(2) == 0 { // a random fault would rarely hit these milliseconds
+		time.AfterFunc(time.Duration(b.rng.IntN(100))*time.Millisecond, func() { time.AfterFunc(15*time.Second, b.cutTargets()) })
+	}
 	if b.paused = b.at.minikv("replicate", "switch", b.name, "--timeout=10s").code != 0; !b.paused {
 		b.count("outcome: a planned switch")
 		b.at = b.otherSite(b.at)
