@@ -24,6 +24,7 @@ var disasters = []disaster{
 	{"disks that are given up and return", func(s *sim) bool { return s.plan.disks > 1 }, (*sim).mislayDisks},
 	{"power cut without fsync", func(s *sim) bool { return !s.plan.syncs() }, (*sim).loseUnsyncedWrites},
 	{"failover", func(s *sim) bool { return s.plan.has(standby) }, (*sim).failOver},
+	{"stolen key", func(s *sim) bool { return s.plan.has(softDelete) && !s.clocksJump() }, (*sim).stealKey},
 	{"rolled-back node", func(s *sim) bool { return s.home.clustered() && slices.ContainsFunc(s.home.all(), s.hasImages) }, (*sim).rollBackNode},
 	{"damage on the only disk", func(s *sim) bool { return len(s.inUse) == 1 }, (*sim).damageOnlyDisk},
 	{"restore of an older backup", func(s *sim) bool { return s.backup != nil }, (*sim).restoreBackup},
@@ -123,6 +124,12 @@ func (s *sim) loseUnsyncedWrites(*rand.Rand) {
 	s.home.disksDisturbed.Store(true)
 	for _, m := range s.home.all() {
 		m.cutPower()
+	}
+}
+
+func (s *sim) stealKey(*rand.Rand) {
+	for _, b := range where(s.buckets, restorable) {
+		b.theft()
 	}
 }
 

@@ -162,9 +162,9 @@ func (b *bucket) theft() {
 	under := func() []string {
 		return where(b.writableKeys(), func(key string) bool { return strings.HasPrefix(key, prefix) })
 	}
-	for range b.rng.IntN(6) {
+	for range b.rng.IntN(12) {
 		if keys := under(); len(keys) > 0 {
-			b.putAt(keys[0])
+			b.putAt(pick(b.rng, keys))
 		}
 	}
 	before := b.present("")
@@ -173,7 +173,7 @@ func (b *bucket) theft() {
 	}
 	b.as = b.thief
 	for _, key := range under() {
-		switch b.rng.IntN(3) {
+		switch b.rng.IntN(4) {
 		case 0:
 			b.putAt(key)
 		case 1:
