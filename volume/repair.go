@@ -181,6 +181,11 @@ func (s *Server) Check(ctx context.Context, c object.Check) (object.Checked, err
 			return out, errs.Wrap(op, err)
 		}
 	}
+	if c.Deep {
+		if err := s.RepairHeaders(c.IDs); err != nil {
+			return out, errs.Wrap(op, err)
+		}
+	}
 	algorithm := digest.Algorithm(c.Algorithm)
 	if c.Deep && algorithm.Valid() {
 		out.Sums = make([][]byte, len(c.IDs))

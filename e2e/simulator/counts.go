@@ -16,6 +16,7 @@ var recoveries = map[string]string{
 	"a disk is taken out of use":                  "is out of use:",
 	"a disk returns":                              "is in use again",
 	"a segment is sealed after an error":          "; sealed at ",
+	"the header of a segment is repaired":         ".seg was damaged, and has been repaired",
 	"an index is rebuilt":                         "rebuilding it from the segments",
 	"a corrupt blob is found":                     " is bad: ",
 	"a damaged segment is emptied":                "its unreadable data is kept in",

@@ -80,7 +80,7 @@ func (b *badSector) inflict(rng *rand.Rand) (how string, err error) {
 	if len(used) == 0 {
 		return "it has only zeros", nil
 	}
-	b.at, b.size = pick(rng, used), len(data)
+	b.at, b.size = pick(rng, []int{used[0], pick(rng, used), pick(rng, used), pick(rng, used)}), len(data) // often a header
 	b.content = slices.Clone(data[b.at:min(len(data), b.at+sectorBytes)])
 	if how = "is zeroed"; rng.IntN(2) == 0 {
 		clear(b.content)

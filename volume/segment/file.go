@@ -22,6 +22,7 @@
 package segment
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"os"
@@ -195,6 +196,28 @@ func Open(fs vfs.FS, dir, name string) (*File, error) {
 	f.refs.Store(1)
 	f.synced.Store(HeaderLen)
 	return f, nil
+}
+
+// RepairHeader writes the header again if the file no longer has it, and reports whether it did.
+// An open segment does not need its header, but Open could read none of its records without it.
+func (f *File) RepairHeader(fs vfs.FS) (repaired bool, err error) {
+	const op = "segment.RepairHeader"
+	want, got := make([]byte, HeaderLen), make([]byte, HeaderLen)
+	f.encode(want)
+	if n, _ := f.r.ReadAt(got, 0); n == HeaderLen && bytes.Equal(got, want) { // a write also cures an unreadable sector
+		return false, nil
+	}
+	w, err := vfs.OpenFile(fs, f.path, os.O_RDWR, 0)
+	if err != nil {
+		return false, errs.WrapKind(op, errs.Unavailable, err)
+	}
+	if _, err = w.WriteAt(want, 0); err == nil {
+		err = w.SyncData()
+	}
+	if err = errors.Join(err, w.Close()); err != nil {
+		return false, errs.WrapKind(op, kindOf(err), err)
+	}
+	return true, nil
 }
 
 // Resume makes an opened segment ready for appending at offset at; everything below is on disk.

@@ -201,6 +201,9 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 	if end == 0 {
 		end = s.Synced()
 	}
+	if repaired, err := st.repairHeader(s); repaired || err != nil { // the records can be verified either way
+		found.bad.Add(1)
+	}
 	p := pace.New(nil, rate)
 	step := int64(0)
 	gaps, err := s.Scan(segment.HeaderLen, end, func(off int64, h record.Header, _ []byte) error {
@@ -233,6 +236,36 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 		wake(st.janitor.dead)
 	}
 	return p.Did(ctx, step)
+}
+
+// RepairHeaders verifies the headers of the segments that hold some blobs, and rewrites those that
+// are damaged. An error means that these blobs may be lost when the volume is next opened.
+func (st *Store) RepairHeaders(ids []object.BlobID) error {
+	seen := map[uint32]bool{}
+	for _, id := range ids {
+		e, ok, _ := st.lookup(id) // reading the blob reports a damaged index
+		if !ok || seen[e.Segment] {
+			continue
+		}
+		seen[e.Segment] = true
+		if s := st.segment(e.Segment); s != nil {
+			_, err := st.repairHeader(s)
+			if s.Release(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (st *Store) repairHeader(s *seg) (bool, error) {
+	repaired, err := s.RepairHeader(st.o.FS)
+	if err != nil {
+		st.o.Logf("the header of %s is damaged, and cannot be repaired: %v", s.Path(), err)
+	} else if repaired {
+		st.o.Logf("the header of %s was damaged, and has been repaired", s.Path())
+	}
+	return repaired, err
 }
 
 // scrubRecord verifies the data of a blob; other records were verified by the scan.

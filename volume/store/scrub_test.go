@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"minikv/internal/errs"
+	"minikv/internal/object"
 	"minikv/internal/vfs"
 	"minikv/volume/index"
 )
@@ -219,4 +220,28 @@ func TestScrubNowTellsHowFarItIs(t *testing.T) {
 	must(t, st.Close())
 	_, err = st.ScrubNow(ctx, nil)
 	wantKind(t, err, errs.Unavailable)
+}
+
+// Reads do not need the header of an open segment, but the next Open does.
+func TestADamagedHeaderIsRepairedWhileTheVolumeIsOpen(t *testing.T) {
+	for name, verify := range map[string]func(*Store) error{
+		"scrub":        func(st *Store) error { _, err := st.ScrubNow(t.Context(), nil); return err },
+		"a deep check": func(st *Store) error { return st.RepairHeaders([]object.BlobID{testID(1)}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			st, err := Open("/v", tiny(mem))
+			must(t, err)
+			put(t, st, 1, 3000)
+			e, _, err := st.lookup(testID(1))
+			must(t, err)
+			flipAt(t, mem, (*st.segments.Load())[e.Segment].Path(), 56)
+			must(t, verify(st))
+			must(t, st.Close())
+			st, err = Open("/v", tiny(mem))
+			must(t, err)
+			check(t, st, 1, 3000)
+			must(t, st.Close())
+		})
+	}
 }
