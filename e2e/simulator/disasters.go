@@ -24,6 +24,7 @@ var disasters = []disaster{
 	{"disks that are given up and return", func(s *sim) bool { return s.plan.disks > 1 }, (*sim).mislayDisks},
 	{"power cut without fsync", func(s *sim) bool { return !s.plan.syncs() }, (*sim).loseUnsyncedWrites},
 	{"failover", func(s *sim) bool { return s.plan.has(standby) }, (*sim).failOver},
+	{"one full disk of many", func(s *sim) bool { return len(s.inUse) >= 3 && !s.fragile.Load() }, (*sim).fillOneDisk},
 	{"stolen key", func(s *sim) bool { return s.plan.has(softDelete) && !s.clocksJump() }, (*sim).stealKey},
 	{"rolled-back node", func(s *sim) bool { return s.home.clustered() && slices.ContainsFunc(s.home.all(), s.hasImages) }, (*sim).rollBackNode},
 	{"damage on the only disk", func(s *sim) bool { return len(s.inUse) == 1 }, (*sim).damageOnlyDisk},
@@ -124,6 +125,21 @@ func (s *sim) loseUnsyncedWrites(*rand.Rand) {
 	s.home.disksDisturbed.Store(true)
 	for _, m := range s.home.all() {
 		m.cutPower()
+	}
+}
+
+// fillOneDisk must not cut the history, because the other disks take the writes.
+func (s *sim) fillOneDisk(rng *rand.Rand) {
+	for _, b := range where(s.buckets, keepsPast) {
+		if !s.clocksJump() {
+			b.noteMoment()
+		}
+		b.burst()
+	}
+	defer s.fillDisk(pick(rng, s.inUse), 4<<20)()
+	for range 4 {
+		time.Sleep(5 * time.Second)
+		pick(rng, s.buckets).burst()
 	}
 }
 

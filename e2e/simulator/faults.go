@@ -271,20 +271,25 @@ func (x *storm) hang() func() {
 
 // fill lets other files take the free space of a disk, or nearly all of it.
 func (x *storm) fill() func() {
-	d := x.disk()
-	u, err := d.contents().GetDiskUsage(d.path)
-	x.must(err, "measuring a disk")
-	d.resize(int64(u.UsedBytes) + pick(x.rng, []int64{0, 64 << 10, 4 << 20, 12 << 20}))
-	x.diskWasFull.Store(true)
+	free := x.fillDisk(x.disk(), pick(x.rng, []int64{0, 64 << 10, 4 << 20, 12 << 20}))
 	// With replicas on three disks or more, writes go on while one of them is full.
 	if x.full.Add(1) > 1 || x.fragile.Load() || x.plan.nodes*x.plan.disks < 3 || x.plan.has(changes) {
 		x.spaceRanOut.Store(true)
 		x.historyWasCut.Store(true)
 	}
 	return func() {
-		d.resize(diskBytes)
+		free()
 		x.full.Add(-1)
 	}
+}
+
+func (s *sim) fillDisk(d *disk, left int64) (free func()) {
+	u, err := d.contents().GetDiskUsage(d.path)
+	s.must(err, "measuring a disk")
+	s.home.disksDisturbed.Store(true)
+	s.diskWasFull.Store(true)
+	d.resize(int64(u.UsedBytes) + left)
+	return func() { d.resize(diskBytes) }
 }
 
 // unmount takes a disk away from its path, unless no other disk of its machine is mounted: a store

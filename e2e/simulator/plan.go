@@ -80,13 +80,14 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 	for _, f := range features {
 		p.features[f] = rng.IntN(2) == 0
 	}
-	p.features[shortPeriod] = rng.IntN(4) == 0
+	p.features[softDelete], p.features[shortPeriod] = rng.IntN(4) > 0, rng.IntN(4) == 0
 	for _, f := range faults {
 		p.faults[f.name] = rng.IntN(2) == 0
 	}
 	for _, d := range disasters {
 		p.faults[d.name] = rng.IntN(2) == 0
 	}
+	p.faults[clockJump] = rng.IntN(3) == 0 // it rules out some checks of the past
 	p.fsync = pick(rng, append(slices.Repeat([]string{"always"}, 8), "interval", "never"))
 	if p.faults[hungDisk] = realTime; realTime {
 		p.rounds = 1
