@@ -67,6 +67,23 @@ func (s *sim) recoverAndAudit(calm time.Time) {
 	}
 }
 
+// auditExport ends the run of a store whose only database is damaged. The manual says to export it
+// to a new one, so all that must hold is that no read returns wrong data.
+func (s *sim) auditExport() {
+	s.count("outcome: the store must be exported")
+	time.Sleep(settleTime)
+	for _, b := range s.buckets {
+		for key, serials := range b.everHad {
+			if r := s.home.read(http.MethodGet, b.name+"/"+key); r.ok() {
+				if b.checkBytes(key, r, 0); !slices.Contains(serials, r.serial()) {
+					b.failf("%s has #%d, which was never written to it", key, r.serial())
+				}
+			}
+		}
+	}
+	s.finish("")
+}
+
 // versionOf names a version of a key.
 type versionOf struct {
 	key string

@@ -104,6 +104,10 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 		defer m.stop()()
 		m.removeMetadata()
 		return true
+	case ops.ProblemMetadataUnrepairable.Code:
+		if st.excused.onlyCopy && !st.stormy.Load() {
+			st.auditExport()
+		}
 	case ops.ProblemKeyringLocked.Code:
 		return st.all()[0].putBackRingKey()
 	case ops.ProblemReplicationIncomplete.Code:
@@ -198,9 +202,12 @@ func (m *machine) attend() {
 		m.mu.Unlock()
 	} else if advice := salvageAdvice.FindStringSubmatch(refusal); advice != nil && m.excused.onlyCopy {
 		m.acceptLoss("restore --from-coordinator")
-		defer m.stop()()
-		m.offline(nil, append(strings.Fields(advice[1]), "--yes")...)
-		m.excused.restored = true
+		release := m.stop()
+		report := m.offline(nil, append(strings.Fields(advice[1]), "--yes")...)
+		release()
+		if m.excused.restored = true; strings.Contains(report.out+report.err, "may be inconsistent") {
+			m.auditExport()
+		}
 	} else if advice := emptyVolumeAdvice.FindStringSubmatch(refusal); advice != nil {
 		defer m.stop()()
 		m.must(m.offlineFiles().RemoveAll(advice[1]), "removing an empty volume")
