@@ -1,7 +1,6 @@
 package simulator
 
 import (
-	"bytes"
 	"context"
 	"maps"
 	"math/rand/v2"
@@ -170,9 +169,12 @@ func (p *process) run(ctx context.Context, opt node.Options) {
 }
 
 // fatal ends the process. As in the binary it does not return, since Raft and Pebble would panic.
-// Only the goroutine that rotates the Raft log goes on, because it must release its mutex.
 func (p *process) fatal(err error) {
-	if !bytes.Contains(debug.Stack(), []byte("raft-wal.(*WAL).runRotate")) {
+	switch stack := string(debug.Stack()); {
+	case strings.Contains(stack, "raft-wal.(*WAL).runRotate"): // it must go on, to release its mutex
+	case strings.Contains(stack, "(*DB).runCompaction"): // its deferred calls would panic
+		defer func() { select {} }()
+	default:
 		defer runtime.Goexit()
 	}
 	p.exited.Store(true)

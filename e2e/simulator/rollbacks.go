@@ -63,7 +63,7 @@ func (s *sim) restoreBackup(rng *rand.Rand) {
 		b.mayBeLost = map[int]bool{}
 		for key, c := range old.keys {
 			for _, v := range c {
-				deleted := !slices.ContainsFunc(b.keys[key], func(kept version) bool { return kept.serial == v.serial })
+				deleted := !slices.ContainsFunc(b.keys[key], func(kept version) bool { return kept.id == v.id && kept.serial == v.serial })
 				b.mayBeLost[v.serial] = b.mayBeLost[v.serial] || deleted && (!s.plan.has(softDelete) || s.plan.has(shortPeriod) || s.historyWasCut.Load())
 			}
 		}
