@@ -135,6 +135,9 @@ func (s *sim) createBuckets() {
 	for _, b := range s.buckets {
 		b.notifies = s.plan.has(events) && s.rng.IntN(3) > 0
 		b.watched = b.notifies || s.plan.has(watchers)
+		if changesVersioning(b) && s.rng.IntN(2) == 0 {
+			b.mode = unversioned // so that it has null versions
+		}
 	}
 	if s.plan.has(standby) {
 		b := s.newBucket("paired", enabled)

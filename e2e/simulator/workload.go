@@ -60,6 +60,8 @@ func keepsPast(b *bucket) bool { return b.plan.has(softDelete) && !b.paired }
 
 func hasVersions(b *bucket) bool { return b.mode != unversioned }
 
+func changesVersioning(b *bucket) bool { return b.name == "versioned" && !b.mirrored }
+
 // operations is the workload. A new feature adds its operations here.
 var operations = []operation{
 	{"put", 60, nil, (*bucket).put},
@@ -72,7 +74,7 @@ var operations = []operation{
 	{"tag", 8, nil, (*bucket).tag},
 	{"multipart upload", 6, uses(multipart), (*bucket).upload},
 	{"delete version", 25, hasVersions, (*bucket).deleteVersion},
-	{"change versioning", 4, func(b *bucket) bool { return b.name == "versioned" && !b.mirrored }, (*bucket).changeVersioning},
+	{"change versioning", 8, changesVersioning, (*bucket).changeVersioning},
 	{"legal hold", 10, func(b *bucket) bool { return b.lockable }, (*bucket).toggleHold},
 	{"expiring put", 6, func(b *bucket) bool { return b.expires }, (*bucket).putExpiring},
 	{"read the feed", 5, func(b *bucket) bool { return b.watched }, func(b *bucket) { _ = b.readFeed() }},
@@ -89,12 +91,13 @@ var operations = []operation{
 func (b *bucket) work(ctx context.Context) {
 	var deck []operation
 	for _, op := range operations {
-		if op.applies == nil || op.applies(b) {
-			deck = append(deck, slices.Repeat([]operation{op}, op.weight)...)
-		}
+		deck = append(deck, slices.Repeat([]operation{op}, op.weight)...)
 	}
 	for ctx.Err() == nil && !b.paused {
 		op := pick(b.rng, deck)
+		if op.applies != nil && !op.applies(b) {
+			continue
+		}
 		b.count("operation: " + op.name)
 		op.do(b)
 		time.Sleep(time.Duration(b.rng.IntN(600)) * time.Millisecond)
@@ -319,7 +322,7 @@ func (b *bucket) changeVersioning() {
 	if len(b.doubts) > 0 {
 		return
 	}
-	b.mode = pick(b.rng, []versioning{enabled, enabled, suspended})
+	b.mode = pick(b.rng, []versioning{enabled, suspended})
 	b.logf(b.name, "versioning is %s", b.mode)
 	b.modeInDoubt = !b.stepDone("changing the versioning", b.at.send(b.versioningRequest(b.mode)))
 	b.paused = b.modeInDoubt
