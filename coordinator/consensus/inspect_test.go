@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -181,6 +182,26 @@ func TestASnapshotIsRepairedWithoutAMajority(t *testing.T) {
 		n = g.openOn(t, fs, false, func(tr *raft.InmemTransport) raft.Transport { return tr })
 		require.Equal(t, want, hash(t, n))
 	})
+}
+
+// A write behind the snapshot keeps the last segment in the log, so the repair needs another one.
+func TestTheLastSegmentIsRepairedBesideAWrite(t *testing.T) {
+	fs := vfs.NewMem()
+	n := openNode(t, testOptions(t, fs, testDir))
+	awaitReady(t, n)
+	foundCluster(t, n)
+	createBucket(t, n, "before")
+	for name := range filesBelow(t, fs, testDir) {
+		if path.Ext(name) == ".wal" {
+			change(t, fs, name, func(b []byte) { b[100] ^= 1 })
+		}
+	}
+	write := sync.OnceFunc(func() { createBucket(t, n, "behind-the-snapshot") })
+	n.snaps.now = func() time.Time {
+		write()
+		return time.Now()
+	}
+	requireRepaired(t, n, nil)
 }
 
 // TestAFailedWriteOfSyncedIsCounted: writes go on, but the operator must learn of it.

@@ -99,17 +99,29 @@ func (n *Node) Repair(ctx context.Context, fetch Fetch) error {
 	if err == nil && in.state.name != "" && in.damaged(in.state.name) {
 		err = n.replaceState(ctx, in, fetch)
 	}
-	if err != nil || !in.damaged(snapshotDir) && len(in.keptSegments()) == len(in.segments) {
-		return errs.Wrap(op, err)
+	for try := 0; try < snapshotTries && err == nil && (in.damaged(snapshotDir) || len(in.keptSegments()) < len(in.segments)); try++ {
+		if err = n.supersedeDamage(ctx); err == nil {
+			in, err = inspect(n.opts.FS, n.opts.Dir, integrity.Running)
+		}
 	}
-	if err = n.replaceSnapshot(ctx); err != nil {
-		return errs.Wrap(op, err)
+	return errs.Wrap(op, err)
+}
+
+// snapshotTries bounds the snapshots of one repair. The last segment of the log can be dropped only
+// if no entry is appended while the snapshot is taken.
+const snapshotTries = 3
+
+// supersedeDamage takes a snapshot, and removes the damaged snapshots and segments that it covers.
+func (n *Node) supersedeDamage(ctx context.Context) error {
+	if err := n.replaceSnapshot(ctx); err != nil {
+		return err
 	}
-	if in, err = inspect(n.opts.FS, n.opts.Dir, integrity.Running); err != nil {
+	in, err := inspect(n.opts.FS, n.opts.Dir, integrity.Running)
+	if err != nil {
 		return err
 	}
 	if len(in.snapshots) == 0 || in.damaged(in.snapshots[0].name) || in.damaged(stateDir) {
-		return errs.E(op, errs.Corrupt, "no intact snapshot could be taken")
+		return errs.E("", errs.Corrupt, "no intact snapshot could be taken")
 	}
 	for _, s := range in.snapshots[1:] {
 		if in.damaged(s.name) {
@@ -117,9 +129,9 @@ func (n *Node) Repair(ctx context.Context, fetch Fetch) error {
 		}
 	}
 	if len(in.keptSegments()) < len(in.segments) {
-		err = n.log.dropCovered(in.snapshots[0].index)
+		return n.log.dropCovered(in.snapshots[0].index)
 	}
-	return errs.Wrap(op, err)
+	return nil
 }
 
 // replaceSnapshot takes a snapshot, also if Raft has applied nothing since the start and so refuses

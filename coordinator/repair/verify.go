@@ -255,6 +255,9 @@ func (v *Verifier) strays(ctx context.Context) error {
 		return err
 	}
 	for _, row := range t.Volumes {
+		if row.State == meta.VolumeRemoved { // its disk may still run, but the store no longer deletes anything there
+			continue
+		}
 		if err := v.straysOf(ctx, row); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/coordinator/meta"
 	"minikv/internal/object"
 	"minikv/proto/metapb"
 )
@@ -180,4 +181,15 @@ func TestARepairNamesAVolumeThatKeepsItsDamageReport(t *testing.T) {
 	_, err := v.Verify(t.Context(), VerifyOptions{Repair: true}, func(Problem) error { return nil }, func(Verified) error { return nil })
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	require.ErrorContains(t, err, "volume 2")
+}
+
+// No collector deletes what a removed volume holds, even if its disk still runs.
+func TestARemovedVolumeHasNoOrphans(t *testing.T) {
+	c := newCluster(3, 3)
+	c.layout.Volumes = append(c.layout.Volumes, &metapb.VolumeRow{Number: 4, State: meta.VolumeRemoved})
+	c.held[replica{object.NewRunBase(0, [12]byte{}).Blob(2), 4}] = object.Good
+	v := &Verifier{Metadata: c, Volumes: c, Clock: realClock{}}
+	did, err := v.Verify(t.Context(), VerifyOptions{}, func(Problem) error { return nil }, func(Verified) error { return nil })
+	require.NoError(t, err)
+	require.Zero(t, did.Orphans)
 }

@@ -19,7 +19,8 @@ type excuses struct {
 	onlyCopy bool // and it may have been the only copy of some metadata
 	metadata bool // and an operator has accepted that loss, so objects may be old or gone
 	restored bool // the metadata was restored: the history and the positions in feeds are gone
-	reverted bool // the site has gone back in time, so its remotes may be ahead
+	wentBack bool // the first site has gone back in time, and its feeds with it
+	reverted bool // one of the sites has lost writes that the other may have
 }
 
 // settleTime is how long a write without an answer may still take effect once the faults have ended.
@@ -179,7 +180,7 @@ func (s *sim) deleteLostObjects() {
 	report := s.home.minikv("verify", "--deep")
 	for _, b := range s.buckets {
 		for _, lost := range b.lost {
-			if report.code == 0 || !strings.Contains(report.out, fmt.Sprintf("%q", lost.key)) {
+			if report.code == 0 || !strings.Contains(report.out, fmt.Sprintf("%q of bucket %s", lost.key, b.name)) {
 				b.failf("%s %v cannot be read, but verify does not name it", lost.key, lost.version)
 			}
 			s.count("outcome: verify names a lost object")
@@ -246,7 +247,7 @@ func (b *bucket) auditTheRest() {
 	if b.paired {
 		b.auditPair()
 	}
-	if e == (excuses{}) {
+	if !e.data && !e.restored && !e.wentBack {
 		b.auditFeed()
 		return
 	}
@@ -270,23 +271,34 @@ func (b *bucket) auditExpiry() {
 	clear(b.expiring)
 }
 
-// auditReports checks what a healthy store says of itself.
-func (s *sim) auditReports() {
+// auditUsage compares the usage of each bucket with the model, and that of the account with their sum.
+func (s *sim) auditUsage() {
+	type amount struct{ Objects, Bytes uint64 }
 	var usage struct {
+		Account amount
 		Buckets []struct {
-			BucketName     string
-			Objects, Bytes uint64
+			BucketName string
+			amount
 		}
 	}
 	s.home.mustParse(&usage, "usage")
+	byName, sum := map[string]amount{}, amount{}
 	for _, u := range usage.Buckets {
-		for _, b := range where(s.buckets, func(b *bucket) bool { return b.name == u.BucketName }) {
-			objects, bytes := b.usage()
-			if u.Objects != objects || u.Bytes != bytes || b.limited && objects > quotaObjects {
-				b.failf("the usage is %d objects with %d bytes, but there are %d with %d", u.Objects, u.Bytes, objects, bytes)
-			}
+		byName[u.BucketName], sum = u.amount, amount{sum.Objects + u.Objects, sum.Bytes + u.Bytes}
+	}
+	if usage.Account != sum {
+		s.failf("the account's usage is %+v, but that of its buckets is %+v", usage.Account, sum)
+	}
+	for _, b := range s.buckets {
+		if objects, bytes := b.usage(); byName[b.name] != (amount{objects, bytes}) || b.limited && objects > quotaObjects {
+			b.failf("the usage is %+v, but there are %d objects with %d bytes", byName[b.name], objects, bytes)
 		}
 	}
+}
+
+// auditReports checks what a healthy store says of itself.
+func (s *sim) auditReports() {
+	s.auditUsage()
 	for _, st := range s.sites() {
 		st.auditRedundancy()
 		st.auditAgreement()
@@ -309,8 +321,8 @@ func (s *sim) auditReports() {
 // diskOf returns the disk that the first site has listed.
 func (s *sim) diskOf(listed ops.Disk) *disk { return s.home.machineOf(listed.Node).diskAt(listed.Path) }
 
-// auditRedundancy checks that every replica and piece is there and intact. The store may first need
-// its anti-entropy to notice replicas that a volume has missed.
+// auditRedundancy checks that every replica and piece is there and intact. The first verify is the
+// scrub: the store cannot know of damage before it has read the data.
 func (st *site) auditRedundancy() {
 	if first := st.minikv("verify", "--deep"); first.code != 0 {
 		st.count("outcome: verify finds something in a healthy store")

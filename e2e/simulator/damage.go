@@ -40,8 +40,8 @@ func pickFile(rng *rand.Rand, d *disk, kind string) string {
 }
 
 func (s *sim) deleteFile(rng *rand.Rand, d *disk) {
-	if name := pickFile(rng, d, ""); name != "" {
-		s.logf("fault", "%s:%s is deleted: %v", d.machine.name, name, d.contents().Remove(name))
+	if name := pickFile(rng, d, ""); name != "" && d.contents().Remove(name) == nil { // the node may have been faster
+		s.logf("fault", "%s:%s is deleted", d.machine.name, name)
 	}
 }
 
@@ -59,8 +59,8 @@ func (s *sim) damage(rng *rand.Rand, d *disk) { s.damageFile(rng, d, pickFile(rn
 func (s *sim) damageFile(rng *rand.Rand, d *disk, name string) {
 	bad := badSector{disk: d, file: name}
 	how, err := bad.inflict(rng)
-	s.logf("fault", "%s:%s: %s %v", d.machine.name, bad.file, how, err)
-	if err == nil && bad.content != nil {
+	if err == nil && bad.content != nil { // the node may have removed the file
+		s.logf("fault", "%s:%s: %s", d.machine.name, bad.file, how)
 		s.badSectors = append(s.badSectors, bad)
 	}
 }

@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -94,17 +95,14 @@ func (b *bucket) auditFeed() {
 		if strings.HasPrefix(c.Key, expiringPrefix) || strings.HasPrefix(c.AccessKey, "restore-") || c.Kind == "reveal" {
 			continue // the model does not predict these
 		}
-		got := change{kind: c.Kind}
-		if c.Size != nil && eventOf(c) == "created" {
-			got.size = int(*c.Size)
-		}
-		read[c.Key] = append(read[c.Key], got)
+		read[c.Key] = append(read[c.Key], change{c.Kind, createdSize(c)})
 	}
 	for _, key := range keysOf(read, b.changes) {
 		if !slices.Equal(read[key], b.changes[key]) {
 			b.failf("the feed has %v for %s, but the changes were %v", read[key], key, b.changes[key])
 		}
 	}
+	b.auditLatest()
 	b.add("checked: changes in feeds", len(b.feed.changes))
 	if b.notifies {
 		b.auditEvents()
@@ -113,26 +111,56 @@ func (b *bucket) auditFeed() {
 	b.feed.changes = nil
 }
 
-// eventOf returns the group of the event that a change causes; "" if the rule selects none.
-func eventOf(c changestream.Change) string {
-	switch {
-	case slices.Contains([]string{"put", "copy", "complete", "rename", "restore"}, c.Kind):
-		return "created"
-	case slices.Contains([]string{"delete", "delete-marker", "delete-version", "rename-source"}, c.Kind) && c.Cause == "":
-		return "removed"
+// auditLatest follows the feed as docs/guides/change-feed.md says: the last change of a key with
+// "latest" describes its current object. That includes restores and revealed versions.
+func (b *bucket) auditLatest() {
+	last := map[string]changestream.Change{}
+	for _, c := range b.feed.changes {
+		if c.Latest && !strings.HasPrefix(c.Key, expiringPrefix) {
+			last[c.Key] = c
+		}
 	}
-	return ""
+	for key, changes := range b.changes {
+		if _, has := last[key]; !has && slices.ContainsFunc(changes, func(c change) bool { return eventNames[c.kind] != "" && c.kind != "delete-version" }) {
+			b.failf("no change of %s is marked as latest: %v", key, changes)
+		}
+	}
+	for key, c := range last {
+		got, want := "none", "none"
+		if c.Size != nil {
+			got = fmt.Sprint(*c.Size, " bytes, ", cmp.Or(c.Version, nullID), " ", strings.Trim(c.ETag, `"`))
+		}
+		if v := b.keys[key]; v.current() != 0 {
+			want = fmt.Sprint(b.contents[v[0].serial].size, " bytes, ", v[0].id, " ", strings.Trim(b.at.read(http.MethodHead, b.name+"/"+key).header.Get("ETag"), `"`))
+		}
+		if got != want {
+			b.failf("by the feed, the object of %s is %s, but it is %s", key, got, want)
+		}
+	}
+}
+
+// eventNames are the events that the rule of a bucket selects, by the kind of change.
+var eventNames = map[string]string{
+	"put": "ObjectCreated:Put", "complete": "ObjectCreated:CompleteMultipartUpload",
+	"copy": "ObjectCreated:Copy", "rename": "ObjectCreated:Copy", "restore": "ObjectCreated:Copy",
+	"delete": "ObjectRemoved:Delete", "delete-version": "ObjectRemoved:Delete", "rename-source": "ObjectRemoved:Delete",
+	"delete-marker": "ObjectRemoved:DeleteMarkerCreated",
+}
+
+// createdSize returns the size of the object that a change has created, or 0.
+func createdSize(c changestream.Change) int {
+	if c.Size == nil || !strings.HasPrefix(eventNames[c.Kind], "ObjectCreated") {
+		return 0
+	}
+	return int(*c.Size)
 }
 
 // auditEvents compares the first deliveries of each key with the feed.
 func (b *bucket) auditEvents() {
 	want := map[string][]string{}
 	for _, c := range b.feed.changes {
-		switch group := eventOf(c); {
-		case group == "created" && c.Size != nil:
-			want[c.Key] = append(want[c.Key], fmt.Sprint(group, " ", *c.Size))
-		case group != "":
-			want[c.Key] = append(want[c.Key], group+" 0")
+		if name := eventNames[c.Kind]; name != "" {
+			want[c.Key] = append(want[c.Key], fmt.Sprint(name, " ", createdSize(c)))
 		}
 	}
 	b.awaitWorkers()
@@ -186,15 +214,12 @@ func (h *receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	for _, e := range message.Records {
 		if id := fmt.Sprint(e); !h.seen[id] {
 			h.seen[id] = true
-			bucket, group := e.S3.Bucket.Name, "removed"
-			if strings.HasPrefix(e.EventName, "ObjectCreated") {
-				group = "created"
-			}
+			bucket := e.S3.Bucket.Name
 			if h.events[bucket] == nil {
 				h.events[bucket] = map[string][]string{}
 			}
 			key, _ := url.QueryUnescape(e.S3.Object.Key) // a wrong key shows in the audit
-			h.events[bucket][key] = append(h.events[bucket][key], fmt.Sprint(group, " ", e.S3.Object.Size))
+			h.events[bucket][key] = append(h.events[bucket][key], fmt.Sprint(e.EventName, " ", e.S3.Object.Size))
 		}
 	}
 }

@@ -34,7 +34,7 @@ func (s *sim) auditLeaks() {
 			return fmt.Errorf("the store has no leader: %q", st.Reasons)
 		}
 		c, kept := st.Counts, *cmp.Or(st.SoftDelete, new(ops.StatusSoftDelete))
-		if c.Objects+c.Bytes+c.InlineObjects+c.InlineBytes+c.StagedObjects+c.StagedBytes+c.Uploads+c.UnderReplicated+c.Queued > 0 ||
+		if c.Objects+c.Bytes+c.InlineObjects+c.InlineBytes+c.StagedObjects+c.StagedBytes+c.Uploads+c.UploadBytes+c.UnderReplicated+c.Queued > 0 ||
 			kept.Objects+kept.Bytes+kept.MetadataBytes+kept.SnapshotBytes > 0 || found.Runs+found.Held > 0 {
 			return fmt.Errorf("something is left: %+v\nsoft delete: %+v\nverify: %+v", c, kept, found)
 		}

@@ -87,6 +87,14 @@ func (c chain) explains(shown chain) bool {
 	})
 }
 
+// mirrors reports whether c has the current object of source, with its tag and at least its locks.
+func (c chain) mirrors(source chain) bool {
+	if c.current() == 0 || c.current() != source.current() {
+		return c.current() == source.current()
+	}
+	return c[0].tag == source[0].tag && (c[0].hold || !source[0].hold) && (c[0].retained || !source[0].retained)
+}
+
 func (c chain) has(id string) bool { return len(c.without(id)) < len(c) }
 
 func (c chain) without(id string) chain { return where(c, func(v version) bool { return v.id != id }) }

@@ -107,6 +107,8 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 	case ops.ProblemMetadataUnrepairable.Code:
 		if st.excused.onlyCopy && !st.stormy.Load() {
 			st.auditExport()
+		} else if !st.stormy.Load() { // the manual says to try again when writes have paused
+			p.Remedy = "minikv verify --deep --repair"
 		}
 	case ops.ProblemKeyringLocked.Code:
 		return st.all()[0].putBackRingKey()
@@ -180,7 +182,8 @@ func (m *machine) diskAdd(path string) []string {
 var (
 	lostDisksAdvice   = regexp.MustCompile(`(?:start once with|add) --disks\.lost ([0-9a-f,]+)`)
 	pausedAdvice      = regexp.MustCompile(`of bucket (\S+) fails.*minikv replicate resume`)
-	emptyVolumeAdvice = regexp.MustCompile(`holds no data: move (\S+) aside`)
+	emptyVolumeAdvice = regexp.MustCompile(`node of a cluster, move (\S+) aside`)
+	touchAdvice       = regexp.MustCompile(`run touch (\S+),`)
 	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
 
@@ -208,6 +211,9 @@ func (m *machine) attend() {
 		if m.excused.restored = true; strings.Contains(report.out+report.err, "may be inconsistent") {
 			m.auditExport()
 		}
+	} else if advice := touchAdvice.FindStringSubmatch(refusal); advice != nil {
+		defer m.stop()()
+		m.must(vfs.AtomicWriteFile(m.offlineFiles(), advice[1], nil, 0o600), "creating a file")
 	} else if advice := emptyVolumeAdvice.FindStringSubmatch(refusal); advice != nil {
 		defer m.stop()()
 		m.must(m.offlineFiles().RemoveAll(advice[1]), "removing an empty volume")

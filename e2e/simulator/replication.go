@@ -131,7 +131,7 @@ func (b *bucket) auditRemote() {
 		if b.paired && b.excused.reverted {
 			got = b.withoutLeftovers(key, got)
 		}
-		if b.paired && !slices.Equal(want, got) || want.current() != got.current() || want.current() != 0 && want[0].tag != got[0].tag {
+		if b.paired && !slices.Equal(want, got) || !got.mirrors(want) {
 			b.failf("the replication is in-sync, but %s has %v at %s, and %v at %s", key, want, b.at.name, got, other.name)
 		}
 	}

@@ -33,7 +33,7 @@ func (s *sim) revertModels(all map[*bucket]saved) {
 			b.mode, b.keys, b.past = old.mode, maps.Clone(old.keys), old.past
 		}
 	}
-	s.excused.reverted = true
+	s.excused.wentBack, s.excused.reverted = true, true
 	s.backup, s.archive = nil, nil
 }
 

@@ -2,6 +2,7 @@ package simulator
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -56,6 +57,9 @@ func TestSimulator(t *testing.T) {
 		runs, failed int
 		workers      sync.WaitGroup
 	)
+	require.Positive(t, *failures, "-sim.failures")
+	require.GreaterOrEqual(t, *duration, time.Duration(0), "-sim.for")
+	require.DirExists(t, cmp.Or(*logDir, os.TempDir()), "-sim.logs")
 	next, began, atOnce := seeds(t), time.Now(), runtime.GOMAXPROCS(0)
 	if *realTime {
 		atOnce *= 4 // such runs mostly wait
@@ -142,7 +146,7 @@ func runSeed(t *testing.T, seed uint64) (r result) {
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
-		t.Errorf("saving the log of seed %d: %v", seed, err)
+		t.Errorf("seed %d has ended with %q, and its log cannot be saved: %v", seed, r.Failure, err)
 	} else if r.Failure == "" {
 		t.Logf("seed %d: %v, %d s simulated", seed, child.ProcessState.UserTime()+child.ProcessState.SystemTime(), r.Counts["total: simulated seconds"])
 	} else {
@@ -162,11 +166,13 @@ func crashLine(log string) string {
 	return ""
 }
 
-// outline returns the lines of a log that say what was done to the store.
+// outline returns the lines of a log that say what was done to the store, with each command once.
 func outline(log string) string {
 	var b strings.Builder
 	for line := range strings.Lines(log) {
-		if words := strings.Fields(line); len(words) > 1 && slices.Contains([]string{"plan", "storm", "fault", "audit"}, words[1]) {
+		words := strings.Fields(line)
+		_, command, _ := strings.Cut(line, "$ minikv")
+		if !strings.Contains(b.String(), command) || len(words) > 1 && slices.Contains([]string{"plan", "storm", "fault", "audit"}, words[1]) {
 			b.WriteString(line)
 		}
 	}

@@ -3,7 +3,6 @@ package rpc
 import (
 	"context"
 	"io"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"minikv/internal/errs"
+	"minikv/internal/pace"
 )
 
 var callsDesc = grpc.ServiceDesc{
@@ -76,7 +76,7 @@ func (c *streamedCall) SendMsg(m any) error {
 // ran. The calls run in a goroutine of their own, since only this function's return ends a RecvMsg.
 func (s *Server) serveCalls(ss grpc.ServerStream) error {
 	var (
-		running sync.Mutex // held from the arrival of a call until its reply is queued
+		running pace.Mutex // held from the arrival of a call until its reply is queued
 		retired bool       // guarded by running
 		failure error      // guarded by running
 	)

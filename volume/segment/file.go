@@ -199,25 +199,42 @@ func Open(fs vfs.FS, dir, name string) (*File, error) {
 }
 
 // RepairHeader writes the header again if the file no longer has it, and reports whether it did.
-// An open segment does not need its header, but Open could read none of its records without it.
+// An open segment does not need its header, but Open could read none of its records without it. If
+// another file has taken the segment's place, it changes nothing and returns errs.Corrupt.
 func (f *File) RepairHeader(fs vfs.FS) (repaired bool, err error) {
 	const op = "segment.RepairHeader"
-	want, got := make([]byte, HeaderLen), make([]byte, HeaderLen)
-	f.encode(want)
-	if n, _ := f.r.ReadAt(got, 0); n == HeaderLen && bytes.Equal(got, want) { // a write also cures an unreadable sector
-		return false, nil
-	}
-	w, err := vfs.OpenFile(fs, f.path, os.O_RDWR, 0)
-	if err != nil {
+	named, err := fs.Open(f.path)
+	if vfs.IsNotExist(err) {
+		return false, nil // it was removed after a compaction, or package store rescues its blobs
+	} else if err != nil {
 		return false, errs.WrapKind(op, errs.Unavailable, err)
 	}
-	if _, err = w.WriteAt(want, 0); err == nil {
-		err = w.SyncData()
+	defer named.Close()
+	want, got := make([]byte, HeaderLen), readHeader(named)
+	if f.encode(want); bytes.Equal(got, want) {
+		return false, nil
 	}
-	if err = errors.Join(err, w.Close()); err != nil {
+	if _, err := decodeHeader(got, f.path); !errs.Is(err, errs.Corrupt) || !bytes.Equal(got, readHeader(f.r)) {
+		return false, errs.E(op, errs.Corrupt, "%s was replaced by another file while it was open: put it back before the next start", f.path)
+	}
+	w, err := vfs.OpenFile(fs, f.path, os.O_RDWR, 0)
+	if err == nil {
+		if _, err = w.WriteAt(want, 0); err == nil {
+			err = w.SyncData()
+		}
+		err = errors.Join(err, w.Close())
+	}
+	if err != nil {
 		return false, errs.WrapKind(op, kindOf(err), err)
 	}
 	return true, nil
+}
+
+// readHeader returns as much of a header as can be read. A write also cures an unreadable sector.
+func readHeader(r io.ReaderAt) []byte {
+	b := make([]byte, HeaderLen)
+	n, _ := r.ReadAt(b, 0)
+	return b[:n]
 }
 
 // Resume makes an opened segment ready for appending at offset at; everything below is on disk.

@@ -261,7 +261,7 @@ func (st *Store) RepairHeaders(ids []object.BlobID) error {
 func (st *Store) repairHeader(s *seg) (bool, error) {
 	repaired, err := s.RepairHeader(st.o.FS)
 	if err != nil {
-		st.o.Logf("the header of %s is damaged, and cannot be repaired: %v", s.Path(), err)
+		st.o.Logf("cannot verify or repair the header of %s: %v", s.Path(), err)
 	} else if repaired {
 		st.o.Logf("the header of %s was damaged, and has been repaired", s.Path())
 	}

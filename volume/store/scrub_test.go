@@ -1,8 +1,11 @@
 package store
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -10,6 +13,7 @@ import (
 	"minikv/internal/object"
 	"minikv/internal/vfs"
 	"minikv/volume/index"
+	"minikv/volume/segment"
 )
 
 // TestScrubFindsRot: every flipped bit in a living blob is found, and nothing in a sound volume.
@@ -243,5 +247,37 @@ func TestADamagedHeaderIsRepairedWhileTheVolumeIsOpen(t *testing.T) {
 			check(t, st, 1, 3000)
 			must(t, st.Close())
 		})
+	}
+}
+
+func TestAFileThatHasReplacedASegmentIsReportedAndNotChanged(t *testing.T) {
+	for name, replace := range map[string]func(mem *vfs.Mem, path string, other []byte){
+		"another segment, written in place": func(mem *vfs.Mem, path string, other []byte) {
+			f, err := vfs.OpenFile(mem, path, os.O_RDWR, 0)
+			must(t, err)
+			_, err = f.WriteAt(other, 0)
+			must(t, errors.Join(err, f.Close()))
+		},
+		"a damaged file, by a rename": func(mem *vfs.Mem, path string, other []byte) {
+			clear(other[:segment.HeaderLen])
+			must(t, vfs.AtomicWriteFile(mem, path, other, 0o600))
+		},
+	} {
+		mem := vfs.NewMem()
+		st, err := Open("/v", tiny(mem))
+		must(t, err)
+		other, err := Open("/other", tiny(mem))
+		must(t, err)
+		put(t, st, 1, 3000)
+		put(t, other, 1, 3000)
+		content, err := vfs.ReadFile(mem, other.small.active.Path(), 1<<30)
+		must(t, err)
+		path := st.small.active.Path()
+		replace(mem, path, content)
+		wantKind(t, st.RepairHeaders([]object.BlobID{testID(1)}), errs.Corrupt)
+		if after, _ := vfs.ReadFile(mem, path, 1<<30); !bytes.HasPrefix(after, content[:segment.HeaderLen]) {
+			t.Errorf("%s: its header was changed", name)
+		}
+		must(t, errors.Join(st.Close(), other.Close()))
 	}
 }

@@ -44,7 +44,8 @@ func (st *Store) openIdentity(files []*segment.File, strays []string) (identity,
 	case !errs.Is(err, errs.Corrupt):
 		return id, err
 	case len(files)+len(strays) == 0:
-		return id, errs.E("", errs.Corrupt, "%s. The volume has no segments, so it holds no data: move %s aside and start again", errs.Message(err), st.dir)
+		return id, errs.E("", errs.Corrupt, "%s, and there is no segment to rebuild it from. The volume holds no data. "+
+			"On a node of a cluster, move %s aside and start again", errs.Message(err), st.dir)
 	}
 	return rebuildIdentity(o, name, files, err)
 }

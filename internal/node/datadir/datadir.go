@@ -305,7 +305,12 @@ func (d *Dir) foreign(restore bool) error {
 	}
 	for _, e := range entries {
 		if !slices.Contains(before, e) && !slices.Contains(d.beside, e) && !(restore && (isVolume(e) || e == ringKeyName)) {
-			return errs.E("", errs.Invalid, "%s contains %q but no %s: it is not a minikv data directory", d.Path, e, markerName)
+			advice := ""
+			if slices.Contains(entries, disks.MetadataDir) || slices.ContainsFunc(entries, isVolume) {
+				advice = fmt.Sprintf(". If it is one that has lost only this file, run touch %s, and start again",
+					errs.ShellWord(filepath.Join(d.Path, markerName)))
+			}
+			return errs.E("", errs.Invalid, "%s contains %q but no %s: it is not a minikv data directory%s", d.Path, e, markerName, advice)
 		}
 	}
 	return nil

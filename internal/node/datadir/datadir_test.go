@@ -132,3 +132,14 @@ func TestClaim(t *testing.T) {
 	require.NoError(t, open(t, data).Close())
 	require.Equal(t, []bool{true, true, true, false}, []bool{Own("coordinator"), Own("volume-1"), Own("coordinator.old-1"), Own("photos")})
 }
+
+func TestALostMarkerIsWrittenAgainAsAdvised(t *testing.T) {
+	path := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(path, "coordinator"), 0o700))
+	_, err := Open(vfs.OS(), path)
+	require.ErrorContains(t, err, "run touch ")
+	require.NoError(t, os.WriteFile(filepath.Join(path, "minikv.json"), nil, 0o600))
+	d, err := Open(vfs.OS(), path)
+	require.NoError(t, err)
+	require.NoError(t, d.Close())
+}
