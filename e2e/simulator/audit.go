@@ -23,7 +23,8 @@ type excuses struct {
 	reverted bool // one of the sites has lost writes that the other may have
 }
 
-// settleTime is how long a write without an answer may still take effect once the faults have ended.
+// settleTime is how long a write without an answer may still take effect once the faults have
+// ended.
 const settleTime = 30 * time.Second
 
 // recoverAndAudit brings the stores back to health, and compares them with the model.
@@ -271,7 +272,8 @@ func (b *bucket) auditExpiry() {
 	clear(b.expiring)
 }
 
-// auditUsage compares the usage of each bucket with the model, and that of the account with their sum.
+// auditUsage compares the usage of each bucket with the model, and that of the account with their
+// sum.
 func (s *sim) auditUsage() {
 	type amount struct{ Objects, Bytes uint64 }
 	var usage struct {

@@ -108,8 +108,8 @@ func (s *sim) loseTooManyDisks(rng *rand.Rand) {
 	})
 }
 
-// loseUnsyncedWrites cuts the power of the site right after some writes. Their data may be lost and,
-// with fsync never, that of all others.
+// loseUnsyncedWrites cuts the power of the site right after some writes. Their data may be lost
+// and, with fsync never, that of all others.
 func (s *sim) loseUnsyncedWrites(*rand.Rand) {
 	time.Sleep(2 * fsyncInterval)
 	for _, b := range s.buckets {

@@ -308,8 +308,8 @@ func (st *site) giveUpDamagedCoordinators() {
 	st.recoverFromSurvivor()
 }
 
-// giveUpVolumes follows "Recover without lost volumes" in docs/guides/backup.md, if the volumes that
-// are down will not return.
+// giveUpVolumes follows "Recover without lost volumes" in docs/guides/backup.md, if the volumes
+// that are down will not return.
 func (st *site) giveUpVolumes(a *ops.StatusAnswer) bool {
 	searching := slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return p.Code == ops.ProblemRestoreSearching.Code })
 	if searching || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.servesFor(time.Minute) }) ||

@@ -125,8 +125,8 @@ func (b *bucket) expired(m moment) bool {
 	return !m.snapshot && time.Since(m.noted)+2*time.Second >= b.plan.period()
 }
 
-// auditPast reads every key as of every moment. Jumps of clocks shift the times of changes, so there
-// are no such moments then. But a clock that was far off must not hide a new one (I15).
+// auditPast reads every key as of every moment. Jumps of clocks shift the times of changes, so
+// there are no such moments then. But a clock that was far off must not hide a new one (I15).
 func (b *bucket) auditPast() {
 	if keepsPast(b) && b.clocksJump() && slices.Equal(b.plan.jumps, []time.Duration{farJump}) {
 		b.put()
