@@ -69,7 +69,7 @@ func (s *sim) recoverAndAudit(calm time.Time) {
 	}
 }
 
-// auditExport ends the run of a store whose only database is damaged. The manual says to export it
+// auditExport ends the run of a store whose only metadata has holes. The manual says to export it
 // to a new one, so all that must hold is that no read returns wrong data.
 func (s *sim) auditExport() {
 	s.count("outcome: the store must be exported")

@@ -184,6 +184,7 @@ var (
 	pausedAdvice      = regexp.MustCompile(`of bucket (\S+) fails.*minikv replicate resume`)
 	emptyVolumeAdvice = regexp.MustCompile(`node of a cluster, move (\S+) aside`)
 	touchAdvice       = regexp.MustCompile(`run touch (\S+),`)
+	inconsistency     = regexp.MustCompile(`may be inconsistent|later changes are refused`)
 	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
 
@@ -208,7 +209,7 @@ func (m *machine) attend() {
 		release := m.stop()
 		report := m.offline(nil, append(strings.Fields(advice[1]), "--yes")...)
 		release()
-		if m.excused.restored = true; strings.Contains(report.out+report.err, "may be inconsistent") {
+		if m.excused.restored = true; inconsistency.MatchString(report.out + report.err) {
 			m.auditExport()
 		}
 	} else if advice := touchAdvice.FindStringSubmatch(refusal); advice != nil {

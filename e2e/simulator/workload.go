@@ -245,7 +245,10 @@ func (b *bucket) putIfAbsent() {
 		b.putAt(key, condition...)
 		return
 	}
-	b.refuse(request{method: http.MethodPut, target: b.name + "/" + key, header: condition, body: b.newContent().bytes()}, http.StatusPreconditionFailed)
+	c := b.newContent()
+	v, header := b.newVersion(c)
+	b.remember(key, chain{v}) // its condition may hold if the log is applied without a lost entry
+	b.refuse(request{method: http.MethodPut, target: b.name + "/" + key, header: append(header, condition...), body: c.bytes()}, http.StatusPreconditionFailed)
 }
 
 func (b *bucket) delete() { b.deleteAt(b.target()) }

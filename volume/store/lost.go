@@ -145,12 +145,20 @@ const checkedSuffix = ".checked"
 
 // AcknowledgeDamage ends the reports of damage in segments that are not in use: those that were set
 // aside, are missing, or cannot be opened. Call it once it is known which blobs they held. Their
-// files are renamed, not removed. A segment of another volume is left alone.
+// files are renamed, not removed. A segment of another volume is left alone. A damaged one that is
+// in use is compacted again, because the blobs that stayed in it may have become readable.
 func (st *Store) AcknowledgeDamage() error {
 	fs := st.o.FS
 	for _, d := range st.Damage() {
 		number, _, named := segment.ParseName(d.Segment)
-		if d.Cause == causeForeign || named && (*st.segments.Load())[uint32(number)] != nil {
+		if s := (*st.segments.Load())[uint32(number)]; named && s != nil {
+			st.mu.Lock()
+			s.tried = 0
+			st.mu.Unlock()
+			wake(st.janitor.dead)
+			continue
+		}
+		if d.Cause == causeForeign {
 			continue
 		}
 		for _, name := range []string{d.Segment, d.Segment + lostSuffix} {

@@ -3,8 +3,11 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"minikv/internal/errs"
@@ -291,4 +294,38 @@ func FuzzDecodeLost(f *testing.F) {
 			}
 		}
 	})
+}
+
+// A disk fails for a moment. The segment passes for damaged, and its blobs for unreadable.
+func TestTheReportOfAPassingReadErrorEnds(t *testing.T) {
+	var failing atomic.Bool
+	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{Before: func(op vfs.Op) (fault vfs.Fault) {
+		if failing.Load() && op.Kind == vfs.OpRead && strings.Contains(op.Path, ".seg") {
+			fault.Err = syscall.EIO
+		}
+		return fault
+	}})
+	st, err := Open("/v", tiny(fs))
+	must(t, err)
+	for n := range 5 {
+		put(t, st, n, 3000)
+	}
+	failing.Store(true)
+	_, err = st.ScrubNow(ctx, nil)
+	must(t, errors.Join(err, st.Tidy(ctx)))
+	failing.Store(false)
+	if len(st.Damage()) == 0 {
+		t.Fatal("no damage is reported")
+	}
+	for range 2 { // the second one is for the copy of the ranges that the compaction has kept
+		must(t, st.AcknowledgeDamage())
+		must(t, st.Tidy(ctx))
+	}
+	if d := st.Damage(); len(d) != 0 {
+		t.Fatalf("%+v", d)
+	}
+	for n := range 5 {
+		check(t, st, n, 3000)
+	}
+	must(t, st.Close())
 }

@@ -41,7 +41,8 @@ func (t *Turn) Advanced(op *metapb.AdvanceWorker) {
 func (t *Turn) fail(ctx context.Context, err error) {
 	op := t.Progress(nil)
 	SetError(op, err)
-	if t.row.Error == "" || t.row.ErrorKind != op.ErrorKind {
+	otherCause := errs.Is(err, errs.InvalidRequest) && t.row.Error != op.Error // these are not about the connection
+	if t.row.Error == "" || t.row.ErrorKind != op.ErrorKind || otherCause {
 		_ = t.propose(ctx, op) // the next failure tries again
 	}
 }

@@ -330,6 +330,18 @@ func TestAFailureShowsInTheRowUntilARetrySucceeds(t *testing.T) {
 	})
 }
 
+func TestAnotherInvalidSettingReplacesTheErrorInTheRow(t *testing.T) {
+	inStore(t, func(t *testing.T, s *store) {
+		var cause atomic.Value
+		s.start("a", Task{Run: func(context.Context, *Turn) error { return errs.E("", errs.InvalidRequest, "%s", cause.Load()) }})
+		for _, text := range []string{"it is paused", "its key is missing"} {
+			cause.Store(text)
+			pass(2 * backoffMax)
+			require.Equal(t, text, s.row().Error)
+		}
+	})
+}
+
 func TestAHolderThatKeepsFailingIsReplaced(t *testing.T) {
 	inStore(t, func(t *testing.T, s *store) {
 		s.start("a", fails)

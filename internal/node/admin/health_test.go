@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/coordinator/meta"
 	"minikv/internal/ops"
 	"minikv/proto/metapb"
 )
@@ -62,6 +63,17 @@ func TestAnOutdatedCoordinatorIsNamed(t *testing.T) {
 	judge(a, &metapb.Layout{})
 	require.Len(t, a.Problems, 1)
 	require.Equal(t, ops.ProblemCoordinatorOutdated.Code, a.Problems[0].Code)
+}
+
+// Without a spare disk, the pieces of a volume that was declared lost stay on it when it returns.
+func TestALostVolumeThatIsBackIsNamed(t *testing.T) {
+	a := &ops.StatusAnswer{
+		Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Volumes: []ops.StatusVolume{{Number: 4, Node: "n4", Up: true, Shards: 256}},
+		Rebalance: &ops.RebalanceAnswer{Blocks: []ops.RebalanceBlock{{Cause: "no-target", Moves: 256, Rebuilds: 256}}},
+	}
+	judge(a, &metapb.Layout{Volumes: []*metapb.VolumeRow{{Number: 4, State: meta.VolumeOut}}})
+	require.Len(t, a.Problems, 1)
+	require.Equal(t, "minikv node add 4", a.Problems[0].Remedy)
 }
 
 // A group of coordinators elects a leader before there is a cluster.

@@ -100,7 +100,11 @@ func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 	lacks := func(row *metapb.ShardRow) bool {
 		return !layout.IsSlot(row.Shard) && len(row.Members) < int(a.Replicas) || slices.ContainsFunc(row.Members, func(v uint32) bool { return !up(v) })
 	}
-	if moves == nil || !slices.ContainsFunc(layout.All(l), lacks) {
+	if moves == nil {
+		return
+	}
+	if !slices.ContainsFunc(layout.All(l), lacks) {
+		judgeReturnedVolumes(a, l, r)
 		return
 	}
 	if moves.State == movesPaused && moves.Rebuilds > 0 {
@@ -127,6 +131,21 @@ func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 			text += fmt.Sprintf(". Volume %d on %s was removed, but is running: to use it again, run %s", a.Volumes[i].Number, a.Volumes[i].Node, remedy)
 		}
 		r.addWithRemedy(ops.ProblemRebuildBlocked, remedy, "%s", text)
+	}
+}
+
+// judgeReturnedVolumes reports the volumes that run although they were declared lost, if no other
+// volume can take their shards.
+func judgeReturnedVolumes(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
+	if !slices.ContainsFunc(a.Rebalance.Blocks, func(b ops.RebalanceBlock) bool { return b.Cause == rebalance.CauseNoTarget }) {
+		return
+	}
+	for _, v := range a.Volumes {
+		if v.Up && v.Shards > 0 && declaredLost(l, v.Number) {
+			remedy := "minikv node add " + volumeArgument(a, v.Number)
+			r.addWithRemedy(ops.ProblemVolumeLost, remedy, "volume %d on %s was declared lost, but is running, and no other volume can take "+
+				"its %d shards: add a disk or a node, or use it again with %s", v.Number, v.Node, v.Shards, remedy)
+		}
 	}
 }
 
