@@ -15,7 +15,7 @@ import (
 const sectorBytes = 512
 
 // fileKinds divide the files of a disk, so that the small ones are damaged as often as the large.
-var fileKinds = []string{".wal", "/log/", ".sst", "/snapshots/", "/coordinator/", ".seg", "/volume-", "/"}
+var fileKinds = []string{".wal", "/log/", ".sst", "/snapshots/", "/coordinator/", ".seg", "/INDEX", "/volume-", "/"}
 
 // pickFile chooses a file of a kind, and often the newest. If the disk has none of that kind, it
 // chooses another kind. It returns "" for an empty disk.
@@ -80,7 +80,7 @@ func (b *badSector) inflict(rng *rand.Rand) (how string, err error) {
 	if len(used) == 0 {
 		return "it has only zeros", nil
 	}
-	b.at, b.size = pick(rng, []int{used[0], pick(rng, used), pick(rng, used), pick(rng, used)}), len(data) // often a header
+	b.at, b.size = pick(rng, pick(rng, [][]int{used, used[:min(len(used), 3)]})), len(data) // often a header, or the first record
 	b.content = slices.Clone(data[b.at:min(len(data), b.at+sectorBytes)])
 	if how = "is zeroed"; rng.IntN(2) == 0 {
 		clear(b.content)
