@@ -2,13 +2,17 @@ package nodes
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/internal/inproc"
 	"minikv/e2e/internal/memnet"
 	"minikv/internal/ops"
+	"minikv/internal/vfs"
 )
 
 // Three nodes with two disks each hold a 4+2 code. A node is killed, and returns with an empty disk
@@ -47,4 +51,24 @@ func TestDiskIsReplacedAfterAKill(t *testing.T) {
 	s = siteAt(first, client)
 	requireAllSizes(t, s.s3, "before")
 	requireAllSizes(t, s.s3, "after")
+}
+
+// ring.key has no checksum, and two disks have no majority. The key ring shows which copy is right.
+func TestADamagedRingKeyOnOneOfTwoDisks(t *testing.T) {
+	t.Parallel()
+	network := new(memnet.Network)
+	n := inproc.StartNode(t, network, "n1", twoDisks...)
+	s, bucket, key := siteAt(n, network.NewHost().Client()), "bucket", "key"
+	createBucket(t, s.s3, bucket)
+	_, err := s.s3.PutObject(t.Context(), &s3.PutObjectInput{
+		Bucket: &bucket, Key: &key, Body: strings.NewReader("secret"), ServerSideEncryption: types.ServerSideEncryptionAes256,
+	})
+	require.NoError(t, err)
+	for _, path := range []string{"/d1/ring.key", "/d2/ring.key"} {
+		n.Kill()
+		require.NoError(t, vfs.AtomicWriteFile(n.FS, path, []byte(strings.Repeat("0", 64)+"\n"), 0o600))
+		require.NoError(t, n.Open())
+		awaitStatus(t, n, "a healthy store", healthy)
+		s.requireContents(t, bucket, contents{key: []byte("secret")})
+	}
 }

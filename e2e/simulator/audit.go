@@ -125,10 +125,7 @@ func (b *bucket) readVersion(st *site, l listed) (v version, readable bool) {
 	if !r.ok() || l.Size != b.contents[r.serial()].size {
 		b.failf("%s lists %s with %d bytes, but a read gets %s with #%d", st.name, target, l.Size, r, r.serial())
 	}
-	v = version{
-		id: l.VersionID, serial: r.serial(),
-		hold: r.header.Get("x-amz-object-lock-legal-hold") == "ON", retained: r.header.Get("x-amz-object-lock-mode") != "",
-	}
+	v = r.version(l.VersionID)
 	if count := r.header.Get("x-amz-tagging-count"); count != "" || !readable {
 		var tags struct {
 			Value string `xml:"TagSet>Tag>Value"`

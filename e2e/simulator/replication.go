@@ -143,13 +143,12 @@ func (b *bucket) auditRemote() {
 func (b *bucket) unlockReplicas() {
 	remote := &bucket{sim: b.sim, model: b.model, name: b.name, at: b.away, lockable: true}
 	here, _ := b.observe(b.at)
-	there, _ := remote.observe(b.away)
-	for key, c := range there {
-		for _, v := range c {
-			if v.locked() && !slices.ContainsFunc(here[key], func(own version) bool { return own.serial == v.serial }) {
-				b.count("outcome: a locked replica outlives its source")
-				remote.remove(key, v)
-			}
+	for _, l := range b.away.listVersions(b.name) {
+		r := b.away.read(http.MethodHead, b.name+"/"+l.Key+"?versionId="+l.VersionID) // the worker may have deleted it since
+		v := r.version(l.VersionID)
+		if r.ok() && v.locked() && !slices.ContainsFunc(here[l.Key], func(own version) bool { return own.serial == v.serial }) {
+			b.count("outcome: a locked replica outlives its source")
+			remote.remove(l.Key, v)
 		}
 	}
 	time.Sleep(20 * time.Second) // for the next retry

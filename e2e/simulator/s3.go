@@ -149,6 +149,14 @@ func (r *response) serial() int {
 	return n
 }
 
+// version returns the version that the response to a read describes, without its tag.
+func (r *response) version(id string) version {
+	return version{
+		id: id, serial: r.serial(),
+		hold: r.header.Get("x-amz-object-lock-legal-hold") == "ON", retained: r.header.Get("x-amz-object-lock-mode") != "",
+	}
+}
+
 // listed is an entry of a listing of versions.
 type listed struct {
 	XMLName   xml.Name // Version or DeleteMarker

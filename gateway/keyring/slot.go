@@ -35,6 +35,9 @@ type Slot interface {
 type File struct {
 	Read func() ([]byte, error)
 	Make func() ([]byte, error) // nil: never
+	// Repair, if it is not nil, is called when Read fails. It may replace the file with a copy whose
+	// key opens the ring.
+	Repair func(opens func(key []byte) bool)
 }
 
 func (File) kind() uint32 { return kindFile }
@@ -62,6 +65,13 @@ func wrap(s Slot, salt []byte, number uint32, plain []byte) (*metapb.RingSlot, e
 
 // unwrapBy gives the key of a row by a slot; nil: it does not open it.
 func unwrapBy(s Slot, row *metapb.RingRow) []byte {
+	if f, isFile := s.(File); isFile && f.Repair != nil {
+		if _, err := f.Read(); err != nil {
+			f.Repair(func(key []byte) bool {
+				return unwrapBy(File{Read: func() ([]byte, error) { return key, nil }}, row) != nil
+			})
+		}
+	}
 	for _, w := range row.Slots {
 		if w.Kind != s.kind() {
 			continue

@@ -13,7 +13,7 @@ import (
 // ringSlots returns what opens the key ring: the cluster's secrets that are long enough, and
 // ring.key if it exists. A process alone makes that file when it keeps its first secret.
 func (n *Node) ringSlots() []keyring.Slot {
-	file := keyring.File{Read: n.dir.RingKey}
+	file := keyring.File{Read: n.dir.RingKey, Repair: n.dir.RepairRingKey}
 	if !n.cfg.Clustered() {
 		file.Make = n.dir.MakeRingKey
 		return []keyring.Slot{file}
