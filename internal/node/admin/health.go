@@ -248,6 +248,8 @@ func judgeUnreachable(a *ops.StatusAnswer, l *metapb.Layout, v *ops.StatusVolume
 	case lost, unneeded && next > 0:
 	case unneeded && slices.ContainsFunc(a.Nodes, func(n ops.StatusNode) bool { return n.Node == v.Node && n.Up }): // it may have just joined
 		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, because(v.Cause))
+	case unneeded && slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return !w.Up && w.Shards > 0 }): // a rebuild may need it
+		r.add(ops.ProblemVolumeUnreachable, "%s is unreachable%s", name, because(v.Cause))
 	case unneeded:
 		remedy := removeCommand(a, v.Number)
 		if !slices.ContainsFunc(a.Volumes, func(w ops.StatusVolume) bool { return w.Node == v.Node && w.Shards > 0 }) {

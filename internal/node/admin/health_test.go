@@ -76,6 +76,16 @@ func TestALostVolumeThatIsBackIsNamed(t *testing.T) {
 	require.Equal(t, "minikv node add 4", a.Problems[0].Remedy)
 }
 
+// n3 has come back with an empty disk, and restarts. Its new volume is to replace the old one.
+func TestAVolumeThatARebuildMayNeedIsNotToBeRemoved(t *testing.T) {
+	a := &ops.StatusAnswer{Cluster: "c", Leader: "n1", Counts: &ops.StatusCounts{}, Volumes: []ops.StatusVolume{
+		{Number: 3, Node: "n3", Shards: 256}, {Number: 6, Node: "n3"},
+	}}
+	judge(a, &metapb.Layout{})
+	require.Len(t, a.Problems, 2)
+	require.Empty(t, a.Problems[1].Remedy)
+}
+
 // A group of coordinators elects a leader before there is a cluster.
 func TestHealthBeforeTheClusterIsFounded(t *testing.T) {
 	a := &ops.StatusAnswer{Leader: "n1", Counts: &ops.StatusCounts{}}
