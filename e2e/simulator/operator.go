@@ -156,6 +156,9 @@ func (st *site) mendDisk(a *ops.StatusAnswer, p ops.Problem) bool {
 	if slices.ContainsFunc(a.Disks, func(o ops.Disk) bool { return o.Node == a.Disks[i].Node && o.Path == path && o.Health == ops.DiskUp }) {
 		d = nil // its successor is at that path
 	}
+	if d != nil && emptyVolumeAdvice.MatchString(p.Message) {
+		d.dead.Store(true) // its volume cannot be opened, so adding it again would not help
+	}
 	if d != nil && !d.dead.Load() && !d.blank() {
 		if !strings.Contains(st.minikv(m.diskAdd(path)...).err, "not empty") || !st.dataWasDestroyed {
 			return true
