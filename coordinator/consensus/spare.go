@@ -132,7 +132,9 @@ func (s *spares) make(ready bool, dir, name string, size uint64) (types.Writable
 	if _, err := s.fs.Stat(full); err == nil {
 		return nil, &os.PathError{Op: "create", Path: full, Err: os.ErrExist}
 	}
-	if err := s.fs.Rename(s.fs.PathJoin(dir, spareName), full); err != nil {
+	if err := s.fs.Rename(s.fs.PathJoin(dir, spareName), full); vfs.IsNotExist(err) {
+		return s.VFS.Create(dir, name, size) // somebody has deleted the spare, which holds no data
+	} else if err != nil {
 		return nil, err
 	}
 	return s.VFS.OpenWriter(dir, name)

@@ -55,6 +55,24 @@ func TestTheLogGoesOnIntoItsSpare(t *testing.T) {
 	})
 }
 
+func TestLogContinuesWithoutItsDeletedSpare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		s := openTestLog(t, mem)
+		time.Sleep(2 * firstFillAfter) // the spare is made
+		synctest.Wait()
+		must(t, mem.Remove(mem.PathJoin(testLogDir, spareName)))
+		last := uint64(0)
+		for len(s.meta.doc.Segments) < 3 {
+			last++
+			appendEntries(t, s, last, last)
+			synctest.Wait()
+		}
+		must(t, s.Close())
+		checkEntries(t, openTestLog(t, mem), 1, last)
+	})
+}
+
 // TestTheFirstFileIsFilled beside what is appended to it, which stays as it is.
 func TestTheFirstFileIsFilled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -26,7 +26,7 @@ import (
 )
 
 var (
-	seedList = flag.String("sim.seeds", "1-3", "the seeds to run, such as 1-20,77; new for random ones")
+	seedList = flag.String("sim.seeds", "1,9-12", "the seeds to run, such as 1-20,77; new for random ones")
 	duration = flag.Duration("sim.for", 0, "start runs for so long, and repeat the seeds if they are too few; 0: each seed once")
 	failures = flag.Int("sim.failures", 1, "stop after so many failed runs")
 	logDir   = flag.String("sim.logs", "", "directory for the logs of all runs; by default only those of failed runs are kept")
