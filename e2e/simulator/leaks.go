@@ -25,6 +25,7 @@ func (s *sim) auditLeaks() {
 	for _, b := range append(s.buckets, &bucket{sim: s, name: restBucket, at: s.home}) {
 		b.removeSnapshots()
 		b.removeAll("")
+		b.abortUploads() // the audits have missed those of a site that was the standby then
 	}
 	s.home.mustRun("undo", "purge", "--all", "--yes")
 	s.eventually(10*time.Minute, func() error {
