@@ -3,6 +3,8 @@ package meta
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"minikv/proto/metapb"
 )
 
@@ -31,6 +33,22 @@ func TestDamageTellsUnreadableFromRepairable(t *testing.T) {
 	equal(t, &metapb.Damage{UnreadableKept: 1, UnrepairableRows: 3}, damage())
 	h.trimAll(b)
 	equal(t, &metapb.Damage{UnrepairableRows: 3}, damage())
+}
+
+// A verification would report such data as lost, without an object that could be deleted.
+func TestRunsLeaveOutThePartsOfAPurgedObject(t *testing.T) {
+	h := newHarness(t, 3)
+	h.do(raiseCommand(Level))
+	h.do(setSoftDelete("", 60))
+	b := h.bucket("bucket")
+	runs := func() int {
+		return len(h.read(&metapb.Query{Q: &metapb.Query_Runs{Runs: &metapb.RunsQuery{}}}).GetRuns().Runs)
+	}
+	h.putInParts(b, "k", 2)
+	h.remove(b, "k")
+	require.Equal(t, 2, runs())
+	h.trimAll(b)
+	require.Equal(t, 0, runs())
 }
 
 // A snapshot needs its objects also while soft delete still keeps them for their period.

@@ -35,7 +35,8 @@ func (v *view) missing(q *metapb.MissingQuery) (*metapb.MissingAnswer, error) {
 	return r, err
 }
 
-// runs pages through living runs. A page may be empty and not the last.
+// runs pages through living runs, except those that only the parts of a purged object still hold.
+// A page may be empty and not the last.
 func (v *view) runs(q *metapb.RunsQuery) (*metapb.RunsAnswer, error) {
 	r := new(metapb.RunsAnswer)
 	limit := limited(q.Limit, queueLimitDefault, listLimitMax)
@@ -49,7 +50,8 @@ func (v *view) runs(q *metapb.RunsQuery) (*metapb.RunsAnswer, error) {
 		if err := decodeRow(value, row); err != nil {
 			return false, err
 		}
-		if row.References > 0 && row.Epoch >= q.Epoch {
+		kind := references{&row.References, &row.Holds}.charge().kind
+		if kind != refNone && kind != refReleased && row.Epoch >= q.Epoch {
 			r.Runs = append(r.Runs, row.Run)
 			for _, g := range row.Run.GetRanges() {
 				blobs += g.Count
