@@ -244,6 +244,9 @@ func (x *Sender) ServeREST() {
 		}
 		o.Accounts = gateway.NewAccounts(users, nil)
 		o.REST, o.RESTBucket, o.RESTBucketOnDemand = l, "bkt", true
+		if o.Node != "" { // two gateways of one name would keep taking the workers from each other
+			o.Node += "-rest"
+		}
 		o.Metrics = prometheus.NewRegistry()
 		o.Pprof = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
 	})
