@@ -33,7 +33,18 @@ func (c *Coordinator) Pools(ctx context.Context) (*metapb.Layout, []PoolReport, 
 	if err != nil {
 		return nil, nil, errs.Wrap(op, err)
 	}
+	if len(a.GetMissingCounts().GetCounts()) > 0 && c.onlyGarbageIsMissing(ctx) {
+		a = nil
+	}
 	return l, c.poolReports(l, a), nil
+}
+
+// onlyGarbageIsMissing reports whether all missing rows are known to be those of lost blobs that
+// nothing needs. Such rows stay until the deletion queue releases their runs.
+func (c *Coordinator) onlyGarbageIsMissing(ctx context.Context) bool {
+	a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{Damage: true}}})
+	d := a.GetStats().GetDamage()
+	return err == nil && d != nil && !d.More && len(d.Pools) == 0 && d.Unreadable+d.UnreadableKept == 0
 }
 
 // CodedPools is Pools of the erasure-coded ones without waiting, for metrics. It returns nil unless

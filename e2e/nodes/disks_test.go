@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -71,4 +72,70 @@ func TestADamagedRingKeyOnOneOfTwoDisks(t *testing.T) {
 		awaitStatus(t, n, "a healthy store", healthy)
 		s.requireContents(t, bucket, contents{key: []byte("secret")})
 	}
+}
+
+// The id only tells the node's directories from others, so a new one is as good.
+func TestADamagedNodeIDOnOneOfTwoDisks(t *testing.T) {
+	t.Parallel()
+	cluster := inproc.StartCluster(t, new(memnet.Network), 3, twoDisks...)
+	leader, n := leaderOf(t, cluster)
+	kill(t, cluster, n)
+	require.NoError(t, vfs.AtomicWriteFile(n.FS, "/d2/node-id", []byte(strings.Repeat("0", 32)+"\n"), 0o600))
+	require.NoError(t, n.Open())
+	awaitStatus(t, leader, "a healthy store", healthy)
+}
+
+func TestAddingADiskWhoseVolumeDoesNotOpenFails(t *testing.T) {
+	t.Parallel()
+	const file = "/d3/volume-1/VOLUME"
+	network := new(memnet.Network)
+	n := inproc.StartNode(t, network, "n1", append([]string{"--data=/d3"}, twoDisks...)...)
+	s := siteAt(n, network.NewHost().Client())
+	awaitStatus(t, n, "a healthy store", healthy)
+	n.Kill()
+	intact, err := vfs.ReadFile(n.FS, file, 4096)
+	require.NoError(t, err)
+	require.NoError(t, vfs.AtomicWriteFile(n.FS, file, make([]byte, len(intact)), 0o644))
+	require.NoError(t, n.Open())
+	refused(t, s, ops.DiskAdd, &ops.DiskAddRequest{Path: "/d3"}, file)
+
+	require.NoError(t, vfs.AtomicWriteFile(n.FS, file, intact, 0o644))
+	require.NotZero(t, diskAt(t, do(t, s, ops.DiskAdd, &ops.DiskAddRequest{Path: "/d3"}), "local", "/d3").Free)
+}
+
+// Lost data lowers what a pool survives only while something needs that data.
+func TestPoolsAreWholeOnceLostDataIsPurged(t *testing.T) {
+	t.Parallel()
+	const bucket = "bucket"
+	network := new(memnet.Network)
+	n := inproc.StartNode(t, network, "n1", twoDisks...)
+	s, text := siteAt(n, network.NewHost().Client()), []byte("a text that is lost")
+	createBucket(t, s.s3, bucket)
+	id := &s3.CreateMultipartUploadInput{Bucket: new(bucket), Key: new("key")}
+	upload, err := s.s3.CreateMultipartUpload(t.Context(), id)
+	require.NoError(t, err)
+	part, err := s.s3.UploadPart(t.Context(), &s3.UploadPartInput{
+		Bucket: id.Bucket, Key: id.Key, UploadId: upload.UploadId, PartNumber: new(int32(1)), Body: bytes.NewReader(bytes.Repeat(text, 50_000)),
+	})
+	require.NoError(t, err)
+	_, err = s.s3.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{
+		Bucket: id.Bucket, Key: id.Key, UploadId: upload.UploadId,
+		MultipartUpload: &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{PartNumber: new(int32(1)), ETag: part.ETag}}},
+	})
+	require.NoError(t, err)
+	n.Kill()
+	for _, name := range filesWith(t, n.FS, "/", text) {
+		require.NoError(t, n.FS.Remove(name))
+	}
+	require.NoError(t, n.Open())
+	require.False(t, do(t, s, ops.Verify, &ops.VerifyRequest{Deep: true, Repair: true}).Sound)
+	pool := only(t, do(t, s, ops.PoolList, nil).Pools)
+	require.NotEqual(t, pool.Whole, pool.Present)
+
+	s.remove(t, bucket, *id.Key)
+	do(t, s, ops.UndoPurge, &ops.UndoPurgeRequest{Bucket: bucket})
+	require.True(t, do(t, s, ops.Verify, &ops.VerifyRequest{Deep: true, Repair: true}).Sound)
+	pool = only(t, do(t, s, ops.PoolList, nil).Pools)
+	require.Equal(t, pool.Whole, pool.Present)
+	require.Zero(t, pool.Degraded)
 }

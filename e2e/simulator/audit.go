@@ -328,18 +328,11 @@ func (st *site) auditRedundancy() {
 		st.recover(false)
 		st.must(st.minikv("verify", "--deep").failure(), "verify at the healthy site "+st.name)
 	}
-	var patience time.Duration
-	if st.excused.data { // the lost parts of a purged object count until queue.delay has passed
-		patience = time.Minute
-	}
-	st.eventually(patience, func() error {
-		for _, p := range ask(st, ops.PoolList, nil).Pools {
-			if p.Present != p.Whole {
-				return fmt.Errorf("%s is healthy, but a pool is not whole: %+v", st.name, p)
-			}
+	for _, p := range ask(st, ops.PoolList, nil).Pools {
+		if p.Present != p.Whole {
+			st.failf("%s is healthy, but a pool is not whole: %+v", st.name, p)
 		}
-		return nil
-	})
+	}
 }
 
 // auditAgreement waits until the coordinators have compared their metadata, and found it equal.

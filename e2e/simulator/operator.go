@@ -156,14 +156,13 @@ func (st *site) mendDisk(a *ops.StatusAnswer, p ops.Problem) bool {
 	if slices.ContainsFunc(a.Disks, func(o ops.Disk) bool { return o.Node == a.Disks[i].Node && o.Path == path && o.Health == ops.DiskUp }) {
 		d = nil // its successor is at that path
 	}
-	if d != nil && emptyVolumeAdvice.MatchString(p.Message) {
-		d.dead.Store(true) // its volume cannot be opened, so adding it again would not help
-	}
 	if d != nil && !d.dead.Load() && !d.blank() {
-		if !strings.Contains(st.minikv(m.diskAdd(path)...).err, "not empty") || !st.dataWasDestroyed {
+		refusal := st.minikv(m.diskAdd(path)...).err
+		unusable := strings.Contains(refusal, "is not in use") && strings.Contains(refusal, "VOLUME") && !st.stormy.Load()
+		if !unusable && !strings.Contains(refusal, "not empty") || !st.dataWasDestroyed {
 			return true
 		}
-		d.dead.Store(true) // the store no longer recognizes it
+		d.dead.Store(true) // the store cannot open its volume, or no longer recognizes it
 	}
 	if d != nil && d.dead.Load() {
 		st.logf("operator", "mounting an empty disk at %s", d)

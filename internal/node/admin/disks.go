@@ -112,9 +112,15 @@ func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Prog
 		return nil, errs.Wrap(op, err)
 	}
 	added := func(x ops.Disk) bool {
-		return x.Node == node && x.Path == dir && (x.Health == ops.DiskPending || x.Health == ops.DiskUp && x.Number != 0)
+		opened := x.Number != 0 && (x.Free+x.Used > 0 || x.Full) // its volume has answered
+		return x.Node == node && x.Path == dir && (x.Health == ops.DiskPending || x.Health == ops.DiskUp && opened)
 	}
+	wasUp := false // until then, a failure in the list may be an earlier one
 	a, err := d.listWhen(ctx, func(all []ops.Disk) bool {
+		up, failed := disksAt(all, node, dir)
+		if wasUp = wasUp || up; wasUp && failed != nil {
+			return true
+		}
 		return slices.ContainsFunc(all, added) && !slices.ContainsFunc(all, func(x ops.Disk) bool { // until its data is on the move
 			return x.Number == r.Replace && x.ReplacedBy != 0 && x.State == meta.VolumeStateText(meta.VolumeIn)
 		})
@@ -122,10 +128,27 @@ func (d diskOperator) add(ctx context.Context, r *ops.DiskAddRequest, _ ops.Prog
 	if err != nil {
 		return nil, err
 	}
+	if _, failed := disksAt(a.Disks, node, dir); failed != nil {
+		return nil, errs.E(op, errs.Conflict, "%s is not in use: %s", dir, failed.Advice)
+	}
 	if i := slices.IndexFunc(a.Disks, added); i >= 0 && r.Replace != 0 {
 		a.Warnings = sizeWarnings(old, a.Disks[i], held)
 	}
 	return a, nil
+}
+
+// disksAt reports whether a disk at a path works. If none does, it returns one that has failed.
+func disksAt(all []ops.Disk, node, path string) (up bool, failed *ops.Disk) {
+	for i, x := range all {
+		switch {
+		case x.Node != node || x.Path != path:
+		case x.Health == ops.DiskUp || x.Health == ops.DiskPending:
+			return true, nil
+		case x.Health == ops.DiskFailed:
+			failed = &all[i]
+		}
+	}
+	return false, failed
 }
 
 // bytesOf returns the size of a volume's shards, or 0 if the leader cannot measure them soon.

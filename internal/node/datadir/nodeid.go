@@ -19,7 +19,8 @@ const (
 func (d *Dir) NodeID() ([]byte, error) {
 	const op = "datadir.NodeID"
 	id, err := d.storedNodeID()
-	if id != nil || err != nil && !integrity.IsDamage(err) {
+	// The file has no checksum, so damage can also show as copies without a majority.
+	if id != nil || err != nil && !integrity.IsDamage(err) && !errs.Is(err, errs.Conflict) {
 		return id, err
 	}
 	if err != nil { // the id only tells this directory from others
