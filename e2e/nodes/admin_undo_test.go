@@ -109,7 +109,8 @@ func (x *tour) erasure(t *testing.T) {
 	require.Equal(t, "other", only(t, do(t, x.site, ops.UndoDeleted, &ops.DeletedRequest{Bucket: bucket}).Objects).Key)
 	require.NotEmpty(t, x.syncedWith(t, secret))
 	erased, steps := doWithEvents[ops.UndoEraseEvent](t, x.site, ops.UndoErase, &ops.UndoEraseRequest{Bucket: bucket, Prefix: "secret/"})
-	require.Equal(t, &ops.UndoEraseAnswer{Coordinators: 3, Volumes: 6}, erased)
+	// Undecided counts the blobs of earlier writes that have failed, such as during an election.
+	require.Equal(t, &ops.UndoEraseAnswer{Coordinators: 3, Volumes: 6, Undecided: erased.Undecided}, erased)
 	require.NotEmpty(t, steps)
 	require.Empty(t, x.syncedWith(t, secret))
 }
