@@ -92,6 +92,9 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 		if slices.ContainsFunc(st.all(), func(m *machine) bool { return strings.HasSuffix(p.Remedy, " "+m.name) }) {
 			return false // the remedy removes a node, but this one will start again
 		}
+		if advice := giveUpAdvice.FindStringSubmatch(p.Message); advice != nil && st.isRetired(advice[1]) && !searching(a) {
+			p.Remedy = advice[2] // a restored backup knows a node that has been switched off since
+		}
 	case ops.ProblemNoLeader.Code:
 		return strings.Contains(p.Message, "--from-coordinator") && st.recoverFromSurvivor()
 	case ops.ProblemShardsUnreadable.Code, ops.ProblemPoolUnreadable.Code, ops.ProblemPoolDegraded.Code:
@@ -137,6 +140,15 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 	}
 	st.runRemedy(p.Remedy)
 	return true
+}
+
+func (st *site) isRetired(node string) bool {
+	return st.clustered() && !slices.ContainsFunc(st.all(), func(m *machine) bool { return m.name == node })
+}
+
+// searching reports whether a restored store is still looking for its data.
+func searching(a *ops.StatusAnswer) bool {
+	return slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return p.Code == ops.ProblemRestoreSearching.Code })
 }
 
 func (st *site) runRemedy(line string) outcome {
@@ -185,6 +197,7 @@ var (
 	lostDisksAdvice   = regexp.MustCompile(`(?:start once with|add) --disks\.lost ([0-9a-f,]+)`)
 	pausedAdvice      = regexp.MustCompile(`of bucket (\S+) fails.*minikv replicate resume`)
 	emptyVolumeAdvice = regexp.MustCompile(`node of a cluster, move (\S+) aside`)
+	giveUpAdvice      = regexp.MustCompile(`on (\S+) is unreachable.*permanently lost, run (minikv .* --force)`)
 	touchAdvice       = regexp.MustCompile(`run touch (\S+),`)
 	inconsistency     = regexp.MustCompile(`may be inconsistent|later changes are refused`)
 	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
@@ -314,8 +327,7 @@ func (st *site) giveUpDamagedCoordinators() {
 // giveUpVolumes follows "Recover without lost volumes" in docs/guides/backup.md, if the volumes
 // that are down will not return.
 func (st *site) giveUpVolumes(a *ops.StatusAnswer) bool {
-	searching := slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return p.Code == ops.ProblemRestoreSearching.Code })
-	if searching || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.servesFor(time.Minute) }) ||
+	if searching(a) || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.servesFor(time.Minute) }) ||
 		st.stormy.Load() || time.Since(st.calmSince()) < time.Minute {
 		return false
 	}
