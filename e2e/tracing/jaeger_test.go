@@ -8,9 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -21,32 +19,6 @@ import (
 	"minikv/internal/testenv"
 )
 
-// jaegerConfig has only OTLP, storage in memory and queries. Jaeger's own metrics are off.
-const jaegerConfig = `
-service:
-  extensions: [jaeger_storage, jaeger_query]
-  pipelines:
-    traces: {receivers: [otlp], exporters: [jaeger_storage_exporter]}
-  telemetry:
-    metrics: {level: none}
-receivers:
-  otlp:
-    protocols:
-      http: {endpoint: %q}
-      grpc: {endpoint: %q}
-exporters:
-  jaeger_storage_exporter: {trace_storage: memory}
-extensions:
-  jaeger_storage:
-    backends:
-      memory:
-        memory: {max_traces: 10000}
-  jaeger_query:
-    storage: {traces: memory}
-    http: {endpoint: %q}
-    grpc: {endpoint: %q}
-`
-
 type jaeger struct {
 	endpoints
 	query string
@@ -54,10 +26,12 @@ type jaeger struct {
 
 func startJaeger(t *testing.T) *jaeger {
 	web, grpc, query := harness.FreePort(t), harness.FreePort(t), harness.FreePort(t)
-	config := filepath.Join(t.TempDir(), "jaeger.yaml")
-	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, jaegerConfig, web, grpc, query, harness.FreePort(t)), 0o600))
+	args := []string{"--collector.otlp.http.host-port", web, "--collector.otlp.grpc.host-port", grpc, "--query.http-server.host-port", query}
+	for _, unused := range []string{"admin.http", "collector.grpc-server", "collector.http-server", "query.grpc-server"} {
+		args = append(args, "--"+unused+".host-port", harness.FreePort(t)) // by default they listen on all addresses
+	}
 	var log bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), testenv.Need(t, "jaeger"), "--config", config)
+	cmd := exec.CommandContext(t.Context(), testenv.Need(t, "jaeger"), args...)
 	cmd.Env = []string{"OTEL_TRACES_SAMPLER=always_off"} // it does not trace itself
 	cmd.Stdout, cmd.Stderr = &log, &log
 	require.NoError(t, cmd.Start())
