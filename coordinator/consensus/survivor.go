@@ -77,6 +77,9 @@ type Loss struct {
 	After     time.Time // when the last entry before the first lost one was appended; zero: unknown
 	Refused   uint64    // later commands that fail, because they depend on a lost one or have failed before
 	RowRanges int       // ranges of keys that are missing from the database
+	// Copies names, as BUCKET/KEY, the targets of later copies and renames. They have what was left
+	// of their source, which is older data if a write of that source is lost.
+	Copies []string
 	// EndUnknown says that the end of the log is gone, so any number of later entries may be lost.
 	EndUnknown bool
 }
@@ -118,14 +121,49 @@ func (in *inspection) salvageInto(s *state, loss *Loss) (written time.Time, err 
 		}
 		loss.After = written
 		return log.reopenSessions(l, last)
-	}, func(results []*metapb.Result) {
-		for _, r := range results {
-			if r.Failed && loss.Entries > 0 {
-				loss.Refused++
+	}, loss.noteReplayed)
+	slices.Sort(loss.Copies)
+	loss.Copies = slices.Compact(loss.Copies)
+	return written, err
+}
+
+// noteReplayed records the commands of an entry on which an earlier loss may have had an effect.
+func (loss *Loss) noteReplayed(l *raft.Log, results []*metapb.Result) error {
+	if loss.Entries == 0 && loss.RowRanges == 0 {
+		return nil
+	}
+	e, err := meta.DecodeEntry(l.Data)
+	if err != nil {
+		return err
+	}
+	for i, r := range results {
+		if !r.Failed {
+			loss.Copies = append(loss.Copies, copyTargets(e.Commands[i])...)
+		} else if loss.Entries > 0 {
+			loss.Refused++
+		}
+	}
+	return nil
+}
+
+// copyTargets returns the objects to which a command gives the data of others, as BUCKET/KEY.
+func copyTargets(c *metapb.Command) (targets []string) {
+	add := func(bucket *metapb.BucketRef, key string) { targets = append(targets, bucket.GetName()+"/"+key) }
+	switch op := c.Op.(type) {
+	case *metapb.Command_CopyObject:
+		add(op.CopyObject.Bucket, op.CopyObject.Key)
+	case *metapb.Command_CopyPart:
+		add(op.CopyPart.Upload.GetBucket(), op.CopyPart.Upload.GetKey())
+	case *metapb.Command_RenameObject:
+		add(op.RenameObject.Bucket, op.RenameObject.Key)
+	case *metapb.Command_Batch:
+		for _, one := range op.Batch.Ops {
+			if one.GetMove() != nil {
+				add(op.Batch.Bucket, one.Key)
 			}
 		}
-	})
-	return written, err
+	}
+	return targets
 }
 
 // reopenSessions makes lost, which stands in for an unreadable entry, open the sessions that the

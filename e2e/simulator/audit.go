@@ -70,13 +70,14 @@ func (s *sim) recoverAndAudit(calm time.Time) {
 }
 
 // auditExport ends the run of a store whose only metadata has holes. The manual says to export it
-// to a new one, so all that must hold is that no read returns wrong data.
-func (s *sim) auditExport() {
+// to a new one, so all that must hold is that no read returns wrong data, except of the suspects
+// that the store has named, as BUCKET/KEY.
+func (s *sim) auditExport(suspects ...string) {
 	s.count("outcome: the store must be exported")
 	time.Sleep(settleTime)
 	for _, b := range s.buckets {
 		for key, serials := range b.everHad {
-			if r := s.home.read(http.MethodGet, b.name+"/"+key); r.ok() {
+			if r := s.home.read(http.MethodGet, b.name+"/"+key); r.ok() && !slices.Contains(suspects, b.name+"/"+key) {
 				if b.checkBytes(key, r, 0); !slices.Contains(serials, r.serial()) {
 					b.failf("%s has #%d, which was never written to it", key, r.serial())
 				}

@@ -199,7 +199,8 @@ var (
 	emptyVolumeAdvice = regexp.MustCompile(`node of a cluster, move (\S+) aside`)
 	giveUpAdvice      = regexp.MustCompile(`on (\S+) is unreachable.*permanently lost, run (minikv .* --force)`)
 	touchAdvice       = regexp.MustCompile(`run touch (\S+),`)
-	inconsistency     = regexp.MustCompile(`may be inconsistent|later changes are refused`)
+	inconsistency     = regexp.MustCompile(`may be inconsistent|later changes are refused|were copied or renamed later`)
+	copiedObject      = regexp.MustCompile(`copied: "(.*)"`)
 	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
 
@@ -225,7 +226,11 @@ func (m *machine) attend() {
 		report := m.offline(nil, append(strings.Fields(advice[1]), "--yes")...)
 		release()
 		if m.excused.restored = true; inconsistency.MatchString(report.out + report.err) {
-			m.auditExport()
+			var suspects []string
+			for _, found := range copiedObject.FindAllStringSubmatch(report.err, -1) {
+				suspects = append(suspects, found[1])
+			}
+			m.auditExport(suspects...)
 		}
 	} else if advice := touchAdvice.FindStringSubmatch(refusal); advice != nil {
 		defer m.stop()()

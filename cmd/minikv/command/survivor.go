@@ -156,6 +156,12 @@ func printLoss(w io.Writer, loss *consensus.Loss) {
 	if loss.Refused > 0 {
 		fmt.Fprintf(w, "%d later changes are refused, and may be lost too: they can depend on a lost one, such as the creation of a bucket.\n", loss.Refused)
 	}
+	if len(loss.Copies) > 0 {
+		fmt.Fprintf(w, "%d objects were copied or renamed later, and have older data if a write of their source is lost. Check them:\n", len(loss.Copies))
+		for _, name := range loss.Copies {
+			fmt.Fprintf(w, "  copied: %q\n", name)
+		}
+	}
 	if loss.RowRanges > 0 {
 		fmt.Fprintf(w, "%d ranges of the database cannot be read. Their objects and other records are lost, and the rest may be inconsistent: "+
 			"export the restored store to a new one, or restore a backup instead.\n", loss.RowRanges)

@@ -1,0 +1,47 @@
+package consensus
+
+import (
+	"bytes"
+	"path"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"minikv/internal/vfs"
+	"minikv/proto/metapb"
+)
+
+// A copy names its source by key. Behind a lost write of that key, it takes the previous object.
+func TestExportNamesTheCopiesBehindALostEntry(t *testing.T) {
+	live := vfs.NewMem()
+	n := openNode(t, testOptions(t, live, testDir))
+	defer n.Close()
+	awaitReady(t, n)
+	foundCluster(t, n)
+	createBucket(t, n, "bucket")
+	b := bucketOf(t, n)
+	copyTo := func(key string) {
+		decided(t, n, &metapb.Command{Op: &metapb.Command_CopyObject{CopyObject: &metapb.CopyObject{
+			Source: &metapb.Source{Bucket: b, Key: "source"}, Bucket: b, Key: key,
+		}}})
+	}
+	const mark = "only in the lost entry"
+	decided(t, n, putCommand(b, "source"))
+	copyTo("before")
+	lost := putCommand(b, "source")
+	lost.GetPutObject().Object.Tags = []*metapb.Pair{{Name: "k", Value: mark}}
+	decided(t, n, lost)
+	copyTo("behind")
+	copyTo("behind")
+
+	fs := live.CrashClone(vfs.Survival{Percent: 100})
+	require.Empty(t, exportedLoss(t, fs).Copies)
+	for name, content := range filesBelow(t, fs, path.Join(testDir, logDir)) {
+		if at := bytes.Index(content, []byte(mark)); at >= 0 {
+			change(t, fs, name, func(b []byte) { b[at]++ })
+		}
+	}
+	loss := exportedLoss(t, fs)
+	require.EqualValues(t, 1, loss.Entries)
+	require.Equal(t, []string{b.Name + "/behind"}, loss.Copies)
+}
