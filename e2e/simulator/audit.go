@@ -250,9 +250,7 @@ func (b *bucket) auditTheRest() {
 		b.auditFeed()
 		return
 	}
-	b.awaitWorkers()
-	b.receiver.take(b.name)
-	b.restartFeed()
+	b.skipFeed()
 }
 
 // auditExpiry waits until the lifecycle rule has deleted its objects.

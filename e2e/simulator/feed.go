@@ -73,6 +73,13 @@ func (b *bucket) restartFeed() {
 	}
 }
 
+// skipFeed discards the changes and events since the last audit, which cannot be compared.
+func (b *bucket) skipFeed() {
+	b.awaitWorkers()
+	b.receiver.take(b.name)
+	b.restartFeed()
+}
+
 // auditFeed checks that the feed has had each change once and in order (I17), and that each has
 // reached the notification target (I18).
 func (b *bucket) auditFeed() {
@@ -86,7 +93,12 @@ func (b *bucket) auditFeed() {
 			return err
 		})
 	}
-	if !b.watched || gone {
+	if gone {
+		b.logf("audit", "a full disk has pushed changes out of the feed of %s", b.name)
+		b.skipFeed()
+		return
+	}
+	if !b.watched {
 		b.restartFeed()
 		return
 	}
