@@ -188,8 +188,10 @@ func runChild(t *testing.T, seed uint64) {
 	}
 	var ticks atomic.Int64
 	simulate := func(*testing.T) {
-		// Simulated time begins in 2000. A store takes a clock before 2026 for one that was never set.
-		time.Sleep(time.Until(time.Date(2028, 1, 1, 0, 0, 0, 0, time.UTC)))
+		if !*realTime {
+			// Simulated time begins in 2000. A store takes a clock before 2026 for one that was never set.
+			time.Sleep(time.Until(time.Date(2028, 1, 1, 0, 0, 0, 0, time.UTC)))
+		}
 		go func() {
 			for range time.Tick(100 * time.Millisecond) {
 				ticks.Add(1)
