@@ -116,7 +116,7 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 	case ops.ProblemKeyringLocked.Code:
 		return st.all()[0].putBackRingKey()
 	case ops.ProblemReplicationIncomplete.Code:
-		for _, b := range where(st.buckets, func(b *bucket) bool { return b.mirrored && b.lockable && !st.stormy.Load() }) {
+		for _, b := range where(st.buckets, func(b *bucket) bool { return b.mirrored && b.lockable && st.calmFor(settleTime) }) {
 			b.unlockReplicas()
 		}
 	case ops.ProblemPairStuck.Code:
@@ -140,6 +140,11 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 	}
 	st.runRemedy(p.Remedy)
 	return true
+}
+
+// calmFor reports whether the last storm ended at least so long ago.
+func (s *sim) calmFor(d time.Duration) bool {
+	return !s.stormy.Load() && time.Since(s.calmSince()) >= d
 }
 
 func (st *site) isRetired(node string) bool {
@@ -318,7 +323,7 @@ const damagedAdvice = "If they are lost or damaged too"
 // giveUpDamagedCoordinators recovers from a survivor if most coordinators say that their metadata
 // is damaged.
 func (st *site) giveUpDamagedCoordinators() {
-	if st.stormy.Load() || time.Since(st.calmSince()) < time.Minute {
+	if !st.calmFor(time.Minute) {
 		return
 	}
 	for _, m := range st.all() {
@@ -333,7 +338,7 @@ func (st *site) giveUpDamagedCoordinators() {
 // that are down will not return.
 func (st *site) giveUpVolumes(a *ops.StatusAnswer) bool {
 	if searching(a) || !st.excused.data || slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.servesFor(time.Minute) }) ||
-		st.stormy.Load() || time.Since(st.calmSince()) < time.Minute {
+		!st.calmFor(time.Minute) {
 		return false
 	}
 	var lost []string
