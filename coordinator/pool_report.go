@@ -62,9 +62,10 @@ func (c *Coordinator) CodedPools() []PoolReport {
 }
 
 func (c *Coordinator) poolReports(l *metapb.Layout, missing *metapb.Answer) (out []PoolReport) {
-	lacking, up, free := map[uint32]bool{}, map[uint32]bool{}, map[uint32]int64{}
+	type member struct{ shard, volume uint32 }
+	lacking, up, free := map[member]bool{}, map[uint32]bool{}, map[uint32]int64{}
 	for _, n := range missing.GetMissingCounts().GetCounts() {
-		lacking[n.Shard] = true
+		lacking[member{n.Shard, n.Volume}] = true
 	}
 	for _, v := range c.volumeStatuses(l, nil) {
 		number := v.Row.Number
@@ -83,7 +84,7 @@ func (c *Coordinator) poolReports(l *metapb.Layout, missing *metapb.Answer) (out
 	for _, p := range l.GetPools() {
 		out = append(out, PoolReport{
 			Row: p, Stats: meta.StatsOfPool(stats, p.Pool), Code: layout.HealthOf(l, p.Pool, nil, nil).Survival,
-			Present: layout.HealthOf(l, p.Pool, func(v uint32) bool { return up[v] }, func(shard uint32) bool { return lacking[shard] }),
+			Present: layout.HealthOf(l, p.Pool, func(v uint32) bool { return up[v] }, func(shard, v uint32) bool { return lacking[member{shard, v}] }),
 			Usable: layout.Usable(l, p.Pool, func(v uint32) (int64, bool) {
 				bytes, known := free[v]
 				return bytes, known

@@ -108,7 +108,7 @@ func TestPoolsAreWholeOnceLostDataIsPurged(t *testing.T) {
 	t.Parallel()
 	const bucket = "bucket"
 	network := new(memnet.Network)
-	n := inproc.StartNode(t, network, "n1", twoDisks...)
+	n := inproc.StartNode(t, network, "n1", append([]string{"--data=/d3"}, twoDisks...)...)
 	s, text := siteAt(n, network.NewHost().Client()), []byte("a text that is lost")
 	createBucket(t, s.s3, bucket)
 	id := &s3.CreateMultipartUploadInput{Bucket: new(bucket), Key: new("key")}
@@ -130,7 +130,8 @@ func TestPoolsAreWholeOnceLostDataIsPurged(t *testing.T) {
 	require.NoError(t, n.Open())
 	require.False(t, do(t, s, ops.Verify, &ops.VerifyRequest{Deep: true, Repair: true}).Sound)
 	pool := only(t, do(t, s, ops.PoolList, nil).Pools)
-	require.NotEqual(t, pool.Whole, pool.Present)
+	require.Equal(t, 2, pool.Whole.Disks)
+	require.Zero(t, pool.Present.Disks, "each replica that lacks blobs counts")
 
 	s.remove(t, bucket, *id.Key)
 	do(t, s, ops.UndoPurge, &ops.UndoPurgeRequest{Bucket: bucket})

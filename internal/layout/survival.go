@@ -52,7 +52,7 @@ type Health struct {
 
 // HealthOf examines a pool. available says whether a volume serves reads, and lacks whether a
 // member of a shard is known to lack blobs. nil means that all are available, or complete.
-func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool, lacks func(shard uint32) bool) Health {
+func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool, lacks func(shard, volume uint32) bool) Health {
 	rows := map[uint32]*metapb.VolumeRow{}
 	for _, v := range l.GetVolumes() {
 		rows[v.Number] = v
@@ -68,7 +68,6 @@ func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool,
 		clear(zones)
 		spare, away, incomplete := -need, false, 0
 		for _, row := range group {
-			before := spare
 			for _, v := range row.Members {
 				if available != nil && !available(v) {
 					away = true
@@ -77,9 +76,9 @@ func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool,
 				spare++
 				nodes[nodeOf(rows[v])]++
 				zones[zoneOf(rows[v])]++
-			}
-			if spare > before && lacks != nil && lacks(row.Shard) {
-				incomplete++
+				if lacks != nil && lacks(row.Shard, v) {
+					incomplete++
+				}
 			}
 		}
 		if away || incomplete > 0 {
@@ -87,7 +86,7 @@ func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool,
 		}
 		if spare < 0 {
 			h.Unreadable++
-		} else { // the incomplete slots may all lack pieces of the same stripe
+		} else { // the incomplete members may all lack the same blob, or pieces of the same stripe
 			spare = max(0, spare-incomplete)
 		}
 		h.Survival = h.Min(Survival{spare, tolerated(nodes, spare), tolerated(zones, spare)})

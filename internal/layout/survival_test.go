@@ -24,12 +24,12 @@ func TestSurvival(t *testing.T) {
 	require.Equal(t, Health{Survival: Survival{Volumes: 2, Nodes: 1}}, without(0))
 	require.Equal(t, Health{Survival: Survival{Volumes: 1}, Degraded: 256}, without(1))
 	require.Equal(t, Health{Survival{-1, -1, -1}, 256, 256}, without(3))
-	lacks := func(shard uint32) bool { return GroupOf(shard) == code.Shard(7, 0) }
+	lacks := func(shard, _ uint32) bool { return GroupOf(shard) == code.Shard(7, 0) }
 	require.Equal(t, Health{Degraded: 1}, HealthOf(l, uint32(code), nil, lacks))
-	lacks = func(shard uint32) bool { return shard == code.Shard(7, 0) }
+	lacks = func(shard, _ uint32) bool { return shard == code.Shard(7, 0) }
 	require.Equal(t, Health{Survival: Survival{Volumes: 1}, Degraded: 1}, HealthOf(l, uint32(code), nil, lacks))
 	require.Equal(t, 1, HealthOf(l, uint32(code), func(v uint32) bool { return v > 1 }, lacks).Volumes, "a slot counts once")
-	lacks = func(shard uint32) bool { return shard == code.Shard(7, 0) || shard == code.Shard(7, 3) }
+	lacks = func(shard, _ uint32) bool { return shard == code.Shard(7, 0) || shard == code.Shard(7, 3) }
 	require.Equal(t, Health{Degraded: 1}, HealthOf(l, uint32(code), nil, lacks), "both may lack the same stripe")
 	require.EqualValues(t, 400, Usable(l, uint32(code), func(v uint32) (int64, bool) { return int64(100 * v), true }), "the smallest disk bounds it")
 	require.Equal(t, l.Slots[42:48], Group(l, code.Shard(7, 3)))
