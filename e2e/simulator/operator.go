@@ -204,7 +204,7 @@ var (
 	emptyVolumeAdvice = regexp.MustCompile(`node of a cluster, move (\S+) aside`)
 	giveUpAdvice      = regexp.MustCompile(`on (\S+) is unreachable.*permanently lost, run (minikv .* --force)`)
 	touchAdvice       = regexp.MustCompile(`run touch (\S+),`)
-	inconsistency     = regexp.MustCompile(`may be inconsistent|later changes are refused|were copied or renamed later`)
+	inconsistency     = regexp.MustCompile(`may be inconsistent|later changes are refused`)
 	copiedObject      = regexp.MustCompile(`copied: "(.*)"`)
 	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
