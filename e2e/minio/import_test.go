@@ -71,6 +71,7 @@ var oddKeys = []string{
 	"a", "a/b", "a/", "a//b", "/a", "//", "a b+c%20", "..", "../up", "a/../b", "./x", "a.b", "a-b", "ü/ß/日本", "tab\tnew\nline", "%2F",
 	"%", "%meta", "x%meta", "%minikv.json", "a%+/c", `back\slash`, `"quoted"`, "A", "emoji 🙂", strings.Repeat("k", 1024), strings.Repeat("ü/", 341),
 	strings.Repeat("ö", 200), strings.Repeat("n", 200), strings.Repeat("n", 200) + "/x", strings.Repeat("n", 201),
+	strings.Repeat("n", 200) + ".", strings.Repeat("n", 200) + "..", strings.Repeat("n", 200) + "../A",
 }
 
 // fill puts objects of all kinds into a bucket.

@@ -31,12 +31,6 @@ const nameMax = 200
 
 // escapeName gives the names of one part of a key: nearly always one.
 func escapeName(part string) (names []string) {
-	switch part {
-	case "":
-		return []string{emptyName}
-	case ".", "..":
-		return []string{strings.ReplaceAll(part, ".", "%2E")}
-	}
 	var b strings.Builder
 	for i := 0; i < len(part); {
 		r, size := utf8.DecodeRuneInString(part[i:])
@@ -51,10 +45,14 @@ func escapeName(part string) (names []string) {
 		}
 		i += size
 	}
-	if b.Len() == 0 {
-		return append(names, emptyName)
+	last := b.String()
+	switch last {
+	case "":
+		last = emptyName
+	case ".", "..":
+		last = strings.ReplaceAll(last, ".", "%2E")
 	}
-	return append(names, b.String())
+	return append(names, last)
 }
 
 // unescapeName is the inverse for one name; ends says that its part of the key ends with it.

@@ -12,6 +12,7 @@ func FuzzFileNames(f *testing.F) {
 	for _, seed := range []string{
 		"", ".", "..", "a b", "100%", "%", "%2E", "a%+", "a%meta", markerName, "tab\t\x00", "\xff", "日本",
 		strings.Repeat("a", nameMax), strings.Repeat("ü%", 300),
+		strings.Repeat("a", nameMax) + ".", strings.Repeat("a", nameMax) + "..",
 	} {
 		f.Add(seed)
 	}
