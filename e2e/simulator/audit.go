@@ -21,6 +21,8 @@ type excuses struct {
 	restored bool // the metadata was restored: the history and the positions in feeds are gone
 	wentBack bool // the first site has gone back in time, and its feeds with it
 	reverted bool // one of the sites has lost writes that the other may have
+	// suspects are the objects, as BUCKET/KEY, of which a restore has said that they may have older data.
+	suspects []string
 }
 
 // settleTime is how long a write without an answer may still take effect once the faults have
@@ -70,14 +72,13 @@ func (s *sim) recoverAndAudit(calm time.Time) {
 }
 
 // auditExport ends the run of a store whose only metadata has holes. The manual says to export it
-// to a new one, so all that must hold is that no read returns wrong data, except of the suspects
-// that the store has named, as BUCKET/KEY.
-func (s *sim) auditExport(suspects ...string) {
+// to a new one, so all that must hold is that no read returns wrong data, except of the suspects.
+func (s *sim) auditExport() {
 	s.count("outcome: the store must be exported")
 	time.Sleep(settleTime)
 	for _, b := range s.buckets {
 		for key, serials := range b.everHad {
-			if r := s.home.read(http.MethodGet, b.name+"/"+key); r.ok() && !slices.Contains(suspects, b.name+"/"+key) {
+			if r := s.home.read(http.MethodGet, b.name+"/"+key); r.ok() && !b.suspect(key) {
 				if b.checkBytes(key, r, 0); !slices.Contains(serials, r.serial()) {
 					b.failf("%s has #%d, which was never written to it", key, r.serial())
 				}
@@ -86,6 +87,8 @@ func (s *sim) auditExport(suspects ...string) {
 	}
 	s.finish("")
 }
+
+func (b *bucket) suspect(key string) bool { return slices.Contains(b.excused.suspects, b.name+"/"+key) }
 
 // versionOf names a version of a key.
 type versionOf struct {
@@ -146,7 +149,9 @@ func (b *bucket) auditObjects() {
 	if b.modeInDoubt {
 		b.setVersioning(b.mode)
 	}
-	b.settleRestore()
+	if b.settleRestore(); len(b.excused.suspects) > 0 {
+		b.removeWhere(b.suspect)
+	}
 	shown, unreadable := b.observe(b.at)
 	if b.excused.metadata {
 		b.must(b.checkPast(shown), "bucket "+b.name)
@@ -214,8 +219,12 @@ func (b *bucket) remove(key string, v version) {
 
 // removeAll deletes all versions with a prefix.
 func (b *bucket) removeAll(prefix string) {
+	b.removeWhere(func(key string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+func (b *bucket) removeWhere(chosen func(key string) bool) {
 	for _, l := range b.at.listVersions(b.name) {
-		if strings.HasPrefix(l.Key, prefix) {
+		if chosen(l.Key) {
 			b.remove(l.Key, version{id: l.VersionID, hold: b.lockable && !l.marker()})
 		}
 	}

@@ -206,6 +206,7 @@ var (
 	touchAdvice       = regexp.MustCompile(`run touch (\S+),`)
 	inconsistency     = regexp.MustCompile(`may be inconsistent|later changes are refused`)
 	copiedObject      = regexp.MustCompile(`copied: "(.*)"`)
+	sharedTableAdvice = regexp.MustCompile(`\.sst: .*restore a backup instead`)
 	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
 
@@ -226,17 +227,7 @@ func (m *machine) attend() {
 		m.onceFlags = []string{"--disks.lost", advice[1]}
 		m.mu.Unlock()
 	} else if advice := salvageAdvice.FindStringSubmatch(refusal); advice != nil && m.excused.onlyCopy {
-		m.acceptLoss("restore --from-coordinator")
-		release := m.stop()
-		report := m.offline(nil, append(strings.Fields(advice[1]), "--yes")...)
-		release()
-		if m.excused.restored = true; inconsistency.MatchString(report.out + report.err) {
-			var suspects []string
-			for _, found := range copiedObject.FindAllStringSubmatch(report.err, -1) {
-				suspects = append(suspects, found[1])
-			}
-			m.auditExport(suspects...)
-		}
+		m.salvage(advice[1])
 	} else if advice := touchAdvice.FindStringSubmatch(refusal); advice != nil {
 		defer m.stop()()
 		m.must(vfs.AtomicWriteFile(m.offlineFiles(), advice[1], nil, 0o600), "creating a file")
@@ -248,6 +239,25 @@ func (m *machine) attend() {
 	} else if strings.Contains(refusal, "start with empty disks only") && m.site.clustered() {
 		m.acceptLoss("a start with empty disks")
 		m.replaceAllDisks()
+	}
+}
+
+// salvage runs the command that recovers what is left of the only copy of the metadata.
+func (m *machine) salvage(command string) {
+	m.acceptLoss("restore --from-coordinator")
+	release := m.stop()
+	report := m.offline(nil, append(strings.Fields(command), "--yes")...)
+	if report.code != 0 && sharedTableAdvice.MatchString(report.err) {
+		m.count("outcome: only a backup can bring the store back")
+		m.finish("")
+	}
+	release()
+	m.excused.restored = true
+	for _, found := range copiedObject.FindAllStringSubmatch(report.err, -1) {
+		m.excused.suspects = append(m.excused.suspects, found[1])
+	}
+	if inconsistency.MatchString(report.out + report.err) {
+		m.auditExport()
 	}
 }
 

@@ -112,15 +112,12 @@ func (st *site) mendPair(b *bucket) {
 
 // auditRemote waits until the store reports in-sync, and checks that this is true (I18, I19).
 func (b *bucket) auditRemote() {
-	b.eventually(10*time.Minute, func() error {
-		q := &ops.ReplicateWaitRequest{ReplicationScope: ops.ReplicationScope{Bucket: b.name}, TimeoutMs: 30_000}
-		if r := ask(b.at, ops.ReplicateWait, q).Replications[0]; r.State != ops.ReplicationInSync {
-			return fmt.Errorf("the replication does not catch up: %+v", r)
-		}
-		return nil
-	})
+	b.awaitInSync()
 	other := b.otherSite(b.at)
 	shown, unreadable := b.observe(other)
+	if !b.paired && b.removeLateReplicas(shown) {
+		shown, unreadable = b.observe(other)
+	}
 	for _, v := range unreadable {
 		if leftover := b.paired && v.locked() && !b.keys[v.key].has(v.id); !leftover || !b.excused.data {
 			b.failf("%s cannot read %s %v", other.name, v.key, v.version)
@@ -136,6 +133,53 @@ func (b *bucket) auditRemote() {
 		}
 	}
 	b.add("checked: replicated keys", len(shown))
+}
+
+func (b *bucket) awaitInSync() {
+	b.eventually(10*time.Minute, func() error {
+		q := &ops.ReplicateWaitRequest{ReplicationScope: ops.ReplicationScope{Bucket: b.name}, TimeoutMs: 30_000}
+		if r := ask(b.at, ops.ReplicateWait, q).Replications[0]; r.State != ops.ReplicationInSync {
+			return fmt.Errorf("the replication does not catch up: %+v", r)
+		}
+		return nil
+	})
+}
+
+// lateArrival is the least time for which the network must hold a request before its sender has
+// given it up, or another node has taken over its worker.
+const lateArrival = 5 * time.Second
+
+// removeLateReplicas deletes the objects that an upload has brought back at the remote, because it
+// arrived behind the delete of its key. S3 has no condition against that, so replicate verify must
+// name them. It reports whether it has done so, which it does only if no other key differs.
+func (b *bucket) removeLateReplicas(shown state) bool {
+	differing := where(keysOf(shown, b.keys), func(key string) bool { return !shown[key].mirrors(b.keys[key]) })
+	if len(differing) == 0 || slices.ContainsFunc(differing, func(key string) bool { return b.keys[key].current() != 0 || !b.arrivedLate(key) }) {
+		return false
+	}
+	report := b.at.minikv("replicate", "verify", b.name)
+	for _, key := range differing {
+		if report.code == 0 || !strings.Contains(report.out, key) {
+			b.failf("only the remote has %s, but replicate verify does not name it", key)
+		}
+		b.count("outcome: a late upload brings back a replica")
+	}
+	b.at.mustRun("replicate", "resync", b.name, "--delete")
+	b.awaitInSync()
+	return true
+}
+
+// arrivedLate compares the time at which the current replica of a key was sent with that at which
+// the remote has stored it.
+func (b *bucket) arrivedLate(key string) bool {
+	h := b.away.read(http.MethodHead, b.name+"/"+key).header
+	var timeline, index uint64
+	var sentMs int64
+	_, err := fmt.Sscanf(h.Get("x-amz-meta-minikv-replica-position"), "%x %x %x", &timeline, &index, &sentMs)
+	b.must(err, "parsing the position of a replica")
+	stored, err := http.ParseTime(h.Get("Last-Modified"))
+	b.must(err, "parsing the time of a replica")
+	return stored.Sub(time.UnixMilli(sentMs)) >= lateArrival
 }
 
 // unlockReplicas deletes the locked replicas of versions that the client has deleted. Replication
