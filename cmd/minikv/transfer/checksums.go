@@ -1,9 +1,13 @@
 package transfer
 
 import (
+	"errors"
+	"io"
 	"net/http"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	hashes "minikv/internal/digest"
 )
 
 // Checksums are those that an object's server gave: the server that takes the copy compares them
@@ -58,3 +62,35 @@ func (c Checksums) algorithm() types.ChecksumAlgorithm {
 
 // whole says that the checksum is that of all bytes, and not one of the parts' checksums.
 func (c Checksums) whole() bool { return c.Type == types.ChecksumTypeFullObject }
+
+// wholeChecksums returns the checksums that cover all bytes of the object, as headers.
+func (o *Object) wholeChecksums() http.Header {
+	if c := o.Checksums; c.whole() || c.Type == "" && o.parts() == 0 {
+		return c.header()
+	}
+	return http.Header{}
+}
+
+var errChecksum = errors.New("its bytes do not match the checksum that the source has for it")
+
+// verifyChecksums compares data with the checksums that cover all bytes of the object.
+func (o *Object) verifyChecksums(data io.ReaderAt) error {
+	for name, values := range o.wholeChecksums() {
+		algorithm, _ := hashes.AlgorithmOfHeader(name) // byHeader has only such names
+		want, err := hashes.Parse(algorithm, values[0])
+		if err != nil {
+			continue // the server has sent a value that is no checksum
+		}
+		h := hashes.NewHasher(hashes.Options{Checksums: hashes.SetOf(algorithm)})
+		_, err = io.Copy(h, io.NewSectionReader(data, 0, o.Size))
+		sums := h.Sums()
+		h.Release()
+		if err != nil {
+			return err
+		}
+		if want.Parts == 0 && sums.Checksum(algorithm).String() != want.String() {
+			return errChecksum
+		}
+	}
+	return nil
+}

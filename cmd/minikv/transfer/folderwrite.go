@@ -33,6 +33,9 @@ func (f *Folder) Write(ctx context.Context, bucket string, o *Object, old *Entry
 	}
 	defer os.Remove(temp.Name()) // fails after the rename, as it should
 	etag, err := save(ctx, temp, o, read)
+	if err == nil && o.Odd { // the ETag does not vouch for the bytes
+		err = o.verifyChecksums(temp)
+	}
 	if err == nil {
 		err = os.Chtimes(temp.Name(), o.written(), o.written())
 	}

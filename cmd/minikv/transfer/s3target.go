@@ -131,15 +131,17 @@ func (s *S3) headerOf(o *Object) http.Header {
 func (s *S3) writeWhole(ctx context.Context, bucket string, o *Object, old *Entry, read Reader) (string, error) {
 	u := s.upload(o, old, read)
 	u.Digests = http.Header{}
-	if c := o.Checksums; !s.noChecksums.Load() && o.parts() == 0 && (c.whole() || c.Type == "") {
-		u.Digests = c.header()
+	if !s.noChecksums.Load() && o.parts() == 0 {
+		u.Digests = o.wholeChecksums()
 	}
 	if sum, err := hex.DecodeString(o.ETag); err == nil && len(sum) == md5.Size && !o.Odd {
 		u.Digests.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum))
 	}
 	done, err := s.bucket(bucket).Upload(ctx, u)
 	if s3client.Code(err) == "BadDigest" {
-		err = errLayout
+		if err = errLayout; o.Odd { // the request had no Content-MD5
+			err = errChecksum
+		}
 	}
 	return done.ETag, err
 }

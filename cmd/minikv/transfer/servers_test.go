@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	hashes "minikv/internal/digest"
 )
 
 // mock is a server with the bucket "b". first may answer before it, and reports whether it has.
@@ -153,4 +155,34 @@ func TestETagOfGetCounts(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, body.Close())
 	require.Equal(t, fmt.Sprintf("%x", md5.Sum([]byte("x"))), o.ETag)
+}
+
+// If an ETag is no MD5, only the checksum shows that the source has sent wrong bytes.
+func TestExportChecksTheChecksumOfAnObjectWithAnotherETag(t *testing.T) {
+	const etag = "0123456789abcdef0123456789abcdef"
+	for body, exported := range map[string]bool{"right": true, "wrong": false} {
+		source := &mock{objects: map[string]string{}, first: func(w http.ResponseWriter, r *http.Request) bool {
+			switch {
+			case r.URL.Query().Has("list-type"):
+				fmt.Fprintf(w, "<ListBucketResult><Contents><Key>a</Key><Size>5</Size><ETag>%s</ETag></Contents></ListBucketResult>", etag)
+			case r.URL.Query().Has("acl") || r.URL.Query().Has("tagging"):
+				refuse(w, http.StatusNotImplemented, "NotImplemented")
+			case r.URL.Path == "/b/a":
+				w.Header().Set("ETag", etag)
+				w.Header().Set("Content-Length", "5")
+				w.Header().Set("X-Amz-Checksum-Crc32", hashes.Of(hashes.CRC32, []byte("right")).String())
+				fmt.Fprint(w, body)
+			default:
+				return false
+			}
+			return true
+		}}
+		folder, err := CreateFolder(t.TempDir())
+		require.NoError(t, err)
+		report, err := runOnce(t, source.open(t), folder)
+		require.NoError(t, err)
+		require.Equal(t, exported, report.Equal, "%s: %+v", body, report)
+		_, err = folder.Stat(t.Context(), "b", "a")
+		require.Equal(t, exported, err == nil, body)
+	}
 }
