@@ -91,7 +91,9 @@ func TestS3APIRenameObject(t *testing.T) {
 		put(strings.ReplaceAll(source, "+", " "), []byte("meant"))
 		put(other, []byte("other"))
 		require.NoError(t, rename(source, "to"))
-		requireStatus(t, rename(source, "to"), 404, "NoSuchKey")
+		again := rename(source, "to")
+		requireStatus(t, again, 404, "NoSuchKey")
+		require.ErrorContains(t, again, `can also mean the key "`+other+`"`)
 		require.Equal(t, "meant", string(get(t, c, *b, "to")))
 		require.Equal(t, "other", string(get(t, c, *b, other)))
 	}

@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -38,7 +39,9 @@ func (c *call) renameObject() error {
 		Token: r.Token, Request: r.Request[:],
 	})
 	if guessed && object.RefusalOf(err).Condition == object.IfNoneMatch {
-		return s3.NewError(s3.CodeNoSuchKey, "").With("Key", string(r.Sources[0]))
+		message := fmt.Sprintf("The specified key does not exist. The source can also mean the key %q, which replaces an object only if "+
+			"the request has If-Match, or names that key without the bucket and with + as %%2B.", source)
+		return s3.NewError(s3.CodeNoSuchKey, message).With("Key", string(r.Sources[0]))
 	}
 	if err != nil {
 		return c.renameError(err, source)
