@@ -80,6 +80,8 @@ type Loss struct {
 	// Copies names, as BUCKET/KEY, the targets of later copies and renames. They have what was left
 	// of their source, which is older data if a write of that source is lost.
 	Copies []string
+	// Unchanged names, as BUCKET/KEY, the objects that the refused commands were to write.
+	Unchanged []string
 	// EndUnknown says that the end of the log is gone, so any number of later entries may be lost.
 	EndUnknown bool
 }
@@ -123,7 +125,8 @@ func (in *inspection) salvageInto(s *state, loss *Loss) (written time.Time, err 
 		return log.reopenSessions(l, last)
 	}, loss.noteReplayed)
 	slices.Sort(loss.Copies)
-	loss.Copies = slices.Compact(loss.Copies)
+	slices.Sort(loss.Unchanged)
+	loss.Copies, loss.Unchanged = slices.Compact(loss.Copies), slices.Compact(loss.Unchanged)
 	return written, err
 }
 
@@ -141,6 +144,7 @@ func (loss *Loss) noteReplayed(l *raft.Log, results []*metapb.Result) error {
 			loss.Copies = append(loss.Copies, copyTargets(e.Commands[i])...)
 		} else if loss.Entries > 0 {
 			loss.Refused++
+			loss.Unchanged = append(loss.Unchanged, writeTargets(e.Commands[i])...)
 		}
 	}
 	return nil
@@ -162,6 +166,32 @@ func copyTargets(c *metapb.Command) (targets []string) {
 				add(op.Batch.Bucket, one.Key)
 			}
 		}
+	}
+	return targets
+}
+
+// writeTargets returns the objects that a command of a client writes, as BUCKET/KEY.
+func writeTargets(c *metapb.Command) (targets []string) {
+	add := func(bucket *metapb.BucketRef, key string) { targets = append(targets, bucket.GetName()+"/"+key) }
+	switch op := c.Op.(type) {
+	case *metapb.Command_PutObject:
+		add(op.PutObject.Bucket, op.PutObject.Key)
+	case *metapb.Command_CompleteUpload:
+		add(op.CompleteUpload.Upload.GetBucket(), op.CompleteUpload.Upload.GetKey())
+	case *metapb.Command_PutTags:
+		add(op.PutTags.Bucket, op.PutTags.Key)
+	case *metapb.Command_PutAcl:
+		add(op.PutAcl.Bucket, op.PutAcl.Key)
+	case *metapb.Command_SetLock:
+		add(op.SetLock.Bucket, op.SetLock.Key)
+	case *metapb.Command_Batch:
+		for _, one := range op.Batch.Ops {
+			if !one.GetGet() {
+				add(op.Batch.Bucket, one.Key)
+			}
+		}
+	default:
+		return copyTargets(c)
 	}
 	return targets
 }

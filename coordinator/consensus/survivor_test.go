@@ -25,22 +25,15 @@ func TestExportNamesTheCopiesBehindALostEntry(t *testing.T) {
 			Source: &metapb.Source{Bucket: b, Key: "source"}, Bucket: b, Key: key,
 		}}})
 	}
-	const mark = "only in the lost entry"
 	decided(t, n, putCommand(b, "source"))
 	copyTo("before")
-	lost := putCommand(b, "source")
-	lost.GetPutObject().Object.Tags = []*metapb.Pair{{Name: "k", Value: mark}}
-	decided(t, n, lost)
+	decided(t, n, markedPut(b, "source"))
 	copyTo("behind")
 	copyTo("behind")
 
 	fs := live.CrashClone(vfs.Survival{Percent: 100})
 	require.Empty(t, exportedLoss(t, fs).Copies)
-	for name, content := range filesBelow(t, fs, path.Join(testDir, logDir)) {
-		if at := bytes.Index(content, []byte(mark)); at >= 0 {
-			change(t, fs, name, func(b []byte) { b[at]++ })
-		}
-	}
+	damageMarkedEntry(t, fs)
 	loss := exportedLoss(t, fs)
 	require.EqualValues(t, 1, loss.Entries)
 	require.Equal(t, []string{b.Name + "/behind"}, loss.Copies)
@@ -59,4 +52,42 @@ func TestCopyTargetsOfEachCommand(t *testing.T) {
 		require.Equal(t, []string{"bucket/target"}, copyTargets(c), name)
 	}
 	require.Empty(t, copyTargets(putCommand(b, "target")))
+}
+
+func TestExportNamesTheObjectsOfRefusedChanges(t *testing.T) {
+	live := vfs.NewMem()
+	n := openNode(t, testOptions(t, live, testDir))
+	defer n.Close()
+	awaitReady(t, n)
+	foundCluster(t, n)
+	createBucket(t, n, "bucket")
+	b := bucketOf(t, n)
+	decided(t, n, markedPut(b, "temporary"))
+	decided(t, n, &metapb.Command{Op: &metapb.Command_RenameObject{RenameObject: &metapb.RenameObject{
+		Bucket: b, Key: "final", Move: &metapb.Move{Source: "temporary"},
+	}}})
+
+	fs := live.CrashClone(vfs.Survival{Percent: 100})
+	damageMarkedEntry(t, fs)
+	loss := exportedLoss(t, fs)
+	require.EqualValues(t, 1, loss.Refused)
+	require.Equal(t, []string{b.Name + "/final"}, loss.Unchanged)
+	require.Empty(t, loss.Copies)
+}
+
+const lostMark = "only in the lost entry"
+
+func markedPut(b *metapb.BucketRef, key string) *metapb.Command {
+	c := putCommand(b, key)
+	c.GetPutObject().Object.Tags = []*metapb.Pair{{Name: "k", Value: lostMark}}
+	return c
+}
+
+func damageMarkedEntry(t *testing.T, fs *vfs.Mem) {
+	t.Helper()
+	for name, content := range filesBelow(t, fs, path.Join(testDir, logDir)) {
+		if at := bytes.Index(content, []byte(lostMark)); at >= 0 {
+			change(t, fs, name, func(b []byte) { b[at]++ })
+		}
+	}
 }

@@ -21,7 +21,7 @@ type excuses struct {
 	restored bool // the metadata was restored: the history and the positions in feeds are gone
 	wentBack bool // the first site has gone back in time, and its feeds with it
 	reverted bool // one of the sites has lost writes that the other may have
-	// suspects are the objects, as BUCKET/KEY, of which a restore has said that they may have older data.
+	// suspects are the objects, as BUCKET/KEY, that a restore has listed as possibly older.
 	suspects []string
 }
 

@@ -155,9 +155,13 @@ func printLoss(w io.Writer, loss *consensus.Loss) {
 	}
 	if loss.Refused > 0 {
 		fmt.Fprintf(w, "%d later changes are refused, and may be lost too: they can depend on a lost one, such as the creation of a bucket.\n", loss.Refused)
+		for _, name := range loss.Unchanged {
+			fmt.Fprintf(w, "  refused: %q\n", name)
+		}
 	}
 	if len(loss.Copies) > 0 {
-		fmt.Fprintf(w, "%d objects were copied or renamed later, and have older data if a write of their source is lost. Check them:\n", len(loss.Copies))
+		fmt.Fprintf(w, "%d objects were copied or renamed later, and have older data or a wrong ETag if a write of their source is lost. "+
+			"Check them:\n", len(loss.Copies))
 		for _, name := range loss.Copies {
 			fmt.Fprintf(w, "  copied: %q\n", name)
 		}
