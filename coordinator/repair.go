@@ -100,7 +100,7 @@ func (c *Coordinator) Verify(ctx context.Context, o repair.VerifyOptions, proble
 	if c.cfg.Care == nil {
 		return repair.Verified{}, errs.E("coordinator.Verify", errs.Unsupported, "there are no volumes to query")
 	}
-	v := &repair.Verifier{Metadata: c.located(), Volumes: c.cfg.Care, Clock: c.cfg.Clock}
+	v := &repair.Verifier{Metadata: c.located(), Volumes: c.cfg.Care, Clock: c.cfg.Clock, Refused: c.repair.Refused}
 	did, err := v.Verify(ctx, o, problem, progress)
 	if did.Reported > 0 || o.Repair && did.Bad > 0 {
 		c.repair.Nudge(o.Repair)

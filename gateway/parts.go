@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -18,6 +19,7 @@ import (
 	"minikv/gateway/objects"
 	"minikv/gateway/oidc"
 	"minikv/gateway/origin"
+	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/reach"
 	"minikv/internal/telemetry"
@@ -106,11 +108,14 @@ func (g *Gateway) runWorkers(ctx context.Context) {
 // maintainKeyRing re-encrypts secrets after a rotation, and logs when the ring does not open.
 func (g *Gateway) maintainKeyRing(ctx context.Context) {
 	g.Ring.Tend(ctx, func(err error) {
-		if err != nil {
+		switch {
+		case err == nil:
+			g.log.Info("stored secrets can be decrypted again")
+		case strings.HasPrefix(errs.Plain(err), keyring.FileChanged):
+			g.log.Error("stored secrets cannot be decrypted after the next restart", zap.Error(err))
+		default:
 			g.log.Error("cannot decrypt stored secrets", zap.Error(err))
-			return
 		}
-		g.log.Info("stored secrets can be decrypted again")
 	})
 }
 

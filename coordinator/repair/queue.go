@@ -2,6 +2,7 @@ package repair
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -59,6 +60,7 @@ type Queue struct {
 	away   map[uint32]*standing
 	busy   map[uint32]bool
 	stuck  map[replica]time.Time // until when a row without a source is left alone
+	denied map[replica]refusal
 	stats  Stats
 	oldest int64 // of the running round through all rows
 }
@@ -68,6 +70,16 @@ type replica struct {
 	blob   object.BlobID
 	volume uint32
 }
+
+// refusal counts how often a volume has refused a replica because it has deleted that blob. Once
+// proves nothing: the deletion may have overtaken the repair. If it happens again, a restored
+// backup has brought the blob back.
+type refusal struct {
+	count int
+	last  time.Time
+}
+
+func (r refusal) final() bool { return r.count > 1 }
 
 // standing is how a volume that failed stands.
 type standing struct {
@@ -83,6 +95,7 @@ type Stats struct {
 	Cleared     int64 // rows of what is not alive, or belongs elsewhere
 	Failed      int64 // attempts
 	Lost        int   // replicas for which no volume has good bytes, as far as is known now
+	Refused     int   // replicas that their volumes refuse for good
 	Away        int   // volumes that do not answer
 	OldestMs    int64 // when the oldest row was written, as of the last round; 0: none
 	// Missing is how many blobs each volume lacks, as of some seconds ago. It is not to be changed.
@@ -94,6 +107,7 @@ func NewQueue(cfg Config) *Queue {
 	return &Queue{
 		cfg: cfg, pace: pace.New(cfg.Clock, cfg.Rate), slots: make(chan struct{}, parallelMax), wake: make(chan struct{}, 1),
 		away: map[uint32]*standing{}, busy: map[uint32]bool{}, stuck: map[replica]time.Time{},
+		denied: map[replica]refusal{},
 	}
 }
 
@@ -109,7 +123,19 @@ func (q *Queue) Stats() Stats {
 			s.Away++
 		}
 	}
+	for _, r := range q.denied {
+		if r.final() {
+			s.Refused++
+		}
+	}
 	return s
+}
+
+// Refused reports whether a volume refuses a blob for good.
+func (q *Queue) Refused(blob object.BlobID, volume uint32) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.denied[replica{blob, volume}].final()
 }
 
 // Nudge has the queue look now. With anew, it also asks again what failed a moment ago.
@@ -220,6 +246,7 @@ func (q *Queue) forget() {
 			delete(q.stuck, r)
 		}
 	}
+	maps.DeleteFunc(q.denied, func(_ replica, r refusal) bool { return r.last.Before(old) })
 }
 
 // unusable are the volumes that no rows are read for, and for how many others work may begin.
@@ -299,6 +326,7 @@ func (q *Queue) clear(ctx context.Context, rows []*metapb.MissingRow) error {
 	q.mu.Lock()
 	for _, r := range rows {
 		delete(q.stuck, replicaOf(r))
+		delete(q.denied, replicaOf(r))
 	}
 	q.mu.Unlock()
 	for len(rows) > 0 {

@@ -81,8 +81,8 @@ func (v *Verifier) parity(ctx context.Context, t *topology, id object.BlobID, le
 	return ctx.Err()
 }
 
-// nameLost reports the objects that use one of the runs with a lost blob.
-func (v *Verifier) nameLost(ctx context.Context, runs [][]byte) error {
+// nameObjects reports a problem for each object that uses one of the runs.
+func (v *Verifier) nameObjects(ctx context.Context, runs [][]byte, kind, why string) error {
 	if len(runs) == 0 {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (v *Verifier) nameLost(ctx context.Context, runs [][]byte) error {
 			return err
 		}
 		for _, name := range a.GetAudit().GetLost() {
-			if err := v.problem(Problem{Kind: "lost", Text: name + ": too few replicas or pieces are left"}); err != nil {
+			if err := v.problem(Problem{Kind: kind, Text: name + ": " + why}); err != nil {
 				return err
 			}
 		}

@@ -32,7 +32,7 @@ type VerifyOptions struct {
 
 // Problem is one thing that a verification found.
 type Problem struct {
-	Kind   string // "missing", "damaged", "of another length", "dangling", "checksum", "lost"
+	Kind   string // "missing", "damaged", "of another length", "dangling", "checksum", "lost", "refused"
 	Blob   string // of a replica
 	Volume uint32 // of a replica
 	Text   string // of others
@@ -63,7 +63,9 @@ type Verifier struct {
 	Metadata upkeep.Metadata
 	Volumes  Volumes
 	Clock    Clock
+	Refused  func(blob object.BlobID, volume uint32) bool // see Queue.Refused; may be nil
 
+	refused  [][]byte // bases of the runs with a refused replica, at most lostRunsMax
 	o        VerifyOptions
 	problem  func(Problem) error
 	progress func(Verified) error
@@ -232,13 +234,19 @@ func (v *Verifier) replicas(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return v.nameLost(ctx, w.lostRuns)
+	if err := v.nameObjects(ctx, w.lostRuns, "lost", "too few replicas or pieces are left"); err != nil {
+		return err
+	}
+	return v.nameObjects(ctx, v.refused, "refused", "it cannot be repaired, because a volume has deleted its data since the restored backup")
 }
 
 // found reports bad replicas, and gives them missing rows: a status shows them until they are
 // repaired.
 func (v *Verifier) found(ctx context.Context, bad []Finding) error {
 	for _, f := range bad {
+		if v.Refused != nil && v.Refused(f.Blob, f.Volume) {
+			v.refused = withRunOf(v.refused, f.Blob)
+		}
 		if err := v.problem(Problem{Kind: f.Verdict.String(), Blob: f.Blob.String(), Volume: f.Volume}); err != nil {
 			return err
 		}

@@ -252,15 +252,21 @@ func (w *Walker) judge(ctx context.Context, t *topology, by map[uint32]*expected
 	w.did.Bad += int64(len(suspects))
 	for _, id := range w.nowhere(ctx, t, lostOf(slices.Concat(suspects, gone), by), by) {
 		w.did.Lost++
-		base := id.Run()
-		if len(w.lostRuns) < lostRunsMax && !slices.ContainsFunc(w.lostRuns, func(b []byte) bool { return bytes.Equal(b, base[:]) }) {
-			w.lostRuns = append(w.lostRuns, base[:])
-		}
+		w.lostRuns = withRunOf(w.lostRuns, id)
 	}
 	if len(suspects) == 0 {
 		return nil
 	}
 	return w.found(suspects)
+}
+
+// withRunOf adds the base of a blob's run to a set of at most lostRunsMax.
+func withRunOf(runs [][]byte, id object.BlobID) [][]byte {
+	base := id.Run()
+	if len(runs) == lostRunsMax || slices.ContainsFunc(runs, func(b []byte) bool { return bytes.Equal(b, base[:]) }) {
+		return runs
+	}
+	return append(runs, base[:])
 }
 
 // nowhere returns those of the blobs and stripes that the members lack for which no other volume

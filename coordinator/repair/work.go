@@ -307,6 +307,9 @@ func (q *Queue) lost(j *job, err error) {
 	if remembered {
 		q.stuck[r] = q.cfg.Clock.Now().Add(stuckWait)
 	}
+	if before := q.denied[r].count; errs.Is(err, errs.Aborted) && (before > 0 || len(q.denied) < stuckMax) {
+		q.denied[r] = refusal{before + 1, q.cfg.Clock.Now()}
+	}
 	q.mu.Unlock()
 	if !known && remembered { // of those beyond the bound nobody is told at every attempt
 		q.cfg.Log.Error("cannot repair a replica: no volume returned intact data, or the target volume rejected it", zap.Stringer("blob", r.blob), zap.Uint32("volume", r.volume),

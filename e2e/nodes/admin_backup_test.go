@@ -5,12 +5,16 @@ import (
 	"errors"
 	"io"
 	"path"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"minikv/coordinator"
 	"minikv/coordinator/backup"
+	"minikv/e2e/internal/inproc"
+	"minikv/e2e/internal/memnet"
 	"minikv/internal/disks"
 	"minikv/internal/node/datadir"
 	"minikv/internal/ops"
@@ -27,21 +31,22 @@ func (d *download) Chunk(data []byte) error {
 }
 
 // restore kills all nodes, and replaces their metadata with a backup, as minikv restore does.
-func (x *tour) restore(t *testing.T, from io.Reader) {
+func restore(t *testing.T, cluster *inproc.Cluster, from io.Reader) {
 	paths := []string{"/d1", "/d2"}
-	for _, n := range x.cluster.Nodes {
+	for _, n := range running(cluster) {
 		n.Kill()
+	}
+	for _, n := range cluster.Nodes {
 		for _, disk := range paths {
 			require.NoError(t, n.FS.RemoveAll(path.Join(disk, disks.MetadataDir)))
 		}
 	}
-	fs := x.cluster.Nodes[0].FS
+	fs := cluster.Nodes[0].FS
 	dir, err := datadir.OpenDisksToRestore(paths, disks.Options{FS: fs, Shared: true, MetadataOptional: true})
 	require.NoError(t, err)
 	_, err = coordinator.Restore(fs, dir.Coordinator(), from)
 	require.NoError(t, errors.Join(err, dir.Restored(err), dir.Close()))
-	require.NoError(t, x.cluster.Open())
-	x.useFollower(t)
+	require.NoError(t, cluster.Open())
 }
 
 // backup restores the cluster from a backup, and ends the pauses that follow.
@@ -63,7 +68,8 @@ func (x *tour) backup(t *testing.T) {
 	require.Equal(t, st.Counts.Objects, r.Header.Objects)
 
 	put(t, x.s3, "before", "after the backup", nil)
-	x.restore(t, &file)
+	restore(t, x.cluster, &file)
+	x.useFollower(t)
 	require.Len(t, x.keys(t, "before"), len(sizes))
 	x.requireContents(t, bucket, objects)
 
@@ -79,4 +85,49 @@ func (x *tour) backup(t *testing.T) {
 	require.True(t, do(t, x.site, ops.Resume, &ops.ResumeRequest{KeepUnreferenced: true}).CollectionPaused)
 	require.False(t, do(t, x.site, ops.Resume, &ops.ResumeRequest{}).CollectionPaused)
 	await(t, x.site, ops.Status, nil, func(st *ops.StatusAnswer) bool { return !st.ExpiryPaused && !st.CollectionPaused })
+}
+
+// A backup brings back an object whose data only one volume still has. The others refuse a blob
+// that they have deleted, so repair cannot help, and the status must not wait for it.
+func TestRestoredObjectThatMostVolumesHaveDeleted(t *testing.T) {
+	t.Parallel()
+	const bucket = "bucket"
+	network := new(memnet.Network)
+	cluster := inproc.StartCluster(t, network, 3, append([]string{"--code=off", "--queue.delay=1s", "--soft-delete.period=off"}, twoDisks...)...)
+	leader, follower := leaderOf(t, cluster)
+	s, objects := siteAt(leader, network.NewHost().Client()), contents{"key": make([]byte, 300<<10)}
+	replicas := func(a *ops.StatusAnswer) (blobs uint64) {
+		for _, v := range where(a.Volumes, func(v ops.StatusVolume) bool { return v.Node != follower.Name }) {
+			blobs += v.Blobs
+		}
+		return blobs
+	}
+	for key := range numbered("neighbor", 20) { // a volume forgets a deletion together with its segment
+		objects[key] = objects["key"]
+	}
+	createBucket(t, s.s3, bucket)
+	s.putAll(t, bucket, objects)
+	await(t, s, ops.Verify, &ops.VerifyRequest{}, func(a *ops.VerifyAnswer) bool { return a.Sound })
+	await(t, s, ops.Status, nil, func(a *ops.StatusAnswer) bool { return replicas(a) == 2*21 })
+	var file download
+	_, err := s.admin.Operate(t.Context(), ops.Backup.Spec, nil, &file)
+	require.NoError(t, err)
+	follower.Kill()
+	s.remove(t, bucket, "key")
+	await(t, s, ops.Status, nil, func(a *ops.StatusAnswer) bool { return replicas(a) == 2*20 })
+
+	restore(t, cluster, &file)
+	eventually(t, func() error {
+		_, events := doWithEvents[ops.VerifyEvent](t, s, ops.Verify, &ops.VerifyRequest{Repair: true})
+		if !slices.ContainsFunc(events, func(e ops.VerifyEvent) bool {
+			return e.Problem != nil && e.Problem.Kind == "refused" && strings.Contains(e.Problem.Text, `"key" of bucket bucket`)
+		}) {
+			return errors.New("verify does not name the object")
+		}
+		return nil
+	})
+	require.Contains(t, pluck(do(t, s, ops.Status, nil).Problems, func(p ops.Problem) ops.ProblemCode { return p.Code }), ops.ProblemReplicasRefused.Code)
+	s.requireContents(t, bucket, objects)
+	s.putAll(t, bucket, objects)
+	awaitStatus(t, leader, "a healthy store", healthy)
 }

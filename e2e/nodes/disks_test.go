@@ -140,3 +140,30 @@ func TestPoolsAreWholeOnceLostDataIsPurged(t *testing.T) {
 	require.Equal(t, pool.Whole, pool.Present)
 	require.Zero(t, pool.Degraded)
 }
+
+// A running server needs no ring.key, so the status must tell before a restart locks the key ring.
+func TestStatusNamesAChangedRingKey(t *testing.T) {
+	t.Parallel()
+	const path = "/data/ring.key"
+	network := new(memnet.Network)
+	n := inproc.StartNode(t, network, "n1", "--data=/data")
+	s, bucket, key := siteAt(n, network.NewHost().Client()), "bucket", "key"
+	createBucket(t, s.s3, bucket)
+	_, err := s.s3.PutObject(t.Context(), &s3.PutObjectInput{
+		Bucket: &bucket, Key: &key, Body: strings.NewReader("secret"), ServerSideEncryption: types.ServerSideEncryptionAes256,
+	})
+	require.NoError(t, err)
+	right, err := vfs.ReadFile(n.FS, path, 100)
+	require.NoError(t, err)
+	write := func(content string) error { return vfs.AtomicWriteFile(n.FS, path, []byte(content), 0o600) }
+	for _, change := range []func() error{
+		func() error { return write(strings.Repeat("0", 64) + "\n") },
+		func() error { return write("no key") },
+		func() error { return n.FS.Remove(path) },
+	} {
+		require.NoError(t, change())
+		require.Equal(t, ops.ProblemRingKeyChanged.Code, only(t, do(t, s, ops.Status, nil).Problems).Code)
+		require.NoError(t, write(string(right)))
+		awaitStatus(t, n, "a healthy store", healthy)
+	}
+}

@@ -3,15 +3,19 @@
 package operations
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"minikv/e2e/harness"
+	"minikv/gateway/keyring"
 )
 
 // TestKeyringAndAccounts by their commands: a tenant comes, is locked out with a lost ring.key,
@@ -61,6 +65,23 @@ func TestKeyringAndAccounts(t *testing.T) {
 
 	run("keyring", "rotate")
 	require.Contains(t, run("keyring", "status"), "ring.key unlocks 2 of 2 keys")
+
+	// A running server survives the loss of the file, if the operator follows the status.
+	require.NoError(t, os.Remove(filepath.Join(n.Data, "ring.key")))
+	require.Contains(t, n.CLI(t, "status").Out, "ring.key no longer unlocks the key ring: it is missing")
+	run("keyring", "rotate")
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		var ring keyring.Status
+		require.NoError(c, json.Unmarshal([]byte(run("keyring", "status", "--json")), &ring))
+		require.Equal(c, 1, ring.Keys[2].Secrets)
+	}, time.Minute, 50*time.Millisecond)
+	require.NoError(t, n.Stop())
+	n.Run()
+	n.WaitReady()
+	run("status")
+	_, err = tenant.ListBuckets(t.Context(), nil)
+	require.NoError(t, err)
+
 	run("account", "remove", "acme")
 	require.NotContains(t, run("account", "list"), "acme ")
 }

@@ -5,7 +5,10 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"slices"
+	"strings"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -29,7 +32,7 @@ const (
 	firstRetry = 250 * time.Millisecond
 )
 
-// care is what Tend knows. Only Tend uses it, but for now and trouble.
+// care is what Tend knows. Only Tend uses it, but for now, trouble and reading.
 type care struct {
 	now     chan struct{}     // something is to be done
 	slotted map[uint32]uint64 // revisions of keys that all slots open
@@ -39,6 +42,7 @@ type care struct {
 	since   time.Time // when it was first read; zero: the ring has not been read yet
 	trouble string    // guarded by Ring.mu
 	also    []Resealer
+	reading singleflight.Group // of the key file, by Check
 }
 
 // Resealer has the newest key seal what is kept elsewhere than in the table of access keys, and
@@ -94,15 +98,49 @@ func (r *Ring) Trouble() string {
 	return r.care.trouble
 }
 
-// Check reports why the newest key does not open at this gateway. Unlike Trouble it does not depend
-// on Tend having run. nil: it opens, there is none, or the metadata cannot be read.
+// Check reports why the newest key does not open at this gateway, or would not after a restart.
+// Unlike Trouble it does not depend on Tend having run. nil: it opens, there is none, or the
+// metadata or the key file does not answer.
 func (r *Ring) Check(ctx context.Context) error {
 	rows, err := r.rows(ctx)
 	if err != nil || len(rows) == 0 {
 		return nil
 	}
-	_, err = r.open(rows[len(rows)-1])
-	return err
+	newest := rows[len(rows)-1]
+	if _, err = r.open(newest); err != nil {
+		return err
+	}
+	select { // the disk may hang
+	case read := <-r.care.reading.DoChan("", func() (any, error) { return nil, r.checkFile(newest) }):
+		if read.Err == nil && strings.HasPrefix(r.Trouble(), FileChanged) {
+			r.hurry()
+		}
+		return read.Err
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// FileChanged begins the trouble of a gateway that works only because it has its keys in memory.
+// Heartbeats pass it on as text.
+const FileChanged = "ring.key no longer unlocks the key ring"
+
+// checkFile reports an error if this gateway depends on its key file, and that does not open a key.
+func (r *Ring) checkFile(row *metapb.RingRow) error {
+	if len(r.slots) != 1 {
+		return nil
+	}
+	file, ok := r.slots[0].(File)
+	if !ok || unwrapBy(file, row) != nil {
+		return nil
+	}
+	why := "it has another key"
+	if key, err := file.Read(); err != nil {
+		why = errs.Plain(err)
+	} else if key == nil {
+		why = "it is missing"
+	}
+	return errs.E("", errs.Locked, "%s: %s", FileChanged, why)
 }
 
 func (r *Ring) tend(ctx context.Context) error {
@@ -131,8 +169,11 @@ func (r *Ring) tend(ctx context.Context) error {
 			return errs.Wrap("keyring.Tend", err)
 		}
 	}
-	if len(rows) < 2 {
+	if len(rows) == 0 {
 		return nil
+	}
+	if err := r.checkFile(rows[len(rows)-1]); err != nil || len(rows) == 1 {
+		return err
 	}
 	var over []*metapb.RingRow
 	for i, row := range rows[:len(rows)-1] {

@@ -123,7 +123,8 @@ func (c chunksTo) Chunk(b []byte) error {
 
 // withDamage adds what the last scrub and repair have left to the status of a coordinator.
 func withDamage(r *coordpb.StatusReply, c *coordinator.Coordinator) *coordpb.StatusReply {
-	r.Unrepairable = uint64(c.RepairStats().Lost)
+	repairs := c.RepairStats()
+	r.Unrepairable, r.Refused = uint64(repairs.Lost), uint64(repairs.Refused)
 	if d := c.Damage(); len(d.Findings) > 0 {
 		r.Damage, r.RepairFailed = strings.ToValidUTF8(integrity.Describe(d.Findings), "?"), d.RepairFailed
 	}

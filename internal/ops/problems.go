@@ -75,6 +75,9 @@ var (
 		"A TLS certificate expires soon.", "Replace the file.")
 	ProblemKeyringLocked = newProblem("keyring-locked", Degraded,
 		"A gateway cannot unlock the key ring.", "Give it the [secret of the key ring](../guides/encryption.md#the-key-ring).")
+	ProblemRingKeyChanged = newProblem("ring-key-changed", Degraded,
+		"The file `ring.key` of a running gateway is missing or damaged, or has another key.",
+		"[Put it back](../guides/encryption.md#if-ringkey-is-lost-while-the-server-runs) before you restart the gateway.")
 	ProblemGatewaySilent = newProblem("gateway-silent", Degraded,
 		"A gateway has stopped sending heartbeats.", "Start its node, or remove it with `minikv node remove`.")
 	ProblemSettingsDiffer = newProblem("settings-differ", Degraded,
@@ -133,6 +136,9 @@ var (
 		"Replicas or pieces share a zone or node, although there are enough others.", "Rebalancing spreads them. The remedy, `minikv rebalance start`, does that at once.")
 	ProblemReplicasMissing = newProblem("replicas-missing", Degraded,
 		"Replicas or pieces are missing or damaged, and can be repaired.", "Repair runs in the background. The remedy, `minikv repair`, runs it at once.")
+	ProblemReplicasRefused = newProblem("replicas-refused", Degraded,
+		"A restored backup has objects whose data some volumes have already deleted. These volumes refuse it, so it cannot be repaired.",
+		"`minikv verify` names the objects. Upload them again or delete them, with their versions and snapshots.")
 	ProblemDataUnreadable = newProblem("data-unreadable", Unavailable,
 		"Some blobs have too few intact replicas or pieces on their reachable volumes, but other volumes may have them.",
 		"Start the volumes that are down. If none is, the remedy is `minikv repair`.")

@@ -47,7 +47,7 @@ type VerifyEvent struct {
 
 // VerifyProblem is one thing that is wrong.
 type VerifyProblem struct {
-	Kind   string `json:"kind"`             // for a replica: missing, damaged or "of another length"; for an object: dangling, checksum or lost
+	Kind   string `json:"kind"`             // for a replica: missing, damaged or "of another length"; for an object: dangling, checksum, lost or refused
 	Blob   string `json:"blob,omitempty"`   // blob ID of the replica
 	Volume uint32 `json:"volume,omitempty"` // volume number of the replica
 	Text   string `json:"text,omitempty"`   // description of an object's problem

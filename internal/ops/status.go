@@ -82,6 +82,7 @@ type StatusDamage struct {
 	Unreadable     uint64             `json:"unreadable"`        // blobs with too few intact replicas on reachable volumes
 	UnreadableKept uint64             `json:"unreadable_kept"`   // further such blobs, which only soft delete keeps
 	RepairFailed   bool               `json:"repair_failed"`     // whether repair has looked for a source in vain
+	Refused        bool               `json:"refused,omitempty"` // whether a volume refuses a replica that it has deleted
 	Partial        bool               `json:"partial,omitempty"` // whether there were too many replicas to look at all
 }
 
@@ -231,7 +232,7 @@ type StatusNode struct {
 	ClockAhead float64  `json:"clock_ahead_seconds,omitempty"` // how far its clock is ahead of most other nodes
 
 	Certificates []StatusCertificate `json:"certificates,omitempty"` // its TLS certificates
-	Keyring      string              `json:"keyring,omitempty"`      // why its gateway cannot decrypt stored access keys; absent if it can
+	Keyring      string              `json:"keyring,omitempty"`      // why its gateway cannot decrypt stored secrets, now or after a restart
 
 	MetadataCopiesWanted int `json:"metadata_copies_wanted,omitempty"` // how many of its disks should have the metadata; absent with one disk
 }

@@ -506,6 +506,7 @@ type StatusReply struct {
 	ClockWarning      string       `protobuf:"bytes,80,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`   // of the leader: why it does not go by its wall clock, for people; empty: it does
 	Searching         bool         `protobuf:"varint,81,opt,name=searching,proto3" json:"searching,omitempty"`                            // of the leader: it has not compared the shard table with what the volumes hold yet
 	Unrepairable      uint64       `protobuf:"varint,90,opt,name=unrepairable,proto3" json:"unrepairable,omitempty"`                      // of the leader: replicas whose repair has found no intact source
+	Refused           uint64       `protobuf:"varint,91,opt,name=refused,proto3" json:"refused,omitempty"`                                // of the leader: those of them that their volumes refuse, having deleted them
 	Relays            bool         `protobuf:"varint,100,opt,name=relays,proto3" json:"relays,omitempty"`                                 // it serves Node.Poll
 	Relayed           []*KnownNode `protobuf:"bytes,101,rep,name=relayed,proto3" json:"relayed,omitempty"`                                // the gateways that have polled recently: name and silent_ms
 	Damage            string       `protobuf:"bytes,120,opt,name=damage,proto3" json:"damage,omitempty"`                                  // the files of its metadata that the last scrub has left damaged, for people
@@ -750,6 +751,13 @@ func (x *StatusReply) GetSearching() bool {
 func (x *StatusReply) GetUnrepairable() uint64 {
 	if x != nil {
 		return x.Unrepairable
+	}
+	return 0
+}
+
+func (x *StatusReply) GetRefused() uint64 {
+	if x != nil {
+		return x.Refused
 	}
 	return 0
 }
@@ -2847,7 +2855,7 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x06traces\x18n \x01(\fR\x06traces\"A\n" +
 	"\rReadSomeReply\x120\n" +
 	"\aanswers\x18\x01 \x03(\v2\x16.minikv.meta.v1.AnswerR\aanswers\"\x0f\n" +
-	"\rStatusRequest\"\x9a\t\n" +
+	"\rStatusRequest\"\xb4\t\n" +
 	"\vStatusReply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x14\n" +
@@ -2880,7 +2888,8 @@ const file_coordinator_proto_rawDesc = "" +
 	"\x04held\x18= \x01(\v2\x1b.minikv.coordinator.v1.HeldR\x04held\x12#\n" +
 	"\rclock_warning\x18P \x01(\tR\fclockWarning\x12\x1c\n" +
 	"\tsearching\x18Q \x01(\bR\tsearching\x12\"\n" +
-	"\funrepairable\x18Z \x01(\x04R\funrepairable\x12\x16\n" +
+	"\funrepairable\x18Z \x01(\x04R\funrepairable\x12\x18\n" +
+	"\arefused\x18[ \x01(\x04R\arefused\x12\x16\n" +
 	"\x06relays\x18d \x01(\bR\x06relays\x12:\n" +
 	"\arelayed\x18e \x03(\v2 .minikv.coordinator.v1.KnownNodeR\arelayed\x12\x16\n" +
 	"\x06damage\x18x \x01(\tR\x06damage\x12#\n" +

@@ -36,6 +36,7 @@ func describeDamage(ctx context.Context, a *ops.StatusAnswer, v View, replies []
 	a.Damage = &ops.StatusDamage{
 		Repairable: s.Missing - min(s.Missing, d.UnrepairableRows), Volumes: d.Volumes, Unreadable: d.Unreadable, UnreadableKept: d.UnreadableKept,
 		Partial: d.More, RepairFailed: slices.ContainsFunc(replies, func(r *coordpb.StatusReply) bool { return r.Ready && r.Unrepairable > 0 }),
+		Refused: slices.ContainsFunc(replies, func(r *coordpb.StatusReply) bool { return r.Ready && r.Refused > 0 }),
 	}
 	for _, p := range d.Pools {
 		a.Damage.Pools = append(a.Damage.Pools, ops.StatusPoolDamage{Pool: p.Pool, Survives: int(p.Spare)})
@@ -73,6 +74,11 @@ func judgeDamage(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		a.Notes = append(a.Notes, fmt.Sprintf("%s of deleted objects cannot be read: do not undelete those objects", counted(int(d.UnreadableKept), "blob")))
 	}
 	if d.Repairable == 0 {
+		return
+	}
+	if d.Refused {
+		r.add(ops.ProblemReplicasRefused, "%d replicas are missing, and volumes refuse some of them, which they have deleted since the restored backup. "+
+			"minikv verify names the objects: upload them again or delete them, with their versions and snapshots", d.Repairable)
 		return
 	}
 	remedy, detail := "minikv repair", ""

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"minikv/coordinator/member"
+	"minikv/gateway/keyring"
 	"minikv/internal/config"
 	"minikv/internal/errs"
 	"minikv/internal/ops"
@@ -207,7 +208,10 @@ func lostMajority(a *ops.StatusAnswer) string {
 func judgeNodes(a *ops.StatusAnswer, r *report) {
 	for _, n := range a.Nodes {
 		judgeCertificates(&n, time.Now(), r)
-		if n.Keyring != "" {
+		if strings.HasPrefix(n.Keyring, keyring.FileChanged) {
+			r.add(ops.ProblemRingKeyChanged, "do not restart gateway %s, which has its keys only in memory: %s. "+
+				"See \"If ring.key is lost while the server runs\" in docs/guides/encryption.md", n.Node, n.Keyring)
+		} else if n.Keyring != "" {
 			r.add(ops.ProblemKeyringLocked, "gateway %s rejects the access keys of stored users and cannot decrypt objects: %s", n.Node, n.Keyring)
 		}
 		if !n.Up && slices.Equal(n.Roles, []string{config.RoleGateway}) {

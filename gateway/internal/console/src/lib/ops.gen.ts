@@ -1282,6 +1282,7 @@ export type StatusDamage = {
   unreadable: number;
   unreadable_kept: number;
   repair_failed: boolean;
+  refused?: boolean;
   partial?: boolean;
 };
 
