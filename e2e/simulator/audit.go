@@ -38,6 +38,7 @@ func (s *sim) recoverAndAudit(calm time.Time) {
 	s.logf("audit", "begins, with the excuses %+v", s.excused)
 	if s.excused.restored {
 		s.home.mustRun("resume")
+		s.historyWasCut.Store(true)
 	}
 	if s.excused.onlyCopy { // the recovery may lose metadata, so it must come first
 		s.home.minikv("verify", "--deep", "--repair") // the scrub would take a day
@@ -190,6 +191,13 @@ func (s *sim) deleteLostObjects() {
 			s.count("outcome: verify names a lost object")
 			b.remove(lost.key, lost.version)
 			b.set(lost.key, b.keys[lost.key].without(lost.id))
+		}
+		for _, key := range keysOf(b.keys) {
+			if strings.Contains(report.out, fmt.Sprintf("refused: object %q of bucket %s", key, b.name)) {
+				s.count("outcome: verify names an object that cannot be repaired")
+				b.removeWhere(func(other string) bool { return other == key })
+				b.set(key, nil)
+			}
 		}
 		if b.at != s.home {
 			b.repairStandby()

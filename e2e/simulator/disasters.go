@@ -26,7 +26,9 @@ var disasters = []disaster{
 	{"failover", func(s *sim) bool { return s.plan.has(standby) }, (*sim).failOver},
 	{"one full disk of many", func(s *sim) bool { return len(s.inUse) >= 3 && !s.fragile.Load() }, (*sim).fillOneDisk},
 	{"stolen key", func(s *sim) bool { return s.plan.has(softDelete) && !s.clocksJump() }, (*sim).stealKey},
-	{"rolled-back node", func(s *sim) bool { return s.home.clustered() && slices.ContainsFunc(s.home.all(), s.hasImages) }, (*sim).rollBackNode},
+	{"rolled-back node", func(s *sim) bool {
+		return s.home.clustered() && s.claim().Nodes > 0 && slices.ContainsFunc(s.home.all(), s.hasImages)
+	}, (*sim).rollBackNode},
 	{"damage on the only disk", func(s *sim) bool { return len(s.inUse) == 1 }, (*sim).damageOnlyDisk},
 	{"restore of an older backup", func(s *sim) bool { return s.backup != nil }, (*sim).restoreBackup},
 	{"rolled-back site", func(s *sim) bool { return s.archive.fits(s.home) }, (*sim).rollBackHome},

@@ -55,6 +55,12 @@ func (d *disk) putBack(image *vfs.Mem) {
 // blank reports whether the disk has no files.
 func (d *disk) blank() bool { return len(regularFiles(d.contents(), d.path)) == 0 }
 
+func (d *disk) isUnmounted() bool {
+	d.machine.mu.Lock()
+	defer d.machine.mu.Unlock()
+	return d.unmounted
+}
+
 func (d *disk) hasMetadata() bool {
 	_, err := d.contents().Stat(d.path + "/coordinator")
 	return err == nil

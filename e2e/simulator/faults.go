@@ -24,7 +24,8 @@ type storm struct {
 	victim *disk // nil: no disk loses data
 	// sparesDisks is for a storm during the recovery from lost disks, when no other may fail.
 	sparesDisks bool
-	full        atomic.Int64 // disks that are full
+	// When the last fault, and the last full disk, will be over.
+	faultyUntil, fullUntil time.Time
 }
 
 // fault is a kind of fault. It lasts until undo is called, if that is not nil.
@@ -37,6 +38,7 @@ type fault struct {
 const (
 	clockJump = "clock jump"
 	cutTarget = "unreachable target"
+	fullDisk  = "full disk"
 	hungDisk  = "hung disk"
 )
 
@@ -59,7 +61,7 @@ var faults = []fault{
 	{"failed write", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpWrite) }},
 	{"failed fsync", failsWrites, func(x *storm) func() { return x.failOnce(vfs.OpSync, vfs.OpSyncDir) }},
 	{"failing disk", failsWrites, (*storm).failAll},
-	{"full disk", hitsDisks, (*storm).fill},
+	{fullDisk, hitsDisks, (*storm).fill},
 	{"unmounted disk", func(x *storm) bool { return failsWrites(x) && x.plan.disks > 1 }, (*storm).unmount},
 	{hungDisk, hitsDisks, (*storm).hang},
 	{"damaged sector", hasVictim, func(x *storm) func() { x.damage(x.rng, x.victim); return nil }},
@@ -99,6 +101,7 @@ func (x *storm) rage(ctx context.Context) {
 		x.logf("fault", "%s, for %v", f.name, length)
 		x.count("fault: " + f.name)
 		x.count("total: faults")
+		x.noteOverlap(f, length)
 		if undo := f.start(x); undo != nil {
 			lasting.Go(func() {
 				time.Sleep(length)
@@ -273,13 +276,31 @@ func (x *storm) hang() func() {
 func (x *storm) fill() func() {
 	free := x.fillDisk(x.disk(), pick(x.rng, []int64{0, 64 << 10, 4 << 20, 12 << 20}))
 	// With replicas on three disks or more, writes go on while one of them is full.
-	if x.full.Add(1) > 1 || x.fragile.Load() || x.plan.nodes*x.plan.disks < 3 || x.plan.has(changes) {
-		x.spaceRanOut.Store(true)
-		x.historyWasCut.Store(true)
+	if x.fragile.Load() || x.plan.nodes*x.plan.disks < 3 || x.plan.has(changes) {
+		x.mayLackSpace()
 	}
-	return func() {
-		free()
-		x.full.Add(-1)
+	return free
+}
+
+func (x *storm) mayLackSpace() {
+	x.spaceRanOut.Store(true)
+	x.historyWasCut.Store(true)
+}
+
+// noteOverlap finds a full disk beside another fault, which may keep writes from a second disk. A
+// fault counts until the store has noticed its end.
+func (x *storm) noteOverlap(f fault, length time.Duration) {
+	const notice = 5 * time.Second
+	now := time.Now()
+	if now.Before(x.fullUntil) || f.name == fullDisk && now.Before(x.faultyUntil) {
+		x.mayLackSpace()
+	}
+	end := now.Add(length + notice)
+	if end.After(x.faultyUntil) {
+		x.faultyUntil = end
+	}
+	if f.name == fullDisk && end.After(x.fullUntil) {
+		x.fullUntil = end
 	}
 }
 

@@ -236,6 +236,13 @@ func (h *receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// forgetSequencers is what docs/guides/notifications.md asks of a target after a rollback.
+func (h *receiver) forgetSequencers() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	clear(h.seen)
+}
+
 // take returns the first deliveries of a bucket's events since the last call.
 func (h *receiver) take(bucket string) map[string][]string {
 	h.mu.Lock()

@@ -18,7 +18,7 @@ import (
 const recoveryMax = 12 * time.Minute
 
 // lossProblems are those that stay until the objects with lost data are deleted.
-var lossProblems = []ops.ProblemCode{ops.ProblemDataLost.Code, ops.ProblemObjectsWrong.Code, ops.ProblemVolumeLost.Code}
+var lossProblems = []ops.ProblemCode{ops.ProblemDataLost.Code, ops.ProblemObjectsWrong.Code, ops.ProblemVolumeLost.Code, ops.ProblemReplicasRefused.Code}
 
 // recover returns when the store is healthy and no shard moves. With untilLoss, it also returns
 // when the status has reported lost data for some time.
@@ -113,7 +113,7 @@ func (st *site) follow(a *ops.StatusAnswer, p ops.Problem) bool {
 		} else if !st.stormy.Load() { // the manual says to try again when writes have paused
 			p.Remedy = "minikv verify --deep --repair"
 		}
-	case ops.ProblemKeyringLocked.Code:
+	case ops.ProblemKeyringLocked.Code, ops.ProblemRingKeyChanged.Code:
 		return st.all()[0].putBackRingKey()
 	case ops.ProblemReplicationIncomplete.Code:
 		for _, b := range where(st.buckets, func(b *bucket) bool { return b.mirrored && b.lockable && st.calmFor(settleTime) }) {
@@ -175,7 +175,7 @@ func (st *site) mendDisk(a *ops.StatusAnswer, p ops.Problem) bool {
 	}
 	if d != nil && !d.dead.Load() && !d.blank() {
 		refusal := st.minikv(m.diskAdd(path)...).err
-		unusable := strings.Contains(refusal, "is not in use") && strings.Contains(refusal, "VOLUME") && !st.stormy.Load()
+		unusable := unusableDisk.MatchString(refusal) && !st.stormy.Load() && !d.isUnmounted()
 		if !unusable && !strings.Contains(refusal, "not empty") || !st.dataWasDestroyed {
 			return true
 		}
@@ -207,6 +207,7 @@ var (
 	inconsistency     = regexp.MustCompile(`may be inconsistent|later changes are refused`)
 	copiedObject      = regexp.MustCompile(`copied: "(.*)"`)
 	sharedTableAdvice = regexp.MustCompile(`\.sst: .*restore a backup instead`)
+	unusableDisk      = regexp.MustCompile(`is not in use.*(VOLUME|but this disk had volume)|is empty, but disk`)
 	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
 

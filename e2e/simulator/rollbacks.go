@@ -102,6 +102,7 @@ func (a *archive) putBack(st *site) {
 
 func (s *sim) rollBackHome(*rand.Rand) {
 	s.archive.putBack(s.home)
+	s.receiver.forgetSequencers()
 	s.revertModels(s.archive.models)
 	clear(s.images) // they would be from the future
 }
