@@ -170,6 +170,13 @@ func (r *replay) readTail(f *segment.File, tail segment.Tail) error {
 				return err
 			}
 		}
+		if h.Type == record.Blob {
+			// Salvage looks this blob up. A damaged page must be found here, while load can
+			// still do without the index file.
+			if _, _, err := r.st.index.Get(h.ID); err != nil {
+				return err
+			}
+		}
 		r.tail = append(r.tail, tailRecord{f, off, h})
 		off += int64(f.Layout().Size(len(data)))
 	}

@@ -4,6 +4,7 @@ import (
 	"syscall"
 	"testing"
 
+	"minikv/internal/object"
 	"minikv/internal/vfs"
 )
 
@@ -55,6 +56,38 @@ func TestAnIndexIsAskedForAgain(t *testing.T) {
 			t.Fatalf("after a failed %v the index is not used", kind)
 		}
 		check(t, st, 1, 9000)
+		must(t, st.Close())
+	}
+}
+
+// TestDamagedIndexPageAfterACrash checks that a volume opens if a damaged page of its index is
+// needed only for the last records before a crash, which recovery copies to a new segment.
+func TestDamagedIndexPageAfterACrash(t *testing.T) {
+	for _, later := range []int{0, 1, 2} { // blobs written after the checkpoint
+		mem := vfs.NewMem()
+		st, err := Open("/v", tiny(mem))
+		must(t, err)
+		for n := range 3 + later {
+			if put(t, st, n, 9000); n == 2 {
+				must(t, st.Checkpoint())
+			}
+		}
+		crashed, firstPage := mem.CrashClone(vfs.Survival{}), st.last.headLen()
+		must(t, st.Close())
+		f, err := crashed.OpenReadWrite("/v/"+indexName, "")
+		must(t, err)
+		_, err = f.WriteAt(make([]byte, 512), firstPage)
+		must(t, err)
+		must(t, f.Close())
+
+		st, err = Open("/v", tiny(crashed))
+		must(t, err)
+		if _, err := st.List(object.BlobID{}, 10); err != nil { // recovery has not needed the page
+			must(t, st.Tidy(ctx))
+		}
+		for n := range 3 + later {
+			check(t, st, n, 9000)
+		}
 		must(t, st.Close())
 	}
 }
