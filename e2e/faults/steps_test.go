@@ -145,7 +145,7 @@ func (r *faultRun) try(args []string) error {
 		}
 		r.may(key, v)
 		ctx, cancel := context.WithTimeout(r.t.Context(), faultAttempt)
-		err := r.put(ctx, c, key, v)
+		err := r.strayed(key, v, r.put(ctx, c, key, v))
 		cancel()
 		if err == nil {
 			r.is(key, v)
