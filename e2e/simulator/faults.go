@@ -40,11 +40,12 @@ const (
 	cutTarget = "unreachable target"
 	fullDisk  = "full disk"
 	hungDisk  = "hung disk"
+	kill9     = "kill -9"
 )
 
 // faults are the kinds of fault in a storm.
 var faults = []fault{
-	{"kill -9", nil, func(x *storm) func() { return x.down(x.machine(), (*machine).kill) }},
+	{kill9, nil, func(x *storm) func() { return x.down(x.machine(), (*machine).kill) }},
 	{"power cut", syncs, func(x *storm) func() { return x.down(x.machine(), (*machine).cutPower) }},
 	{"power cut of a site", syncs, (*storm).blackout},
 	{"power cut at a write", syncs, (*storm).lightFuse},

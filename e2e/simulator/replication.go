@@ -41,12 +41,33 @@ func (b *bucket) replicationAt(st *site) ops.Replication {
 
 // switchSites lets the sites change roles. If that fails, the audit finds the primary.
 func (b *bucket) switchSites() {
-	if b.plan.faults[cutTarget] && b.rng.IntN(2) == 0 { // a random fault would rarely hit these milliseconds
+	ended := make(chan struct{})
+	defer close(ended)
+	// The faults of a storm would rarely hit the milliseconds of a switch.
+	if b.plan.faults[cutTarget] && b.rng.IntN(2) == 0 {
 		time.AfterFunc(time.Duration(b.rng.IntN(100))*time.Millisecond, func() { time.AfterFunc(15*time.Second, b.cutTargets()) })
+	} else if b.plan.faults[kill9] && b.stormy.Load() && b.rng.IntN(2) == 0 {
+		go b.killWhenLeaving(b.at, ended)
 	}
 	if b.paused = b.at.minikv("replicate", "switch", b.name, "--timeout=10s").code != 0; !b.paused {
 		b.count("outcome: a planned switch")
 		b.at = b.otherSite(b.at)
+	}
+}
+
+// killWhenLeaving kills all nodes of a site once it refuses writes for a switch, unless the switch
+// has ended before that is seen.
+func (b *bucket) killWhenLeaving(st *site, ended <-chan struct{}) {
+	for b.roleAt(st) != ops.RoleLeaving {
+		select {
+		case <-ended:
+			return
+		case <-time.After(time.Millisecond):
+		}
+	}
+	b.logf("fault", "kill -9 of %s during a switch", st.name)
+	for _, m := range st.all() {
+		m.kill()
 	}
 }
 
