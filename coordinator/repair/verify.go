@@ -269,8 +269,21 @@ func (v *Verifier) strays(ctx context.Context) error {
 		if err := v.straysOf(ctx, row); err != nil {
 			return err
 		}
+		if v.o.Deep && v.answered[row.Number] && v.did.Unchecked == 0 {
+			v.checkWritableSegments(ctx, row)
+		}
 	}
 	return nil
+}
+
+// checkWritableSegments sends a deep check without blobs, for which a volume verifies the headers
+// of the segments that it will write to. The walk sends nothing to a volume that has no replicas.
+func (v *Verifier) checkWritableSegments(ctx context.Context, row *metapb.VolumeRow) {
+	ctx, cancel := context.WithTimeout(ctx, checkMax)
+	defer cancel()
+	if _, err := v.Volumes.Check(ctx, row, object.Check{Deep: true}); err != nil {
+		v.did.Unchecked++
+	}
 }
 
 func (v *Verifier) straysOf(ctx context.Context, row *metapb.VolumeRow) error {

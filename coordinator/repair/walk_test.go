@@ -183,6 +183,24 @@ func TestARepairNamesAVolumeThatKeepsItsDamageReport(t *testing.T) {
 	require.ErrorContains(t, err, "volume 2")
 }
 
+// failingDeepChecks is a cluster whose volume 2 cannot repair the header of a segment.
+type failingDeepChecks struct{ *cluster }
+
+func (c failingDeepChecks) Check(ctx context.Context, at *metapb.VolumeRow, q object.Check) (object.Checked, error) {
+	if q.Deep && at.Number == 2 {
+		return object.Checked{}, syscall.EIO
+	}
+	return c.cluster.Check(ctx, at, q)
+}
+
+func TestADeepVerificationChecksVolumesWithoutBlobs(t *testing.T) {
+	c := newCluster(3, 3)
+	v := &Verifier{Metadata: c, Volumes: failingDeepChecks{c}, Clock: realClock{}}
+	did, err := v.Verify(t.Context(), VerifyOptions{Deep: true}, func(Problem) error { return nil }, func(Verified) error { return nil })
+	require.NoError(t, err)
+	require.EqualValues(t, 1, did.Unchecked)
+}
+
 // No collector deletes what a removed volume holds, even if its disk still runs.
 func TestARemovedVolumeHasNoOrphans(t *testing.T) {
 	c := newCluster(3, 3)

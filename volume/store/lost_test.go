@@ -183,8 +183,13 @@ func TestADamagedActiveSegmentIsSealed(t *testing.T) {
 }
 
 // TestSegmentsDeletedWhileOpen: their blobs are copied out of the open files, and survive a
-// restart.
+// restart, even if the volume's other files are gone too.
 func TestSegmentsDeletedWhileOpen(t *testing.T) {
+	t.Run("only segments", func(t *testing.T) { deleteSegmentsWhileOpen(t) })
+	t.Run("and VOLUME", func(t *testing.T) { deleteSegmentsWhileOpen(t, volumeName) })
+}
+
+func deleteSegmentsWhileOpen(t *testing.T, others ...string) {
 	mem := vfs.NewMem()
 	st, err := Open("/v", tiny(mem))
 	must(t, err)
@@ -195,6 +200,9 @@ func TestSegmentsDeletedWhileOpen(t *testing.T) {
 	open := *st.segments.Load()
 	for _, s := range open {
 		must(t, mem.Remove(s.Path()))
+	}
+	for _, name := range others {
+		must(t, mem.Remove("/v/"+name))
 	}
 	must(t, st.Tidy(ctx))
 	if len(st.Damage()) == 0 {

@@ -201,7 +201,7 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 	if end == 0 {
 		end = s.Synced()
 	}
-	if repaired, err := st.repairHeader(s); repaired || err != nil { // the records can be verified either way
+	if repaired, err := st.repairHeader(s.File); repaired || err != nil { // the records can be verified either way
 		found.bad.Add(1)
 	}
 	p := pace.New(nil, rate)
@@ -238,27 +238,52 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 	return p.Did(ctx, step)
 }
 
-// RepairHeaders verifies the headers of the segments that hold some blobs, and rewrites those that
-// are damaged. An error means that these blobs may be lost when the volume is next opened.
+// RepairHeaders verifies the headers of the segments that hold some blobs, and of those that will
+// hold the next blobs, and rewrites the damaged ones. An error means that such blobs may be lost
+// when the volume is next opened.
 func (st *Store) RepairHeaders(ids []object.BlobID) error {
-	seen := map[uint32]bool{}
+	files := st.writableSegments()
+	segments := *st.segments.Load()
 	for _, id := range ids {
 		e, ok, _ := st.lookup(id) // reading the blob reports a damaged index
-		if !ok || seen[e.Segment] {
+		if s := segments[e.Segment]; ok && s != nil {
+			files[s.File] = true
+		}
+	}
+	for f := range files {
+		if !f.Acquire() {
 			continue
 		}
-		seen[e.Segment] = true
-		if s := st.segment(e.Segment); s != nil {
-			_, err := st.repairHeader(s)
-			if s.Release(); err != nil {
-				return err
-			}
+		_, err := st.repairHeader(f)
+		f.Release()
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (st *Store) repairHeader(s *seg) (bool, error) {
+// writableSegments returns the set of the spare segments and those that are being appended to.
+func (st *Store) writableSegments() map[*segment.File]bool {
+	files := map[*segment.File]bool{}
+	for _, l := range []*log{st.small, st.large} {
+		l.mu.Lock()
+		if l.spare != nil {
+			files[l.spare] = true
+		}
+		l.mu.Unlock()
+	}
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	for _, s := range *st.segments.Load() {
+		if s.end == 0 {
+			files[s.File] = true
+		}
+	}
+	return files
+}
+
+func (st *Store) repairHeader(s *segment.File) (bool, error) {
 	repaired, err := s.RepairHeader(st.o.FS)
 	if err != nil {
 		st.o.Logf("cannot verify or repair the header of %s: %v", s.Path(), err)

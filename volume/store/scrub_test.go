@@ -250,6 +250,32 @@ func TestADamagedHeaderIsRepairedWhileTheVolumeIsOpen(t *testing.T) {
 	}
 }
 
+// A segment that holds none of the verified blobs may hold the next ones that are written.
+func TestADeepCheckRepairsTheHeadersThatNewBlobsWillNeed(t *testing.T) {
+	mem := vfs.NewMem()
+	o := tiny(mem)
+	o.noSpares = false
+	st, err := Open("/v", o)
+	must(t, err)
+	const before, after = 25, 50 // more than half of a segment, and more than a whole one
+	for n := range before {
+		put(t, st, n, 3000)
+	}
+	spare := st.small.takeSpare() // waits until it is made
+	st.small.putSpare(spare)
+	flipAt(t, mem, st.small.active.Path(), 56)
+	flipAt(t, mem, spare.Path(), 56)
+	must(t, st.RepairHeaders(nil))
+	for n := before; n < after; n++ {
+		put(t, st, n, 3000)
+	}
+	st = reopen(t, st)
+	for n := range after {
+		check(t, st, n, 3000)
+	}
+	must(t, st.Close())
+}
+
 func TestAFileThatHasReplacedASegmentIsReportedAndNotChanged(t *testing.T) {
 	for name, replace := range map[string]func(mem *vfs.Mem, path string, other []byte){
 		"another segment, written in place": func(mem *vfs.Mem, path string, other []byte) {

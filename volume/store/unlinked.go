@@ -25,18 +25,14 @@ func (st *Store) findUnlinked() {
 	st.janitor.unlinkedNext = time.Now().Add(unlinkedEvery)
 	open := *st.segments.Load()
 	names, err := st.o.FS.List(st.dir)
-	slices.Sort(names)
-	listed := func(name string) bool {
-		_, found := slices.BinarySearch(names, name)
-		return found
-	}
-	if err != nil || !listed(volumeName) { // the whole disk is gone, which its node reports
+	if err != nil { // the whole disk is gone, which its node reports
 		return
 	}
+	slices.Sort(names)
 	for number, s := range open {
 		name := segment.Name(s.Number, s.Kind)
 		// A log discards a segment that failed its first write without the janitor's lock.
-		if listed(name) || (*st.segments.Load())[number] != s {
+		if _, listed := slices.BinarySearch(names, name); listed || (*st.segments.Load())[number] != s {
 			continue
 		}
 		d := Damage{Segment: name, Cause: causeUnlinked}
