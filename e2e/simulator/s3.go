@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -133,7 +134,21 @@ func customerHeaders(infix string) []string {
 }
 
 // read sends a GET or a HEAD of an object, and again with the customer's key if it needs one.
+// Between storms, a node may still exit because the read has met damaged metadata. The read is then
+// repeated after the recovery.
 func (st *site) read(method, target string, header ...string) *response {
+	r := st.readOnce(method, target, header)
+	if r.failed() && st.calmFor(settleTime) && len(st.badSectors) > 0 {
+		time.Sleep(time.Millisecond) // the node may be on its way out
+		if slices.ContainsFunc(st.all(), func(m *machine) bool { return !m.serves() }) {
+			st.recover(st.excused.data)
+			r = st.readOnce(method, target, header)
+		}
+	}
+	return r
+}
+
+func (st *site) readOnce(method, target string, header []string) *response {
 	r := st.send(request{method: method, target: target, header: header})
 	if r.status == http.StatusBadRequest {
 		r = st.send(request{method: method, target: target, header: append(header, customerHeaders("")...)})
