@@ -120,6 +120,9 @@ func (a *auditor) nameIfLost(key []byte, o *metapb.ObjectRow) error {
 	if a.left -= parts; lost && err == nil {
 		var name string
 		name, err = a.nameWithBucket(key)
+		if key[0] == tableVersions { // the user must be able to delete this version and keep the others
+			name += ", version id " + object.VersionText(o.Version, o.NullVersion)
+		}
 		a.r.Lost = append(a.r.Lost, name)
 	}
 	return err

@@ -201,3 +201,15 @@ func TestAuditNamesLostObjects(t *testing.T) {
 	a := h.read(&metapb.Query{Q: &metapb.Query_Audit{Audit: &metapb.AuditQuery{LostRuns: [][]byte{w.Run.Base}}}})
 	require.Equal(t, []string{`object "lost one" of bucket bucket`}, a.GetAudit().Lost)
 }
+
+func TestAuditNamesTheLostVersion(t *testing.T) {
+	h := codedHarness(t)
+	b := h.bucket("bucket")
+	b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
+	w, _ := h.striped()
+	h.do(putStriped(b, "key", w))
+	id := object.VersionText(h.get(b, "key").Version, false)
+	h.put(b, "key", 10)
+	a := h.read(&metapb.Query{Q: &metapb.Query_Audit{Audit: &metapb.AuditQuery{LostRuns: [][]byte{w.Run.Base}}}})
+	require.Equal(t, []string{`version of "key" of bucket bucket, version id ` + id}, a.GetAudit().Lost)
+}

@@ -1,6 +1,7 @@
 package keyring
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -279,6 +280,36 @@ func TestALostRing(t *testing.T) {
 
 // TestARestoredRing may give the number of a key to another one, while a gateway lives on that
 // knows the first: what that seals, all open.
+// A running gateway loses its only key file, and recovers with a rotation.
+func TestRotationReplacesALostKeyFile(t *testing.T) {
+	m, ctx := new(fakeStore), t.Context()
+	key, readErr := bytes.Repeat([]byte{1}, keyLen), error(nil)
+	r := New(m, File{
+		Read: func() ([]byte, error) { return key, readErr },
+		Make: func() ([]byte, error) { key = bytes.Repeat([]byte{2}, keyLen); return key, nil },
+	})
+	secret, err := r.Seal(ctx, SecretPurpose("a"), []byte("x"))
+	require.NoError(t, err)
+	m.keys = append(m.keys, &metapb.AccessKeyRow{AccessKey: "a", Secret: secret})
+	trouble := func() string {
+		st, err := r.Status(ctx)
+		require.NoError(t, err)
+		return st.Trouble
+	}
+
+	key, readErr = nil, errs.E("", errs.Corrupt, "ring.key is damaged")
+	require.Contains(t, trouble(), "Do not restart")
+	err = r.Rotate(ctx, false)
+	require.Equal(t, errs.Locked, errs.KindOf(err))
+	require.ErrorContains(t, err, "move the file")
+
+	readErr = nil
+	require.NoError(t, r.Rotate(ctx, false))
+	require.NotEmpty(t, trouble(), "the old key still encrypts a secret")
+	require.NoError(t, r.tend(ctx))
+	require.Empty(t, trouble())
+}
+
 func TestARestoredRing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, ctx := new(fakeStore), t.Context()

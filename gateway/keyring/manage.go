@@ -93,9 +93,15 @@ func (r *Ring) Status(ctx context.Context) (*Status, error) {
 				k.LockedBy = append(k.LockedBy, name)
 			}
 		}
-		if st.Keys = append(st.Keys, k); !k.Opens && st.Trouble == "" {
+		st.Keys = append(st.Keys, k)
+		// Tend knows of the secrets that are not counted here, such as those of remotes.
+		unused := row != rows[len(rows)-1] && k.Secrets+k.DataKeys == 0 && r.Trouble() == ""
+		if !k.Opens && !unused && st.Trouble == "" {
 			st.Trouble = errs.Plain(r.lockedErr(nil, row))
 		}
+	}
+	if err := r.Check(ctx); err != nil && strings.HasPrefix(errs.Plain(err), FileChanged) {
+		st.Trouble = errs.Plain(err) + ". Do not restart the server before you have put back a copy or run minikv keyring rotate"
 	}
 	return st, nil
 }

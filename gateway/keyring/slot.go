@@ -44,6 +44,9 @@ func (File) kind() uint32 { return kindFile }
 
 func (f File) key(_ []byte, create bool) ([]byte, error) {
 	key, err := f.Read()
+	if err != nil && create {
+		return nil, errs.E("keyring", errs.Locked, "%s. Put back a copy, or move the file to another place so that a new one can be created", errs.Plain(err))
+	}
 	if err == nil && key == nil && create && f.Make != nil {
 		key, err = f.Make()
 	}
