@@ -2,8 +2,11 @@ package store
 
 import (
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"minikv/internal/errs"
 	"minikv/internal/object"
@@ -169,4 +172,50 @@ func TestAFullDiskIsCompactedByItself(t *testing.T) {
 		t.Fatalf("%d bytes are free, %d were", now.AvailBytes, u.AvailBytes)
 	}
 	must(t, st.Close())
+}
+
+// TestBackgroundWorkPausesAfterAFailure covers a dead segment whose tombstones cannot be copied
+// because the disk is full. Each attempt asks for more tidying, which must not follow at once.
+func TestBackgroundWorkPausesAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
+		o := tiny(fs)
+		o.Tidy = time.Second
+		st, err := Open("/v", o)
+		must(t, err)
+		defer st.Close()
+		put(t, st, 0, 3000)
+		put(t, st, 1, 3000)
+		st.janitor.tidy.Lock()
+		must(t, st.small.sealEarly(st.small.active))
+		st.janitor.tidy.Unlock()
+		put(t, st, 2, 7000)
+		must(t, st.Delete(ctx, testID(1)))
+		must(t, st.Delete(ctx, testID(2)))
+		const attemptsMax = 100
+		var attempts atomic.Int64
+		fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
+			switch {
+			case !contains(op.Path, ".seg"):
+			case op.Kind == vfs.OpPreallocate && attempts.Add(1) <= attemptsMax:
+				return vfs.Fault{Err: syscall.ENOSPC}
+			case op.Kind == vfs.OpSync && attempts.Load() == 0:
+				return vfs.Fault{Err: syscall.EIO}
+			}
+			return vfs.Fault{}
+		}})
+		_, err = st.Prepare(ctx, testID(3), object.Epochs{Cluster: 5}, [][]byte{testData(3, 3000)})
+		wantKind(t, err, errs.Unavailable)
+		time.Sleep(5 * time.Second)
+		if n := attempts.Load(); n == 0 || n >= attemptsMax {
+			t.Fatalf("%d attempts to create a segment in 5 seconds", n)
+		}
+		fs.SetHooks(vfs.Hooks{})
+		time.Sleep(2 * o.Tidy)
+		if st.Stats().Full || st.counters.removed.Load() == 0 {
+			t.Fatalf("tidying has not resumed: %+v", st.Stats())
+		}
+		put(t, st, 4, 3000)
+		check(t, st, 0, 3000)
+	})
 }

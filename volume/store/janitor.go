@@ -88,27 +88,30 @@ func (j *janitor) start() {
 	}
 }
 
-// forever does something in the background, now and then and when woken, until the volume is
-// closed.
+// forever runs a background task on every tick and when it is woken, until the volume is closed.
+// After a failure it waits for the next tick, because the failure itself may wake the task.
 func (j *janitor) forever(name string, woken <-chan struct{}, do func(context.Context) error) {
 	j.done.Go(func() {
 		t := time.NewTicker(j.st.o.Tidy)
 		defer t.Stop()
-		said := ""
+		said, wakeups := "", woken
 		for {
 			select {
 			case <-j.ctx.Done():
 				return
 			case <-t.C:
-			case <-woken:
+			case <-wakeups:
 			}
 			err := do(j.ctx)
 			if j.ctx.Err() != nil {
 				return
 			}
 			if err == nil {
-				said = ""
-			} else if now := err.Error(); now != said { // once, not every second
+				said, wakeups = "", woken
+				continue
+			}
+			wakeups = nil
+			if now := err.Error(); now != said { // once, not every second
 				said = now
 				j.st.o.Logf("%s: %v", name, err)
 			}
