@@ -98,7 +98,17 @@ func (d *Disk) readLabel() error {
 	if integrity.IsDamage(err) && d.FS.Err() == nil {
 		return nil
 	}
+	if errs.Is(err, errs.Unsupported) {
+		return NewerOrDamaged(err, d.name(RecordName))
+	}
 	return err
+}
+
+// NewerOrDamaged adds advice to the refusal of a file whose format number is too high and is not
+// covered by a checksum. An empty file counts as damaged, and the next start writes it again.
+func NewerOrDamaged(refusal error, file string) error {
+	return fmt.Errorf("%w. If no newer version has opened it, %s is damaged: move it aside, run touch %s, and start again",
+		refusal, file, errs.ShellWord(file))
 }
 
 // locate records where the disk is.

@@ -182,11 +182,7 @@ func (s *Set) ScrubFiles(repair bool) (found []integrity.Finding) {
 			}
 		}
 		check(RecordName, d.checkLabel(fs), d.rewriteLabel)
-		format, err := s.opt.ReadMarker(fs, d.Path)
-		if err == nil && format == 0 {
-			err = os.ErrNotExist
-		}
-		check(s.opt.MarkerName, err, func() error { return s.opt.WriteMarker(d.FS, d.Path) })
+		check(s.opt.MarkerName, CheckMarker(s.opt.ReadMarker(fs, d.Path)), func() error { return s.opt.WriteMarker(d.FS, d.Path) })
 		for name := range s.opt.Files {
 			s.mu.Lock()
 			content := s.files[name]
@@ -236,4 +232,16 @@ func (d *Disk) rewriteLabel() error {
 	d.writing <- struct{}{}
 	defer func() { <-d.writing }()
 	return d.createLabel(d.label)
+}
+
+// CheckMarker interprets the result of Options.ReadMarker for a directory that this process has
+// locked. No other version can have written there, so a newer format means damage.
+func CheckMarker(format int, err error) error {
+	switch {
+	case errs.Is(err, errs.Unsupported):
+		return errs.E("", errs.Corrupt, "its format number has changed")
+	case err == nil && format == 0:
+		return os.ErrNotExist
+	}
+	return err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -57,11 +56,7 @@ func (d *Dir) ScrubFiles(repair bool) (found []integrity.Finding) {
 		}
 	}
 	if !OneOfSeveral(fs, d.Path) { // minikv disk add may have made it one
-		format, err := readMarker(fs, d.Path)
-		if err == nil && format == 0 {
-			err = os.ErrNotExist
-		}
-		check(markerName, err, func() error { return writeMarker(d.fs, d.Path, Format) })
+		check(markerName, disks.CheckMarker(readMarker(fs, d.Path)), func() error { return writeMarker(d.fs, d.Path, Format) })
 	}
 	for name, parse := range d.diskOptions.Files {
 		if content, ok := d.contents.Load(name); ok {

@@ -279,7 +279,8 @@ func readMarker(fs vfs.FS, dir string) (int, error) {
 		return 0, errs.E("", errs.Corrupt, "%s is damaged: restore it, or move the directory away", name)
 	}
 	if m.Format > disks.Format {
-		return 0, errs.E("", errs.Unsupported, "%s has format %d; this minikv (%s) reads formats up to %d: use a newer minikv", dir, m.Format, version(), disks.Format)
+		err := errs.E("", errs.Unsupported, "%s has format %d; this minikv (%s) reads formats up to %d: use a newer minikv", dir, m.Format, version(), disks.Format)
+		return 0, disks.NewerOrDamaged(err, name)
 	}
 	return m.Format, nil
 }

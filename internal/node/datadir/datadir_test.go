@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"minikv/internal/disks"
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
 )
@@ -142,4 +144,46 @@ func TestALostMarkerIsWrittenAgainAsAdvised(t *testing.T) {
 	d, err := Open(vfs.OS(), path)
 	require.NoError(t, err)
 	require.NoError(t, d.Close())
+}
+
+// TestADamagedFormatNumber covers the two files whose format number has no checksum, so that one
+// flipped bit makes them look like the files of a newer version.
+func TestADamagedFormatNumber(t *testing.T) {
+	for _, c := range []struct {
+		paths              []string
+		file, good, broken string
+	}{
+		{[]string{"/d1"}, markerName, `"format": 1`, `"format": 9`},
+		{[]string{"/d1", "/d2", "/d3"}, markerName, `"format": 2`, `"format": 6`},
+		{[]string{"/d1", "/d2", "/d3"}, disks.RecordName, "mkvdisks 1", "mkvdisks 3"},
+	} {
+		t.Run(c.broken, func(t *testing.T) {
+			fs, file := vfs.NewMem(), "/d1/"+c.file
+			options := disks.Options{FS: fs, Shared: true, Logf: t.Logf}
+			damage := func() {
+				content, err := vfs.ReadFile(fs, file, 1<<20)
+				require.NoError(t, err)
+				require.Contains(t, string(content), c.good)
+				content = bytes.Replace(content, []byte(c.good), []byte(c.broken), 1)
+				require.NoError(t, vfs.AtomicWriteFile(fs, file, content, 0o600))
+			}
+			d, err := OpenDisks(c.paths, options)
+			require.NoError(t, err)
+			require.NoError(t, fs.MkdirAll("/d1/volume-1", 0o700))
+			damage()
+			found := d.ScrubFiles(true)
+			require.Len(t, found, 1, "no other version can have written to a locked directory")
+			require.True(t, found[0].Repaired)
+			require.NoError(t, d.Close())
+
+			damage()
+			_, err = OpenDisks(c.paths, options)
+			require.ErrorContains(t, err, "use a newer minikv")
+			require.ErrorContains(t, err, "move it aside, run touch "+file+",")
+			require.NoError(t, vfs.AtomicWriteFile(fs, file, nil, 0o600))
+			d, err = OpenDisks(c.paths, options)
+			require.NoError(t, err)
+			require.NoError(t, d.Close())
+		})
+	}
 }
