@@ -18,8 +18,12 @@ type journal struct {
 
 	mu     sync.Mutex
 	out    io.Writer
+	lines  int
 	counts map[string]int
 }
+
+// linesMax ends a run with a busy loop, which stops simulated time, before it exhausts the memory.
+const linesMax = 200_000
 
 // logf adds a line in the name of an actor.
 func (j *journal) logf(actor, format string, args ...any) {
@@ -27,6 +31,9 @@ func (j *journal) logf(actor, format string, args ...any) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	fmt.Fprintf(j.out, "%9.3f %-9s %s\n", time.Since(j.began).Seconds(), actor, strings.ReplaceAll(text, "\n", "\n\t"))
+	if j.lines++; j.lines > linesMax {
+		j.end(fmt.Sprintf("more than %d lines of log: a loop does not pause", linesMax), maps.Clone(j.counts))
+	}
 }
 
 // count notes that something has happened. A name is "group: what".

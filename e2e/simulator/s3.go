@@ -53,7 +53,11 @@ func (r *response) refused() bool {
 }
 
 // failed reports that the request got no answer from the store's data. A write may take effect.
-func (r *response) failed() bool { return r.status == 0 || r.status >= 500 || r.refused() }
+// RequestTimeout, which SDKs retry like a 503, comes from a gateway that was cut off for so long
+// that its epoch is below the horizon.
+func (r *response) failed() bool {
+	return r.status == 0 || r.status >= 500 || r.refused() || r.code == "RequestTimeout"
+}
 
 func (r *response) String() string {
 	if r.err != nil {
