@@ -156,6 +156,39 @@ func TestARunningNodeRepairsItsFiles(t *testing.T) {
 	}
 }
 
+// TestARunningNodeRepairsADeletedFile (I31) deletes each file of the live database. Either the node
+// does not need the file, or an inspection reports it and a repair replaces it.
+func TestARunningNodeRepairsADeletedFile(t *testing.T) {
+	base := vfs.NewMem()
+	must(t, agedNode(t, base).Close())
+	for _, pattern := range []string{"OPTIONS-*", "MANIFEST-*", "marker.manifest.*", "marker.format-version.*", "*.log", "*.sst"} {
+		t.Run(pattern, func(t *testing.T) {
+			fs := base.CrashClone(vfs.Survival{Percent: 100})
+			n := openNode(t, agedOptions(t, fs))
+			awaitReady(t, n)
+			for name := range filesBelow(t, fs, path.Join(testDir, stateDir)) {
+				if match, _ := path.Match(pattern, path.Base(name)); match {
+					must(t, fs.Remove(name))
+				}
+			}
+			r, err := Inspect(fs, testDir, integrity.Running)
+			must(t, err)
+			if r.Damaged() {
+				requireRepaired(t, n, nil)
+			}
+			createBucket(t, n, "afterwards")
+			must(t, n.Snapshot(t.Context()))
+			r, err = Inspect(fs, testDir, integrity.Running)
+			must(t, err)
+			require.Empty(t, r.Damage)
+			want := hash(t, n)
+			again := openNode(t, agedOptions(t, fs.CrashClone(vfs.Survival{})))
+			awaitReady(t, again)
+			require.Equal(t, want, hash(t, again))
+		})
+	}
+}
+
 // TestASnapshotIsRepairedWithoutAMajority (I31): a leader may have to send its snapshot before
 // anything can be committed, and Raft takes no new one until then. The clock may have gone back.
 func TestASnapshotIsRepairedWithoutAMajority(t *testing.T) {
