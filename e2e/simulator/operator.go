@@ -24,7 +24,7 @@ var lossProblems = []ops.ProblemCode{ops.ProblemDataLost.Code, ops.ProblemObject
 // when the status has reported lost data for some time.
 func (st *site) recover(untilLoss bool) {
 	var last string
-	quiet, lossy := 0, 0
+	quiet, lossy, cramped := 0, 0, 0
 	for late := time.Now().Add(recoveryMax); quiet < 2 && lossy < 10; time.Sleep(2 * time.Second) {
 		if time.Now().After(late) {
 			st.failf("%s is not healthy after %v: %s", st.name, recoveryMax, last)
@@ -50,11 +50,32 @@ func (st *site) recover(untilLoss bool) {
 		if untilLoss && slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return slices.Contains(lossProblems, p.Code) }) {
 			lossy++
 		}
+		if !strings.Contains(seen, spareAdvice) || st.stormy.Load() {
+			cramped = 0
+		} else if cramped++; cramped == sparePatience {
+			st.supplySpare()
+		}
 		for _, p := range a.Problems {
 			if st.count("problem: " + string(p.Code)); st.follow(a, p) {
 				break // the other problems may have changed
 			}
 		}
+	}
+}
+
+// The operator follows spareAdvice only when it has been in so many statuses in a row, because the
+// replacement of a lost disk must be enough by itself.
+const (
+	spareAdvice   = "has no spare disk: add a disk or a node"
+	sparePatience = 60
+)
+
+// supplySpare adds a node or a disk, for example after a volume that was only cut off was removed.
+func (st *site) supplySpare() {
+	if st.clustered() {
+		st.addNode(nil)
+	} else {
+		st.addDisk(st.all()[0])
 	}
 }
 
