@@ -28,3 +28,19 @@ func TestBlockedRebuildPointsToARemovedVolumeThatRuns(t *testing.T) {
 		require.Equal(t, remedy, r.problems[0].Remedy)
 	}
 }
+
+// Volume 1 was declared lost during a partition and has returned, while volume 2 is really gone.
+func TestBlockedRebuildPointsToALostVolumeThatRuns(t *testing.T) {
+	l := &metapb.Layout{
+		Volumes: []*metapb.VolumeRow{{Number: 1, State: meta.VolumeOut}, {Number: 2, State: meta.VolumeOut}},
+		Shards:  []*metapb.ShardRow{{Members: []uint32{1, 2}}},
+	}
+	r := new(report)
+	judgeMoves(&ops.StatusAnswer{
+		Replicas:  2,
+		Volumes:   []ops.StatusVolume{{Number: 1, Node: "n1", Up: true, Shards: 1}, {Number: 2, Node: "n2", Shards: 1}},
+		Rebalance: &ops.RebalanceAnswer{Blocks: []ops.RebalanceBlock{{Cause: rebalance.CauseNoTarget, Moves: 1, Rebuilds: 1}}},
+	}, l, r)
+	require.Len(t, r.problems, 1)
+	require.Equal(t, "minikv node add 1", r.problems[0].Remedy)
+}

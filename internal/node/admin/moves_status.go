@@ -123,12 +123,10 @@ func judgeMoves(a *ops.StatusAnswer, l *metapb.Layout, r *report) {
 		text := rebalance.Block{Cause: rebalance.Cause{Detail: b.Detail}, Moves: b.Moves}.String()
 		a.Notes = slices.DeleteFunc(a.Notes, func(note string) bool { return note == text })
 		if i := slices.IndexFunc(a.Volumes, func(v ops.StatusVolume) bool {
-			return v.Up && v.Shards > 0 && slices.ContainsFunc(l.GetVolumes(), func(row *metapb.VolumeRow) bool {
-				return row.Number == v.Number && row.State == meta.VolumeRemoved
-			})
+			return v.Up && v.Shards > 0 && declaredLost(l, v.Number)
 		}); i >= 0 && b.Cause == rebalance.CauseNoTarget {
 			remedy = "minikv node add " + volumeArgument(a, a.Volumes[i].Number)
-			text += fmt.Sprintf(". Volume %d on %s was removed, but is running: to use it again, run %s", a.Volumes[i].Number, a.Volumes[i].Node, remedy)
+			text += fmt.Sprintf(". Volume %d on %s was removed or declared lost, but is running: to use it again, run %s", a.Volumes[i].Number, a.Volumes[i].Node, remedy)
 		}
 		r.addWithRemedy(ops.ProblemRebuildBlocked, remedy, "%s", text)
 	}
