@@ -166,11 +166,14 @@ func TestARunningNodeRepairsADeletedFile(t *testing.T) {
 			fs := base.CrashClone(vfs.Survival{Percent: 100})
 			n := openNode(t, agedOptions(t, fs))
 			awaitReady(t, n)
+			deleted := 0
 			for name := range filesBelow(t, fs, path.Join(testDir, stateDir)) {
 				if match, _ := path.Match(pattern, path.Base(name)); match {
 					must(t, fs.Remove(name))
+					deleted++
 				}
 			}
+			require.Positive(t, deleted)
 			r, err := Inspect(fs, testDir, integrity.Running)
 			must(t, err)
 			if r.Damaged() {

@@ -1,0 +1,27 @@
+package kv
+
+import (
+	"errors"
+	"os"
+	"strings"
+
+	"minikv/internal/vfs"
+)
+
+// recreateMissing reports whether cause is the loss of a file without rows, and that file has been
+// written again. A checkpoint copies two such files: the options and the empty write-ahead log.
+func (d *DB) recreateMissing(cause error) bool {
+	missing, ok := errors.AsType[*os.PathError](cause)
+	if !ok || !vfs.IsNotExist(missing) {
+		return false
+	}
+	base, content := d.back.PathBase(missing.Path), ""
+	if strings.HasPrefix(base, "OPTIONS-") {
+		content = d.options
+	} else if !strings.HasSuffix(base, ".log") {
+		return false
+	}
+	name := d.back.PathJoin(d.dir, base)
+	_, err := d.back.Stat(name)
+	return vfs.IsNotExist(err) && vfs.AtomicWriteFile(d.back.FS, name, []byte(content), 0o600) == nil
+}
