@@ -43,21 +43,27 @@ type response struct {
 	header http.Header
 	body   []byte
 	err    error
+
+	// staleEpoch marks a RequestTimeout from a gateway that has missed an update of the layout, so
+	// that its epoch may be below the horizon.
+	staleEpoch bool
 }
+
+// A gateway logs layoutFailure when it misses an update. The next one comes within layoutRetryMax.
+const (
+	layoutFailure  = "cannot renew the session or the cluster layout"
+	layoutRetryMax = 35 * time.Second
+)
 
 func (r *response) ok() bool { return r.status/100 == 2 }
 
 // refused reports that the request has had no effect, for a reason that says nothing of the data.
 func (r *response) refused() bool {
-	return errors.Is(r.err, syscall.ECONNREFUSED) || r.code == "RequestTimeTooSkewed"
+	return errors.Is(r.err, syscall.ECONNREFUSED) || r.code == "RequestTimeTooSkewed" || r.staleEpoch
 }
 
 // failed reports that the request got no answer from the store's data. A write may take effect.
-// RequestTimeout, which SDKs retry like a 503, comes from a gateway that was cut off for so long
-// that its epoch is below the horizon.
-func (r *response) failed() bool {
-	return r.status == 0 || r.status >= 500 || r.refused() || r.code == "RequestTimeout"
-}
+func (r *response) failed() bool { return r.status == 0 || r.status >= 500 || r.refused() }
 
 func (r *response) String() string {
 	if r.err != nil {
@@ -75,7 +81,8 @@ func (r *response) String() string {
 func (st *site) send(q request) *response {
 	ctx, cancel := context.WithTimeout(context.Background(), requestMax)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, q.method, st.gateway().s3URL()+"/"+q.target, bytes.NewReader(q.body))
+	gateway := st.gateway()
+	req, err := http.NewRequestWithContext(ctx, q.method, gateway.s3URL()+"/"+q.target, bytes.NewReader(q.body))
 	st.must(err, "making a request")
 	for i := 0; i < len(q.header); i += 2 {
 		req.Header.Set(q.header[i], q.header[i+1])
@@ -86,6 +93,7 @@ func (st *site) send(q request) *response {
 	signer := sigv4.Signer{AccessKey: q.as.accessKey, SecretKey: q.as.secretKey, Region: "us-east-1", Service: "s3"}
 	_, err = signer.Sign(req, "UNSIGNED-PAYLOAD", time.Now())
 	st.must(err, "signing a request")
+	sent := time.Now()
 	a, err := st.http.Do(req)
 	if err != nil {
 		return &response{err: errors.Unwrap(err)}
@@ -104,6 +112,8 @@ func (st *site) send(q request) *response {
 			r.status = http.StatusInternalServerError
 		}
 	}
+	missed := gateway.missedLayout.Load()
+	r.staleEpoch = r.code == "RequestTimeout" && missed != nil && sent.Sub(*missed) < layoutRetryMax
 	return r
 }
 
