@@ -197,6 +197,9 @@ func (b *bucket) write(q request, effects ...effect) {
 	case r.refused():
 	case r.code == "QuotaExceeded" && b.limited:
 		b.count("outcome: quota exceeded")
+		for _, e := range effects {
+			b.remember(e.key, e.after) // it may fit if the log is applied without a lost entry
+		}
 	case r.failed():
 		b.count("total: writes without an answer")
 		b.suppose(effects)
