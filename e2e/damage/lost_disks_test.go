@@ -119,6 +119,7 @@ func TestALeaderReplacesItsDamagedDatabase(t *testing.T) {
 	ran := followers[0].CLI(t, "verify", "--deep", "--repair")
 	require.Contains(t, ran.Out, "metadata repaired", ran.Err)
 	require.Contains(t, ran.Out, "40 objects", ran.Err)
+	require.NotContains(t, ran.Err, "the store is degraded")
 	require.False(t, exited(leader))
 	s.write(t, leader, 5)
 	s.requireNothingLost(t)

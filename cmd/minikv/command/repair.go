@@ -165,7 +165,8 @@ func (j *job) verified(a *ops.VerifyAnswer, read *contentsRead) error {
 	case a.Metadata != nil && a.Metadata.Unchecked > 0:
 		verdict, err = "the metadata of some coordinators could not be checked", healthError{ops.Degraded}
 	case a.Metadata != nil && a.Metadata.Repaired > 0:
-		verdict, err = "a copy of the metadata was damaged, and has been repaired", healthError{ops.Degraded}
+		verdict = "a copy of the metadata was damaged, and has been repaired"
+		err = incompleteError(verdict)
 	case !a.Sound:
 		verdict, err = "some replicas or objects could not be checked", healthError{ops.Degraded}
 	}
