@@ -57,6 +57,8 @@ func (t *txn) bucketNamed(name string) (*metapb.BucketRow, error) {
 	return b, nil
 }
 
+const bucketNonceBytes = 8
+
 // createBucket makes a bucket whose id is its commit index and command number: never that of
 // another incarnation.
 func (t *txn) createBucket(op *metapb.CreateBucket, res *metapb.Result) error {
@@ -76,6 +78,9 @@ func (t *txn) createBucket(op *metapb.CreateBucket, res *metapb.Result) error {
 	b := &metapb.BucketRow{
 		Id: bucketID(t.index, t.number), Name: op.Name, Owner: op.Owner, CreatedMs: t.c.TimeMs, Region: op.Region,
 		System: op.System, Ownership: op.Ownership, Location: op.Location, ObjectWriter: t.m.cluster.Level >= object.LevelLimits,
+	}
+	if seed := t.c.Seed; t.m.cluster.Level >= object.LevelBucketNonce && len(seed) >= bucketNonceBytes {
+		b.Nonce = bytes.Clone(seed[:bucketNonceBytes])
 	}
 	if len(op.Documents) > 0 {
 		if err := checkDocuments(op.Documents); err != nil {

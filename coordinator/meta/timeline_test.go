@@ -106,3 +106,13 @@ func TestStandbyTakesRequestsOnlyFromCheckedTimelines(t *testing.T) {
 	meet(b, &metapb.PeerPosition{Now: second, RolledBack: true})
 	require.Equal(t, []any{pairing.Standby, true}, []any{b.role(), pairing.Incomplete(b.row().Pair)}, "a rolled-back standby does not take over")
 }
+
+func TestNewBucketsGetANonceOnlyFromItsLevel(t *testing.T) {
+	h := newHarness(t, 1)
+	h.do(raiseCommand(object.LevelBucketNonce - 1))
+	h.bucket("old")
+	h.do(raiseCommand(object.LevelBucketNonce))
+	h.bucket("new")
+	require.Empty(t, h.bucketRow("old").Nonce)
+	require.Len(t, h.bucketRow("new").Nonce, bucketNonceBytes)
+}

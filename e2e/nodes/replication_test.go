@@ -51,8 +51,6 @@ func TestARestoredNoncurrentDeleteMarkerIsNotReplicated(t *testing.T) {
 	network := new(memnet.Network)
 	client := network.NewHost().Client()
 	source, remote := siteAt(inproc.StartNode(t, network, "source"), client), siteAt(inproc.StartNode(t, network, "remote"), client)
-	// Buckets with the same name, log position and millisecond of creation would count as one.
-	createBucket(t, remote.s3, "earlier")
 	for _, s := range []*site{source, remote} {
 		createBucket(t, s.s3, bucket)
 		_, err := s.s3.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{

@@ -103,10 +103,6 @@ func startPairSites(t *testing.T) (a, b *pairSite) {
 	a, b = startPairSite(t), startPairSite(t)
 	a.peer, b.peer = b, a
 	a.Expect("200", inproc.Root, "PUT", "/bkt", "")
-	// Replication tells buckets of two stores apart by their log index and the millisecond of their
-	// creation, and two new stores are at the same index.
-	created := time.Now().UnixMilli()
-	require.Eventually(t, func() bool { return time.Now().UnixMilli() > created }, time.Minute, time.Millisecond)
 	return a, b
 }
 

@@ -27,3 +27,6 @@ const LevelSettings = 16
 
 // LevelTimelines is the format level at which a store can tell that it was rolled back.
 const LevelTimelines = 16
+
+// LevelBucketNonce is the format level at which a new bucket gets a random nonce.
+const LevelBucketNonce = 16

@@ -1129,14 +1129,17 @@ type BucketRow struct {
 	Snapshots uint32  `protobuf:"varint,41,opt,name=snapshots,proto3" json:"snapshots,omitempty"`            // how many it has
 	Feed      bool    `protobuf:"varint,200,opt,name=feed,proto3" json:"feed,omitempty"`                     // its changes are recorded: it has a FeedRow
 	// Only in answers about an alias: its name, and the moment that it shows.
-	Alias         string         `protobuf:"bytes,42,opt,name=alias,proto3" json:"alias,omitempty"`
-	At            *Moment        `protobuf:"bytes,43,opt,name=at,proto3" json:"at,omitempty"`
-	Storage       []*StorageRule `protobuf:"bytes,310,rep,name=storage,proto3" json:"storage,omitempty"`
-	Replicates    bool           `protobuf:"varint,230,opt,name=replicates,proto3" json:"replicates,omitempty"`                   // it has replication rules
-	HasRemotes    bool           `protobuf:"varint,231,opt,name=has_remotes,json=hasRemotes,proto3" json:"has_remotes,omitempty"` // it has a document with replication targets
-	NotKept       string         `protobuf:"bytes,330,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`           // why that moment can't be shown; at is empty then, and shows no object
-	Pair          *StandbyPair   `protobuf:"bytes,250,opt,name=pair,proto3" json:"pair,omitempty"`                                // set while it is a primary or a standby
-	Term          uint32         `protobuf:"varint,251,opt,name=term,proto3" json:"term,omitempty"`                               // the first two bytes of its new versions; it outlasts the pair
+	Alias      string         `protobuf:"bytes,42,opt,name=alias,proto3" json:"alias,omitempty"`
+	At         *Moment        `protobuf:"bytes,43,opt,name=at,proto3" json:"at,omitempty"`
+	Storage    []*StorageRule `protobuf:"bytes,310,rep,name=storage,proto3" json:"storage,omitempty"`
+	Replicates bool           `protobuf:"varint,230,opt,name=replicates,proto3" json:"replicates,omitempty"`                   // it has replication rules
+	HasRemotes bool           `protobuf:"varint,231,opt,name=has_remotes,json=hasRemotes,proto3" json:"has_remotes,omitempty"` // it has a document with replication targets
+	// Eight random bytes that tell it from a bucket of another store with the same id, name and time
+	// of creation. Empty if it was created below level 16.
+	Nonce         []byte       `protobuf:"bytes,232,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	NotKept       string       `protobuf:"bytes,330,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"` // why that moment can't be shown; at is empty then, and shows no object
+	Pair          *StandbyPair `protobuf:"bytes,250,opt,name=pair,proto3" json:"pair,omitempty"`                      // set while it is a primary or a standby
+	Term          uint32       `protobuf:"varint,251,opt,name=term,proto3" json:"term,omitempty"`                     // the first two bytes of its new versions; it outlasts the pair
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1337,6 +1340,13 @@ func (x *BucketRow) GetHasRemotes() bool {
 		return x.HasRemotes
 	}
 	return false
+}
+
+func (x *BucketRow) GetNonce() []byte {
+	if x != nil {
+		return x.Nonce
+	}
+	return nil
 }
 
 func (x *BucketRow) GetNotKept() string {
@@ -23945,7 +23955,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vLockDefault\x12\x18\n" +
 	"\x04mode\x18\x01 \x01(\rB\x04\x88\xb5\x18\bR\x04mode\x12\x18\n" +
 	"\x04days\x18\x02 \x01(\rB\x04\x88\xb5\x18\bR\x04days\x12\x1a\n" +
-	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xdd\x06\n" +
+	"\x05years\x18\x03 \x01(\rB\x04\x88\xb5\x18\bR\x05years\"\xf4\x06\n" +
 	"\tBucketRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -23978,7 +23988,8 @@ const file_meta_proto_rawDesc = "" +
 	"replicates\x18\xe6\x01 \x01(\bR\n" +
 	"replicates\x12 \n" +
 	"\vhas_remotes\x18\xe7\x01 \x01(\bR\n" +
-	"hasRemotes\x12\x1a\n" +
+	"hasRemotes\x12\x15\n" +
+	"\x05nonce\x18\xe8\x01 \x01(\fR\x05nonce\x12\x1a\n" +
 	"\bnot_kept\x18\xca\x02 \x01(\tR\anotKept\x120\n" +
 	"\x04pair\x18\xfa\x01 \x01(\v2\x1b.minikv.meta.v1.StandbyPairR\x04pair\x12\x13\n" +
 	"\x04term\x18\xfb\x01 \x01(\rR\x04termB\t\n" +

@@ -113,7 +113,8 @@ func (s *Service) linkWith(c *config, r *remote, secret string) (*link, error) {
 
 // sourceID identifies a bucket among those of all stores. It survives the restore of a backup.
 func sourceID(b *metapb.BucketRow) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %s", b.Id, b.CreatedMs, b.Name))
+	// Remotes store the result in their marks, so it must not change for a bucket without a nonce.
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x%x %d %s", b.Id, b.Nonce, b.CreatedMs, b.Name))
 	return hex.EncodeToString(sum[:6])
 }
 

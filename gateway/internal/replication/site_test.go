@@ -78,9 +78,8 @@ func withSites(t *testing.T, test func(t *testing.T, a, b *site)) {
 		sites := map[string]*site{}
 		dial := func(_ context.Context, _, address string) (net.Conn, error) { return sites[address].port.dial() }
 		network := reach.New(reach.Options{Allowed: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, Dial: dial})
-		a := newSite(t, "127.0.0.1:1", network)
-		pass(time.Second) // only the time of their creation tells the two buckets apart
-		b := newSite(t, "127.0.0.1:2", network)
+		// Both buckets have the same name, log index and time of creation.
+		a, b := newSite(t, "127.0.0.1:1", network), newSite(t, "127.0.0.1:2", network)
 		sites[a.address], sites[b.address] = a, b
 		a.start()
 		b.start()
