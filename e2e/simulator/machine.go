@@ -43,8 +43,6 @@ type machine struct {
 	fuse        atomic.Int64 // the power fails at the change of a file that makes it 0
 	wiped       bool         // it has lost its metadata, or all its disks, since the last audit
 
-	missedLayout atomic.Pointer[time.Time] // when its gateway last logged layoutFailure
-
 	mu        sync.Mutex // guards what follows
 	host      *memnet.Host
 	disks     map[string]*disk
@@ -203,9 +201,6 @@ func (p *process) Write(lines []byte) (int, error) {
 		if m := p.machine; !p.dead.Load() && !strings.Contains(text, "\trequest\t") && !strings.Contains(text, "compared the replicas of a restarted") {
 			m.logf(m.name, "%s", text)
 			m.countRecoveries(text)
-			if strings.Contains(text, layoutFailure) {
-				m.missedLayout.Store(new(time.Now()))
-			}
 		}
 	}
 	return len(lines), nil

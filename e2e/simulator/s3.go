@@ -43,23 +43,13 @@ type response struct {
 	header http.Header
 	body   []byte
 	err    error
-
-	// staleEpoch marks a RequestTimeout from a gateway that has missed an update of the layout, so
-	// that its epoch may be below the horizon.
-	staleEpoch bool
 }
-
-// A gateway logs layoutFailure when it misses an update. The next one comes within layoutRetryMax.
-const (
-	layoutFailure  = "cannot renew the session or the cluster layout"
-	layoutRetryMax = 35 * time.Second
-)
 
 func (r *response) ok() bool { return r.status/100 == 2 }
 
 // refused reports that the request has had no effect, for a reason that says nothing of the data.
 func (r *response) refused() bool {
-	return errors.Is(r.err, syscall.ECONNREFUSED) || r.code == "RequestTimeTooSkewed" || r.staleEpoch
+	return errors.Is(r.err, syscall.ECONNREFUSED) || r.code == "RequestTimeTooSkewed"
 }
 
 // failed reports that the request got no answer from the store's data. A write may take effect.
@@ -81,8 +71,7 @@ func (r *response) String() string {
 func (st *site) send(q request) *response {
 	ctx, cancel := context.WithTimeout(context.Background(), requestMax)
 	defer cancel()
-	gateway := st.gateway()
-	req, err := http.NewRequestWithContext(ctx, q.method, gateway.s3URL()+"/"+q.target, bytes.NewReader(q.body))
+	req, err := http.NewRequestWithContext(ctx, q.method, st.gateway().s3URL()+"/"+q.target, bytes.NewReader(q.body))
 	st.must(err, "making a request")
 	for i := 0; i < len(q.header); i += 2 {
 		req.Header.Set(q.header[i], q.header[i+1])
@@ -93,7 +82,6 @@ func (st *site) send(q request) *response {
 	signer := sigv4.Signer{AccessKey: q.as.accessKey, SecretKey: q.as.secretKey, Region: "us-east-1", Service: "s3"}
 	_, err = signer.Sign(req, "UNSIGNED-PAYLOAD", time.Now())
 	st.must(err, "signing a request")
-	sent := time.Now()
 	a, err := st.http.Do(req)
 	if err != nil {
 		return &response{err: errors.Unwrap(err)}
@@ -112,8 +100,6 @@ func (st *site) send(q request) *response {
 			r.status = http.StatusInternalServerError
 		}
 	}
-	missed := gateway.missedLayout.Load()
-	r.staleEpoch = r.code == "RequestTimeout" && missed != nil && sent.Sub(*missed) < layoutRetryMax
 	return r
 }
 

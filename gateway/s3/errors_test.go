@@ -92,6 +92,7 @@ func TestKindsToCodes(t *testing.T) {
 		{errs.Wrap("outer", errs.E("op", errs.Precondition, "x")), CodePreconditionFailed, 412},
 		{errs.E("op", errs.StorageFull, "x"), CodeInsufficientStorage, 507},
 		{errs.E("op", errs.NotLeader, "x"), CodeServiceUnavailable, 503},
+		{errs.E("op", errs.StaleEpoch, "x"), CodeServiceUnavailable, 503},
 		{errs.E("op", errs.SlowDown, "x"), CodeSlowDown, 503},
 		{errs.E("op", errs.IndeterminateResult, "x"), CodeServiceUnavailable, 503},
 		{errs.E("op", errs.BucketNotEmpty, "x"), CodeBucketNotEmpty, 409},

@@ -33,7 +33,7 @@ var kindCodes = map[errs.Kind]Code{
 	errs.StorageFull:         CodeInsufficientStorage,
 	errs.Conflict:            CodeConditionalRequestConflict,
 	errs.StaleShardEpoch:     CodeServiceUnavailable,
-	errs.StaleEpoch:          CodeRequestTimeout,
+	errs.StaleEpoch:          CodeServiceUnavailable,
 	errs.StaleBucket:         CodeNoSuchBucket,
 	errs.StaleIAM:            CodeServiceUnavailable,
 	errs.UnknownSession:      CodeServiceUnavailable,

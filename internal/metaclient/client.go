@@ -28,6 +28,7 @@ const (
 	retryForDefault    = 10 * time.Second
 	renewEveryDefault  = 30 * time.Minute // half an epoch
 	layoutEveryDefault = 30 * time.Second
+	layoutRetry        = time.Second // after a failed refresh
 	backoffMin         = 5 * time.Millisecond
 	backoffMax         = 250 * time.Millisecond
 	sessionAttemptsMax = 3 // sessions that one never-proposed command may go through
@@ -124,18 +125,30 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// keep renews the session and the layout.
+// keep renews the session and the layout. It repeats a failed refresh of the layout without waiting
+// for the next regular one, because writes in an epoch below the horizon are refused.
 func (c *Client) keep() {
 	renew, layout := time.NewTicker(c.cfg.RenewEvery), time.NewTicker(c.cfg.LayoutEvery)
 	defer renew.Stop()
 	defer layout.Stop()
+	var retry <-chan time.Time
+	refresh := func() error {
+		err := c.RefreshLayout(c.ctx)
+		retry = nil
+		if err != nil {
+			retry = time.After(layoutRetry)
+		}
+		return err
+	}
 	for {
 		var err error
 		select {
 		case <-renew.C:
 			err = c.renew(c.ctx)
 		case <-layout.C:
-			err = c.RefreshLayout(c.ctx)
+			err = refresh()
+		case <-retry:
+			_ = refresh() // only the regular attempts are logged
 		case <-c.ctx.Done():
 			return
 		}

@@ -368,6 +368,41 @@ func (r readCounter) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer,
 	return r.fake.Read(ctx, q)
 }
 
+// cutOffReads is a coordinator whose reads fail while cut is set. Its state has the given index.
+type cutOffReads struct {
+	*fake
+	cut   atomic.Bool
+	index atomic.Uint64
+}
+
+func (r *cutOffReads) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
+	if r.cut.Load() {
+		return nil, errs.E("fake", errs.NotLeader, "no leader")
+	}
+	a, err := r.fake.Read(ctx, q)
+	if err == nil {
+		a.Index = r.index.Load()
+	}
+	return a, err
+}
+
+// Writes with an old layout are refused, so a gateway does not wait for the next regular refresh.
+func TestTheLayoutIsReadSoonAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &cutOffReads{fake: newFake()}
+		c := connect(t, f, Config{LayoutEvery: time.Minute})
+		f.cut.Store(true)
+		f.index.Store(7)
+		time.Sleep(90 * time.Second)
+		f.cut.Store(false)
+		time.Sleep(2 * layoutRetry)
+		if index := c.layout.Load().index; index != 7 {
+			t.Errorf("the layout is from index %d", index)
+		}
+		must(t, c.Close())
+	})
+}
+
 // TestReadsTryAgain while no one leads, and end as unavailable.
 func TestReadsTryAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
