@@ -181,6 +181,11 @@ func (s *Server) Check(ctx context.Context, c object.Check) (object.Checked, err
 			return out, errs.Wrap(op, err)
 		}
 	}
+	if c.Deep && len(c.IDs) == 0 { // a deep verification sends one such check to each volume
+		if err := s.RescueUnlinked(ctx); err != nil {
+			return out, errs.Wrap(op, err)
+		}
+	}
 	if c.Deep {
 		if err := s.RepairHeaders(c.IDs); err != nil {
 			return out, errs.Wrap(op, err)

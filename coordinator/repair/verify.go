@@ -32,7 +32,7 @@ type VerifyOptions struct {
 
 // Problem is one thing that a verification found.
 type Problem struct {
-	Kind   string // "missing", "damaged", "of another length", "dangling", "checksum", "lost", "refused"
+	Kind   string // "missing", "damaged", "of another length", "dangling", "checksum", "lost", "refused", "unchecked"
 	Blob   string // of a replica
 	Volume uint32 // of a replica
 	Text   string // of others
@@ -270,20 +270,27 @@ func (v *Verifier) strays(ctx context.Context) error {
 			return err
 		}
 		if v.o.Deep && v.answered[row.Number] && v.did.Unchecked == 0 {
-			v.checkWritableSegments(ctx, row)
+			if err := v.checkSegmentFiles(ctx, row); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// checkWritableSegments sends a deep check without blobs, for which a volume verifies the headers
-// of the segments that it will write to. The walk sends nothing to a volume that has no replicas.
-func (v *Verifier) checkWritableSegments(ctx context.Context, row *metapb.VolumeRow) {
+// checkSegmentFiles sends a deep check without blobs, for which a volume looks for deleted segment
+// files, and verifies the headers of the segments that it will write to. The walk sends nothing to
+// a volume that has no replicas.
+func (v *Verifier) checkSegmentFiles(ctx context.Context, row *metapb.VolumeRow) error {
 	ctx, cancel := context.WithTimeout(ctx, checkMax)
 	defer cancel()
-	if _, err := v.Volumes.Check(ctx, row, object.Check{Deep: true}); err != nil {
-		v.did.Unchecked++
+	_, err := v.Volumes.Check(ctx, row, object.Check{Deep: true})
+	if err == nil {
+		return nil
 	}
+	v.did.Unchecked++
+	text := fmt.Sprintf("the segment files of volume %d: %s", row.Number, errs.Plain(err))
+	return v.problem(Problem{Kind: "unchecked", Volume: row.Number, Text: text})
 }
 
 func (v *Verifier) straysOf(ctx context.Context, row *metapb.VolumeRow) error {

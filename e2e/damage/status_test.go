@@ -121,3 +121,27 @@ func TestRemedyWorksOnceLostObjectsAreDeleted(t *testing.T) {
 	n.CLI(t, "verify", "--deep", "--repair")
 	harness.StatusShows(t, n, "health", func(st ops.StatusAnswer) bool { return st.Health == ops.Healthy })
 }
+
+// The volume looks for deleted files only every few seconds. A verification and a stop do not wait.
+func TestDeletedSegmentIsSavedAtOnce(t *testing.T) {
+	for _, saver := range []string{"verify", "stop"} {
+		t.Run(saver, func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t, 1)
+			n, key := s.nodes[0], "kept"
+			s.objects[key] = harness.Noise(1, 1<<20)
+			require.NoError(t, harness.PutKey(t.Context(), n.AWS(harness.Retries), s.bucket, key, s.objects[key]))
+			names, err := filepath.Glob(filepath.Join(s.dirs()[0], "volume-1", "*.large.seg"))
+			require.NoError(t, err)
+			require.NoError(t, os.Remove(names[0]))
+			if saver == "verify" {
+				require.Contains(t, n.CLI(t, "verify", "--deep").Out, "sound")
+				n.Kill()
+			} else {
+				s.stop(t)
+			}
+			s.run(t)
+			s.requireNothingLost(t)
+		})
+	}
+}

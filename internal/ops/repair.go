@@ -47,10 +47,10 @@ type VerifyEvent struct {
 
 // VerifyProblem is one thing that is wrong.
 type VerifyProblem struct {
-	Kind   string `json:"kind"`             // for a replica: missing, damaged or "of another length"; for an object: dangling, checksum, lost or refused
+	Kind   string `json:"kind"`             // for a replica: missing, damaged or "of another length"; for an object: dangling, checksum, lost or refused; for a volume: unchecked
 	Blob   string `json:"blob,omitempty"`   // blob ID of the replica
-	Volume uint32 `json:"volume,omitempty"` // volume number of the replica
-	Text   string `json:"text,omitempty"`   // description of an object's problem
+	Volume uint32 `json:"volume,omitempty"` // number of the volume
+	Text   string `json:"text,omitempty"`   // description of the problem of an object or a volume
 }
 
 // VerifyAnswer is what a verification found.

@@ -221,6 +221,58 @@ func deleteSegmentsWhileOpen(t *testing.T, others ...string) {
 	must(t, st.Close())
 }
 
+// deleteSegments deletes the files of all open and spare segments.
+func deleteSegments(t *testing.T, mem *vfs.Mem) {
+	names, err := mem.List("/v")
+	must(t, err)
+	for _, name := range names {
+		if strings.HasSuffix(name, ".seg") {
+			must(t, mem.Remove("/v/"+name))
+		}
+	}
+}
+
+func TestCloseCopiesTheBlobsOfDeletedSegments(t *testing.T) {
+	mem := vfs.NewMem()
+	o := tiny(mem)
+	o.noSpares = false
+	st, err := Open("/v", o)
+	must(t, err)
+	blobs := 0
+	for ; st.lastNumber.Load() < 3; blobs++ {
+		put(t, st, blobs, 3000)
+	}
+	must(t, st.Tidy(ctx)) // the next regular search is not due yet
+	st.small.putSpare(st.small.takeSpare())
+	deleteSegments(t, mem)
+	put(t, st, blobs, 3000)
+	st = reopen(t, st)
+	for n := range blobs + 1 {
+		check(t, st, n, 3000)
+	}
+	must(t, st.Close())
+}
+
+func TestDeletedSegmentsThatCannotBeCopiedAreAnError(t *testing.T) {
+	mem := vfs.NewMem()
+	fs := vfs.NewInject(mem, vfs.Hooks{})
+	st, err := Open("/v", tiny(fs))
+	must(t, err)
+	put(t, st, 1, 3000)
+	deleteSegments(t, mem)
+	fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
+		if op.Kind == vfs.OpPreallocate {
+			return vfs.Fault{Err: syscall.ENOSPC}
+		}
+		return vfs.Fault{}
+	}})
+	for _, err := range []error{st.RescueUnlinked(ctx), st.Close()} {
+		if err == nil || !strings.Contains(err.Error(), "1 blobs are only in deleted segment files") {
+			t.Fatal(err)
+		}
+	}
+}
+
 // TestAPieceThatCanBeReadAgain: records that the index lacks are not thrown away with their
 // segment, but taken for prepared.
 func TestAPieceThatCanBeReadAgain(t *testing.T) {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -102,7 +103,7 @@ func (st *Store) load(files []*segment.File) (r *replay, err error) {
 		if !errs.Is(err, errs.Corrupt) && !st.indexBad.Load() {
 			return r, err
 		}
-		st.o.Logf("the index is unusable: %v; reading the segments", err)
+		st.o.Logf("the index is unusable: %v; reading the segments", cmp.Or(err, errors.New("a page is damaged")))
 		st.unload(files, strays)
 	}
 	if err := st.removeIndex(); err != nil {

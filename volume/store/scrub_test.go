@@ -231,6 +231,7 @@ func TestADamagedHeaderIsRepairedWhileTheVolumeIsOpen(t *testing.T) {
 	for name, verify := range map[string]func(*Store) error{
 		"scrub":        func(st *Store) error { _, err := st.ScrubNow(t.Context(), nil); return err },
 		"a deep check": func(st *Store) error { return st.RepairHeaders([]object.BlobID{testID(1)}) },
+		"closing":      func(*Store) error { return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()

@@ -26,6 +26,8 @@
 package store
 
 import (
+	"cmp"
+	"context"
 	"io"
 	"maps"
 	"sync"
@@ -306,11 +308,14 @@ func (st *Store) forget(id object.BlobID, s *seg, from int64) {
 }
 
 // Close writes what is outstanding, certifies both logs, writes the index and gives the folder
-// back.
+// back. First it saves what is readable only while the files are open: the blobs of deleted
+// segments, and the headers of the segments that are being written.
 func (st *Store) Close() error {
+	unsaved := st.RescueUnlinked(context.Background())
 	if !st.closing.CompareAndSwap(false, true) {
 		return nil
 	}
+	_ = st.RepairHeaders(nil) // logs its failures, and the next start reports the damage
 	st.janitor.stop()
 	st.large.close()
 	st.small.close()
@@ -324,5 +329,5 @@ func (st *Store) Close() error {
 	for _, s := range *st.segments.Load() {
 		s.Release()
 	}
-	return errs.WrapKind("store.Close", errs.Unavailable, st.lock.Close())
+	return errs.WrapKind("store.Close", errs.Unavailable, cmp.Or(unsaved, st.lock.Close()))
 }
