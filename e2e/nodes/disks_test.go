@@ -41,7 +41,7 @@ func TestDiskIsReplacedAfterAKill(t *testing.T) {
 	require.NoError(t, first.Open())
 	await(t, s, ops.DiskList, nil, func(a *ops.DiskListAnswer) bool { return diskAt(t, a, first.Name, lost).Health == ops.DiskMissing })
 
-	do(t, s, ops.DiskAdd, &ops.DiskAddRequest{Path: lost, Replace: old.Number})
+	doOnce(t, s, ops.DiskAdd, &ops.DiskAddRequest{Path: lost, Replace: old.Number})
 	disks := await(t, s, ops.DiskList, nil, func(a *ops.DiskListAnswer) bool {
 		return !slices.ContainsFunc(a.Disks, func(d ops.Disk) bool { return d.ID == old.ID })
 	})

@@ -75,6 +75,21 @@ func do[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) *A {
 	return succeed[any](t, s.admin, op, q, nil)
 }
 
+// doOnce is do for an operation that a store refuses the second time. An attempt that got 503 may
+// have taken effect, so a conflict after it is accepted, and the caller must check the effect.
+func doOnce[Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) {
+	t.Helper()
+	attempts := 0
+	err := persist(t, func() error {
+		attempts++
+		_, err := ops.Call(t.Context(), s.admin, op, q, nil)
+		return err
+	})
+	if answer, ok := errors.AsType[*client.Error](err); !ok || attempts == 1 || answer.Status != http.StatusConflict {
+		require.NoError(t, err, op.Name)
+	}
+}
+
 // doWithEvents is do for a job whose events are of type E.
 func doWithEvents[E, Q, A any](t *testing.T, s *site, op ops.Op[Q, A], q *Q) (*A, []E) {
 	t.Helper()
