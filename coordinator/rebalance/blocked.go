@@ -32,6 +32,14 @@ const (
 	CauseError       = "error"
 )
 
+// A lost blob holds up the moves of its shard until nothing refers to it. The advice names the
+// purge, because the store is healthy if only soft delete keeps such a blob.
+const (
+	repairFirst = "replicas must be repaired first"
+	lossAdvice  = ". If this lasts, minikv verify names the objects that cannot be repaired: delete them, " +
+		"and purge the soft-deleted ones with minikv undo purge BUCKET/KEY --exact"
+)
+
 // The causes that the planner finds.
 var (
 	causeDown        = Cause{CauseDown, "a volume is down"}
@@ -45,7 +53,7 @@ var (
 	causeOld      = Cause{CauseOld, "the other volumes run an older version, which cannot hold pieces: upgrade them"}
 	causeZone     = Cause{CauseZone, "a zone or node would hold more pieces of a blob than may be lost: add a disk to the zone or node that lost one, " +
 		"or rebuild anyway with minikv node remove --force"}
-	causeMissing    = Cause{CauseRepair, "replicas must be repaired first"}
+	causeMissing    = Cause{CauseRepair, repairFirst + lossAdvice}
 	causeIncomplete = Cause{CauseRepair, "every reachable replica lacks blobs: if repair cannot find them, bring back the volumes that are down, " +
 		"or declare them lost with minikv disk add --replace or minikv node remove --force"}
 	causeMeasuring = Cause{CauseMeasuring, "the leader is still measuring the disks and shards"}
@@ -175,7 +183,7 @@ func causeOfError(j *job, err error) Cause {
 	case errs.Is(err, errs.StorageFull):
 		return causeNoSpace
 	case j.phase == phaseEnding && errs.Is(err, errs.Unavailable):
-		return Cause{CauseRepair, fmt.Sprintf("%s (%s): minikv verify names the objects that cannot be repaired", causeMissing.Detail, errs.Message(err))}
+		return Cause{CauseRepair, fmt.Sprintf("%s (%s)%s", repairFirst, errs.Message(err), lossAdvice)}
 	}
 	return Cause{CauseError, fmt.Sprintf("they fail repeatedly, for example that of shard %s: %s", layout.Name(j.row.Shard), errs.Message(err))}
 }

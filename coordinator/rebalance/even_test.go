@@ -221,6 +221,7 @@ func TestWhatBlocksMoves(t *testing.T) {
 		f.missing[shard] = map[uint32]uint64{1: 1, 2: 1}
 	}
 	blocked(f, true, causeMissing)
+	require.Contains(t, f.plan(true).blocks[0].Detail, "minikv undo purge", "soft delete may keep blobs that no repair brings back")
 
 	for shard := range uint32(8) { // a full volume lacks blobs, and must be able to give shards away
 		delete(f.missing[shard], 2)

@@ -20,6 +20,13 @@ const recoveryMax = 12 * time.Minute
 // lossProblems are those that stay until the objects with lost data are deleted.
 var lossProblems = []ops.ProblemCode{ops.ProblemDataLost.Code, ops.ProblemObjectsWrong.Code, ops.ProblemVolumeLost.Code, ops.ProblemReplicasRefused.Code}
 
+// reportsLoss reports whether a status asks for the deletion or the purge of objects with lost data.
+func reportsLoss(a *ops.StatusAnswer) bool {
+	asksForPurge := func(b ops.RebalanceBlock) bool { return strings.Contains(b.Detail, "minikv undo purge") }
+	return slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return slices.Contains(lossProblems, p.Code) }) ||
+		a.Rebalance != nil && slices.ContainsFunc(a.Rebalance.Blocks, asksForPurge)
+}
+
 // recover returns when the store is healthy and no shard moves. With untilLoss, it also returns
 // when the status has reported lost data for some time.
 func (st *site) recover(untilLoss bool) {
@@ -47,7 +54,7 @@ func (st *site) recover(untilLoss bool) {
 			}
 			continue
 		}
-		if untilLoss && slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return slices.Contains(lossProblems, p.Code) }) {
+		if untilLoss && reportsLoss(a) {
 			lossy++
 		}
 		if !strings.Contains(seen, spareAdvice) || st.stormy.Load() {
@@ -228,7 +235,7 @@ var (
 	inconsistency     = regexp.MustCompile(`may be inconsistent|later changes are refused`)
 	copiedObject      = regexp.MustCompile(`copied: "(.*)"`)
 	sharedTableAdvice = regexp.MustCompile(`\.sst: .*restore a backup instead`)
-	unusableDisk      = regexp.MustCompile(`is not in use.*(VOLUME|but this disk had volume)|is empty, but disk`)
+	unusableDisk      = regexp.MustCompile(`is not in use.*(VOLUME|but this disk had volume)|is empty, but disk|Mount an empty disk there`)
 	salvageAdvice     = regexp.MustCompile(`minikv (restore --from-coordinator [^;]*)`)
 )
 
