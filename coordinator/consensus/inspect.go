@@ -256,7 +256,9 @@ func (in *inspection) checkSnapshot(folder, id string) store {
 	}
 	db := path.Join(s.name, snapshotDB)
 	if s.covered, s.intact = in.checkStore(db, false); s.intact && s.listed {
-		s.intact = in.note(db, snaps.checkSize(folder, m))
+		if err := snaps.checkSize(folder, m); err != nil { // Intact lists only files
+			s.intact = in.note(db, err)
+		}
 	}
 	return s
 }

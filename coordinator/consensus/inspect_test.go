@@ -87,6 +87,20 @@ func eachBadSector(t *testing.T, base *vfs.Mem, f func(t *testing.T, fs vfs.FS, 
 	}
 }
 
+// Package disks copies what is reported as intact, and can copy only files.
+func TestOnlyFilesAreReportedAsIntact(t *testing.T) {
+	fs := vfs.NewMem()
+	must(t, agedNode(t, fs).Close())
+	r, err := Inspect(fs, testDir, integrity.Deep)
+	must(t, err)
+	files := filesBelow(t, fs, testDir)
+	require.NotEmpty(t, r.Intact)
+	for name := range r.Intact {
+		_, isFile := files[path.Join(testDir, name)]
+		require.True(t, isFile, name)
+	}
+}
+
 // TestABadSectorLosesNothingUnnoticed (C8, I29, I32): a start has every write, or is refused, names
 // the file and changes nothing. Export then recovers all that it does not report as lost.
 func TestABadSectorLosesNothingUnnoticed(t *testing.T) {

@@ -157,6 +157,9 @@ func (m *Mem) Link(oldname, newname string) error {
 	if base == "" || dir.children[base] != nil {
 		return &os.LinkError{Op: "link", Old: oldname, New: newname, Err: syscall.EEXIST}
 	}
+	if n.isDir {
+		return &os.LinkError{Op: "link", Old: oldname, New: newname, Err: syscall.EPERM}
+	}
 	n.links++
 	dir.set(base, n)
 	return nil
@@ -214,7 +217,8 @@ func (m *Mem) unlinked(n *memNode) {
 	}
 }
 
-// Rename gives a file or folder another name, taking it from whatever had it.
+// Rename gives a file or directory another name. As with os.Rename, only a file can be replaced,
+// and only by a file.
 func (m *Mem) Rename(oldname, newname string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -231,8 +235,13 @@ func (m *Mem) Rename(oldname, newname string) error {
 		return &os.LinkError{Op: "rename", Old: oldname, New: newname, Err: syscall.ENOENT}
 	}
 	old := to.children[newbase]
-	if old == n {
+	switch {
+	case old == n:
 		return nil
+	case old != nil && old.isDir:
+		return &os.LinkError{Op: "rename", Old: oldname, New: newname, Err: syscall.EEXIST}
+	case old != nil && n.isDir:
+		return &os.LinkError{Op: "rename", Old: oldname, New: newname, Err: syscall.ENOTDIR}
 	}
 	renameNode(from, oldbase, to, newbase, n)
 	m.unlinked(old)

@@ -225,6 +225,9 @@ func (f *memFile) readAt(p []byte, off int64) (int, error) {
 	if err := f.check("read", false); err != nil {
 		return 0, err
 	}
+	if f.n.isDir {
+		return 0, f.fail("read", syscall.EISDIR)
+	}
 	if off < 0 || (f.direct && !IsAligned(p, off)) {
 		return 0, f.fail("read", syscall.EINVAL)
 	}

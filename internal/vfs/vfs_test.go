@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"minikv/internal/errs"
 	"minikv/internal/vfs"
 )
@@ -82,6 +84,22 @@ func TestBodiesAgree(t *testing.T) {
 			t.Fatal("a folder that is not empty was removed")
 		}
 		must(t, fs.RemoveAll(fs.PathJoin(dir, "x")))
+	})
+}
+
+func TestADirectoryIsNotTreatedAsAFile(t *testing.T) {
+	bodies(t, func(t *testing.T, fs vfs.FS, root string) {
+		dir, other, file := fs.PathJoin(root, "dir"), fs.PathJoin(root, "other"), fs.PathJoin(root, "file")
+		must(t, errors.Join(fs.MkdirAll(dir, 0o700), fs.MkdirAll(other, 0o700), vfs.AtomicWriteFile(fs, file, nil, 0o600)))
+		f, err := fs.Open(dir)
+		must(t, err)
+		defer f.Close()
+		_, err = f.ReadAt(make([]byte, 1), 0)
+		assert.ErrorIs(t, err, syscall.EISDIR)
+		assert.ErrorIs(t, fs.Link(dir, fs.PathJoin(root, "link")), syscall.EPERM)
+		assert.ErrorIs(t, fs.Rename(file, dir), syscall.EEXIST)
+		assert.ErrorIs(t, fs.Rename(other, dir), syscall.EEXIST)
+		assert.ErrorIs(t, fs.Rename(dir, file), syscall.ENOTDIR)
 	})
 }
 
