@@ -121,12 +121,25 @@ func (t *site) answer() *ops.PairAnswer {
 func (l *link) describePeer(ctx context.Context) (*standbypb.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, findWait)
 	defer cancel()
-	a, err := l.standby().peer.Call(ctx, &standbypb.Request{Operation: standbypb.Operation_DESCRIBE})
+	q := &standbypb.Request{Operation: standbypb.Operation_DESCRIBE}
+	if l.bucket.Pair == nil {
+		q.Source = l.source
+	}
+	a, err := l.standby().peer.Call(ctx, q)
 	if err != nil {
 		return nil, invalid("cannot use %s as the other site: %s. It must be an existing bucket of a minikv store, and the credentials need s3:ReplicateObject on it",
 			l.remote.url(), describe(err))
 	}
 	return a, nil
+}
+
+// AnswerDescribe answers a request of the operation DESCRIBE.
+func (s *Service) AnswerDescribe(b *metapb.BucketRow, q *standbypb.Request) (*standbypb.Response, error) {
+	if q.Source == sourceID(b) {
+		return nil, invalid("it is this bucket itself")
+	}
+	state := b.Pair.GetState()
+	return &standbypb.Response{ObjectLock: b.ObjectLock, State: &metapb.PairState{Role: state.GetRole()}, Unbound: pairing.Unbound(state)}, nil
 }
 
 // pairWith stores a remote, and gives a bucket its first role unless it has one. prepare is called

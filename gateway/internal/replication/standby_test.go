@@ -33,6 +33,15 @@ func (s *site) acceptsWrites() bool {
 	return err == nil
 }
 
+func TestABucketCannotBeItsOwnStandby(t *testing.T) {
+	withSites(t, func(t *testing.T, a, _ *site) {
+		_, err := a.Standby(t.Context(), a.asRemote())
+		require.ErrorContains(t, err, "it is this bucket itself")
+		require.Nil(t, a.row().Pair)
+		require.True(t, a.acceptsWrites())
+	})
+}
+
 func TestASwitchLosesNoWrite(t *testing.T) {
 	withSites(t, func(t *testing.T, a, b *site) {
 		a.put("existing", "0")

@@ -19,7 +19,6 @@ import (
 	"minikv/internal/errs"
 	"minikv/internal/object"
 	"minikv/internal/pairing"
-	"minikv/proto/metapb"
 	"minikv/sigv4"
 )
 
@@ -190,7 +189,7 @@ func (c *call) read() (*standbypb.Response, error) {
 	answer := &standbypb.Response{ObjectLock: local.Row.ObjectLock}
 	switch {
 	case q.Operation == standbypb.Operation_DESCRIBE:
-		answer.State, answer.Unbound = &metapb.PairState{Role: local.State().GetRole()}, pairing.Unbound(local.State())
+		return c.Port.Replication.AnswerDescribe(local.Row, q)
 	case q.Operation == standbypb.Operation_MEET:
 		err = c.meet(local, answer)
 		c.Quiet = err == nil && local.Row == p.Bucket() // it comes every few seconds

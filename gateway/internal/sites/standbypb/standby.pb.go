@@ -213,6 +213,7 @@ type Request struct {
 	KmsKey          string                 `protobuf:"bytes,19,opt,name=kms_key,json=kmsKey,proto3" json:"kms_key,omitempty"`                             // of PUT and BEGIN: the name of the primary's key
 	Identities      [][]byte               `protobuf:"bytes,20,rep,name=identities,proto3" json:"identities,omitempty"`                                   // of COMPARE: fingerprints of the sender's users and keys
 	Replace         bool                   `protobuf:"varint,21,opt,name=replace,proto3" json:"replace,omitempty"`                                        // of PUT and COMPLETE, as in Replica; only to a site with positions
+	Source          string                 `protobuf:"bytes,22,opt,name=source,proto3" json:"source,omitempty"`                                           // of DESCRIBE: identifies the sending bucket; empty if that is in a pair
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -394,6 +395,13 @@ func (x *Request) GetReplace() bool {
 	return false
 }
 
+func (x *Request) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
 type Response struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         *metapb.PairState      `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`                              // of MEET; of DESCRIBE only the role
@@ -538,7 +546,7 @@ const file_standby_proto_rawDesc = "" +
 	"\achecked\x18\x03 \x03(\v2\x1b.minikv.meta.v1.LogPositionR\achecked\x12#\n" +
 	"\rchecked_token\x18\x04 \x01(\fR\fcheckedToken\x121\n" +
 	"\x06worker\x18\x05 \x01(\v2\x19.minikv.meta.v1.WorkerRowR\x06worker\x12\x17\n" +
-	"\atime_ms\x18\x06 \x01(\x03R\x06timeMs\"\xc4\x06\n" +
+	"\atime_ms\x18\x06 \x01(\x03R\x06timeMs\"\xdc\x06\n" +
 	"\aRequest\x12:\n" +
 	"\toperation\x18\x01 \x01(\x0e2\x1c.minikv.standby.v1.OperationR\toperation\x12/\n" +
 	"\x05state\x18\x02 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x121\n" +
@@ -567,7 +575,8 @@ const file_standby_proto_rawDesc = "" +
 	"\n" +
 	"identities\x18\x14 \x03(\fR\n" +
 	"identities\x12\x18\n" +
-	"\areplace\x18\x15 \x01(\bR\areplace\"\xa9\x04\n" +
+	"\areplace\x18\x15 \x01(\bR\areplace\x12\x16\n" +
+	"\x06source\x18\x16 \x01(\tR\x06source\"\xa9\x04\n" +
 	"\bResponse\x12/\n" +
 	"\x05state\x18\x01 \x01(\v2\x19.minikv.meta.v1.PairStateR\x05state\x12\x1f\n" +
 	"\vobject_lock\x18\x02 \x01(\bR\n" +
