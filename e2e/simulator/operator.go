@@ -20,7 +20,7 @@ const recoveryMax = 12 * time.Minute
 // lossProblems are those that stay until the objects with lost data are deleted.
 var lossProblems = []ops.ProblemCode{ops.ProblemDataLost.Code, ops.ProblemObjectsWrong.Code, ops.ProblemVolumeLost.Code, ops.ProblemReplicasRefused.Code}
 
-// reportsLoss reports whether a status asks for the deletion or the purge of objects with lost data.
+// reportsLoss reports whether a status asks to delete or purge objects with lost data.
 func reportsLoss(a *ops.StatusAnswer) bool {
 	asksForPurge := func(b ops.RebalanceBlock) bool { return strings.Contains(b.Detail, "minikv undo purge") }
 	return slices.ContainsFunc(a.Problems, func(p ops.Problem) bool { return slices.Contains(lossProblems, p.Code) }) ||
