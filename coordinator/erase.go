@@ -134,7 +134,8 @@ func (c *Coordinator) collectAll(job context.Context, upTo uint64) (all upkeep.C
 		c.collecting.Lock()
 		did, err := upkeep.Collect(ctx, c, c.cfg.Blobs, upTo, &place)
 		c.collecting.Unlock()
-		if all.Waited += did.Waited; err != nil && did.Waited == 0 || ctx.Err() != nil {
+		all.Waited += did.Waited
+		if err != nil && did.Waited == 0 || ctx.Err() != nil {
 			return all, cmp.Or(err, ctx.Err())
 		}
 	}

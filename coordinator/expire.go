@@ -34,7 +34,8 @@ func (c *Coordinator) expire() []upkeep.Duty {
 				w.By = object.LifecycleActor
 			}
 			more, err := w.Step(ctx, c.expiryTime())
-			if next = idle; more && err == nil {
+			next = idle
+			if more && err == nil {
 				next = pause
 				if c.backlog.Load() {
 					next *= walkSlow

@@ -260,7 +260,8 @@ func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) (bool,
 	volumes := map[uint32]VolumeStatus{}
 	heard := map[string]time.Time{} // the last heartbeat of each node
 	for _, v := range t.volumeStatuses(l, nil) {
-		if volumes[v.Row.Number] = v; v.Heard.After(heard[v.Row.Node]) {
+		volumes[v.Row.Number] = v
+		if v.Heard.After(heard[v.Row.Node]) {
 			heard[v.Row.Node] = v.Heard
 		}
 	}
@@ -272,7 +273,8 @@ func (t *Topology) leavesQuorum(l *metapb.Layout, goes func(uint32) bool) (bool,
 			case goes(number):
 				affected, works = true, works || v.Health == Up && v.Row.State != meta.VolumeRemoved && v.Heard.Equal(heard[v.Row.Node])
 			case v.Health != Down && v.Row.GetState() != meta.VolumeRemoved:
-				if live++; v.Row.GetState() < meta.VolumeOut {
+				live++
+				if v.Row.GetState() < meta.VolumeOut {
 					voting++
 				}
 			}

@@ -23,7 +23,8 @@ const (
 func (c *Coordinator) restoreDuty() upkeep.Duty {
 	pause, retryAt := restoreEvery, time.Duration(0)
 	step := func(ctx context.Context, _ time.Time) error {
-		if pause = restoreEvery; c.Counts().GetRestoring() == 0 {
+		pause = restoreEvery
+		if c.Counts().GetRestoring() == 0 {
 			return nil
 		}
 		a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_Restores{Restores: &metapb.RestoresQuery{}}})

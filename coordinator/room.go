@@ -112,7 +112,8 @@ func (c *Coordinator) writesToPool(ctx context.Context, l *metapb.Layout, pool u
 	for after := ""; ; {
 		a, err := c.Read(ctx, &metapb.Query{Q: &metapb.Query_ListBuckets{ListBuckets: &metapb.ListBucketsQuery{After: after, Limit: countKeys}}})
 		for _, b := range a.GetListBuckets().GetBuckets() {
-			if after = b.Name; names(b.Storage) {
+			after = b.Name
+			if names(b.Storage) {
 				return true, nil
 			}
 		}

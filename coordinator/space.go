@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"sync"
@@ -145,9 +146,7 @@ func (s *space) build() error {
 		return err
 	}
 	err = vfs.Preallocate(f, s.cfg.BallastBytes)
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, f.Close())
 	if err != nil {
 		fs.Remove(name)
 		s.cfg.Log.Warn("cannot create the ballast file", zap.Error(err))

@@ -73,7 +73,8 @@ func (c *Coordinator) trimDuty() upkeep.Duty {
 
 func (t *trimmer) step(ctx context.Context, _ time.Time) error {
 	c, cluster := t.c, t.c.node.Cluster()
-	if t.pause = trimEvery; cluster.GetLevel() < object.LevelSoftDelete {
+	t.pause = trimEvery
+	if cluster.GetLevel() < object.LevelSoftDelete {
 		return nil
 	}
 	writes := c.node.TakeWrites()
@@ -296,7 +297,8 @@ func (t *trimmer) forFullDisk(size meta.Space, free int64, metadataFull bool) (d
 		return drop
 	}
 	freeing := t.percent > 0 && (c.backlog.Load() || free > t.fullFree+int64(size.Volumes/1000))
-	if t.fullAt, t.fullFree = now+trimFullWait, free; freeing {
+	t.fullAt, t.fullFree = now+trimFullWait, free
+	if freeing {
 		return drop
 	}
 	t.percent = min(max(1, 2*t.percent), 100)
@@ -304,7 +306,8 @@ func (t *trimmer) forFullDisk(size meta.Space, free int64, metadataFull bool) (d
 	if metadataFull {
 		// The same share of the rows. A hundredth of the disk in rows could be the whole history.
 		share := float64(size.Metadata/100*t.percent) / float64(max(1, kept.Volumes+kept.Metadata))
-		if drop.Metadata = kept.Metadata; share < 1 && t.percent < 100 {
+		drop.Metadata = kept.Metadata
+		if share < 1 && t.percent < 100 {
 			drop.Metadata = uint64(share * float64(kept.Metadata))
 		}
 	}

@@ -155,7 +155,8 @@ func TestAFloodOfRowsPushesOutItsOwn(t *testing.T) {
 				b := s.bucket("b", "writer", 0, 0)
 				must(s.t, put(s.t.Context(), s.m, b, "source"))
 				for i := range 300 {
-					if flood(s, b, i); i%50 == 49 {
+					flood(s, b, i)
+					if i%50 == 49 {
 						s.step()
 					}
 				}

@@ -22,7 +22,8 @@ func (f *front) line(operation string) (line observer.LoggedEntry) {
 	f.t.Helper()
 	require.Eventually(f.t, func() bool {
 		for _, e := range f.logs.FilterMessage("request").All() {
-			if line = e; e.ContextMap()["operation"] == operation {
+			line = e
+			if e.ContextMap()["operation"] == operation {
 				return true
 			}
 		}

@@ -117,7 +117,8 @@ func TestPiecesAreForgottenOnlyIfTheMemberHasThem(t *testing.T) {
 		id := run(1).Piece(testCode, 0, slot)
 		_, err := s.Prepare(ctx, id, object.Epochs{Cluster: 1, Shard: 1}, [][]byte{[]byte("piece")})
 		must(t, err)
-		if ids = append(ids, id); member != 0 {
+		ids = append(ids, id)
+		if member != 0 {
 			p.Slots[id.Shard(1)] = object.SlotPlace{Epoch: 1, Member: member}
 		}
 	}

@@ -89,7 +89,8 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 	for n < len(p) {
 		m := min(len(p)-n, pieceSize+4-len(w.buf))
 		w.buf = append(w.buf, p[n:n+m]...)
-		if n += m; len(w.buf) == pieceSize+4 {
+		n += m
+		if len(w.buf) == pieceSize+4 {
 			if err := w.flush(); err != nil {
 				return n, err
 			}

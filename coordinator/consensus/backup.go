@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -90,9 +91,7 @@ func describe(fs vfs.FS, dir string, o kv.Options, change func(*kv.DB) error) (a
 		return at, err
 	}
 	defer func() {
-		if cerr := db.Close(); err == nil {
-			err = cerr
-		}
+		err = cmp.Or(err, db.Close())
 	}()
 	if change != nil {
 		if err := change(db); err != nil {
@@ -211,9 +210,7 @@ func restoredSnapshot(snaps *snapshotStore, dir string, o kv.Options, at Checkpo
 			k.Cancel()
 		}
 	}
-	if cerr := db.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, db.Close())
 	return err
 }
 
@@ -229,9 +226,7 @@ func restoredTerm(fs vfs.FS, dir string, term uint64) error {
 		return err
 	}
 	err = log.SetUint64(keyCurrentTerm, term)
-	if cerr := log.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, log.Close())
 	if err == nil {
 		err = failed
 	}

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -57,9 +58,7 @@ func (d *digests) begin(db *kv.DB, index uint64) {
 		defer close(done)
 		defer cancel()
 		h, err := meta.HashOf(s, paced(ctx))
-		if cerr := s.Close(); err == nil {
-			err = cerr
-		}
+		err = cmp.Or(err, s.Close())
 		if err != nil && ctx.Err() == nil {
 			d.log.Warn("cannot read the metadata to compare coordinators", zap.Uint64("index", index), zap.Error(err))
 		}

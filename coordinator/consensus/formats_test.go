@@ -75,7 +75,8 @@ func TestNewerFormatsAreRefused(t *testing.T) {
 	store := func(parts ...string) func(int) {
 		name := onlyFile(t, fs, testDir, append(parts, "marker.format-version")...)
 		return func(by int) {
-			if newer := strings.TrimSuffix(name, ".024") + ".025"; by > 0 {
+			newer := strings.TrimSuffix(name, ".024") + ".025"
+			if by > 0 {
 				must(t, fs.Rename(name, newer))
 			} else {
 				must(t, fs.Rename(newer, name))

@@ -168,7 +168,8 @@ func (in *inspection) checkState() {
 		in.state.intact = true
 		return
 	}
-	if number, _ := strconv.ParseUint(string(b), 10, 64); in.note(currentFile, err) {
+	number, _ := strconv.ParseUint(string(b), 10, 64)
+	if in.note(currentFile, err) {
 		in.state.name = path.Join(stateDir, stateName(number))
 		in.state.covered, in.state.intact = in.checkStore(in.state.name, true)
 	}
@@ -190,7 +191,8 @@ func (in *inspection) checkStore(name string, live bool) (at uint64, intact bool
 		}
 	}) {
 		damaged := len(in.Damage)
-		if in.note(path.Join(name, f.Name), f.Err); len(in.Damage) > damaged {
+		in.note(path.Join(name, f.Name), f.Err)
+		if len(in.Damage) > damaged {
 			in.Damage[damaged].MaybeTorn = live && f.MaybeTorn && damaged == before
 		}
 	}
@@ -251,7 +253,8 @@ func (in *inspection) checkSnapshot(folder, id string) store {
 	_, _ = fmt.Sscanf(id, "%d-%d-", &s.index, &s.term) // another name has no intact META
 	m, err := snaps.readMetaIn(folder, id)
 	s.listed = in.note(path.Join(s.name, snapshotMeta), err)
-	if s.intact = s.listed; !in.deep {
+	s.intact = s.listed
+	if !in.deep {
 		return s
 	}
 	db := path.Join(s.name, snapshotDB)

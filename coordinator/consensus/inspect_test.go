@@ -35,7 +35,8 @@ func agedNode(t *testing.T, fs vfs.FS) *Node {
 	awaitReady(t, n)
 	foundCluster(t, n)
 	for i := range 450 {
-		if createBucket(t, n, fmt.Sprintf("bucket-%03d", i)); i == 150 || i == 300 {
+		createBucket(t, n, fmt.Sprintf("bucket-%03d", i))
+		if i == 150 || i == 300 {
 			must(t, n.Snapshot(t.Context()))
 		}
 	}
@@ -306,7 +307,8 @@ func TestInspectionsBesideWritesFindNothing(t *testing.T) {
 	go func() {
 		defer close(done)
 		for i := range 3000 {
-			if createBucket(t, n, fmt.Sprintf("more-%04d", i)); i%100 == 0 {
+			createBucket(t, n, fmt.Sprintf("more-%04d", i))
+			if i%100 == 0 {
 				must(t, n.Snapshot(t.Context()))
 			}
 		}

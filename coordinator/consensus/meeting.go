@@ -66,7 +66,8 @@ func (has holding) compare(a *raft.AppendEntriesRequest) error {
 	if err != nil {
 		return err
 	}
-	if covered, _ := has.covered(); first == 0 {
+	covered, _ := has.covered()
+	if first == 0 {
 		first, last = covered, covered
 	}
 	has.log.keep(first, last)

@@ -182,7 +182,8 @@ func (r *reads) begin() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(context.Background(), confirmMax)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.asking = cancel; r.closed {
+	r.asking = cancel
+	if r.closed {
 		cancel()
 	}
 	return ctx, cancel

@@ -85,7 +85,8 @@ func readWritten(f vfs.File) (data []byte, err error) {
 	end := info.Size()
 	for buf, zeros := make([]byte, step), make([]byte, step); end > 0; end = max(0, end-step) {
 		b := buf[:min(step, end)]
-		if read(b, end-int64(len(b))); !bytes.Equal(b, zeros[:len(b)]) {
+		read(b, end-int64(len(b)))
+		if !bytes.Equal(b, zeros[:len(b)]) {
 			break
 		}
 	}

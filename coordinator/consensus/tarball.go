@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"archive/tar"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -220,8 +221,6 @@ func untarFile(fs vfs.FS, name string, r io.Reader, buf []byte) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, f.Close())
 	return err
 }

@@ -84,7 +84,8 @@ func (w *Walker) next(ctx context.Context, after string) (string, error) {
 			return "", err
 		}
 		for _, b := range a.GetListBuckets().GetBuckets() {
-			if after = b.Name; b.Expires {
+			after = b.Name
+			if b.Expires {
 				return after, nil
 			}
 		}

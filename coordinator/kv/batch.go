@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -113,10 +114,9 @@ func (b *Batch) Commit() error {
 		b.db.untidied.Add(int64(b.b.Count()))
 		err = b.b.Commit(pebble.NoSync)
 	}
-	if cerr := b.b.Close(); err == nil {
-		err = cerr
-	}
-	if oerr := b.db.outdate(); err == nil {
+	err = cmp.Or(err, b.b.Close())
+	oerr := b.db.outdate()
+	if err == nil {
 		err = oerr
 	}
 	return errs.Wrap("kv.Commit", err)

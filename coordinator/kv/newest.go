@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -102,9 +103,7 @@ func (n *Newest) Get(dst, key []byte) (value []byte, found bool, err error) {
 		n.mu.Unlock()
 	}
 	if it != nil {
-		if cerr := it.Close(); err == nil {
-			err = cerr
-		}
+		err = cmp.Or(err, it.Close())
 	}
 	return value, found && err == nil, errs.Wrap("kv.Get", err)
 }

@@ -183,7 +183,8 @@ func (v volumeOf) TakePart(number uint32) { v.do(func() { v.number = number }) }
 
 func (v volumeOf) Evict(context.Context, Placement) (forgotten int, err error) {
 	v.do(func() {
-		if v.evicted++; len(v.evictions) > 0 {
+		v.evicted++
+		if len(v.evictions) > 0 {
 			forgotten, v.evictions = v.evictions[0], v.evictions[1:]
 		}
 	})

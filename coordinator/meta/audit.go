@@ -117,7 +117,8 @@ func (a *auditor) nameIfLost(key []byte, o *metapb.ObjectRow) error {
 		lost = a.lost[string(base)]
 		return !lost
 	})
-	if a.left -= parts; lost && err == nil {
+	a.left -= parts
+	if lost && err == nil {
 		var name string
 		name, err = a.nameWithBucket(key)
 		if key[0] == tableVersions { // the user must be able to delete this version and keep the others

@@ -32,7 +32,8 @@ func TestAudit(t *testing.T) {
 			total.Objects += a.Objects
 			total.Dangling = append(total.Dangling, a.Dangling...)
 			total.Sums = append(total.Sums, a.Sums...)
-			if q.After = a.Next; len(a.Next) == 0 {
+			q.After = a.Next
+			if len(a.Next) == 0 {
 				return
 			}
 		}

@@ -29,7 +29,8 @@ func (t *txn) batch(op *metapb.Batch, res *metapb.Result) error {
 		return err
 	}
 	for i, o := range op.Ops {
-		if t.op = uint16(i); ahead != nil {
+		t.op = uint16(i)
+		if ahead != nil {
 			t.ahead = ahead[i]
 		}
 		var r *metapb.BatchOpResult

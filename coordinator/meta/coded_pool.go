@@ -173,7 +173,8 @@ func (t *txn) slotsRemovable(code object.Code, number uint32, force bool) error 
 			}
 		}
 		if has {
-			if holds++; others < code.Data() {
+			holds++
+			if others < code.Data() {
 				short++
 			}
 		}
@@ -201,7 +202,8 @@ func (t *txn) countStripes(run *metapb.Run, by int64) {
 	blob, left := object.StoredRun(run)
 	for _, g := range run.Ranges {
 		n := min(left, uint64(g.Count)*uint64(blob))
-		if left -= n; g.Pool != 0 {
+		left -= n
+		if g.Pool != 0 {
 			t.stripes = append(t.stripes, stripeChange{g.Pool, by * int64(g.Count), by * int64(n)})
 		}
 	}

@@ -150,7 +150,8 @@ func TestDocumentsAreThoseOfAModel(tb *testing.T) {
 				was := b.ref.Revision
 				b.ref = refOf(h.do(setConfig(b.ref, name, text)).GetBucket())
 				require.Equal(t, map[bool]uint64{true: h.index, false: was}[changes], b.ref.Revision)
-				if b.documents[name] = text; text == "" {
+				b.documents[name] = text
+				if text == "" {
 					delete(b.documents, name)
 				}
 			}

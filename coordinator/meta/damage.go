@@ -83,7 +83,8 @@ func (d *damageCount) countSnapshots() error {
 			err = scanTable(d.v.s, tableKey(tablePast, []byte(bucket)), func(k, value []byte) (bool, error) {
 				row, place := new(metapb.PastRow), k[len(k)-1-versionLen:]
 				err := decodeRow(value, row)
-				if left--; err == nil && inSnapshot(snapshots, row, place[0], place[1:]) {
+				left--
+				if err == nil && inSnapshot(snapshots, row, place[0], place[1:]) {
 					var parts int
 					parts, err = d.v.runsOf(row.Was, needed)
 					left -= parts

@@ -332,7 +332,8 @@ func audit(t *rapid.T, h *harness) {
 			return
 		}
 		objects, bytes = objects+1, bytes+row.Size
-		if reference(row); row.Inline {
+		reference(row)
+		if row.Inline {
 			inlineObjects, inlineBytes = inlineObjects+1, inlineBytes+row.Size
 		}
 	}

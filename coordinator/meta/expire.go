@@ -99,7 +99,8 @@ func (t *txn) expireDue(op *metapb.ExpireDue, res *metapb.Result) error {
 		if e.b == nil || !bytes.Equal(e.b.Id, row.BucketId) {
 			continue
 		}
-		if version := c.key[len(c.key)-versionLen:]; object.ReadOnly(e.b) != "" {
+		version := c.key[len(c.key)-versionLen:]
+		if object.ReadOnly(e.b) != "" {
 			err = t.dueAgain(e.b, row, version, op.BeforeMs)
 		} else {
 			err = e.spare(e.object(row.Key, version, nil))

@@ -138,7 +138,8 @@ func (t *txn) noteDeleted(b *metapb.BucketRow, deleted bool) error {
 	if err != nil {
 		return err
 	}
-	if f.Deleted, f.DeletedMs = nil, 0; deleted {
+	f.Deleted, f.DeletedMs = nil, 0
+	if deleted {
 		f.Deleted, f.DeletedMs = b, t.now()
 	}
 	return nil

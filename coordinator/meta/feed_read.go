@@ -105,7 +105,8 @@ func (v *view) feeds(q *metapb.FeedsQuery) (*metapb.FeedsAnswer, error) {
 		if f.Changed <= q.ChangedAfter {
 			return nil
 		}
-		if bucket = bytes.Clone(bucket); !q.ForTrimming {
+		bucket = bytes.Clone(bucket)
+		if !q.ForTrimming {
 			a.Feeds = append(a.Feeds, &metapb.FeedState{BucketId: bucket, Feed: f})
 			return nil
 		}

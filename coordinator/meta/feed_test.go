@@ -74,7 +74,8 @@ func (f *follower) take(t require.TestingT, c *metapb.ChangeRow) {
 	if !c.Latest {
 		return
 	}
-	if delete(f.current, c.Key); f.versions[id] && !c.DeleteMarker {
+	delete(f.current, c.Key)
+	if f.versions[id] && !c.DeleteMarker {
 		f.current[c.Key] = fmt.Sprintf("%x %x %d", c.Version, c.Etag, c.Size)
 	}
 }
@@ -90,7 +91,8 @@ func (f *follower) follow(t require.TestingT, h *harness, b *metapb.BucketRef) {
 	}
 	current, versions := map[string]string{}, map[string]bool{}
 	for _, e := range h.versions(&metapb.ListVersionsQuery{Bucket: b.Name, Limit: 1000}).GetEntries() {
-		if versions[e.Key+" "+object.VersionText(e.Row.Version, e.Row.NullVersion)] = true; e.Latest && !e.Row.DeleteMarker {
+		versions[e.Key+" "+object.VersionText(e.Row.Version, e.Row.NullVersion)] = true
+		if e.Latest && !e.Row.DeleteMarker {
 			current[e.Key] = fmt.Sprintf("%x %x %d", e.Row.Version, e.Row.Etag, e.Row.Size)
 		}
 	}
@@ -121,7 +123,8 @@ func TestReplayingTheFeedGivesTheBucket(tb *testing.T) {
 			r := h.apply(c)[0]
 			entries, answers = append(entries, &metapb.Entry{Level: Level, Commands: []*metapb.Command{c}}), append(answers, []*metapb.Result{r})
 			if b := r.GetBucket(); b != nil {
-				if w.rebind(b); !b.Feed {
+				w.rebind(b)
+				if !b.Feed {
 					followers[string(b.Id)] = &follower{current: map[string]string{}, versions: map[string]bool{}}
 					do(openFeedCommand(refOf(b)))
 				}

@@ -156,7 +156,8 @@ func (t *txn) updateWorker(op *metapb.UpdateWorker, res *metapb.Result) error {
 		return err
 	}
 	// A further skip must wait until the holder reports that the next change fails too.
-	if w.Skipped += skipped; skipped > 0 && (through == f.Head || t.m.cluster.Level >= object.LevelSettings) {
+	w.Skipped += skipped
+	if skipped > 0 && (through == f.Head || t.m.cluster.Level >= object.LevelSettings) {
 		w.Error, w.ErrorKind = "", 0
 	}
 	if op.Acknowledge {

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/minio/sha256-simd"
@@ -18,9 +19,7 @@ const hashRowsMax = 1024
 func (m *Machine) Hash() ([32]byte, error) {
 	s := m.db.Snapshot()
 	h, err := HashOf(s, func() error { return nil })
-	if cerr := s.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, s.Close())
 	return h, err
 }
 

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"math"
 
 	"minikv/coordinator/kv"
@@ -29,9 +30,7 @@ func (m *Machine) Held(rows int) (Held, error) {
 	if err = c.queue(); err == nil {
 		err = c.uploads()
 	}
-	if cerr := s.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, s.Close())
 	return c.h, errs.Wrap(op, err)
 }
 

@@ -37,7 +37,8 @@ func TestPastConfigurationModel(t *testing.T) {
 				name := rapid.SampledFrom([]string{"policy", "policy2", "cors"}).Draw(r, "name")
 				text := rapid.SampledFrom([]string{"", "a", "b", "c"}).Draw(r, "text")
 				b = refOf(h.do(setConfig(b, name, text)).GetBucket())
-				if now[name] = text; text == "" {
+				now[name] = text
+				if text == "" {
 					delete(now, name)
 				}
 			},
@@ -51,7 +52,8 @@ func TestPastConfigurationModel(t *testing.T) {
 				name := fmt.Sprint("snap", rapid.IntRange(1, 3).Draw(r, "number"))
 				_, exists := snapshots[name]
 				h.do(snapshotCommand(&metapb.SetSnapshot{Bucket: b.Name, Name: name, Remove: exists}))
-				if snapshots[name] = maps.Clone(now); exists {
+				snapshots[name] = maps.Clone(now)
+				if exists {
 					delete(snapshots, name)
 				}
 			},
@@ -116,7 +118,8 @@ func TestRestoreSparesTheNullVersion(t *testing.T) {
 			h, b := keepingHarnessAt(t, level)
 			h.put(b, "a", 1)
 			b = refOf(h.do(setVersioning(b, metapb.Versioning_ENABLED)).GetBucket())
-			if h.put(b, "a", 2); deletes {
+			h.put(b, "a", 2)
+			if deletes {
 				h.remove(b, "a")
 			}
 			then := h.moment()

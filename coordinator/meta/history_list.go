@@ -51,7 +51,8 @@ func (w *keyWalk) seek(from string) {
 }
 
 func (w *keyWalk) seekPast(to []byte) {
-	if w.pastKey = ""; w.past.SeekGE(to) && w.err == nil {
+	w.pastKey = ""
+	if w.past.SeekGE(to) && w.err == nil {
 		w.pastKey, _, w.err = cutEscaped(w.past.Key()[objectKeyAt:])
 	}
 }
@@ -235,7 +236,8 @@ func (p history) diff(q *metapb.DiffQuery) (*metapb.DiffAnswer, error) {
 			}
 			if !bytes.Equal(sinceOfAny(first), sinceOfAny(second)) && !sameObject(first, second) {
 				c := changeOf(w.key, first, second)
-				if c.By, c.TimeMs = replaced.GetBy(), replaced.GetTimeMs(); second != nil {
+				c.By, c.TimeMs = replaced.GetBy(), replaced.GetTimeMs()
+				if second != nil {
 					c.By, c.TimeMs = second.By, max(c.TimeMs, second.ModifiedMs)
 				}
 				a.Changes = append(a.Changes, c)

@@ -48,7 +48,8 @@ func (h *harness) copyOf(t require.TestingT, name string) (id []byte, objects ma
 			require.Empty(t, h.listAll(name, ""))
 			return nil, nil, errors.New(why)
 		}
-		if id = a.GetGetObject().Bucket.Id; o == nil || o.DeleteMarker {
+		id = a.GetGetObject().Bucket.Id
+		if o == nil || o.DeleteMarker {
 			continue
 		}
 		require.Equal(t, o.Inline, len(a.GetGetObject().Inline.GetData()) > 0, "inline bytes of %s in %s", key, name)
@@ -66,7 +67,8 @@ func (h *harness) listAll(name, delimiter string) (keys []string) {
 		for _, e := range page.Entries {
 			keys, q.After = append(keys, e.Key), e.Key
 		}
-		if q.Start = page.Resume; !page.Truncated {
+		q.Start = page.Resume
+		if !page.Truncated {
 			return keys
 		}
 	}
@@ -113,7 +115,8 @@ func (m *historyModel) do(c *metapb.Command) *metapb.Result {
 			}
 		}
 		now.moment = hex.EncodeToString(now.at)
-		if m.now[b.Name] = now; now.id != nil {
+		m.now[b.Name] = now
+		if now.id != nil {
 			m.copies = append(m.copies, now)
 		}
 	}
@@ -282,11 +285,14 @@ func checkHistoryModel(tb *testing.T) {
 			case 18, 19:
 				op := &metapb.SetSnapshot{Bucket: then.bucket, Name: rapid.SampledFrom([]string{"x", "y"}).Draw(t, "name"), Moment: then.moment}
 				alias := object.Alias(op.Bucket, op.Name)
-				if _, op.Remove = m.snapshots[alias]; rapid.Bool().Draw(t, "now") {
+				_, op.Remove = m.snapshots[alias]
+				if rapid.Bool().Draw(t, "now") {
 					then, op.Moment = m.now[then.bucket], ""
 				}
-				if then.moment = op.Name; !m.do(snapshotCommand(op)).Failed {
-					if m.snapshots[alias] = then; op.Remove {
+				then.moment = op.Name
+				if !m.do(snapshotCommand(op)).Failed {
+					m.snapshots[alias] = then
+					if op.Remove {
 						delete(m.snapshots, alias)
 					}
 				}

@@ -133,7 +133,8 @@ func (p history) find(name, moment string) (incarnation, error) {
 	// A restored bucket also counts as existing while it was deleted, when a younger one had its name.
 	slices.SortFunc(all, func(a, b incarnation) int { return bytes.Compare(b.b.Id, a.b.Id) })
 	for _, i := range all {
-		if i.at = at; i.existed() {
+		i.at = at
+		if i.existed() {
 			return i, nil
 		}
 	}

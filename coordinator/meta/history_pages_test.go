@@ -26,7 +26,8 @@ func TestHistoryPages(t *testing.T) {
 			for _, b := range page.Buckets {
 				all = append(all, b.Bucket.Name)
 			}
-			if q.After = page.Next; len(page.Next) == 0 {
+			q.After = page.Next
+			if len(page.Next) == 0 {
 				return all
 			}
 		}
@@ -50,11 +51,13 @@ func TestDeletedKeys(t *testing.T) {
 		for q := (&metapb.DeletedQuery{Bucket: b.Name, BucketId: b.Id, Prefix: prefix, Delimiter: delimiter, Limit: limit}); ; {
 			page := h.read(&metapb.Query{Q: &metapb.Query_Deleted{Deleted: q}}).GetDiff()
 			for _, c := range page.Changes {
-				if keys = append(keys, c.Key); c.Kind == object.ChangeDeleted {
+				keys = append(keys, c.Key)
+				if c.Kind == object.ChangeDeleted {
 					require.Contains(t, h.listAll(object.Alias(b.Name, hex.EncodeToString(c.Before)), ""), c.Key)
 				}
 			}
-			if q.After = page.Next; page.Next == "" {
+			q.After = page.Next
+			if page.Next == "" {
 				return keys
 			}
 		}

@@ -55,7 +55,8 @@ func (t *txn) setSoftDelete(op *metapb.SetSoftDelete) error {
 // changeKeeping stores a bucket whose period or snapshots have changed.
 func (t *txn) changeKeeping(old, b *metapb.BucketRow) error {
 	err := t.changeHistory(old, func(h *metapb.HistoryRow) {
-		if h.Floor = floorOf(t.m.cluster, old, h); !t.keeps(old) {
+		h.Floor = floorOf(t.m.cluster, old, h)
+		if !t.keeps(old) {
 			h.Floor = latest(h.Floor, t.present())
 		}
 	})

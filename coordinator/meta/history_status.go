@@ -128,7 +128,8 @@ func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHisto
 			row, rowKey = new(metapb.PastSettingRow), pastSettingKey(i.b.Id, key, at)
 		}
 		_, err := load(p.r, rowKey, row)
-		if d.Due = before(at, end); err == nil {
+		d.Due = before(at, end)
+		if err == nil {
 			d.OldestMs, err = p.changeTime(at, row.GetTimeMs())
 		}
 		return false, err

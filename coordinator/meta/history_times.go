@@ -124,7 +124,8 @@ func (p history) dated(i incarnation) (_ incarnation, err error) {
 		return i, err
 	}
 	created, wrong, err := p.boundTime(i.b, createdAt(i.b), i.b.CreatedMs)
-	if i.createdMs = created; wrong {
+	i.createdMs = created
+	if wrong {
 		i.createdMs-- // a moment shows what was created before it
 	}
 	return i, err

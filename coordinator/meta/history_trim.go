@@ -23,7 +23,8 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 	// The bodies come first, so that the caller learns what earlier trims have freed.
 	t.slicesLeft = countSlicesTrim
 	waiting, err := t.countBodies()
-	if out.More = waiting; err != nil {
+	out.More = waiting
+	if err != nil {
 		return err
 	}
 	t.noteFreed(out)

@@ -83,7 +83,8 @@ func (t *txn) writesTo(b *metapb.BucketRow) {
 
 // writesRow is writesTo for a new version. It counts a little less than its PastRow will take.
 func (t *txn) writesRow(b *metapb.BucketRow, key string, o *metapb.ObjectRow) {
-	if t.writesTo(b); t.writer == nil {
+	t.writesTo(b)
+	if t.writer == nil {
 		return
 	}
 	size := len(o.Version) + len(o.Etag) + len(o.Owner)

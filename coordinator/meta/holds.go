@@ -74,7 +74,8 @@ type references struct {
 func (r references) charge() ref {
 	held, charged := uint64(0), noRef
 	for _, h := range *r.holds {
-		if held += h.Count; refKind(h.Kind) < charged.kind || refKind(h.Kind) == charged.kind && len(h.BucketId) > 0 {
+		held += h.Count
+		if refKind(h.Kind) < charged.kind || refKind(h.Kind) == charged.kind && len(h.BucketId) > 0 {
 			charged = refOfHold(h)
 		}
 	}
@@ -301,7 +302,8 @@ func (t *txn) recount(limit uint32) error {
 		limit, read = limit-1, read+len(v)
 		return true, t.recountRow(bytes.Clone(k), v)
 	})
-	if t.put(recountKey, next); next == nil {
+	t.put(recountKey, next)
+	if next == nil {
 		t.stats.uncounted--
 	}
 	return err

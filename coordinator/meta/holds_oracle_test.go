@@ -195,7 +195,8 @@ func auditHistory(t require.TestingT, h *harness) {
 	inQuotas := uint64(0)
 	each(tableUsage, func(k, v []byte) {
 		u := new(metapb.UsageRow)
-		if require.NoError(t, decodeRow(v, u)); k[1] == 'b' {
+		require.NoError(t, decodeRow(v, u))
+		if k[1] == 'b' {
 			inQuotas += u.SnapshotBytes
 		}
 	})

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 
 	"minikv/coordinator/kv"
@@ -53,9 +54,7 @@ func (v *view) listObjects(q *metapb.ListObjectsQuery) (*metapb.ListObjectsAnswe
 	} else {
 		err = p.forward(it, q.Prefix, q.Delimiter)
 	}
-	if cerr := it.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, it.Close())
 	r.Entries, r.Truncated = p.entries(), p.truncated
 	if err == nil && q.WantInline {
 		err = v.attachInline(r.Entries)

@@ -157,7 +157,8 @@ func TestListUploads(t *testing.T) {
 	b := h.bucket("photos")
 	var first []byte
 	for _, k := range []string{"z", "a/1", "k", "a/2", "k", "b\x00", "b"} {
-		if id := h.do(createUpload(b, k)).GetUpload().Id; k == "k" && first == nil {
+		id := h.do(createUpload(b, k)).GetUpload().Id
+		if k == "k" && first == nil {
 			first = id
 		}
 	}

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 
 	"minikv/coordinator/kv"
 	"minikv/internal/errs"
@@ -27,9 +28,7 @@ func (v *view) listUploads(q *metapb.ListUploadsQuery) (*metapb.ListUploadsAnswe
 		return nil, err
 	}
 	err = uploadPage(it, b.Id, q, r)
-	if cerr := it.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, it.Close())
 	return r, err
 }
 

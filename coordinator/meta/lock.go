@@ -89,7 +89,8 @@ func (t *txn) setLock(op *metapb.SetLock, res *metapb.Result) error {
 			}
 			l.Mode, l.UntilMs = to.Mode, to.UntilMs
 		}
-		if row.Lock = l; l.Mode == 0 && l.Hold == 0 {
+		row.Lock = l
+		if l.Mode == 0 && l.Hold == 0 {
 			row.Lock = nil
 		}
 		return nil

@@ -169,7 +169,8 @@ func (m *Machine) command(t *txn) (*metapb.Result, error) {
 	var no *refusal
 	switch {
 	case err == nil:
-		if err = t.commit(); t.stats.stagedBytes > 0 {
+		err = t.commit()
+		if t.stats.stagedBytes > 0 {
 			res.StagedBytes = m.stats.StagedBytes
 		}
 	case errors.As(err, &no):

@@ -119,7 +119,8 @@ func TestPagesOfRuns(t *testing.T) {
 				}
 				blobs += r.Ranges[0].Count
 			}
-			if q.After = a.Next; len(a.Next) == 0 {
+			q.After = a.Next
+			if len(a.Next) == 0 {
 				break
 			}
 		}

@@ -26,7 +26,8 @@ func (t *txn) gone(b *metapb.BucketRow, key string) {
 // may have delete markers from before, which table g does not have.
 func (t *txn) setOrigin(b *metapb.BucketRow, has bool) error {
 	if !has {
-		if b.Origin = 0; t.keeps(b) { // its history begins
+		b.Origin = 0
+		if t.keeps(b) { // its history begins
 			if err := t.changeHistory(b, func(h *metapb.HistoryRow) { h.Floor = t.present() }); err != nil {
 				return err
 			}
@@ -110,9 +111,7 @@ func listGone(s *kv.Newest, b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*m
 	}
 	p := newPage(int(min(q.Limit, listLimitMax)))
 	err = p.forward(it, q.Prefix, q.Delimiter)
-	if cerr := it.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, it.Close())
 	g := &metapb.Gone{Truncated: p.truncated}
 	for _, e := range p.entries() {
 		g.Keys = append(g.Keys, e.Key)

@@ -135,7 +135,8 @@ func (t *txn) changeRole(b *metapb.BucketRow, op *metapb.SetPair) error {
 			return err
 		}
 		pairing.Begin(p, pairing.Standby, own.Term+1, random)
-		if p.State.Handover = true; t.m.cluster.Level >= object.LevelTimelines {
+		p.State.Handover = true
+		if t.m.cluster.Level >= object.LevelTimelines {
 			w.Replication.CompleteMs = t.now()
 			return t.store(workerKey(b.Id, w.Name), w)
 		}
@@ -170,7 +171,8 @@ func (t *txn) meet(b *metapb.BucketRow, w *metapb.WorkerRow, op *metapb.SetPair)
 	walk := len(b.Pair.Walking) > 0 && !bytes.Equal(b.Pair.Walking, p.Walking)
 	// The walk that completes a standby leaves the locked versions that only the standby has, and
 	// after a rejoin those with SSE-C. The bucket sends them when it next becomes the primary.
-	if r := w.Replication; t.m.cluster.Level >= object.LevelTimelines && p.State.Role == pairing.Standby {
+	r := w.Replication
+	if t.m.cluster.Level >= object.LevelTimelines && p.State.Role == pairing.Standby {
 		if len(p.State.Behind) > 0 && r.Walk != nil && !object.Walking(w) {
 			r.Walk, changed = nil, true
 		}
@@ -194,7 +196,8 @@ func (t *txn) walkRules(b *metapb.BucketRow) error {
 		if err != nil || len(w.Replication.GetRules()) == 0 || w.Restored {
 			continue
 		}
-		if walk := w.Replication.Walk; object.Walking(w) { // a resync begins again
+		walk := w.Replication.Walk
+		if object.Walking(w) { // a resync begins again
 			t.startWalk(w, walk.Overwrite, walk.Delete)
 			w.Replication.Walk.Deep = walk.Deep
 		} else {
@@ -258,7 +261,8 @@ func (v *view) unpaired() (all []*metapb.BucketRow, err error) {
 		if err == nil && b.System {
 			_, err = load(v.s, []byte(bucketUsageKey(b.Id)), usage)
 		}
-		if saved[b.Pair.GetSavedIn()] = true; b.Pair == nil && (!b.System || usage.Objects > 0) {
+		saved[b.Pair.GetSavedIn()] = true
+		if b.Pair == nil && (!b.System || usage.Objects > 0) {
 			all = append(all, &metapb.BucketRow{Name: b.Name, Owner: b.Owner})
 		}
 		return true, err

@@ -210,7 +210,8 @@ func TestStandbyAgreesWithPrimary(t *testing.T) {
 					primary.write(r)
 				}
 			}
-			if primary.settle(); r.IntN(2) == 0 {
+			primary.settle()
+			if r.IntN(2) == 0 {
 				primary.finish(primary.do(startRestore("photos", primary.row().Id, &metapb.RestoreSpec{To: start})).GetRestore())
 				primary.settle()
 			}

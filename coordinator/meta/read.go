@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"errors"
 
 	"minikv/coordinator/kv"
@@ -31,9 +32,7 @@ func (m *Machine) Read(q *metapb.Query) (*metapb.Answer, error) {
 	if caller := q.GetAsker().GetCaller(); err == nil && caller != nil && m.identities.Load() > caller.Seen {
 		a.Stale, err = v.stale(caller)
 	}
-	if cerr := s.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, s.Close())
 	var no *refusal
 	if errors.As(err, &no) {
 		return nil, errs.E(op, no.kind, "%s", no.msg)

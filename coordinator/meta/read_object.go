@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"minikv/coordinator/kv"
@@ -58,9 +59,7 @@ func partAt(r kv.Reader, body []byte, offset uint64) (number uint32, err error) 
 		return 0, err
 	}
 	defer func() {
-		if cerr := it.Close(); err == nil {
-			err = cerr
-		}
+		err = cmp.Or(err, it.Close())
 	}()
 	p := new(metapb.PartRow)
 	for lo, hi := uint32(1), uint32(object.PartsMax); lo <= hi; {

@@ -97,7 +97,8 @@ func (t *txn) dropBody(l leave) error {
 
 // unqueue removes the rows by which a version that leaves waits to expire or to be moved.
 func (t *txn) unqueue(o *metapb.ObjectRow) {
-	if t.dropDue(o); o.Staged {
+	t.dropDue(o)
+	if o.Staged {
 		t.remove(stagedKey(inlineOf(o)))
 	}
 }

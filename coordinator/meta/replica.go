@@ -259,7 +259,8 @@ func (t *txn) amendObject(b *metapb.BucketRow, op *metapb.AmendReplica, p place,
 	kind := metapb.ChangeKind_CHANGE_TRANSITION
 	switch {
 	case !pairing.SameTags(was, row):
-		if kind = metapb.ChangeKind_CHANGE_PUT_TAGS; len(row.Tags) == 0 {
+		kind = metapb.ChangeKind_CHANGE_PUT_TAGS
+		if len(row.Tags) == 0 {
 			kind = metapb.ChangeKind_CHANGE_DELETE_TAGS
 		}
 		if p.top {

@@ -155,15 +155,18 @@ func (t *txn) noteProgress(w *metapb.WorkerRow, p *metapb.ReplicationProgress) e
 	s := w.Replication
 	s.SentObjects += p.SentObjects
 	s.SentBytes += p.SentBytes
-	if s.Omitted += p.Omitted; p.Omitted > 0 {
+	s.Omitted += p.Omitted
+	if p.Omitted > 0 {
 		s.OmittedKey, s.OmittedReason = p.OmittedKey, p.OmittedReason
 	}
-	if s.OtherKey += p.OtherKey; p.OtherKey > 0 {
+	s.OtherKey += p.OtherKey
+	if p.OtherKey > 0 {
 		s.OtherKeyName = p.OtherKeyName
 	}
 	s.CompleteMs = cmp.Or(p.CompleteMs, s.CompleteMs)
 	if object.Walking(w) && s.Walk.Id == p.Walk {
-		if s.Walk.Cursor, s.Walk.Examined = p.Cursor, p.Examined; p.WalkEnded {
+		s.Walk.Cursor, s.Walk.Examined = p.Cursor, p.Examined
+		if p.WalkEnded {
 			s.Walk.Cursor, s.Walk.EndedMs = "", max(1, t.now())
 		}
 	}
@@ -219,7 +222,8 @@ func (t *txn) parkChange(op *metapb.ParkChange) error {
 		if !found {
 			s.Parked, old.SinceMs = s.Parked+1, t.now()
 		}
-		if old.Key, old.Number, old.Change, old.Version = p.Key, p.Number, p.Change, p.Version; p.Error != "" {
+		old.Key, old.Number, old.Change, old.Version = p.Key, p.Number, p.Change, p.Version
+		if p.Error != "" {
 			old.Error = p.Error
 		}
 		if err := t.store(at, old); err != nil {

@@ -83,7 +83,8 @@ func (t *txn) startRestore(op *metapb.StartRestore, res *metapb.Result) error {
 func (t *txn) makeRoomForRestore() error {
 	n, oldest := 0, []byte(nil)
 	err := scanRestores(t.b, func(job *metapb.RestoreRow) {
-		if n++; oldest == nil && job.EndedMs != 0 {
+		n++
+		if oldest == nil && job.EndedMs != 0 {
 			oldest = job.Id
 		}
 	})
@@ -129,7 +130,8 @@ func (t *txn) interruptRestore(op *metapb.InterruptRestore, res *metapb.Result) 
 	if len(op.Error) > restoreTextMax {
 		return refuse(errs.Invalid, "the error of a restore job has at most %d bytes", restoreTextMax)
 	}
-	if job.Error = op.Error; op.End {
+	job.Error = op.Error
+	if op.End {
 		job.Canceled = op.Error == ""
 		t.endRestore(job)
 	}
@@ -189,7 +191,8 @@ func checkPutBack(op *metapb.PutBack) error {
 }
 
 func noteConflict(job *metapb.RestoreRow, key string) {
-	if job.Counts.Conflicts++; len(job.Conflicts) == conflictsMax {
+	job.Counts.Conflicts++
+	if len(job.Conflicts) == conflictsMax {
 		return
 	}
 	size := len(key)
@@ -332,7 +335,8 @@ func (t *txn) insert(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow
 // slot puts a version in its place by its id, and returns the key's current object.
 func (t *txn) slot(b *metapb.BucketRow, key string, s *metapb.StackRow, row, cur *metapb.ObjectRow) (*metapb.ObjectRow, error) {
 	if top := cmp.Or(cur, s.Marker); top == nil || bytes.Compare(row.Version, top.Version) > 0 {
-		if row.ReplacedMs = 0; row.DeleteMarker {
+		row.ReplacedMs = 0
+		if row.DeleteMarker {
 			return nil, t.cover(b, key, s, row, cur)
 		}
 		t.arrives(b, row)
@@ -341,7 +345,8 @@ func (t *txn) slot(b *metapb.BucketRow, key string, s *metapb.StackRow, row, cur
 	if err := t.recordAdded(b, key, row, false); err != nil {
 		return nil, err
 	}
-	if row.ReplacedMs = cmp.Or(row.ReplacedMs, t.now()); row.NullVersion {
+	row.ReplacedMs = cmp.Or(row.ReplacedMs, t.now())
+	if row.NullVersion {
 		s.Null = row.Version
 	}
 	if !row.DeleteMarker {

@@ -124,7 +124,8 @@ func (l *planner) noteActor(at []byte, by string) {
 	if l.job != "" || before(at, l.spec.To) || !before(at, l.spec.Until) {
 		return
 	}
-	if l.a.Matched = l.a.Matched || l.meant(at, by); l.a.Actors == nil {
+	l.a.Matched = l.a.Matched || l.meant(at, by)
+	if l.a.Actors == nil {
 		l.a.Actors = map[string]uint64{}
 	}
 	if len(l.a.Actors) < actorsMax || l.a.Actors[by] > 0 {
@@ -239,7 +240,8 @@ func (l *planner) displacesNull(key string, r *run) (bool, error) {
 }
 
 func (l *planner) show(c *metapb.Change, r *run) {
-	if c.By, c.TimeMs = r.by, r.timeMs; l.job == "" {
+	c.By, c.TimeMs = r.by, r.timeMs
+	if l.job == "" {
 		l.a.Changes = append(l.a.Changes, c)
 	}
 }
@@ -330,7 +332,8 @@ func isPublic(o *metapb.ObjectRow) bool {
 
 // returning changes a row of the history to what a restore brings back.
 func returning(o *metapb.ObjectRow, spec *metapb.RestoreSpec) *metapb.ObjectRow {
-	if o.ExpiresMs = 0; spec.BlockPublic && isPublic(o) {
+	o.ExpiresMs = 0
+	if spec.BlockPublic && isPublic(o) {
 		o.Acl = nil
 	}
 	return o

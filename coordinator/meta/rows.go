@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -39,9 +40,7 @@ func scan(r kv.Reader, lower, upper []byte, f func(key, value []byte) (more bool
 		return err
 	}
 	defer func() {
-		if cerr := it.Close(); err == nil {
-			err = cerr
-		}
+		err = cmp.Or(err, it.Close())
 	}()
 	for ok := it.First(); ok; ok = it.Next() {
 		v, err := it.Value()

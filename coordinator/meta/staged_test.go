@@ -217,7 +217,8 @@ func TestGetObjectsIsABatchOfGets(tb *testing.T) {
 		c := batchCommand(b, ops...)
 		a := h.read(&metapb.Query{Q: &metapb.Query_GetObjects{GetObjects: c.GetBatch()}}).GetGetObjects()
 		want := h.try(c)
-		if want.Index = 0; want.Failed {
+		want.Index = 0
+		if want.Failed {
 			require.True(t, proto.Equal(want, a.Refused), "%v and %v", want, a.Refused)
 			return
 		}

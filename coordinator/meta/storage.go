@@ -43,7 +43,8 @@ func (t *txn) setStorage(op *metapb.SetStorage) error {
 		return err
 	}
 	c := t.clusterNow()
-	if c.Storage = rules; defaultPool {
+	c.Storage = rules
+	if defaultPool {
 		c.DefaultPool = rule.GetPool()
 	}
 	return t.layoutChanged()

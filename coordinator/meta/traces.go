@@ -108,7 +108,8 @@ func (t *tracer) exists(bucket []byte, key string, version []byte) (found bool) 
 	current, err := load(t.r, objectKey(bucket, key), cur)
 	t.fail(err)
 	s, err := stackOf(t.r, bucket, key)
-	if t.fail(err); version == nil {
+	t.fail(err)
+	if version == nil {
 		return current || s.Marker != nil
 	}
 	found, err = hasVersion(t.r, bucket, key, version, cur, s)
@@ -161,7 +162,8 @@ func (m *Machine) Traces(ctx context.Context, scope Scope) (*Traces, error) {
 		a.Left = t.findLeft()
 		eachInScope(t, tableVersions, true, func(bucket []byte, key string, o *metapb.ObjectRow) {
 			_, current, err := t.r.Get(nil, objectKey(bucket, key))
-			if t.fail(err); !current && !o.DeleteMarker {
+			t.fail(err)
+			if !current && !o.DeleteMarker {
 				a.Hidden++
 			}
 		})
@@ -205,7 +207,8 @@ func (t *tracer) findRemovable(a *Traces) {
 			return
 		}
 		_, spared, err := t.r.Get(nil, tableKey(tablePastOrder, id, h.Swept[:len(h.Swept)-1]))
-		if t.fail(err); !spared {
+		t.fail(err)
+		if !spared {
 			prune(&a.Prune.Histories, id)
 		}
 	})
@@ -284,7 +287,8 @@ func (t *tracer) findLeft() []string {
 		}
 	})
 	at, _, err := t.r.Get(nil, recountKey)
-	if t.fail(err); len(at) > 1+bucketIDLen {
+	t.fail(err)
+	if len(at) > 1+bucketIDLen {
 		if key, _, err := cutEscaped(at[1+bucketIDLen:]); err == nil && t.removed(at[1:1+bucketIDLen], key) {
 			add(at[1:1+bucketIDLen], "the history of %s is being counted, and the count has stopped at a purged key")
 		}
@@ -368,7 +372,8 @@ func (t *tracer) purgedData() (ids map[string]bool, all bool) {
 		if !all || ids[id] || t.exists(b, key, p.Was.Version) {
 			return
 		}
-		if add(id); len(p.Was.BodyId) > 0 {
+		add(id)
+		if len(p.Was.BodyId) > 0 {
 			eachRow(t, tableKey(tableParts, p.Was.BodyId), func(_ []byte, part *metapb.PartRow) {
 				for _, s := range part.Slices {
 					add(runOf(s))

@@ -253,7 +253,8 @@ func (t *txn) countUsage(op *metapb.CountUsage, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
-	if u.Counted = last; left >= 0 { // that was all
+	u.Counted = last
+	if left >= 0 { // that was all
 		u.Counted, u.Since = "", nil
 	}
 	return t.sums(b, u, objects, size, 0)

@@ -231,7 +231,8 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 	if err := t.settles(b, key, next, -1); err != nil {
 		return err
 	}
-	if next.ReplacedMs = 0; next.NullVersion {
+	next.ReplacedMs = 0
+	if next.NullVersion {
 		s.Null = nil
 	}
 	if next.DeleteMarker {

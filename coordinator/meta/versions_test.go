@@ -145,7 +145,8 @@ func TestPurge(t *testing.T) {
 			q.After, q.AfterVersion = e.Key, e.Row.Version
 		}
 		h.do(deleteCommand(b, keys...))
-		if removed += len(keys); !a.Truncated {
+		removed += len(keys)
+		if !a.Truncated {
 			break
 		}
 	}

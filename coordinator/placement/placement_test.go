@@ -47,7 +47,8 @@ func TestFailureDomains(t *testing.T) { // P4
 
 func TestUnnamedDomainsAreTheirOwn(t *testing.T) {
 	for _, row := range Table(64, 3, []Volume{{Number: 1, Weight: 1}, {Number: 2, Weight: 1}, {Number: 3, Weight: 1}}) {
-		if slices.Sort(row); !slices.Equal(row, []uint32{1, 2, 3}) {
+		slices.Sort(row)
+		if !slices.Equal(row, []uint32{1, 2, 3}) {
 			t.Fatal(row)
 		}
 	}

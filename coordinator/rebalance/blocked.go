@@ -77,7 +77,8 @@ func (p *plan) block(bytes int64, rebuild bool, cause Cause) {
 	if i < 0 {
 		i, p.blocks = len(p.blocks), append(p.blocks, Block{Cause: cause})
 	}
-	if p.blocks[i].Moves++; rebuild {
+	p.blocks[i].Moves++
+	if rebuild {
 		p.blocks[i].Rebuilds++
 	}
 }
@@ -172,7 +173,8 @@ func (f failedMove) after(j *job, err error, now time.Time) failedMove {
 	}
 	f.epoch, f.at, f.again, f.cause = j.row.Epoch, j.at, now.Add(retryAfter), causeOfError(j, err)
 	f.leaving = j.leaving()
-	if f.failures++; f.blocked() {
+	f.failures++
+	if f.blocked() {
 		f.again = now.Add(retryBlocked)
 	}
 	return f

@@ -158,7 +158,8 @@ func (p *planner) pick(from, to *volume) (shard uint32, ok bool) {
 				p.gainFor(s, to, members, from) < p.gainFor(s, from, members, from) || !p.movable(s, from) || !p.mayReplace(s, from, to) {
 				continue
 			}
-			if shard, ok = s, true; !p.busy[s] {
+			shard, ok = s, true
+			if !p.busy[s] {
 				break
 			}
 		}

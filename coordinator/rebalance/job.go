@@ -241,7 +241,8 @@ func (j *job) copyAll(ctx context.Context, sources []uint32) error {
 				return err
 			}
 		}
-		if j.passed(batch); len(batch) == 0 {
+		j.passed(batch)
+		if len(batch) == 0 {
 			return nil
 		}
 	}

@@ -96,12 +96,14 @@ func (v *volumeLoad) take(s sample) {
 	v.fastest = min(v.fastest, s.took)
 	v.latency[latencyProbe], v.active = s.took-v.fastest, [latencyKinds]bool{latencyProbe: true}
 	old, now := v.last, s.load
-	if v.last = now; old == nil || now.GetOpenNs() <= old.OpenNs { // it may have restarted
+	v.last = now
+	if old == nil || now.GetOpenNs() <= old.OpenNs { // it may have restarted
 		return
 	}
 	v.busy = min(1, max(0, float64(now.BusyNs-old.BusyNs)/float64(now.OpenNs-old.OpenNs)))
 	mean := func(kind int, count, ns, bytes int64) {
-		if v.active[kind] = ns > 0; ns > 0 {
+		v.active[kind] = ns > 0
+		if ns > 0 {
 			v.latency[kind] = max(0, time.Duration(ns)-time.Duration(bytes)*timePerByte) / time.Duration(max(count, 1))
 		}
 	}

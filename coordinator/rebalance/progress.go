@@ -104,7 +104,8 @@ func (m *Mover) measure(p Progress) Progress {
 		if i < 0 {
 			i, p.Reasons = len(p.Reasons), append(p.Reasons, ReasonCount{Reason: move.Reason})
 		}
-		if p.Reasons[i].Moves++; move.restores {
+		p.Reasons[i].Moves++
+		if move.restores {
 			p.Rebuilds++
 		}
 		j := m.jobs[move.Shard]
@@ -244,7 +245,8 @@ func (m *Mover) planned(due *plan, r *metapb.RebalanceRow) {
 	p := &m.progress
 	p.take(due)
 	p.started = r.GetStartedMs()
-	if m.claimed = due.claims(m.claimed); r.GetPaused() {
+	m.claimed = due.claims(m.claimed)
+	if r.GetPaused() {
 		m.claimed = nil
 	}
 	if p.Planned+p.Blocked+p.Moving+len(m.jobs) == 0 {

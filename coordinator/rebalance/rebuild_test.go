@@ -116,7 +116,8 @@ func TestDrainedSlotIsCopied(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newCodedWorld(t)
 			id := w.stripe()
-			if w.volumes[3].down, w.volumes[4].down, w.volumes[5].down = alone, alone, alone; !alone {
+			w.volumes[3].down, w.volumes[4].down, w.volumes[5].down = alone, alone, alone
+			if !alone {
 				delete(w.volumes[2].blobs, id)
 			}
 			w.state(2, meta.VolumeIn, meta.VolumeDraining)

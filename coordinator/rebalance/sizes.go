@@ -82,7 +82,8 @@ func (m *Mover) measureIfDue(l *metapb.Layout, minAge time.Duration) (run func(c
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if s.done = nil; ctx.Err() == nil {
+		s.done = nil
+		if ctx.Err() == nil {
 			*s = measurement{sizes: sizes, pieces: pieces, at: m.cfg.Clock.Elapsed(), total: total}
 		}
 	}, finished

@@ -67,7 +67,8 @@ func settleSlots(t require.TestingT, f *facts) (bytes int64) {
 		}
 		for _, m := range p.moves {
 			carryOut(l, []Move{m})
-			if bytes += m.Bytes; !layout.IsSlot(m.Shard) {
+			bytes += m.Bytes
+			if !layout.IsSlot(m.Shard) {
 				continue
 			}
 			from, to, after := l.Volumes[m.Leaving[0]-1], l.Volumes[m.Joining[0]-1], perNode(t, l, m.Shard)

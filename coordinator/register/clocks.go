@@ -23,7 +23,8 @@ func clockHeard(was *heardNode, i *coordpb.NodeInfo, now time.Time) (c nodeClock
 		return c // a program of before
 	}
 	c = nodeClock{told: true, last: time.UnixMilli(i.ClockMs).Sub(now)}
-	if c.before = c.last; was != nil && was.clock.told {
+	c.before = c.last
+	if was != nil && was.clock.told {
 		c.before = was.clock.last
 	}
 	return c

@@ -95,7 +95,8 @@ func (c *cluster) put(n int, length uint64) object.RunBase {
 
 // lose has a replica lack a blob, with a row or without.
 func (c *cluster) lose(id object.BlobID, volume uint32, v object.Verdict, row bool) {
-	if c.held[replica{id, volume}] = v; v == object.Missing {
+	c.held[replica{id, volume}] = v
+	if v == object.Missing {
 		delete(c.held, replica{id, volume})
 	}
 	if row {

@@ -65,7 +65,8 @@ func LastCopies(ctx context.Context, m upkeep.Metadata, without func(volume uint
 		known, err := lives(ctx, m, suspects)
 		for i := range known {
 			if known[i].alive {
-				if last.Count++; len(last.Some) < lastNamed {
+				last.Count++
+				if len(last.Some) < lastNamed {
 					last.Some = append(last.Some, suspects[i])
 				}
 			}

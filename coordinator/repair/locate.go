@@ -82,7 +82,8 @@ func (l *Locator) Request() {
 	if l.wake == nil {
 		return
 	}
-	if l.asked = true; l.idle == nil {
+	l.asked = true
+	if l.idle == nil {
 		l.idle = make(chan struct{})
 	}
 	select {
@@ -110,7 +111,8 @@ func (l *Locator) Wait(ctx context.Context) error {
 func (l *Locator) begin() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.searched = false; l.idle == nil {
+	l.searched = false
+	if l.idle == nil {
 		l.idle = make(chan struct{})
 	}
 }
@@ -119,7 +121,8 @@ func (l *Locator) begin() {
 func (l *Locator) end(searched bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.searched = searched; l.idle != nil && !l.asked {
+	l.searched = searched
+	if l.idle != nil && !l.asked {
 		close(l.idle)
 		l.idle = nil
 	}
@@ -173,7 +176,8 @@ func (l *Locator) step(ctx context.Context, w *watch) (again bool) {
 	if w.due = w.due || retry || w.changed(presences); !w.due {
 		return true
 	}
-	if l.begin(); !complete {
+	l.begin()
+	if !complete {
 		return true
 	}
 	s := &search{Locator: l, t: t, presences: w.keepAnswered(presences)}

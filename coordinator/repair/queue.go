@@ -197,7 +197,8 @@ func (q *Queue) look(ctx context.Context, wg *sync.WaitGroup) error {
 		page := a.GetMissing()
 		for _, row := range page.GetRows() {
 			rows := found[row.Volume]
-			if full = full || len(rows) == targetRows; len(rows) < targetRows && (len(rows) > 0 || len(found) < idle) {
+			full = full || len(rows) == targetRows
+			if len(rows) < targetRows && (len(rows) > 0 || len(found) < idle) {
 				found[row.Volume] = append(rows, row)
 			}
 		}

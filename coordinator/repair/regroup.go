@@ -40,7 +40,8 @@ func (c *census) slotSteps(group []*metapb.ShardRow, seats []*seat) []reassignme
 	}
 	var r route
 	for _, row := range group {
-		if r.at = append(r.at, row.Members[0]); meta.Moving(row) { // its target may be needed, so the move is canceled
+		r.at = append(r.at, row.Members[0])
+		if meta.Moving(row) { // its target may be needed, so the move is canceled
 			r.steps = append(r.steps, reassignment{row.Shard, row.Members})
 		}
 	}

@@ -377,7 +377,8 @@ func ReportFindings(ctx context.Context, m upkeep.Metadata, bad []Finding) (int,
 			rows[i] = some[i].row()
 		}
 		n, err := Report(ctx, m, rows)
-		if total += n; err != nil {
+		total += n
+		if err != nil {
 			return total, err
 		}
 	}

@@ -72,7 +72,8 @@ func replicateAtHalfRate(ctx context.Context, of spec, dir, size string, length 
 		defer func(ended time.Time) { caughtUp = time.Since(ended) }(time.Now())
 		return wait()
 	})
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	if err := watcher.Wait(); err != nil {

@@ -59,7 +59,8 @@ func (s *store) addNotificationRule(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
+	body, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("add the notification rule: status %d: %.300s", resp.StatusCode, body)
 	}
 	if s.webhook != webhookStalls {

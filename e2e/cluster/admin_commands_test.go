@@ -112,7 +112,8 @@ func TestOperateCluster(t *testing.T) {
 		return nil
 	})
 	harness.Eventually(t, 2*time.Minute, "n4 votes again", func() error {
-		if r = c.Nodes[0].Ask(t, "raft", "add", rpc); !members(t, c.Nodes[0])["n4"].Voter {
+		r = c.Nodes[0].Ask(t, "raft", "add", rpc)
+		if !members(t, c.Nodes[0])["n4"].Voter {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil

@@ -133,7 +133,8 @@ func (b *browser) navigate(method, target, body string, header ...string) *respo
 	r, err := http.NewRequestWithContext(b.t.Context(), method, target, strings.NewReader(body))
 	require.NoError(b.t, err)
 	for i := 0; i < len(header); i += 2 {
-		if r.Header.Set(header[i], header[i+1]); header[i+1] == "" {
+		r.Header.Set(header[i], header[i+1])
+		if header[i+1] == "" {
 			r.Header.Del(header[i])
 		}
 	}

@@ -49,7 +49,8 @@ func readImage(t *testing.T, root string) *image {
 			return err
 		}
 		f := file{name: strings.TrimPrefix(path[len(root):], "/"), mode: info.Mode(), size: info.Size()}
-		if inode := info.Sys().(*syscall.Stat_t).Ino; !info.IsDir() {
+		inode := info.Sys().(*syscall.Stat_t).Ino
+		if !info.IsDir() {
 			f.link, inodes[inode] = inodes[inode], f.name
 			f.written = bytes.Clone(bytes.TrimRight(b, "\x00"))
 		}
@@ -129,7 +130,8 @@ func (h harm) apply(t *testing.T, im *image) string {
 	require.NotEmpty(t, f.name, "the store has no such file")
 	offset := map[string]int{"middle": len(f.written) / 2, "end": max(0, len(f.written)-1)}[h.place] / sector * sector
 	bad := make([]byte, min(sector, int(f.size)-offset))
-	if rng := rand.New(rand.NewPCG(h.seed, 0)); !h.zeros || len(f.written) == 0 {
+	rng := rand.New(rand.NewPCG(h.seed, 0))
+	if !h.zeros || len(f.written) == 0 {
 		for i := range bad {
 			bad[i] = byte(rng.Uint32())
 		}

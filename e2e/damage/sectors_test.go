@@ -87,7 +87,8 @@ func tryBadSectors(t *testing.T, s *store, stop string, rng *rand.Rand) {
 			defer func() {
 				s.kill()
 				for i, n := range s.nodes {
-					if log := n.Log()[logged[i]:]; t.Failed() {
+					log := n.Log()[logged[i]:]
+					if t.Failed() {
 						t.Logf("log of node %d:\n%s", i+1, log[max(0, len(log)-5000):])
 					}
 				}
@@ -188,7 +189,8 @@ func (s *store) checkOnlyCopy(t *testing.T, path string) {
 	}
 	require.Contains(t, refusal, filepath.Base(path))
 	report, accepted := acceptLoss(t, refusal)
-	if t.Log(report); !accepted {
+	t.Log(report)
+	if !accepted {
 		require.Regexp(t, `\.sst$|MANIFEST`, path)
 		return
 	}

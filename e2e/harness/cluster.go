@@ -186,7 +186,8 @@ func (c *Cluster) Roles() (leader *Node, followers []*Node) {
 			if err == nil && st.Leader == "" {
 				err = fmt.Errorf("no leader in %+v", st)
 			}
-			if last = err; err != nil {
+			last = err
+			if err != nil {
 				continue
 			}
 			leader, followers = nil, nil

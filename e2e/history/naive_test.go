@@ -113,7 +113,8 @@ func randomHistory(rng *rand.Rand) *History {
 	b := bucket{}
 	for now := range int64(200) {
 		for i := range h.Entries {
-			if e := &h.Entries[i]; moments[i] == now {
+			e := &h.Entries[i]
+			if moments[i] == now {
 				b = perform(rng, h.Keys, e, b)
 			}
 		}

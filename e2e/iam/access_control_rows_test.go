@@ -234,7 +234,8 @@ func (v *victim) restProbes() (all []probe) {
 			}
 			for _, variant := range append(restVariants[name], "")[:max(1, len(restVariants[name]))] {
 				p := probe{name: "rest " + name + " " + variant, via: viaREST, method: method, onBucket: row.owner != inproc.Denied}
-				if p.target = strings.NewReplacer("{key}", "k", "{profile}", "heap").Replace(route.Path); strings.HasPrefix(variant, "?") {
+				p.target = strings.NewReplacer("{key}", "k", "{profile}", "heap").Replace(route.Path)
+				if strings.HasPrefix(variant, "?") {
 					p.target += variant
 				} else {
 					p.body = variant
@@ -267,7 +268,8 @@ func (v *victim) verbProbes(service string) (all []probe) {
 			query.body = "Version=2010-05-08&Action=" + verb + "&" + names.Replace(row.query)
 			all, p.body = append(all, query), v.asJSON(names.Replace(row.query))
 		} else if row, known := verbPermissions[name]; v.hasRow(name, known) {
-			if p.body = names.Replace(row.request); row.other == inproc.Denied {
+			p.body = names.Replace(row.request)
+			if row.other == inproc.Denied {
 				p.open = nobody
 			}
 			switch verb {
@@ -364,7 +366,8 @@ func throughConsole(p probe) (probe, bool) {
 	case p.via == viaS3 && !strings.HasPrefix(p.name, "standby"):
 		path, query, _ := strings.Cut(p.target[1:], "?")
 		bucket, key, _ := strings.Cut(path, "/")
-		if p.target = "/s3/" + bucket + "?" + query; key != "" {
+		p.target = "/s3/" + bucket + "?" + query
+		if key != "" {
 			p.target += "&x-key=" + key
 		}
 	default:

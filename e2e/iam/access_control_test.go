@@ -375,7 +375,8 @@ func (v *victim) request(ctx context.Context, p probe, who stranger) *http.Reque
 	case viaREST:
 		base = v.REST
 	case viaMinIO:
-		if signer.Region = ""; who.Key != "" && (p.method == "POST" || bytes.Contains(body, []byte("ecretKey"))) {
+		signer.Region = ""
+		if who.Key != "" && (p.method == "POST" || bytes.Contains(body, []byte("ecretKey"))) {
 			body, err = minioKey(v.T, who.Secret).Seal(body)
 			require.NoError(v.T, err)
 		}

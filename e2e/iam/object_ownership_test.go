@@ -77,7 +77,8 @@ func TestObjectOwnership(t *testing.T) {
 				}
 				may(writer, his)
 				may(owner, !his || given)
-				if _, body := x.Do(x.URL, writer, "GET", "/bkt/"+key+"?acl", ""); his {
+				_, body := x.Do(x.URL, writer, "GET", "/bkt/"+key+"?acl", "")
+				if his {
 					assert.Contains(t, string(body), "<Owner><ID>third-id</ID>")
 					assert.Equal(t, given, strings.Contains(string(body), "<ID>other-id</ID>"), "%s", body)
 				}

@@ -88,7 +88,8 @@ func TestAccessibleBucketsRevealOnlyWhatTheCallerMayUse(t *testing.T) {
 			for _, b := range p.Buckets {
 				all = append(all, b.Name)
 			}
-			if q["Marker"] = p.Marker; !p.IsTruncated {
+			q["Marker"] = p.Marker
+			if !p.IsTruncated {
 				return all
 			}
 		}

@@ -34,7 +34,8 @@ func TestPolicyBindsOtherGateways(t *testing.T) {
 				if before < 0 || phase.Load() != before || want == "" {
 					continue
 				}
-				if seen++; got != want {
+				seen++
+				if got != want {
 					t.Errorf("%v: %s, not %s", r, got, want)
 					return
 				}

@@ -22,7 +22,8 @@ func changesAfter(x *inproc.PolicyFixture, who inproc.Caller, query string) (cha
 	resp, body := x.Do(x.REST, who, "GET", "/watch?bucket=bkt&follow=false"+query, "")
 	require.Equal(x.T, http.StatusOK, resp.StatusCode, "%s", body)
 	_ = changestream.Read(bytes.NewReader(body), func(e changestream.Event) error {
-		if end = e.ID; e.Type != "" && e.Type != changestream.EventEnd {
+		end = e.ID
+		if e.Type != "" && e.Type != changestream.EventEnd {
 			changes = append(changes, changestream.Change{})
 			require.NoError(x.T, json.Unmarshal(e.Data, &changes[len(changes)-1]))
 		}

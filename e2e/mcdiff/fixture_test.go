@@ -168,7 +168,8 @@ func makeBucket(t *testing.T, c *s3.Client, name, kind, objects string) (version
 		require.NoError(t, err)
 	}
 	for n, key := range strings.FieldsFunc(objects, func(r rune) bool { return r == ',' }) {
-		if id := putObject(t, c, name, key); n == 0 {
+		id := putObject(t, c, name, key)
+		if n == 0 {
 			version = id
 		}
 	}

@@ -164,7 +164,8 @@ func testRules(t *testing.T, r *replicated) {
 func testForeignObjects(t *testing.T, r *replicated) {
 	r.createThere()
 	for key, there := range map[string]string{"same": "ours", "other": "them", "extra": "them"} {
-		if r.put(r.there, key, there); key != "extra" {
+		r.put(r.there, key, there)
+		if key != "extra" {
 			r.put(r.here, key, "ours")
 		}
 	}

@@ -66,7 +66,8 @@ func startDiskLoad(t *testing.T, n *harness.Node) *diskLoad {
 func (l *diskLoad) once(ctx context.Context) error {
 	i := int(l.requests.Add(1))
 	err := harness.PutMixed(ctx, l.client, l.bucket, fmt.Sprint(i), i, diskBody(i))
-	if status, _ := harness.Status(err); err == nil {
+	status, _ := harness.Status(err)
+	if err == nil {
 		l.acked = append(l.acked, i)
 	} else if status != http.StatusInsufficientStorage || !l.full.Load() {
 		return fmt.Errorf("writing object %d: %w", i, err)

@@ -99,7 +99,8 @@ func TestAFullDiskIsReplaced(t *testing.T) {
 	stored := 0
 	put := func() {
 		err := harness.PutKey(t.Context(), client, bucket, fmt.Sprint(stored), body(stored))
-		if status, _ := harness.Status(err); err == nil {
+		status, _ := harness.Status(err)
+		if err == nil {
 			stored++
 		} else {
 			require.Equal(t, http.StatusInsufficientStorage, status, err)

@@ -179,7 +179,8 @@ func TestEachLoopDiskFails(t *testing.T) {
 				n.Run()
 			})
 		}
-		if release(); i > 0 {
+		release()
+		if i > 0 {
 			_ = n.CLI(t, "disk", "add", d.path) // or else it is tried again by itself, later
 		}
 		awaitHealthy(t, n)

@@ -149,7 +149,8 @@ func TestCodedClusterRebuildsGrowsAndDrains(t *testing.T) {
 	require.Contains(t, s.run(0, "pool", "add", "--default"), "2+2 (default): 2 raw bytes for each byte of data")
 	require.Contains(t, s.run(0, "pool", "list"), "survives the loss of any 2 disks or any 2 nodes")
 	harness.Eventually(t, time.Minute, "the gateway writes stripes", func() error {
-		if s.put(1); !strings.Contains(s.run(0, "pool", "list", "--json"), `"stripes"`) {
+		s.put(1)
+		if !strings.Contains(s.run(0, "pool", "list", "--json"), `"stripes"`) {
 			return fmt.Errorf("only replicas")
 		}
 		return nil

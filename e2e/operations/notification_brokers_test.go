@@ -102,7 +102,8 @@ func (l *flakyLink) serve(client net.Conn, to string) {
 }
 
 func (l *flakyLink) set(state int32) {
-	if l.state.Store(state); state == linkDown {
+	l.state.Store(state)
+	if state == linkDown {
 		l.open.Range(func(conn, _ any) bool { _ = conn.(net.Conn).Close(); return true })
 	}
 }
@@ -283,7 +284,8 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 		t.Helper()
 		harness.Eventually(t, time.Minute, "the test of "+target+" says "+want, func() error {
 			ran := first.Ask(t, "notify", "test", target)
-			if assert.NotContains(t, ran.Out+ran.Err, "t0ps3cret"); strings.Count(ran.Out, want) != 3 {
+			assert.NotContains(t, ran.Out+ran.Err, "t0ps3cret")
+			if strings.Count(ran.Out, want) != 3 {
 				return fmt.Errorf("%+v", ran)
 			}
 			return nil
@@ -385,7 +387,8 @@ func TestBrokersReceiveEveryEvent(t *testing.T) {
 	}
 	for {
 		m, ok, err := channel.Get("events", true)
-		if require.NoError(t, err); !ok {
+		require.NoError(t, err)
+		if !ok {
 			break
 		}
 		require.Equal(t, []any{amqp.Persistent, bucket}, []any{m.DeliveryMode, m.Headers["minio-bucket"]})

@@ -196,7 +196,8 @@ func massDelete(t *testing.T, n *harness.Node, objects int) (key, then string, t
 		go func() {
 			var err error
 			for i := 10 * client; i < objects && err == nil; i += 10 * clients {
-				if _, err = script.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: new("mass"), Key: new(fmt.Sprintf("%07d", i))}); i%1000 == 0 {
+				_, err = script.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: new("mass"), Key: new(fmt.Sprintf("%07d", i))})
+				if i%1000 == 0 {
 					err = errors.Join(err, harness.PutKey(t.Context(), root, "mass", fmt.Sprintf("%07d", i+1), []byte("later")))
 				}
 			}

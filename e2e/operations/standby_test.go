@@ -54,7 +54,8 @@ func startDRLoad(t *testing.T, sites ...*harness.Cluster) *drLoad {
 				}
 				version, err := write.send(t.Context(), clients[at])
 				l.mu.Lock()
-				if status, _ := harness.Status(err); err == nil {
+				status, _ := harness.Status(err)
+				if err == nil {
 					l.acked[version] = write
 					l.bySite[at]++
 				} else if status == http.StatusForbidden {
@@ -189,7 +190,8 @@ func TestStandbySitesFailOver(t *testing.T) {
 	listed := map[string]bool{}
 	for lines := json.NewDecoder(strings.NewReader(replicate(a, "rejoin", "photos", "--json"))); lines.More(); {
 		var w ops.LostWrite
-		if require.NoError(t, lines.Decode(&w)); w.Version != "" {
+		require.NoError(t, lines.Decode(&w))
+		if w.Version != "" {
 			require.Contains(t, missing, w.Version)
 			require.True(t, load.acked[w.Version].key == w.Key || load.unsure[w.Key], "nobody wrote %+v", w)
 			listed[w.Version] = true

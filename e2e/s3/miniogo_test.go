@@ -81,7 +81,8 @@ func TestMinioGo(t *testing.T) {
 		var keys []string
 		for o := range c.ListObjects(ctx, bucket, minio.ListObjectsOptions{Recursive: true, MaxKeys: 2, WithMetadata: true}) { // as `mc find` does
 			require.NoError(t, o.Err)
-			if keys = append(keys, o.Key); strings.HasPrefix(o.Key, "m/") {
+			keys = append(keys, o.Key)
+			if strings.HasPrefix(o.Key, "m/") {
 				require.Equal(t, "blue", o.UserMetadata["X-Amz-Meta-Color"])
 			}
 		}

@@ -166,7 +166,8 @@ func TestRequesterPays(t *testing.T) {
 		pays := append(r[2:len(r):len(r)], "x-amz-request-payer", "requester")
 		require.Equal(t, inproc.Denied, x.Send(x.URL, other, r[0], r[1], "", r[2:]...), r)
 		require.Equal(t, inproc.Denied, x.Send(x.URL, anonymous, r[0], r[1], "", pays...), r)
-		if _, why := x.Do(x.URL, other, r[0], r[1], "", r[2:]...); r[0] != "HEAD" {
+		_, why := x.Do(x.URL, other, r[0], r[1], "", r[2:]...)
+		if r[0] != "HEAD" {
 			require.Contains(t, string(why), "include x-amz-request-payer", r)
 		}
 		a, _ := x.Do(x.URL, other, r[0], r[1], "", pays...)

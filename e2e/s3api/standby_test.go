@@ -330,7 +330,8 @@ func TestStandbySurvivesLateRequestsAndInterruptedSwitches(t *testing.T) {
 		if fate == 0 {
 			return nil
 		}
-		if a := deliver(); fate > 1 {
+		a := deliver()
+		if fate > 1 {
 			return a
 		}
 		return nil

@@ -65,7 +65,8 @@ func simBadSector(t *testing.T, seed uint64) {
 
 	r, err := consensus.Inspect(disk, "/coordinator", integrity.Start)
 	require.NoError(t, err)
-	if away.restart(); r.Usable {
+	away.restart()
+	if r.Usable {
 		damaged.restart()
 	} else {
 		intact.restart()

@@ -106,7 +106,8 @@ func (w *wreck) read(ctx context.Context, bucket object.Bucket) (map[string]stri
 			return nil, err
 		}
 		body, err := io.ReadAll(r)
-		if _ = r.Close(); err != nil {
+		_ = r.Close()
+		if err != nil {
 			return nil, err
 		}
 		all[e.Key] = string(body)

@@ -80,7 +80,8 @@ func (s *sim) auditExport() {
 	for _, b := range s.buckets {
 		for key, serials := range b.everHad {
 			if r := s.home.read(http.MethodGet, b.name+"/"+key); r.ok() && !b.suspect(key) {
-				if b.checkBytes(key, r, 0); !slices.Contains(serials, r.serial()) {
+				b.checkBytes(key, r, 0)
+				if !slices.Contains(serials, r.serial()) {
 					b.failf("%s has #%d, which was never written to it", key, r.serial())
 				}
 			}
@@ -112,7 +113,8 @@ func (b *bucket) observe(st *site) (shown state, unreadable []versionOf) {
 		if !l.marker() {
 			v, readable = b.readVersion(st, l)
 		}
-		if shown[l.Key] = append(shown[l.Key], v); !readable {
+		shown[l.Key] = append(shown[l.Key], v)
+		if !readable {
 			unreadable = append(unreadable, versionOf{l.Key, v})
 		}
 	}
@@ -124,8 +126,11 @@ func (b *bucket) readVersion(st *site, l listed) (v version, readable bool) {
 	r := st.read(http.MethodGet, target)
 	if readable = r.ok(); readable {
 		b.checkBytes(target, r, 0)
-	} else if b.logf("audit", "GET %s: %s", target, r); r.failed() {
-		r = st.read(http.MethodHead, target)
+	} else {
+		b.logf("audit", "GET %s: %s", target, r)
+		if r.failed() {
+			r = st.read(http.MethodHead, target)
+		}
 	}
 	if !r.ok() || l.Size != b.contents[r.serial()].size {
 		b.failf("%s lists %s with %d bytes, but a read gets %s with #%d", st.name, target, l.Size, r, r.serial())
@@ -144,13 +149,15 @@ func (b *bucket) readVersion(st *site, l listed) (v version, readable bool) {
 
 // auditObjects checks that no acknowledged write is lost or revived, except as excused.
 func (b *bucket) auditObjects() {
-	if b.paused = false; b.paired {
+	b.paused = false
+	if b.paired {
 		b.findPrimary()
 	}
 	if b.modeInDoubt {
 		b.setVersioning(b.mode)
 	}
-	if b.settleRestore(); len(b.excused.suspects) > 0 {
+	b.settleRestore()
+	if len(b.excused.suspects) > 0 {
 		b.removeWhere(b.suspect)
 	}
 	shown, unreadable := b.observe(b.at)

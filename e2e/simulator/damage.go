@@ -82,7 +82,8 @@ func (b *badSector) inflict(rng *rand.Rand) (how string, err error) {
 	}
 	b.at, b.size = pick(rng, pick(rng, [][]int{used, used[:min(len(used), 3)]})), len(data) // often a header, or the first record
 	b.content = slices.Clone(data[b.at:min(len(data), b.at+sectorBytes)])
-	if how = "is zeroed"; rng.IntN(2) == 0 {
+	how = "is zeroed"
+	if rng.IntN(2) == 0 {
 		clear(b.content)
 	} else {
 		how = "has a flipped bit"

@@ -116,7 +116,8 @@ func (s *sim) loseUnsyncedWrites(*rand.Rand) {
 	time.Sleep(2 * fsyncInterval)
 	for _, b := range s.buckets {
 		first := len(b.contents) + 1
-		if b.burst(); s.plan.fsync == "interval" {
+		b.burst()
+		if s.plan.fsync == "interval" {
 			b.mayBeLost = map[int]bool{}
 			for serial := first; serial <= len(b.contents); serial++ {
 				b.mayBeLost[serial] = true

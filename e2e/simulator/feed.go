@@ -68,7 +68,8 @@ func (b *bucket) readFeed() error {
 // restartFeed begins to watch at the present.
 func (b *bucket) restartFeed() {
 	clear(b.changes)
-	if b.feed = (feedOf{}); b.watched {
+	b.feed = (feedOf{})
+	if b.watched {
 		b.eventually(time.Minute, b.readFeed)
 	}
 }

@@ -198,7 +198,8 @@ func (p *process) fatal(err error) {
 func (p *process) Write(lines []byte) (int, error) {
 	for line := range strings.Lines(string(lines)) {
 		_, text, _ := strings.Cut(line, "\t") // behind the time
-		if m := p.machine; !p.dead.Load() && !strings.Contains(text, "\trequest\t") && !strings.Contains(text, "compared the replicas of a restarted") {
+		m := p.machine
+		if !p.dead.Load() && !strings.Contains(text, "\trequest\t") && !strings.Contains(text, "compared the replicas of a restarted") {
 			m.logf(m.name, "%s", text)
 			m.countRecoveries(text)
 		}

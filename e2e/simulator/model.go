@@ -186,7 +186,8 @@ func (m *model) suppose(effects []effect) {
 }
 
 func (m *model) set(key string, c chain) {
-	if m.keys[key] = c; len(c) == 0 {
+	m.keys[key] = c
+	if len(c) == 0 {
 		delete(m.keys, key)
 	}
 	m.remember(key, c)

@@ -45,7 +45,8 @@ func (st *site) recover(untilLoss bool) {
 			st.logf("operator", "%s: %s", st.name, seen)
 		}
 		last = seen
-		if quiet++; seen != "healthy" {
+		quiet++
+		if seen != "healthy" {
 			quiet = 0
 		}
 		if err != nil {
@@ -63,7 +64,8 @@ func (st *site) recover(untilLoss bool) {
 			st.supplySpare()
 		}
 		for _, p := range a.Problems {
-			if st.count("problem: " + string(p.Code)); st.follow(a, p) {
+			st.count("problem: " + string(p.Code))
+			if st.follow(a, p) {
 				break // the other problems may have changed
 			}
 		}
@@ -349,7 +351,8 @@ func (st *site) recoverFromSurvivor() bool {
 	path := left[0].metadataDisk().path
 	st.must(left[0].offline(nil, "restore", "--from-coordinator", path, "--data", path, "--yes").failure(), "the recovery from one coordinator")
 	for _, m := range st.all() {
-		if m.wiped = false; m != left[0] {
+		m.wiped = false
+		if m != left[0] {
 			m.removeMetadata()
 		}
 	}

@@ -89,7 +89,8 @@ func newPlan(rng *rand.Rand, realTime bool) plan {
 	}
 	p.faults[clockJump] = rng.IntN(3) == 0 // it rules out some checks of the past
 	p.fsync = pick(rng, append(slices.Repeat([]string{"always"}, 8), "interval", "never"))
-	if p.faults[hungDisk] = realTime; realTime {
+	p.faults[hungDisk] = realTime
+	if realTime {
 		p.rounds = 1
 	}
 	return p

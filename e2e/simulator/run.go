@@ -224,7 +224,8 @@ func (s *sim) storm() {
 		clients.Go(func() { b.work(ctx) })
 	}
 	var shared *contest
-	if seed := s.rng.Uint64(); s.plan.has(contention) {
+	seed := s.rng.Uint64()
+	if s.plan.has(contention) {
 		clients.Go(func() { shared = s.contend(ctx, seed) })
 	}
 	choices := s.newRand()

@@ -96,7 +96,8 @@ func (st *site) send(q request) *response {
 		Code    string
 	}
 	if (!r.ok() || q.method != http.MethodGet) && xml.Unmarshal(r.body, &e) == nil {
-		if r.code = e.Code; r.ok() { // a slow copy or completion fails after its status
+		r.code = e.Code
+		if r.ok() { // a slow copy or completion fails after its status
 			r.status = http.StatusInternalServerError
 		}
 	}

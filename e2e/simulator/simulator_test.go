@@ -76,7 +76,8 @@ func TestSimulator(t *testing.T) {
 				}
 				r := runSeed(t, seed)
 				mu.Lock()
-				if runs++; r.Failure != "" {
+				runs++
+				if r.Failure != "" {
 					failed++
 				}
 				for name, n := range r.Counts {
@@ -221,7 +222,8 @@ func awaitResult(ended <-chan result, ticks *atomic.Int64) result {
 			return r
 		case <-time.After(time.Second):
 		}
-		if still++; ticks.Load() != last {
+		still++
+		if ticks.Load() != last {
 			last, still = ticks.Load(), 0
 		}
 		if still < 2 {

@@ -57,7 +57,8 @@ func (b *bucket) snapshot() {
 		m.keys[key] = c[:1] // a snapshot keeps only the current objects
 	}
 	_, err := call(b.at.gateway(), requestMax, ops.SnapshotAdd, &ops.SnapshotRequest{Bucket: b.name, Name: m.name})
-	if b.logf(b.name, "snapshot %s: %v", m.name, err); err == nil {
+	b.logf(b.name, "snapshot %s: %v", m.name, err)
+	if err == nil {
 		b.keep(m)
 	}
 }
@@ -212,7 +213,8 @@ func (b *bucket) settleRestore() {
 	b.eventually(5*time.Minute, func() error {
 		for _, j := range ask(b.at, ops.UndoJobs, &ops.RestoreJobsRequest{}).Jobs {
 			if j.Bucket == b.name && !slices.Contains(b.past.jobs, j.ID) {
-				if job = &j; j.EndedMs == 0 {
+				job = &j
+				if j.EndedMs == 0 {
 					return fmt.Errorf("the restore %+v does not end", j)
 				}
 			}

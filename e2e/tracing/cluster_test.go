@@ -128,7 +128,8 @@ func checkSharedWork(t *testing.T, b backend, c *s3.Client, bucket string) {
 		var wg sync.WaitGroup
 		for i := range 16 {
 			var options []func(*s3.Options)
-			if id, option := traced(); i%2 == 0 {
+			id, option := traced()
+			if i%2 == 0 {
 				ids, options = append(ids, id), append(options, option)
 			}
 			wg.Go(func() {

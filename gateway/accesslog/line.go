@@ -35,20 +35,23 @@ type Entry struct {
 // Append appends the line of the request. Whatever a client sends stays in its field.
 func (e *Entry) Append(b []byte) []byte {
 	field := func(s string) {
-		if b = append(b, ' '); s == "" {
+		b = append(b, ' ')
+		if s == "" {
 			b = append(b, '-')
 		} else {
 			b = appendText(b, s, false)
 		}
 	}
 	quoted := func(s string, spaces bool) {
-		if b = append(b, ' ', '"'); s == "" {
+		b = append(b, ' ', '"')
+		if s == "" {
 			b = append(b, '-')
 		}
 		b = append(appendText(b, s, spaces), '"')
 	}
 	number := func(n int64, known bool) {
-		if b = append(b, ' '); known {
+		b = append(b, ' ')
+		if known {
 			b = strconv.AppendInt(b, n, 10)
 		} else {
 			b = append(b, '-')

@@ -73,7 +73,8 @@ func appendRule(dst []byte, r *lifecycle.Rule) []byte {
 	}
 	for _, t := range r.Transitions {
 		dst = s3.AppendOpen(dst, "Transition")
-		if dst = appendAll(dst, "Date", t.Date); t.Date == "" {
+		dst = appendAll(dst, "Date", t.Date)
+		if t.Date == "" {
 			dst = s3.AppendElement(dst, "Days", strconv.Itoa(t.Days))
 		}
 		dst = s3.AppendElement(dst, "StorageClass", t.StorageClass)

@@ -46,7 +46,8 @@ var notificationCases = []struct{ rules, refusal string }{
 
 func TestNotificationRules(t *testing.T) {
 	for _, c := range notificationCases {
-		if _, err := notificationOf(c.rules); c.refusal == "" {
+		_, err := notificationOf(c.rules)
+		if c.refusal == "" {
 			require.NoError(t, err, c.rules)
 		} else {
 			require.ErrorContains(t, err, c.refusal, c.rules)

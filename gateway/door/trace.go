@@ -23,7 +23,8 @@ func (c *Call) startSpan() {
 		return
 	}
 	ctx, span, traceID := tracing.StartRequest(c.r.Context(), c.r.Header["Traceparent"])
-	if c.span, c.TraceID = span, traceID; span.Recording() {
+	c.span, c.TraceID = span, traceID
+	if span.Recording() {
 		c.r = c.r.WithContext(ctx)
 	}
 }

@@ -151,7 +151,8 @@ func TestTheWatchKeepsWhatItReads(t *testing.T) {
 		t.Run(fmt.Sprintf("early=%v", early), func(t *testing.T) {
 			watching := make(chan struct{})
 			client := watchedServer(t, func(w http.ResponseWriter, r *http.Request) {
-				if g := r.Context().Value(guardKey{}).(*guard); r.URL.Path == "/first" {
+				g := r.Context().Value(guardKey{}).(*guard)
+				if r.URL.Path == "/first" {
 					g.await(func(w *watch) bool { return w.state == watched })
 					close(watching)
 					if early {

@@ -58,7 +58,8 @@ func (d *Directory) Replace(users []User) {
 	x := &index{byKey: make(map[string]User, len(users)), byID: make(map[string]*Account, len(users)), email: make(map[string]*Account)}
 	for _, u := range users {
 		x.byKey[u.AccessKey] = u
-		if a := u.Account; x.byID[u.CanonicalID] == nil { // else it is another key of the account
+		a := u.Account
+		if x.byID[u.CanonicalID] == nil { // else it is another key of the account
 			x.byID[u.CanonicalID] = &a
 			if a.Email != "" {
 				x.email[strings.ToLower(a.Email)] = &a

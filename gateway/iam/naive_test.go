@@ -219,7 +219,8 @@ func (w *world) decide(t *testing.T, action, key string) Decision {
 		who = &Account{CanonicalID: w.account, AccountID: w.account, Stored: NewStored(rights)}
 	}
 	rules := w.rules
-	if rules.ACL = w.acl; w.policy != nil {
+	rules.ACL = w.acl
+	if w.policy != nil {
 		rules.Policy = parse(w.policy, policy.Parse)
 	}
 	return Decide(&Request{Who: who, Action: Action(action), Key: key, ACL: w.objects, Owner: w.writer, Bucket: &Bucket{Name: "b", Owner: first, Rules: &rules}})

@@ -152,7 +152,8 @@ var accountVerbs = []Verb{
 		for _, key := range masters {
 			d.Delete(key.Id)
 		}
-		if d.more = more; more {
+		d.more = more
+		if more {
 			return nil, nil
 		}
 		for _, key := range row.AccessKeys {

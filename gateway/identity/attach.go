@@ -98,7 +98,8 @@ func (d *Draft) attach(k kind, who, p *metapb.IdentityRow, id string) error {
 // mayGive judges the verb again, by the policy that it is about: conditions may ask for that, and
 // it is found once the caller may do the verb at all.
 func (d *Draft) mayGive(who, p *metapb.IdentityRow, id string) error {
-	if d.given = []string{id}; p != nil {
+	d.given = []string{id}
+	if p != nil {
 		d.given[0] = d.ARN("policy", p.Path, p.Name)
 	}
 	return d.mayOn(who, d.arnOf(who))

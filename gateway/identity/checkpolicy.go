@@ -243,11 +243,13 @@ func (d *Draft) tryDraft(p *policy.Policy, kind, principal string, c *Check) (Ch
 		v := p.Decide(q)
 		allowed := v.Effect == policy.Allow && (federated && v.Named == policy.Itself || !federated && who != iam.Anonymous)
 		res = c.result(iam.Decision{Allowed: allowed, Denied: v.Effect == policy.Deny, By: iam.ByIdentity, Policy: draftName, Sid: v.Sid})
-		if index, at := p.Deciding(q); allowed || v.Effect == policy.Deny {
+		index, at := p.Deciding(q)
+		if allowed || v.Effect == policy.Deny {
 			res.locate(p, index, at)
 		}
 	} else {
-		if r.Bucket = standIn(r.Name, owner); kind == bucketPolicy {
+		r.Bucket = standIn(r.Name, owner)
+		if kind == bucketPolicy {
 			r.Bucket.Rules = &iam.Rules{Policy: p}
 		} else {
 			r.Bucket.Owner, who.Rights().Policies = who.CanonicalID, []iam.Held{{Name: draftName, Policy: p}}

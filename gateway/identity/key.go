@@ -90,7 +90,8 @@ var keyVerbs = []Verb{
 		if err != nil {
 			return nil, err
 		}
-		if key.Policy, key.Description = q.PolicyDocument, q.Description; q.DurationSeconds > 0 {
+		key.Policy, key.Description = q.PolicyDocument, q.Description
+		if q.DurationSeconds > 0 {
 			key.ExpiresMs = now() + int64(q.DurationSeconds)*1000
 		}
 		a := keyOf(user.Name, key)

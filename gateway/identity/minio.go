@@ -64,7 +64,8 @@ func (d *Draft) everyone(number uint32) (all []*metapb.IdentityRow, err error) {
 		if rows, more, err = d.Page(number, after, pageMax); err != nil {
 			return nil, err
 		}
-		if all = append(all, rows...); len(rows) > 0 {
+		all = append(all, rows...)
+		if len(rows) > 0 {
 			after = rows[len(rows)-1].Name
 		}
 	}

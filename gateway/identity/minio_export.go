@@ -53,7 +53,8 @@ func (d *Draft) exported() (*minioadmin.Identities, error) {
 			p.Name += "_"
 		}
 		text := minioText(p)
-		if all.Policies[p.Name] = json.RawMessage(text); text == callers.DefaultVersion(p).GetDocument() {
+		all.Policies[p.Name] = json.RawMessage(text)
+		if text == callers.DefaultVersion(p).GetDocument() {
 			all.Own.Written = append(all.Own.Written, p.Name)
 		}
 	}

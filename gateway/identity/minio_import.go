@@ -142,7 +142,8 @@ func (i *importer) change(kind, name string, f func(d *Draft) (Taken, error)) er
 	if e := (*Error)(nil); errors.As(err, &e) && e.Code != AccessDenied {
 		t, err = Taken{Why: e.Message}, nil
 	}
-	if t.Kind, t.Name = kind, name; err == nil {
+	t.Kind, t.Name = kind, name
+	if err == nil {
 		i.lost[kind+" "+name] = t.Why
 		i.taken = append(i.taken, t)
 	}
@@ -229,7 +230,8 @@ func (i *importer) takePolicy(d *Draft, name, as, text string, written bool) (t 
 		if sameText(stored, here) || !written && original != stored && sameText(original, text) {
 			return t, nil
 		}
-		if t.Updated = true; !i.owns(row) || row.Name != as {
+		t.Updated = true
+		if !i.owns(row) || row.Name != as {
 			err = other(KindPolicy, row.Name, "another text")
 		}
 	}
@@ -284,7 +286,8 @@ func inOrder(v any) string {
 	}
 	if l, ok := v.([]any); ok {
 		texts := each(l, inOrder)
-		if slices.Sort(texts); len(texts) == 1 {
+		slices.Sort(texts)
+		if len(texts) == 1 {
 			return texts[0]
 		}
 		v = texts

@@ -186,7 +186,8 @@ func (i *importer) removeKey(d *Draft, id string) (Taken, error) {
 	owners, err := d.ByID(keys[0].Owner)
 	for _, owner := range owners {
 		owned := i.owns(owner)
-		if owner.AccessKeys = without(owner.AccessKeys, id); owned {
+		owner.AccessKeys = without(owner.AccessKeys, id)
+		if owned {
 			owner.Imported = i.stampOf(owner)
 		}
 		d.Put(owner)

@@ -165,7 +165,8 @@ func (i *importer) followGroups(d *Draft, _ kind, row *metapb.IdentityRow, want 
 		if err == nil {
 			err = d.join(group, row)
 		}
-		if differed = true; err != nil {
+		differed = true
+		if err != nil {
 			return true, err
 		}
 	}
@@ -298,7 +299,8 @@ func (i *importer) takeKey(d *Draft, id string, from minioadmin.ServiceAccount, 
 		return t, err
 	}
 	owned := i.owns(owner)
-	if err = i.putKey(d, owner, key, want, from.SecretKey); owned {
+	err = i.putKey(d, owner, key, want, from.SecretKey)
+	if owned {
 		owner.Imported = i.stampOf(owner)
 	}
 	return t, err

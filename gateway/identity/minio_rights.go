@@ -78,7 +78,8 @@ func (t translation) of(text string) (string, error) {
 			add(name, t.actions(stringsOf(statement[name])))
 		}
 		for _, name := range []string{"Resource", "NotResource"} {
-			if buckets, _ := t.buckets(statement, name); aboutBuckets(statement) {
+			buckets, _ := t.buckets(statement, name)
+			if aboutBuckets(statement) {
 				add(name, buckets)
 			}
 		}

@@ -98,7 +98,8 @@ func adminActions(verb iam.Action) (all []iam.Action) {
 			all = append(all, o.admin)
 		}
 	}
-	if _, name, _ := strings.Cut(string(verb), ":"); all == nil {
+	_, name, _ := strings.Cut(string(verb), ":")
+	if all == nil {
 		all = append(all, iam.Action("admin:"+name))
 	}
 	return all

@@ -51,7 +51,8 @@ func (d *Draft) list(number uint32, q *Paging) (found []*metapb.IdentityRow, p P
 			return nil, p, readErr
 		}
 		for _, row := range rows {
-			if after = row.Name; !strings.HasPrefix(row.Path, q.PathPrefix) {
+			after = row.Name
+			if !strings.HasPrefix(row.Path, q.PathPrefix) {
 				continue
 			}
 			if len(found) == n {

@@ -178,7 +178,8 @@ func (d *Draft) checkOwnS3Action(c *Check, r iam.Request, b *iam.Bucket) iam.Dec
 		return decision
 	}
 	decision.Sid = ""
-	if r.Bucket = bare; decision.Denied && !iam.Decide(&r).Allowed { // as if there were no such bucket
+	r.Bucket = bare
+	if decision.Denied && !iam.Decide(&r).Allowed { // as if there were no such bucket
 		return iam.Decision{}
 	}
 	return decision

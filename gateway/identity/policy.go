@@ -192,7 +192,8 @@ var policyVerbs = []Verb{
 			return nil, err
 		}
 		v := &metapb.PolicyVersion{Number: row.Versions[len(row.Versions)-1].Number + 1, Document: q.PolicyDocument, CreatedMs: now()}
-		if row.Versions = append(row.Versions, v); q.SetAsDefault {
+		row.Versions = append(row.Versions, v)
+		if q.SetAsDefault {
 			row.DefaultVersion = v.Number
 		}
 		d.Put(row)

@@ -214,7 +214,8 @@ func (d *Draft) mayAssume(role *metapb.IdentityRow, q *assumeRequest) (err error
 		if err != nil && !own.Denied {
 			own = iam.Decision{}
 		}
-		if own.Allowed = err == nil; d.ask.Heard != nil {
+		own.Allowed = err == nil
+		if d.ask.Heard != nil {
 			d.ask.Heard(iam.Action(d.action), q.RoleArn, own)
 		}
 	}()

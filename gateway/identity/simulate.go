@@ -140,9 +140,12 @@ func (d *Draft) simulate(who *iam.Account, action, arn string, has facts.Simulat
 			if !foreign {
 				decision = iam.DecideIdentity(&r)
 			}
-		} else if decision = iam.Decide(&r); foreign { // the text of another account's policy stays private
-			decision.Sid, has.Missing, r.Bucket = "", nil, &iam.Bucket{Name: b.Name, Owner: b.Owner}
-			iam.Decide(&r) // finds the keys that the caller's own policies miss
+		} else {
+			decision = iam.Decide(&r)
+			if foreign { // the text of another account's policy stays private
+				decision.Sid, has.Missing, r.Bucket = "", nil, &iam.Bucket{Name: b.Name, Owner: b.Owner}
+				iam.Decide(&r) // finds the keys that the caller's own policies miss
+			}
 		}
 	} else {
 		decision = simulatedRule(r.Action).decide(r)

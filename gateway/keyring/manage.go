@@ -159,7 +159,8 @@ func (r *Ring) Unlock(ctx context.Context, by string) (keys int, err error) {
 		if ours != nil {
 			continue
 		}
-		if shut++; plain == nil {
+		shut++
+		if plain == nil {
 			continue
 		}
 		if err := r.wrapped(row, plain, r.slots); err != nil {

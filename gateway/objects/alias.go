@@ -66,7 +66,8 @@ func (a *Ask) mayReadPast(row *metapb.BucketRow, r iam.Request) error {
 	}
 	r.Action = iam.ReadPast
 	if d := iam.DecideIdentity(&r); !d.Allowed || a.Who.CanonicalID != row.Owner {
-		if past := *a; a.Heard != nil {
+		past := *a
+		if a.Heard != nil {
 			past.Action, d.Allowed = r.Action, false
 			a.Heard(past, d)
 		}

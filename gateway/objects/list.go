@@ -64,7 +64,8 @@ func (o *Objects) List(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery)
 		if read.on(b) != nil {
 			e.Row.Attributes = &metapb.Attributes{StorageClass: e.Row.GetAttributes().GetStorageClass()}
 		}
-		if read.Action = iam.GetObjectTagging; len(e.Row.Tags) > 0 && read.on(b) != nil {
+		read.Action = iam.GetObjectTagging
+		if len(e.Row.Tags) > 0 && read.on(b) != nil {
 			e.hiddenTags, e.Row.Tags = new(e.Row.Tags), nil
 		}
 	}

@@ -116,7 +116,8 @@ func (b ruled) look(l *looked, key object.Key, version string) error {
 		if err != nil {
 			return err
 		}
-		if row = obj.Row; b.sources != nil && version == "" {
+		row = obj.Row
+		if b.sources != nil && version == "" {
 			b.sources[key] = row
 		}
 	}

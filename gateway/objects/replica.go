@@ -75,7 +75,8 @@ func (o *Objects) sealReplica(ctx context.Context, r *ReplicaRequest) (*sealing,
 	switch want.Kind {
 	case 0, object.SealedByStore:
 	case object.SealedByMaster:
-		if want.Context, want.BucketKey = r.Seal.Context, r.Seal.BucketKey; r.KMSKey != "" {
+		want.Context, want.BucketKey = r.Seal.Context, r.Seal.BucketKey
+		if r.KMSKey != "" {
 			want.Master = "alias/" + r.KMSKey // of the bucket's account, also if the name looks like an ARN
 			s, err := o.seal(ctx, r.asService(), r.bucket.GetOwner(), o.withDefault(want, r.bucket))
 			if r.SameKey != nil {

@@ -31,7 +31,8 @@ func (o *Objects) AllowWatch(ctx context.Context, ask Ask, row *metapb.BucketRow
 	if _, err := grant(b, ask); err != nil {
 		return nil, err
 	}
-	if ask.Heard = nil; ask.Terms != nil { // the further questions are not what the request is logged for
+	ask.Heard = nil
+	if ask.Terms != nil { // the further questions are not what the request is logged for
 		ask.Terms = &Terms{Pays: ask.Terms.Pays}
 	}
 	versions := ask.may(iam.ListBucketVersions, "", b) == nil

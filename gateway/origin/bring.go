@@ -62,7 +62,8 @@ func (s *Store) copy(ctx context.Context, bucket, key string) (outcome, error) {
 		return arrived, err
 	}
 	c := &copying{s: s, key: key}
-	if c.header, err = s.look(ctx, q, a); a.GetRow() == nil {
+	c.header, err = s.look(ctx, q, a)
+	if a.GetRow() == nil {
 		return missing, err
 	}
 	c.row, c.brought = a.Row, &metapb.Brought{Origin: a.Bucket.Origin, ModifiedMs: a.Row.ModifiedMs}
@@ -203,7 +204,8 @@ func (c *copying) sizes(ctx context.Context) ([]uint64, error) {
 			if err != nil {
 				return nil, err
 			}
-			if n = d.part.GetSize(); d.part == nil { // a store that does not tell: the ETag will be another
+			n = d.part.GetSize()
+			if d.part == nil { // a store that does not tell: the ETag will be another
 				return evenly(c.row.Size, len(sizes)), nil
 			}
 		}

@@ -246,7 +246,8 @@ func (s *Store) Buckets(ctx context.Context) ([]Named, error) {
 		}
 		page := a.GetListBuckets().GetBuckets()
 		for _, b := range page {
-			if q.After = b.Name; b.Origin == 0 {
+			q.After = b.Name
+			if b.Origin == 0 {
 				continue
 			}
 			d, _, err := s.document(ctx, b.Name)

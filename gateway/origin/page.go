@@ -73,7 +73,8 @@ func (s *source) list(ctx context.Context, prefix, delimiter, after string) (pag
 			if f.Key <= last[f.prefix] {
 				return nil, false, outOfOrder(f.Key, last[f.prefix])
 			}
-			if last[f.prefix] = f.Key; f.Key > after {
+			last[f.prefix] = f.Key
+			if f.Key > after {
 				page = append(page, f)
 			}
 		}

@@ -166,7 +166,8 @@ func (s *Store) look(ctx context.Context, q *metapb.GetObjectQuery, a *metapb.Ge
 	if d.row == nil {
 		return nil, err
 	}
-	if a.Row, d.row.Owner = d.row, a.Bucket.Owner; d.part != nil {
+	a.Row, d.row.Owner = d.row, a.Bucket.Owner
+	if d.part != nil {
 		a.Parts = []*metapb.PartRow{d.part}
 	}
 	return d.header, nil

@@ -71,7 +71,8 @@ func (s *Store) prepare(ctx context.Context, cmd *metapb.Command) error {
 			n.write(op.PutObject.Bucket, op.PutObject.Key, op.PutObject.Conditions)
 		}
 	case *metapb.Command_CompleteUpload:
-		if up := op.CompleteUpload.Upload; op.CompleteUpload.Brought == nil {
+		up := op.CompleteUpload.Upload
+		if op.CompleteUpload.Brought == nil {
 			if err := s.free(ctx, up.GetBucket(), up.GetKey(), op.CompleteUpload.Conditions); err != nil {
 				return err
 			}

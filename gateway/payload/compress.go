@@ -96,7 +96,8 @@ func (z *framer) readFrame() ([]byte, error) {
 		buf = buf[:min(int64(len(buf)), in.size-int64(in.got))]
 	}
 	n, err := in.read(z.ctx, buf, func(n int64) {
-		if z.got.Add(n); z.progress != nil {
+		z.got.Add(n)
+		if z.progress != nil {
 			z.progress.Add(n)
 		}
 	})

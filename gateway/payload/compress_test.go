@@ -108,7 +108,8 @@ type numbered struct{ off int }
 
 func (r *numbered) Read(p []byte) (int, error) {
 	p = p[:min(len(p), frameLen-r.off%frameLen)]
-	if clear(p); r.off%frameLen == 0 {
+	clear(p)
+	if r.off%frameLen == 0 {
 		p[0] = byte(r.off / frameLen)
 	}
 	r.off += len(p)

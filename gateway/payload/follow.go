@@ -139,7 +139,8 @@ func (w *Write) reread(ctx context.Context, id object.BlobID, size int, from []u
 		buf := make([]byte, size) // a volume that hangs keeps it
 		ctx, cancel := context.WithTimeout(ctx, w.s.opt.VolumeTimeout)
 		_, err = await(ctx, func() error { return w.s.readFrom(ctx, number, piece{id: id, n: size}, buf) })
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return buf, nil
 		}
 	}

@@ -77,7 +77,8 @@ func (l *limited) Value(key any) any {
 func (l *limited) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ended = true; l.cancel != nil {
+	l.ended = true
+	if l.cancel != nil {
 		l.cancel()
 	}
 }

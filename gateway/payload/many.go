@@ -61,7 +61,8 @@ func (s *Store) Stored(row *metapb.InlineRow) (*Write, error) {
 	if len(w.inline) == 0 || crc32c.Checksum(w.inline) != row.Crc {
 		return nil, errs.E("payload.Stored", errs.Corrupt, "the inline bytes are damaged")
 	}
-	if w.size = uint64(len(w.inline)); w.sealed != nil {
+	w.size = uint64(len(w.inline))
+	if w.sealed != nil {
 		w.size = object.SealableLen(w.size)
 	}
 	return w, nil

@@ -55,12 +55,14 @@ func TestWriteMany(t *testing.T) { // P1, P3
 		t.Run(name, func(t *testing.T) {
 			cl := newCluster(c.volumes, c.replicas, 10, 64<<10)
 			cl.everyone(func(n uint32, v *fakeVolume) {
-				if v.unsynced, cl.volumes[n] = c.unsynced, (&fakeManyVolume{fakeVolume: v}); int(n) <= len(c.hooks) {
+				v.unsynced, cl.volumes[n] = c.unsynced, (&fakeManyVolume{fakeVolume: v})
+				if int(n) <= len(c.hooks) {
 					v.prepare = c.hooks[n-1]
 				}
 			})
 			s := NewStore(cl, Options{})
-			if s.stragglers = time.Minute; name == "a replica hangs" {
+			s.stragglers = time.Minute
+			if name == "a replica hangs" {
 				s.stragglers = time.Millisecond
 			}
 			writes := make([]*Write, 200)

@@ -121,7 +121,8 @@ func (b *blobs) piece(off, n uint64, limit int) (piece, error) {
 	out := piece{id: id, off: int64(within), blobLen: int(blob)}
 	n = min(n, blob-within)
 	if b.cipher == nil {
-		if n = min(n, uint64(limit)); limit >= blockBytes {
+		n = min(n, uint64(limit))
+		if limit >= blockBytes {
 			n = min(n, uint64(limit)-within%uint64(limit))
 		}
 		out.n, out.wanted = int(n), int(n)

@@ -121,7 +121,8 @@ func (r *stripeRead) direct(ctx context.Context, segments []segment, c *chunk, a
 			old := c.buf
 			c = c.replace()
 			for _, g := range segments {
-				if slot := &r.slots[g.slot]; g.fetched {
+				slot := &r.slots[g.slot]
+				if g.fetched {
 					copy(c.buf[g.at:][:g.n], old[g.at:])
 				} else if slot.err == nil && !slot.avoided {
 					r.avoid(slot)
@@ -135,7 +136,8 @@ func (r *stripeRead) direct(ctx context.Context, segments []segment, c *chunk, a
 
 // avoid notes that a piece is slow.
 func (r *stripeRead) avoid(slot *slotState) {
-	if slot.avoided = true; len(slot.volumes) > 0 {
+	slot.avoided = true
+	if len(slot.volumes) > 0 {
 		r.s.suspect(slot.volumes[0])
 	}
 }

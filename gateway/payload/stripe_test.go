@@ -67,7 +67,8 @@ func noise(n int) []byte {
 // put writes a body, and holds the result to what the coordinator demands (I7, I23).
 func put(t testing.TB, s *Store, b []byte, opt WriteOptions) (*Write, *metapb.Run) {
 	t.Helper()
-	if opt.Digests = md5Only; opt.Size == 0 {
+	opt.Digests = md5Only
+	if opt.Size == 0 {
 		opt.Size = int64(len(b))
 	}
 	w, err := s.Write(context.Background(), &dribble{b, 100_000}, opt)
@@ -208,7 +209,8 @@ func everySubset(t *testing.T, all bool) {
 			t.Run(fmt.Sprint(code, " ", name), func(t *testing.T) {
 				t.Parallel()
 				c, b := codedCluster(code, code.Pieces(), 4<<20), text(stripe.BlobMin(code)+10_001)
-				if opt.Code = code; opt.Compress {
+				opt.Code = code
+				if opt.Compress {
 					b = text(2 * len(b))
 				}
 				_, run := put(t, codedStore(t, c, Options{}), b, opt)
@@ -430,7 +432,8 @@ func (v *hungVolume) hang(data [][]byte) error {
 	v.calls.RLock()
 	defer v.calls.RUnlock()
 	before := bytes.Join(data, nil)
-	if <-v.release; !bytes.Equal(before, bytes.Join(data, nil)) {
+	<-v.release
+	if !bytes.Equal(before, bytes.Join(data, nil)) {
 		v.changed.Store(true)
 	}
 	return io.ErrClosedPipe

@@ -193,7 +193,8 @@ func (a *attempt) judgeLate(took time.Duration, hung bool) error {
 			continue
 		}
 		v := p.pending[0]
-		if s.suspect(v); hung {
+		s.suspect(v)
+		if hung {
 			s.stalled.add(v, stalledFor)
 		}
 		late, hopeless = append(late, p), hopeless || s.away(v) || s.stalled.has(v)

@@ -80,7 +80,8 @@ func (c *call) streamChanges(s *watch.Stream, follow bool) {
 		default:
 			changes, err := s.Next(ping)
 			if err != nil {
-				if e := errorOf(err); c.ctx().Err() == nil {
+				e := errorOf(err)
+				if c.ctx().Err() == nil {
 					c.Cause, c.Code = err, e.Code
 					send(changestream.Append(nil, "", changestream.EventError, changestream.Failure{Status: e.status, Code: e.Code, Message: e.Message}))
 				}
@@ -94,7 +95,8 @@ func (c *call) streamChanges(s *watch.Stream, follow bool) {
 		if len(text) == 0 {
 			continue
 		}
-		if ping = time.Now().Add(changestream.PingEvery); !send(text) {
+		ping = time.Now().Add(changestream.PingEvery)
+		if !send(text) {
 			return
 		}
 	}

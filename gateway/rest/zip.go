@@ -142,7 +142,8 @@ func (a *archive) addPrefixes(prefixes []string) error {
 				return refusal(err, iam.ListBucket, a.bucket, prefix)
 			}
 			for _, e := range page.Entries {
-				if query.After = e.Key; a.named[e.Key] {
+				query.After = e.Key
+				if a.named[e.Key] {
 					continue
 				}
 				if err := cmp.Or(a.check(page.Bucket, e), a.add(e.Key, e.Row.GetSize())); err != nil {

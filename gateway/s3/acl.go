@@ -62,7 +62,8 @@ func HasACL(h http.Header, owner string) (given, ownersAll bool) {
 	var a iam.ACL
 	for _, g := range grantHeaders {
 		for _, v := range headerValues(h, g.name) {
-			if given = given || v != ""; appendGrants(&a, g.name, v, g.permission, owner, nil) != nil {
+			given = given || v != ""
+			if appendGrants(&a, g.name, v, g.permission, owner, nil) != nil {
 				return true, false
 			}
 		}

@@ -67,7 +67,8 @@ func ParseTarget(requestURI, host string, domains []string) (Target, error) {
 		t.VirtualHost, t.Bucket, t.Key = true, bucket, path
 	} else {
 		t.Bucket, t.Key, _ = strings.Cut(path, "/")
-		if name, local := strings.CutSuffix(host, ".localhost"); slices.Contains(domains, host) {
+		name, local := strings.CutSuffix(host, ".localhost")
+		if slices.Contains(domains, host) {
 			// the server's own
 		} else if local {
 			t.LocalName = name

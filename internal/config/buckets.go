@@ -53,7 +53,8 @@ func defaultBuckets(c *Config, s string) error {
 		if err != nil {
 			return err
 		}
-		if names = append(names, b.Name); b != (Bucket{Name: b.Name}) {
+		names = append(names, b.Name)
+		if b != (Bucket{Name: b.Name}) {
 			special = append(special, b)
 		}
 	}

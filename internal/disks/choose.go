@@ -32,7 +32,8 @@ func (s *Set) inspectCopies(disks []*Disk, mode integrity.Mode, through func(vfs
 	for i, d := range disks {
 		wg.Go(func() {
 			all[i].disk = d
-			if all[i].Report, failures[i] = s.opt.Inspect(through(d.FS), d.name(MetadataDir), mode); d.FS.Err() != nil {
+			all[i].Report, failures[i] = s.opt.Inspect(through(d.FS), d.name(MetadataDir), mode)
+			if d.FS.Err() != nil {
 				all[i].Report, failures[i] = nil, nil
 			}
 		})
@@ -128,7 +129,8 @@ func (s *Set) refusal(all []inspected, synced uint64) error {
 		}
 	}
 	for _, c := range all {
-		if findings = append(findings, c.findings()...); !c.Damaged() {
+		findings = append(findings, c.findings()...)
+		if !c.Damaged() {
 			cause := fmt.Errorf("it ends at entry %d of the Raft log, but entries up to %d were synced", c.LogIndex, synced)
 			if c.LogIndex >= synced {
 				cause = errPutBack

@@ -191,7 +191,8 @@ func (s *Set) equalize(all []inspected) ([]*Disk, error) {
 func (s *Set) replaceCopy(old, source inspected) error {
 	d := old.disk
 	c := newCopier(source.disk.tree(MetadataDir), d.tree(nextDir))
-	if c.former = d.tree(MetadataDir); old.Damaged() {
+	c.former = d.tree(MetadataDir)
+	if old.Damaged() {
 		c.reusable = old.Intact
 	}
 	if old.ID != source.ID {

@@ -241,7 +241,8 @@ func (c *copier) file(ctx context.Context, name string, info vfs.FileInfo) error
 			return err
 		}
 	}
-	if c.copied[name] = true; id.base != "" {
+	c.copied[name] = true
+	if id.base != "" {
 		c.inodes[id] = name
 	}
 	return nil

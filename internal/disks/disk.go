@@ -237,7 +237,8 @@ func (d *Disk) write(r *Record, reserve uint64) error {
 	if err != nil {
 		return err
 	}
-	if d.label = next; r != nil {
+	d.label = next
+	if r != nil {
 		d.synced.Store(&r.Generation)
 	}
 	return nil

@@ -64,7 +64,8 @@ func (s *Set) distribute(name string) (content []byte, problem error) {
 			}
 			continue
 		}
-		if votes[string(b)]++; s.Record().entry(d.ID).Sound {
+		votes[string(b)]++
+		if s.Record().entry(d.ID).Sound {
 			votes[string(b)] += DisksMax
 		}
 		if votes[string(b)] > most {

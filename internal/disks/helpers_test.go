@@ -202,7 +202,8 @@ func checkJournalIn(fs vfs.FS, root string, acked int64) error {
 func inspectJournal(fs vfs.FS, dir string, _ integrity.Mode) (*integrity.Report, error) {
 	r := &integrity.Report{ID: "node", Intact: map[string]bool{}}
 	note := func(name string, intact bool) {
-		if r.Intact[name] = intact; !intact {
+		r.Intact[name] = intact
+		if !intact {
 			delete(r.Intact, name)
 			r.Damage = append(r.Damage, integrity.Damage{File: name, Cause: errors.New("wrong bytes")})
 		}
@@ -216,10 +217,12 @@ func inspectJournal(fs vfs.FS, dir string, _ integrity.Mode) (*integrity.Report,
 		if string(log[i*entryBytes:][:entryBytes]) != string(entry(i)) {
 			continue
 		}
-		if r.LogIndex, r.Synced = uint64(i+1), uint64(i); whole == uint64(i) {
+		r.LogIndex, r.Synced = uint64(i+1), uint64(i)
+		if whole == uint64(i) {
 			whole++
 		}
-		if name := strings.TrimPrefix(tableName(i), MetadataDir+"/"); i%tableEvery == 0 {
+		name := strings.TrimPrefix(tableName(i), MetadataDir+"/")
+		if i%tableEvery == 0 {
 			b, err := vfs.ReadFile(fs, dir+"/"+name, entryBytes)
 			note(name, err == nil && string(b) == string(entry(i)))
 		}

@@ -76,7 +76,8 @@ func (m *Mirror) setCopies(copies []*replica) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.broken = err; err == nil {
+	m.broken = err
+	if err == nil {
 		m.copies = copies
 	}
 	return err
@@ -294,7 +295,8 @@ func (m *Mirror) rename(from, to string) {
 	defer m.mu.Unlock()
 	for f := range m.files {
 		if rest, ok := strings.CutPrefix(f.name, from); ok && (rest == "" || rest[0] == '/') {
-			if f.name = ""; to != "" {
+			f.name = ""
+			if to != "" {
 				f.name = path.Clean(to) + rest
 			}
 		}

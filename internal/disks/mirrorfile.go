@@ -226,7 +226,8 @@ func (m *Mirror) readWithinLag(file vfs.File, b []byte, off int64) (n int, finis
 
 func (f *mirrorFile) Read(p []byte) (int, error) {
 	n, err := f.ReadAt(p, f.pos)
-	if f.pos += int64(n); n > 0 && err == io.EOF {
+	f.pos += int64(n)
+	if n > 0 && err == io.EOF {
 		err = nil
 	}
 	return n, err

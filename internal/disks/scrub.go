@@ -67,7 +67,8 @@ func (s *Set) repairRunning(m *Mirror, all []inspected, through func(vfs.FS) vfs
 			} else if i := slices.IndexFunc(all, func(o inspected) bool { return o.Intact[d.File] }); i >= 0 {
 				err = m.repairFile(d.File, all[i].disk, c.disk)
 			}
-			if changed = changed || err == nil; err != nil {
+			changed = changed || err == nil
+			if err != nil {
 				failed = errs.E("", errs.Corrupt, "%s is damaged: %s", d.File, errs.Plain(d.Cause))
 			}
 		}

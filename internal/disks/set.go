@@ -198,7 +198,8 @@ func (s *Set) commitTo(all bool, change func(*Record)) error {
 func (s *Set) begin() error {
 	s.committing.Lock()
 	write := s.postponed
-	if s.postponed = nil; write != nil {
+	s.postponed = nil
+	if write != nil {
 		s.broken = write()
 	}
 	err := s.broken
@@ -216,7 +217,8 @@ func (s *Set) update(id string, change func(*Entry)) error {
 		return nil
 	}
 	next := *e
-	if change(&next); next == *e {
+	change(&next)
+	if next == *e {
 		return nil
 	}
 	return s.commit(func(r *Record) {

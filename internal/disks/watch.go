@@ -106,7 +106,8 @@ func (s *Set) retire(d *Disk) {
 	delete(s.open, d.ID)
 	st := s.stateOf(d.ID)
 	st.failures++
-	if st.cause = cause; cause != errUnmounted {
+	st.cause = cause
+	if cause != errUnmounted {
 		st.recent = append(slices.DeleteFunc(st.recent, func(t time.Time) bool { return now.Sub(t) > 24*time.Hour }), now)
 		st.retryAt = now.Add(pace.Backoff{First: 2 * s.opt.Timeout, Max: retryMax}.After(len(st.recent)))
 	}

@@ -74,7 +74,8 @@ func (f Set) Record(ctx context.Context, s Store, passed func(name string) bool)
 	texts, beats := map[string]string{}, map[string]uint64{}
 	for _, w := range a.GetWorkers().GetWorkers() {
 		if len(w.BucketId) == 0 && strings.HasPrefix(w.Name, Prefix) {
-			if beats[w.Name] = w.Beat; w.Error != "" && passed(w.Name) {
+			beats[w.Name] = w.Beat
+			if w.Error != "" && passed(w.Name) {
 				texts[w.Name] = ""
 			}
 		}

@@ -14,7 +14,8 @@ import (
 func Crowded(l *metapb.Layout, takes func(*metapb.VolumeRow) bool) (n int) {
 	rows, zones, nodes := map[uint32]*metapb.VolumeRow{}, map[domain]int{}, map[domain]int{}
 	for _, v := range l.GetVolumes() {
-		if rows[v.Number] = v; takes(v) {
+		rows[v.Number] = v
+		if takes(v) {
 			zones[zoneOf(v)]++
 			nodes[nodeOf(v)]++
 		}

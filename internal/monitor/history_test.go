@@ -77,7 +77,8 @@ func TestAWeekOfTheBusiestSamplesFitsTheFile(t *testing.T) {
 	}
 	for i := range h.fine.most + 5 {
 		end += fineStep
-		if busy.end = end; i < h.fine.most-500 {
+		busy.end = end
+		if i < h.fine.most-500 {
 			h.add(busy)
 		} else {
 			h.record(busy)

@@ -75,7 +75,8 @@ func OpenJobs(node string, fs vfs.FS, path string, log *zap.Logger) *Jobs {
 	ended := make(chan struct{})
 	close(ended)
 	for _, r := range records {
-		if r.Node = node; r.State == ops.JobRunning {
+		r.Node = node
+		if r.State == ops.JobRunning {
 			r.State, r.Error = ops.JobInterrupted, "the node stopped before the job had finished"
 		}
 		j.jobs = append(j.jobs, &job{JobInfo: r, cancel: func(error) {}, done: ended})
@@ -126,7 +127,8 @@ func (j *Jobs) admit(one *job) error {
 		if other.State != ops.JobRunning {
 			continue
 		}
-		if running++; other.Operation == one.Operation && bytes.Equal(other.Request, one.Request) {
+		running++
+		if other.Operation == one.Operation && bytes.Equal(other.Request, one.Request) {
 			return errs.E(op, errs.Conflict, "the same job is already running, with the ID %s; wait for it or cancel it", other.ID)
 		}
 	}

@@ -60,7 +60,8 @@ func TestSlowReaderLearnsHowManyLinesItLost(t *testing.T) {
 			switch {
 			case ev.Nodes != nil: // the reader stalls for longer than the lease
 				for i := range sent {
-					if serve(m.Requests, new(Running), 200); i%1000 == 0 {
+					serve(m.Requests, new(Running), 200)
+					if i%1000 == 0 {
 						time.Sleep(time.Second)
 					}
 				}

@@ -75,7 +75,8 @@ func (o *operations) notifyTest(ctx context.Context, q *ops.NotifyTestRequest, _
 	all, _ := o.notifyTargets(ctx, new(ops.None), nil) // it has no errors
 	var known, found []string
 	for _, t := range all.Targets {
-		if known = append(known, t.ID); t.Names(q.Target) {
+		known = append(known, t.ID)
+		if t.Names(q.Target) {
 			found = append(found, t.ID)
 		}
 	}

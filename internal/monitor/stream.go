@@ -168,8 +168,11 @@ func (s *stream) startFeed(ctx context.Context, readers *sync.WaitGroup, node st
 			pause, failure := pollIdle, ""
 			if err != nil {
 				b, pause, failure = new(batch), pollFailed, reason(err)
-			} else if before = b; len(b.Lines) > 0 {
-				pause = pollBusy
+			} else {
+				before = b
+				if len(b.Lines) > 0 {
+					pause = pollBusy
+				}
 			}
 			s.mu.Lock()
 			f.asked, f.failure = true, failure

@@ -126,7 +126,8 @@ var callTop = newNodeCall("top", func(m *Monitor, _ context.Context, q *topQuery
 	}
 	for _, e := range m.Requests.runningNow() {
 		if t := e.traced(m.Node, q.Viewer); matches(&q.RequestFilter, t) {
-			if c.RunningCount++; len(c.Running) < q.Rows {
+			c.RunningCount++
+			if len(c.Running) < q.Rows {
 				c.Running = append(c.Running, *t)
 			}
 		}
@@ -152,7 +153,8 @@ func (o *operations) top(ctx context.Context, q *ops.TopRequest, send ops.Progre
 	defer cancel()
 	listing.Go(func() { // without a leader, listing the nodes takes longer than an interval
 		for q.Node == "" && pace.Sleep(ctx, peersMaxAge) == nil {
-			if names := which.of(o.peers(ctx, peersMaxAge)); ctx.Err() == nil {
+			names := which.of(o.peers(ctx, peersMaxAge))
+			if ctx.Err() == nil {
 				current.Store(&names)
 			}
 		}

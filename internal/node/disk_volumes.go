@@ -90,7 +90,8 @@ func (b *backend) followDisks() {
 	for {
 		select {
 		case o := <-opened:
-			if delete(busy, o.disk); o.volume != nil {
+			delete(busy, o.disk)
+			if o.volume != nil {
 				b.addVolume(o.volume)
 			}
 		case <-t.C:

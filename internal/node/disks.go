@@ -68,7 +68,8 @@ type ownDisks struct {
 func (o *ownDisks) single(v *volumePart, coordinator bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.coordinator = coordinator; v != nil {
+	o.coordinator = coordinator
+	if v != nil {
 		id := v.ID()
 		o.volume = id[:]
 	}
@@ -156,7 +157,8 @@ func (o *ownDisks) samples() (out []telemetry.Sample) {
 		}
 		up := 0.0
 		if st.InUse {
-			if up = 1; st.Current {
+			up = 1
+			if st.Current {
 				copies++
 			}
 		}

@@ -159,7 +159,8 @@ func (e eraser) eraseVolume(ctx context.Context, v *volumePart, number uint32, l
 	if err != nil {
 		return nil, 0, err
 	}
-	if left, err = v.Erase(ctx); strays > 0 {
+	left, err = v.Erase(ctx)
+	if strays > 0 {
 		left = append(left, fmt.Sprintf("volume %d has %d unreferenced blobs of shards that have moved away, until garbage collection deletes them", number, strays))
 	}
 	return left, undecided, err

@@ -105,7 +105,8 @@ func (p *peers) refresh(ctx context.Context) *peerList {
 	}
 	for _, s := range coordinators {
 		for _, m := range s.Servers {
-			if members = append(members, m.Address); m.Incarnation == s.Incarnation {
+			members = append(members, m.Address)
+			if m.Incarnation == s.Incarnation {
 				add(s.Node, m.Address)
 			}
 		}

@@ -120,7 +120,8 @@ func FromMinIO(environ []string) (targets []Target, warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("the notification target %s is not available: %s", id, strings.ReplaceAll(err.Error(), "\n", "; ")))
 			continue
 		}
-		if dir := filepath.Join(vars["MINIO_CERTS_DIR"], "CAs"); t.CAFile == "" && vars["MINIO_CERTS_DIR"] != "" {
+		dir := filepath.Join(vars["MINIO_CERTS_DIR"], "CAs")
+		if t.CAFile == "" && vars["MINIO_CERTS_DIR"] != "" {
 			if _, err := os.Stat(dir); err == nil {
 				t.CAFile = dir
 			}
@@ -205,7 +206,8 @@ func (m *minioTarget) build(t Target, ignore func(key, why string)) (Target, err
 	case AMQP:
 		t.DropUnroutable = m.values["MANDATORY"] != "" && !on("MANDATORY")
 		mode := cmp.Or(m.values["DELIVERY_MODE"], "2")
-		if t.Transient = mode != "2"; !slices.Contains([]string{"0", "1", "2"}, mode) {
+		t.Transient = mode != "2"
+		if !slices.Contains([]string{"0", "1", "2"}, mode) {
 			fail("DELIVERY_MODE", fmt.Errorf("%q is not allowed; allowed: 1 (transient) or 2 (persistent)", mode))
 		}
 		for _, key := range []string{"PUBLISHER_CONFIRMS", "PUBLISHING_CONFIRMS"} {

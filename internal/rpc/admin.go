@@ -87,7 +87,8 @@ func (c *CoordinatorClient) Operate(ctx context.Context, op ops.Spec, request []
 			}
 			err = errs.WrapKind(op.Name, errs.NotProposed, err)
 		}
-		if last = err; ctx.Err() != nil {
+		last = err
+		if ctx.Err() != nil {
 			break
 		}
 	}

@@ -152,7 +152,8 @@ func (c *CoordinatorClient) ask(ctx context.Context, method string, req, resp pr
 		case !c.doubt(addr, r):
 			return err
 		}
-		if last = err; ctx.Err() != nil {
+		last = err
+		if ctx.Err() != nil {
 			return errs.Wrap(opOf(method), ctx.Err())
 		}
 		proto.Reset(resp)

@@ -154,7 +154,8 @@ func (d *dataConns) lost() {
 	d.age++
 	d.not, d.pause = time.Time{}, 0
 	d.dropFree()
-	if age := d.age; len(d.all) > 0 && !d.closed {
+	if len(d.all) > 0 && !d.closed {
+		age := d.age
 		d.late = time.AfterFunc(dataDrain, func() { d.dropOlder(age) })
 	}
 }

@@ -114,7 +114,8 @@ func (c *CoordinatorClient) callProposals(ctx context.Context, end context.Cance
 	c.proposals.Ended()
 	for i, o := range all {
 		told := w
-		if o.err = err; w == wordDecided {
+		o.err = err
+		if w == wordDecided {
 			o.result, told, o.err = outcomeOf(results[i])
 		}
 		o.Tell(told)

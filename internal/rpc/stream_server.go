@@ -93,7 +93,8 @@ func (s *Server) serveCalls(ss grpc.ServerStream) error {
 					err = io.ErrUnexpectedEOF
 				}
 			}
-			if stop = retired || err != nil; err != io.EOF {
+			stop = retired || err != nil
+			if err != io.EOF {
 				failure = err
 			}
 			running.Unlock()

@@ -133,7 +133,8 @@ func (p *pieces) copyTo(dst []byte) uint32 {
 		n := copy(dst[:min(len(dst), copyStep)], from)
 		crc = crc32c.Update(crc, dst[:n])
 		dst = dst[n:]
-		if p.off += n; n == len(from) {
+		p.off += n
+		if n == len(from) {
 			p.data, p.off = p.data[1:], 0
 		}
 	}

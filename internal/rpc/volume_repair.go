@@ -170,7 +170,8 @@ func (c *VolumeClient) Check(ctx context.Context, q object.Check) (object.Checke
 	}
 	out := object.Checked{Verdicts: make([]object.Verdict, len(reply.Verdicts)), Sums: reply.Checksums}
 	for i, v := range reply.Verdicts {
-		if out.Verdicts[i] = object.Verdict(v); v < byte(object.Good) || v > byte(object.OtherLength) {
+		out.Verdicts[i] = object.Verdict(v)
+		if v < byte(object.Good) || v > byte(object.OtherLength) {
 			return object.Checked{}, errs.E(opOf(methodCheck), errs.Unsupported, "verdict %d", v)
 		}
 	}

@@ -102,7 +102,8 @@ func (b *Bucket) document(ctx context.Context, q Request, root *regexp.Regexp, w
 func (b *Bucket) Change(ctx context.Context, q Request) (h http.Header, err error) {
 	err = b.exchange(ctx, q, func(resp *http.Response) error {
 		body, err := readBody(resp)
-		if h = resp.Header; err != nil {
+		h = resp.Header
+		if err != nil {
 			return err
 		}
 		// Some servers add a document. Few respond to a DELETE with 200, and those name the request.
@@ -140,7 +141,8 @@ func (b *Bucket) Stat(ctx context.Context, key, version string, part int) (*Obje
 		q.Header = http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}
 	}
 	err := b.exchange(ctx, q, read)
-	if q.Header = nil; asks && Status(err) == http.StatusForbidden { // for SSE-KMS, AWS then demands kms:Decrypt
+	q.Header = nil
+	if asks && Status(err) == http.StatusForbidden { // for SSE-KMS, AWS then demands kms:Decrypt
 		if err = b.exchange(ctx, q, read); err == nil {
 			b.noChecksumMode.Store(true)
 		}

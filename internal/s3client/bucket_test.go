@@ -50,7 +50,8 @@ func TestAProxysPageIsNeverASuccess(t *testing.T) {
 			"PutObject": errorOf(b.Upload(ctx, someUpload())), "Begin": errorOf(b.Begin(ctx, begun)),
 			"SendPart": errorOf(b.SendPart(ctx, begun, "id", 0)), "Complete": errorOf(b.Upload(ctx, begun)),
 		}
-		if p := b.Properties(Entry{Key: "k", ETag: someETag}, nil); page.body != "" { // S3 has empty responses to these
+		p := b.Properties(Entry{Key: "k", ETag: someETag}, nil)
+		if page.body != "" { // S3 has empty responses to these
 			all["Tags"], all["SetTags"] = errorOf(p.Tags(ctx)), p.SetTags(ctx, []Tag{{"a", "b"}})
 			all["Retention"], all["SetLegalHold"] = errorOf(p.Retention(ctx)), p.SetLegalHold(ctx, true)
 		}
@@ -68,7 +69,8 @@ func TestIfMatchWithoutQuotes(t *testing.T) {
 		if r.Method == http.MethodHead {
 			return
 		}
-		if conditions = append(conditions, r.Header.Get("If-Match")); r.Header.Get("If-Match") != current {
+		conditions = append(conditions, r.Header.Get("If-Match"))
+		if r.Header.Get("If-Match") != current {
 			w.WriteHeader(http.StatusPreconditionFailed)
 		}
 	})
@@ -85,7 +87,8 @@ func TestIfMatchWithoutQuotes(t *testing.T) {
 func TestStatWithoutTheRightToDecrypt(t *testing.T) {
 	refused := 0
 	b := bucketAt(t, func(w http.ResponseWriter, r *http.Request) {
-		if w.Header().Set("ETag", someETag); r.Header.Get("X-Amz-Checksum-Mode") != "" {
+		w.Header().Set("ETag", someETag)
+		if r.Header.Get("X-Amz-Checksum-Mode") != "" {
 			refused++
 			w.WriteHeader(http.StatusForbidden)
 		}

@@ -133,7 +133,8 @@ func (l *Listing) following(doc *listDocument, last string) url.Values {
 	case q.Has("versions"):
 		if key != "" && err == nil {
 			q.Set("key-marker", key)
-			if q.Del("version-id-marker"); doc.NextVersionIdMarker != "" {
+			q.Del("version-id-marker")
+			if doc.NextVersionIdMarker != "" {
 				q.Set("version-id-marker", doc.NextVersionIdMarker)
 			}
 		}
@@ -267,7 +268,8 @@ func (c *Client) Buckets(ctx context.Context) (names []string, err error) {
 		if err := service.document(ctx, Request{Method: http.MethodGet, Query: q}, bucketsRoot, "a listing", &page); err != nil {
 			return nil, err
 		}
-		if names = append(names, page.Names...); page.ContinuationToken == "" || page.ContinuationToken == q.Get("continuation-token") {
+		names = append(names, page.Names...)
+		if page.ContinuationToken == "" || page.ContinuationToken == q.Get("continuation-token") {
 			return names, nil
 		}
 		q.Set("continuation-token", page.ContinuationToken)

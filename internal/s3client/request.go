@@ -87,8 +87,11 @@ func (c *Client) Send(ctx context.Context, q Request) (*http.Response, error) {
 	}
 	if c.cfg.VirtualHost && !c.aws && q.Bucket != "" {
 		u.Host, u.Path = q.Bucket+"."+u.Host, u.Path+"/"+q.Key
-	} else if u.Path += "/" + q.Bucket; q.Key != "" {
-		u.Path += "/" + q.Key
+	} else {
+		u.Path += "/" + q.Bucket
+		if q.Key != "" {
+			u.Path += "/" + q.Key
+		}
 	}
 	u.RawPath, u.RawQuery = httpbinding.EscapePath(u.Path, false), strings.ReplaceAll(q.Query.Encode(), "+", "%20")
 	body, size, payload := q.Stream, q.Size, "UNSIGNED-PAYLOAD"

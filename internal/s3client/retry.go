@@ -66,7 +66,8 @@ func Pause(ctx context.Context, attempt int) bool {
 // Retrying is a Bucket.Around that sends a request to the bucket's region, and repeats it after
 // temporary errors unless it has a Stream.
 func (c *Client) Retrying(ctx context.Context, q *Request, send func(context.Context) error) error {
-	if q.Region = c.RegionOf(ctx, q.Bucket); q.Stream != nil {
+	q.Region = c.RegionOf(ctx, q.Bucket)
+	if q.Stream != nil {
 		return send(ctx)
 	}
 	return Retry(ctx, func() error { return send(ctx) })

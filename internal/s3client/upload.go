@@ -179,7 +179,8 @@ func (b *Bucket) uploadParts(ctx context.Context, u *Upload) (done Uploaded, err
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(partsAtOnce)
 	for i, p := range u.Parts {
-		if sent[i].ETag = p.ETag; p.ETag == "" {
+		sent[i].ETag = p.ETag
+		if p.ETag == "" {
 			group.Go(func() (err error) {
 				if err = running.Err(); err == nil {
 					sent[i], err = b.SendPart(running, u, id, i)

@@ -26,7 +26,8 @@ func LockDir(fs FS, dir string) (io.Closer, error) {
 	f, held, err := lockOS(fs, name)
 	// Twice: between taking its signal and beginning to exit a process looks alive.
 	for alive, end := 0, time.Now().Add(dyingPatience); errors.Is(err, errHeld) && alive < 2 && time.Now().Before(end); {
-		if alive++; holderDying(fs, name) {
+		alive++
+		if holderDying(fs, name) {
 			alive = 0
 		}
 		time.Sleep(dyingPoll)

@@ -47,7 +47,8 @@ func TestStartSync(t *testing.T) {
 			if err := f.SyncData(); err != nil {
 				t.Fatal(err)
 			}
-			if fail = broken; !errors.Is(StartSync(f, 0, 10), broken) {
+			fail = broken
+			if !errors.Is(StartSync(f, 0, 10), broken) {
 				t.Fatal("the error is lost")
 			}
 		})

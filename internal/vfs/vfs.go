@@ -20,6 +20,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -108,9 +109,7 @@ func SyncDir(fs FS, dir string) error {
 		return err
 	}
 	err = d.Sync()
-	if cerr := d.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, d.Close())
 	return err
 }
 
@@ -196,9 +195,7 @@ func writeSynced(fs FS, name string, data []byte, mode os.FileMode) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, f.Close())
 	return err
 }
 

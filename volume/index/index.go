@@ -357,7 +357,8 @@ func (p *part) scan(from bool, h uint64, after object.BlobID, visit func(*Entry)
 	i := 0
 	if from {
 		slot, found := p.find(h, after)
-		if i = slot; found {
+		i = slot
+		if found {
 			i++
 		}
 	}

@@ -290,7 +290,8 @@ func (x *Index) Scan(from object.BlobID, visit func(*Entry) bool) error {
 			return visit(e)
 		}
 		now, found, err := x.moved(e.ID)
-		if lost = err; err != nil {
+		lost = err
+		if err != nil {
 			return false
 		}
 		return !found || visit(&now)
@@ -419,7 +420,8 @@ func (t *Table) modify(id object.BlobID, below func() (Entry, bool), change func
 		return
 	}
 	was := e
-	if change(&e); e != was {
+	change(&e)
+	if e != was {
 		t.insert(slot, hash, &e)
 	}
 }

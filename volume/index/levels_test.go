@@ -136,7 +136,8 @@ func TestLevelsAgainstAMap(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					if seen += page; page == 0 {
+					seen += page
+					if page == 0 {
 						break
 					}
 				}
@@ -176,7 +177,8 @@ func TestAdd(t *testing.T) {
 	add := func(want []bool, entries ...Entry) {
 		t.Helper()
 		known := make([]bool, len(entries))
-		if x.Add(entries, known); !slices.Equal(known, want) {
+		x.Add(entries, known)
+		if !slices.Equal(known, want) {
 			t.Fatalf("known: %v, want %v", known, want)
 		}
 	}

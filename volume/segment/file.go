@@ -143,7 +143,8 @@ func (f *File) fill(fs vfs.FS, end int64, stop func() error) error {
 			f.zeroed = step
 		}
 	}
-	if cerr := d.Close(); err == nil || err == ErrEnough {
+	cerr := d.Close()
+	if err == nil || err == ErrEnough {
 		err = cerr
 	}
 	return err
@@ -211,7 +212,8 @@ func (f *File) RepairHeader(fs vfs.FS) (repaired bool, err error) {
 	}
 	defer named.Close()
 	want, got := make([]byte, HeaderLen), readHeader(named)
-	if f.encode(want); bytes.Equal(got, want) {
+	f.encode(want)
+	if bytes.Equal(got, want) {
 		return false, nil
 	}
 	if _, err := decodeHeader(got, f.path); !errs.Is(err, errs.Corrupt) || !bytes.Equal(got, readHeader(f.r)) {

@@ -30,7 +30,8 @@ func (f *File) ReadAt(id object.BlobID, at int64, length int, dst []byte, off in
 	dst = dst[:min(int64(len(dst)), int64(length)-off)]
 	scratch := scratchPool.Get().(*[]byte)
 	defer scratchPool.Put(scratch)
-	if dataOff := f.Layout().DataOff(length); length <= record.BlockLen {
+	dataOff := f.Layout().DataOff(length)
+	if length <= record.BlockLen {
 		return f.readSmall(id, at, length, dataOff, dst, off, (*scratch)[:dataOff+length])
 	}
 	return f.readLarge(id, at, length, dst, off, *scratch)

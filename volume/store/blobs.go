@@ -52,7 +52,8 @@ func (st *Store) admit(ctx context.Context, id object.BlobID, ep object.Epochs, 
 	if h := st.horizon.Load(); ep.Cluster < h {
 		return it, false, errs.E(op, errs.StaleEpoch, "epoch %d is below the horizon %d", ep.Cluster, h)
 	}
-	if *sums = (*sums)[:0]; id.Coded() {
+	*sums = (*sums)[:0]
+	if id.Coded() {
 		*sums = stripe.AppendKnownSums(ctx, *sums, data)
 	}
 	if known := len(*sums) * record.BlockLen; known > 0 {

@@ -148,7 +148,8 @@ func (r *compactRun) tell(s *seg) {
 		return
 	}
 	p := CompactProgress{Segment: segment.Name(s.Number, s.Kind), Segments: r.report.Segments, Done: r.done, Total: r.done + r.st.toCopy(r.dead, r.upTo)}
-	if t := time.Since(r.begin); r.done > 0 {
+	t := time.Since(r.begin)
+	if r.done > 0 {
 		p.ETA = time.Duration(float64(t) * float64(p.Total-p.Done) / float64(r.done))
 	}
 	r.progress(p)
@@ -382,7 +383,8 @@ func (st *Store) copyLiving(ctx context.Context, s *seg, step func(s *seg, n int
 		return p.Wait(ctx, did, nil)
 	})
 	rest := int64(copied)
-	if ferr := flush(); err == nil {
+	ferr := flush()
+	if err == nil {
 		err = ferr
 	}
 	if err != nil {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -148,7 +149,8 @@ func (c *crasher) fs() vfs.FS {
 func (c *crasher) crash(op vfs.Op) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ops++; c.roll(c.every) != 0 || c.t.Failed() {
+	c.ops++
+	if c.roll(c.every) != 0 || c.t.Failed() {
 		return
 	}
 	for _, s := range vfs.Survivals {
@@ -192,9 +194,7 @@ func (c *crasher) reopen(mem *vfs.Mem, promises map[object.BlobID]promise, depth
 	if err == nil && depth > 0 && c.roll(16) == 0 {
 		err = c.goOn(st, mem, promises, depth)
 	}
-	if cerr := st.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, st.Close())
 	again.Lock()
 	defer again.Unlock()
 	if nested != nil {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"os"
@@ -50,9 +51,7 @@ func (st *Store) putFilter(generation uint64, f *index.Filter) error {
 	if err == nil {
 		_, err = w.WriteAt(append(st.filterHead(generation), b...), 0)
 	}
-	if cerr := w.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, w.Close())
 	if err == nil {
 		err = fs.Rename(name+".tmp", name)
 	}

@@ -33,7 +33,8 @@ func (st *Store) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []
 			st.flights.land(id)
 			return false, errs.Wrap(op, err)
 		}
-		if appended++; len(groups) == 0 || groups[len(groups)-1] != g {
+		appended++
+		if len(groups) == 0 || groups[len(groups)-1] != g {
 			groups = append(groups, g)
 		}
 	}

@@ -181,7 +181,8 @@ func (st *Store) room() (free, most int64, err error) {
 		return 0, 0, errs.WrapKind("store", errs.Unavailable, err)
 	}
 	reserve := int64(st.o.reserve(u.TotalBytes))
-	if most = math.MaxInt64; reserve > 0 {
+	most = math.MaxInt64
+	if reserve > 0 {
 		most = max(reserve/4, int64(u.TotalBytes/smallDiskShare), smallDiskSegment)
 	}
 	return max(0, int64(u.AvailBytes)-reserve), most, nil

@@ -30,7 +30,8 @@ func (t *groupTrace) now() time.Time {
 // endTrace is called when the batch is written and perhaps synced, before its writers are woken.
 func (g *batch) endTrace(durable bool, err error) {
 	t := g.trace
-	if g.trace = (groupTrace{}); len(t.members) == 0 {
+	g.trace = (groupTrace{})
+	if len(t.members) == 0 {
 		return
 	}
 	end := time.Now()

@@ -68,7 +68,8 @@ func TestDamagedIndexPageAfterACrash(t *testing.T) {
 		st, err := Open("/v", tiny(mem))
 		must(t, err)
 		for n := range 3 + later {
-			if put(t, st, n, 9000); n == 2 {
+			put(t, st, n, 9000)
+			if n == 2 {
 				must(t, st.Checkpoint())
 			}
 		}

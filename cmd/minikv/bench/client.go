@@ -66,7 +66,8 @@ func (c *client) connect(ctx context.Context) error {
 }
 
 func (c *client) disconnect() {
-	if c.hangUp(); c.rest != nil {
+	c.hangUp()
+	if c.rest != nil {
 		c.rest.hangUp()
 	}
 }

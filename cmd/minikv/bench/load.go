@@ -47,14 +47,16 @@ func (c *client) loop(ctx context.Context, l *load, m *measured, i int) {
 			return
 		}
 		var d done
-		if d.err = err; err == nil {
+		d.err = err
+		if err == nil {
 			d = c.do(op, l.set)
 		}
 		if ctx.Err() != nil {
 			return // the request was cut off
 		}
 		m.add(l, op, d, at, time.Now())
-		if failed++; d.err == nil {
+		failed++
+		if d.err == nil {
 			failed = 0
 		} else {
 			_ = clientBackoff.Wait(ctx, failed) // a server that is gone is not stormed

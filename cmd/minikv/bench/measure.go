@@ -162,7 +162,8 @@ func (c *client) fill(ctx context.Context, want int) error {
 		if err == nil {
 			err = c.do(Put, nil).err
 		}
-		if failed++; err == nil {
+		failed++
+		if err == nil {
 			failed = 0
 			continue
 		}

@@ -18,7 +18,8 @@ func NewSession(ctx context.Context, cfg Config) (*Session, error) {
 	s := &Session{store: newStore(cfg.Servers[0], cfg, newObjects(cfg), cfg.Prefix)}
 	for i, c := range s.store.clients {
 		node := i % len(cfg.Servers)
-		if c.server = cfg.Servers[node]; node < len(cfg.REST) {
+		c.server = cfg.Servers[node]
+		if node < len(cfg.REST) {
 			c.useREST(cfg.REST[node])
 		}
 	}

@@ -39,7 +39,8 @@ func ParseSizes(text string) (Sizes, error) {
 		from, to, ranged := strings.Cut(size, "-")
 		var err, err2, err3 error
 		sp.from, err = units.ParseSize(from)
-		if sp.to = sp.from; ranged {
+		sp.to = sp.from
+		if ranged {
 			sp.to, err2 = units.ParseSize(to)
 		}
 		if shared {

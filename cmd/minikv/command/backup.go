@@ -91,7 +91,8 @@ func checkedBackup(w io.Writer, fetch func(io.Writer) error) (h backup.Header, e
 	}()
 	err = fetch(io.MultiWriter(w, in))
 	in.CloseWithError(err)
-	if rerr := <-read; err == nil {
+	rerr := <-read
+	if err == nil {
 		err = rerr
 	}
 	return h, err
@@ -275,7 +276,8 @@ func restoreInto(to restoreTarget, in io.Reader, lost []uint32) (*coordinator.Re
 		return nil, err
 	}
 	r, err := coordinator.Restore(to.fs, dir.Coordinator(), in, lost...)
-	if rerr := dir.Restored(err); err == nil {
+	rerr := dir.Restored(err)
+	if err == nil {
 		err = rerr
 	} else {
 		err = fmt.Errorf("%w (%s must not be served until a restore succeeds)", err, to.paths[0])

@@ -287,7 +287,8 @@ func benchEnd(e *env, report bench.Report, err error) error {
 		if e.json {
 			show = func() error { return printJSON(e.out, report) }
 		}
-		if serr := show(); err == nil {
+		serr := show()
+		if err == nil {
 			err = serr
 		}
 	}

@@ -56,7 +56,8 @@ func newDiskAdd(e *env) *cobra.Command {
 		if c.Flags().Changed("replace") && r.Replace == 0 {
 			return nil, usagef("--replace: there is no disk 0; allowed: a number from minikv disk list")
 		}
-		if r.Path = args[0]; r.Node == "" {
+		r.Path = args[0]
+		if r.Node == "" {
 			if r.Path, err = filepath.Abs(r.Path); err != nil {
 				return nil, err
 			}

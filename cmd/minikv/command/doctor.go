@@ -85,7 +85,8 @@ func newDoctorCAS(e *env) *cobra.Command {
 		}
 		r, err := doctor.CAS(cmd.Context(), cfg)
 		line.End()
-		if perr := printCAS(e, r); err == nil {
+		perr := printCAS(e, r)
+		if err == nil {
 			err = perr
 		}
 		return err

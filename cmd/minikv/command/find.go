@@ -49,7 +49,8 @@ func newFind(e *env) *cobra.Command {
 		if err := cmp.Or(err1, err2, err3, err4); err != nil {
 			return err
 		}
-		if q.MinSize, q.ModifiedAfter, q.ModifiedBefore, q.Limit = least, from, until, *limit; maxSize != "" {
+		q.MinSize, q.ModifiedAfter, q.ModifiedBefore, q.Limit = least, from, until, *limit
+		if maxSize != "" {
 			q.MaxSize = &most
 		}
 		if q.SumOnly && (*limit != 0 || q.Sort != "key") {
@@ -106,8 +107,10 @@ func runFind(ctx context.Context, e *env, cl *client.Client, q bulk.FindRequest,
 			best = bulk.Best(append(best, step.Objects...), q.Sort, cmp.Or(limit, bulk.FindLimitMax))
 		} else if err := printFound(e, step.Objects); err != nil {
 			return err
-		} else if left -= len(step.Objects); limit > 0 {
-			if q.Limit = min(left, bulk.FindLimitMax); left == 0 {
+		} else if limit > 0 {
+			left -= len(step.Objects)
+			q.Limit = min(left, bulk.FindLimitMax)
+			if left == 0 {
 				return nil
 			}
 		}
@@ -127,7 +130,8 @@ func runFind(ctx context.Context, e *env, cl *client.Client, q bulk.FindRequest,
 
 func printFound(e *env, objects []bulk.FoundObject) (err error) {
 	for i := 0; i < len(objects) && err == nil; i++ {
-		if o := objects[i]; e.json {
+		o := objects[i]
+		if e.json {
 			err = printJSON(e.out, o)
 		} else {
 			_, err = fmt.Fprintf(e.out, "%s\t%d\t%s\n", o.Modified.Format(time.RFC3339), o.Size, printable(o.Key))

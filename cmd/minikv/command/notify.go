@@ -88,7 +88,8 @@ func newNotifyStatus(e *env) *cobra.Command {
 		} else {
 			_ = table(&out, "TARGET FORMAT ADDRESS ARN MINIO-ARN", targets)
 		}
-		if out.WriteString("\n"); workers == nil {
+		out.WriteString("\n")
+		if workers == nil {
 			out.WriteString("no notification rules\n")
 		} else {
 			_ = table(&out, "BUCKET TARGET GATEWAY PENDING OLDEST LOST SKIPPED ERROR", workers)
@@ -171,7 +172,8 @@ func (s *notifyStatus) usedTarget(text string) (string, error) {
 	for _, w := range s.Workers {
 		id := strings.TrimPrefix(w.Worker, notifyWorkerPrefix)
 		name, _, _ := strings.Cut(id, ":")
-		if used = append(used, id); text == id || text == name || strings.HasPrefix(text, "arn:") && (strings.HasSuffix(text, ":"+id) || strings.HasSuffix(text, ":"+name)) {
+		used = append(used, id)
+		if text == id || text == name || strings.HasPrefix(text, "arn:") && (strings.HasSuffix(text, ":"+id) || strings.HasSuffix(text, ":"+name)) {
 			found = append(found, id)
 		}
 	}

@@ -64,7 +64,8 @@ func newReplicateAdd(e *env) *cobra.Command {
 		if q.Bucket, q.Prefix, err = cutBucket(args[0]); err != nil {
 			return nil, err
 		}
-		if q.Name = args[1]; strings.ContainsAny(args[1], "/@") {
+		q.Name = args[1]
+		if strings.ContainsAny(args[1], "/@") {
 			remote, err := flags.request(q.Bucket, args[1])
 			if err != nil {
 				return nil, err
@@ -115,7 +116,8 @@ func newReplicateRemove(e *env) *cobra.Command {
 	addRemoteFlag(c, &q.ReplicationScope)
 	c.Flags().BoolVar(&q.All, "all", false, "all rules of the bucket")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.ReplicationRules, error) {
-		if q.Bucket, q.ID = args[0], argAt(args, 1); q.Check() != nil {
+		q.Bucket, q.ID = args[0], argAt(args, 1)
+		if q.Check() != nil {
 			return nil, usagef("name either a rule or --remote, or use --all; minikv replicate ls lists the rules")
 		}
 		return ops.Call(ctx, cl, ops.ReplicateRemove, &q, nil)
@@ -162,7 +164,8 @@ func newReplicateSkip(e *env) *cobra.Command {
 	addRemoteFlag(c, &q.ReplicationScope)
 	c.Flags().BoolVar(&q.All, "all", false, "all keys")
 	runCall(e, c, func(ctx context.Context, cl *client.Client, args []string) (*ops.ReplicateSkipped, error) {
-		if q.Bucket, q.Key = args[0], argAt(args, 1); q.Check() != nil {
+		q.Bucket, q.Key = args[0], argAt(args, 1)
+		if q.Check() != nil {
 			return nil, usagef("name either a key or use --all; minikv replicate status lists the parked keys")
 		}
 		return ops.Call(ctx, cl, ops.ReplicateSkip, &q, nil)

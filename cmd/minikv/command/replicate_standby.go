@@ -176,7 +176,8 @@ func newReplicateSwitch(e *env) *cobra.Command {
 			return b.printResult(a, switchLines(a)...)
 		},
 		check: func([]string, bool) error {
-			if e.interrupted = "see minikv replicate status for the role of the bucket"; *timeout <= 0 {
+			e.interrupted = "see minikv replicate status for the role of the bucket"
+			if *timeout <= 0 {
 				return usagef("--timeout is %v; it must be positive", *timeout)
 			}
 			return nil
@@ -250,7 +251,8 @@ func newReplicateRejoin(e *env) *cobra.Command {
 	bucketCommand{
 		all: "all buckets of pairs", buckets: replicatedBuckets(func(r *ops.Replication) bool { return r.Pair != nil }),
 		check: func(_ []string, all bool) error {
-			if e.interrupted = "run the command again"; all && *saveIn != "" {
+			e.interrupted = "run the command again"
+			if all && *saveIn != "" {
 				return usagef("with --all, each bucket saves its writes in a bucket of its own: leave out --save-in")
 			}
 			return nil

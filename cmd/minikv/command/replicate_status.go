@@ -164,7 +164,8 @@ func newReplicateVerify(e *env) *cobra.Command {
 				return err
 			}
 			summary := fmt.Sprintf("%s: %d keys compared, %d differ", q.Bucket, a.Keys, a.Differences)
-			if a.First = nil; a.Kept > 0 {
+			a.First = nil
+			if a.Kept > 0 {
 				summary += fmt.Sprintf("; %d exist only at a remote, whose rules do not replicate deletions", a.Kept)
 			}
 			if err := b.printResult(a, append(noteLines(a.Notes), summary)...); err != nil || a.Differences == 0 {

@@ -50,7 +50,8 @@ func newStorageSet(e *env) *cobra.Command {
 				return nil, usagef("--%s is empty; see minikv storage set --help", name)
 			}
 		}
-		if q.Bucket = argAt(args, 0); q.Code == "" && q.Compress == "" {
+		q.Bucket = argAt(args, 0)
+		if q.Code == "" && q.Compress == "" {
 			return nil, usagef("give --code, --compress, or both")
 		}
 		return ops.Call(ctx, cl, ops.StorageSet, &q, nil)

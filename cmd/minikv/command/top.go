@@ -48,7 +48,8 @@ func newTop(e *env) *cobra.Command {
 			if err := json.Unmarshal(event, &ev); err != nil {
 				return err
 			}
-			if state.setMissing(ev.Missing); e.json {
+			state.setMissing(ev.Missing)
+			if e.json {
 				return printJSON(e.out, ev)
 			}
 			var screen bytes.Buffer

@@ -70,7 +70,8 @@ func newUndo(e *env) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			if all.DefaultSeconds, all.Buckets, all.Next = a.DefaultSeconds, append(all.Buckets, a.Buckets...), a.Next; a.Next == "" {
+			all.DefaultSeconds, all.Buckets, all.Next = a.DefaultSeconds, append(all.Buckets, a.Buckets...), a.Next
+			if a.Next == "" {
 				return all, nil
 			}
 		}

@@ -61,7 +61,8 @@ func volumeCommand(e *env, name, short string, run func(ctx context.Context, st 
 		report["seconds"] = time.Since(start).Seconds()
 		err = errors.Join(err, st.Close())
 		line.End()
-		if perr := printReport(e, report); err == nil {
+		perr := printReport(e, report)
+		if err == nil {
 			err = perr
 		}
 		return err

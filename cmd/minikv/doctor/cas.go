@@ -188,7 +188,8 @@ func (c *cas) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if version = next; !moved {
+		version = next
+		if !moved {
 			if stalled++; stalled > stalledMax {
 				return fmt.Errorf("%w: no write was acknowledged in %d rounds; the last response was %s", ErrUnavailable, stalled, c.read(ctx, 0, 1))
 			}

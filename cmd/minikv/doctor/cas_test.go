@@ -170,7 +170,8 @@ func TestWhatIsNoS3Server(t *testing.T) {
 	} {
 		var asked atomic.Int64
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if asked.Add(1); r.Method != http.MethodGet {
+			asked.Add(1)
+			if r.Method != http.MethodGet {
 				t.Errorf("%s %s", r.Method, r.URL)
 			}
 			h(w, r)

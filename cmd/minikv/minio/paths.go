@@ -102,7 +102,8 @@ func sameDisk(paths []string) bool {
 		if !ok {
 			return false
 		}
-		if dev := uint64(sys.Dev); i == 0 { //nolint:unconvert // its type depends on the system
+		dev := uint64(sys.Dev)
+		if i == 0 { //nolint:unconvert // its type depends on the system
 			first = dev
 		} else if dev != first && !mounts.SameDevice(absolute(paths[0]), absolute(path)) {
 			return false

@@ -67,12 +67,13 @@ func TestRootInAnUnreadConfigFile(t *testing.T) {
 	for file, fails := range map[string]string{"with": "with has rootUser or rootPassword", "none": "no such file", "without": ""} {
 		for _, start := range [][2][]string{{{"--config", file}, nil}, {nil, {"MINIO_CONFIG=" + file}}} {
 			args := append([]string{"server", "/d"}, start[0]...)
-			if _, err := newPlan(args, start[1]); fails == "" {
+			_, err := newPlan(args, start[1])
+			if fails == "" {
 				require.NoError(t, err)
 			} else {
 				require.ErrorContains(t, err, fails)
 			}
-			_, err := newPlan(args, append(start[1], "MINIO_ROOT_USER=ann", "MINIO_ROOT_PASSWORD=long-secret"))
+			_, err = newPlan(args, append(start[1], "MINIO_ROOT_USER=ann", "MINIO_ROOT_PASSWORD=long-secret"))
 			require.NoError(t, err)
 		}
 	}

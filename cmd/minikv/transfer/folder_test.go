@@ -23,7 +23,8 @@ func TestMinIODataIsNoFolderOfObjects(t *testing.T) {
 		dir := t.TempDir()
 		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, file)), 0o700))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(c.content), 0o600))
-		if _, err := OpenFolder(dir); c.refused {
+		_, err := OpenFolder(dir)
+		if c.refused {
 			require.ErrorContains(t, err, "holds the data of a MinIO server", file)
 		} else {
 			require.NoError(t, err, file)

@@ -36,7 +36,8 @@ func (f *Folder) configure(_ context.Context, bucket string, prop *property, tex
 		if a.Settings == nil {
 			a.Settings = map[string]string{}
 		}
-		if a.Settings[prop.name] = text; text == "" {
+		a.Settings[prop.name] = text
+		if text == "" {
 			delete(a.Settings, prop.name)
 		}
 	})

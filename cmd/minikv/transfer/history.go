@@ -34,7 +34,8 @@ func (r *run) versionsHere(ctx context.Context, p *pair, here []Entry) ([]versio
 	_, each := r.to.(propertyStore)
 	for i, e := range here {
 		v := &all[i]
-		if v.Entry = e; e.Marker {
+		v.Entry = e
+		if e.Marker {
 			source, _ := p.record.recall(e.Key, e.Version, factMarker)
 			v.copied, v.deletable = source != "" && source == p.source, source != "" && source == p.source
 			continue

@@ -181,7 +181,8 @@ func (r *run) object(ctx context.Context, p *pair, e Entry, old *Entry, of *shar
 		r.found(p, d, e.Key)
 		return nil
 	}
-	if old = nil; d != missing {
+	old = nil
+	if d != missing {
 		old = &is.Entry
 	}
 	_, err = r.copyObject(ctx, p, e, old, of)

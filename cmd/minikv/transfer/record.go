@@ -128,7 +128,8 @@ func (r *run) save(ctx context.Context, p *pair) {
 	if err == nil {
 		err = to.saveRecord(ctx, p.to, text)
 	}
-	if p.record.dirty = err != nil; err != nil {
+	p.record.dirty = err != nil
+	if err != nil {
 		r.note("%s: cannot record what was copied, so a later run will report changed settings instead of updating them: %s", p.to, Plain(err))
 	}
 }

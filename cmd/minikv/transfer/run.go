@@ -149,7 +149,8 @@ func (r *run) all(ctx context.Context) error {
 func (r *run) confirm(ctx context.Context, p *pair) error {
 	compared, size := p.confirmed, int64(0)
 	p.count(func(s *Sums) { compared, size = compared || s.still() && s.sound(), s.Bytes })
-	if p.confirmed = true; compared {
+	p.confirmed = true
+	if compared {
 		return nil
 	}
 	r.verifying = true

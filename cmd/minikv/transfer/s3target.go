@@ -139,7 +139,8 @@ func (s *S3) writeWhole(ctx context.Context, bucket string, o *Object, old *Entr
 	}
 	done, err := s.bucket(bucket).Upload(ctx, u)
 	if s3client.Code(err) == "BadDigest" {
-		if err = errLayout; o.Odd { // the request had no Content-MD5
+		err = errLayout
+		if o.Odd { // the request had no Content-MD5
 			err = errChecksum
 		}
 	}

@@ -166,7 +166,8 @@ func (s *settingSync) lose(reason string) { s.p.settingLosses.add(s.prop.name, "
 func (s *settingSync) sync(ctx context.Context, from propertyStore) (err error) {
 	p, prop, of := s.p, s.prop, s.prop.setting
 	if s.want, err = from.setting(ctx, p.from, prop); declined(err) {
-		if s.wantUnread = true; of.admin {
+		s.wantUnread = true
+		if of.admin {
 			s.note("%s of a bucket, if it has one, is not copied: only an administrator of the source can read it", prop.title)
 		} else {
 			s.lose(unreadable(prop, "source", err))

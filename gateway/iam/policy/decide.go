@@ -68,7 +68,8 @@ const (
 // policy that takes too long.
 func (p *Policy) Decide(r *Request) Verdict {
 	r.steps = stepsMax
-	if v := p.decide(r); r.steps >= 0 {
+	v := p.decide(r)
+	if r.steps >= 0 {
 		return v
 	}
 	return Verdict{Effect: Deny}

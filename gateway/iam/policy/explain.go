@@ -126,7 +126,8 @@ func (p pattern) literalPrefix() string {
 func (p pattern) sample() string {
 	var b strings.Builder
 	for _, x := range p {
-		if b.WriteString(x.text); x.kind == one {
+		b.WriteString(x.text)
+		if x.kind == one {
 			b.WriteByte('_')
 		}
 	}

@@ -182,7 +182,8 @@ func randomPolicy(r *rand.Rand, k kind) []byte {
 	var all []map[string]any
 	for range 1 + r.IntN(4) {
 		s := map[string]any{"Effect": pick(r, "Allow", "Allow", "Deny")}
-		if who := map[string]any{"AWS": some(r, "*", "111111111111", "222222222222")}; k == ofIdentity {
+		who := map[string]any{"AWS": some(r, "*", "111111111111", "222222222222")}
+		if k == ofIdentity {
 			// whoever has it
 		} else if s["Effect"] == "Deny" && r.IntN(4) == 0 {
 			s["NotPrincipal"] = who

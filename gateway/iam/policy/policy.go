@@ -143,7 +143,8 @@ func parseStatement(n node, k kind, variables bool) (s statement, err error) {
 				return s, m.value.span.blame(malformed("Policy has invalid action"))
 			}
 			actions = len(values)
-			if s.actions, err = parseActions(values, k != ofBucket); m.name == "NotAction" {
+			s.actions, err = parseActions(values, k != ofBucket)
+			if m.name == "NotAction" {
 				for i := range s.actions {
 					s.actions[i] = allActs[i] &^ s.actions[i]
 				}

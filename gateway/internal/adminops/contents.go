@@ -18,7 +18,8 @@ func (g *Operations) contents(ctx context.Context, q *ops.ContentsRequest, tell 
 	found, unread := findings.Set{}, map[string]bool{}
 	did, err := g.Objects.VerifyContents(ctx, objects.ContentsOptions{Bucket: q.Bucket, Pace: func(ctx context.Context, n int64) error { return p.Wait(ctx, n, nil) }},
 		func(w objects.WrongContent) error {
-			if name := findings.Contents + w.Bucket; w.Kind == "unread" { // the read has reported the replicas
+			name := findings.Contents + w.Bucket
+			if w.Kind == "unread" { // the read has reported the replicas
 				unread[name] = true
 			} else {
 				found.Add(name, fmt.Sprintf("%s/%s: %s", w.Bucket, w.Key, w.Text))

@@ -76,7 +76,8 @@ func (s storage) bucketsWithRules() ([]*metapb.BucketRow, error) {
 			return nil, err
 		}
 		for _, b := range a.GetListBuckets().GetBuckets() {
-			if q.After = b.Name; len(b.Storage) > 0 {
+			q.After = b.Name
+			if len(b.Storage) > 0 {
 				found = append(found, b)
 			}
 		}
@@ -108,7 +109,8 @@ func (s storage) settings(b *metapb.BucketRow) (all []ops.StorageSetting) {
 	l := s.meta.Layout()
 	own := map[string]*metapb.StorageRule{"": nil}
 	for _, r := range l.GetCluster().GetStorage() {
-		if own[r.StorageClass] = nil; b == nil {
+		own[r.StorageClass] = nil
+		if b == nil {
 			own[r.StorageClass] = r
 		}
 	}
@@ -164,7 +166,8 @@ func (s storage) rule(q *ops.StorageSetRequest) (*metapb.StorageRule, error) {
 		return nil, s.invalid("%q is not a supported storage class: give one of %s", q.Class, strings.Join(classes, ", "))
 	}
 	c, ok := object.ParseCompression(q.Compress)
-	if rule.Compression = uint32(c); !ok && q.Compress != "" && q.Compress != "default" {
+	rule.Compression = uint32(c)
+	if !ok && q.Compress != "" && q.Compress != "default" {
 		return nil, s.invalid("%q is not a compression setting: give on, off, encrypted (on, also for encrypted objects) or default", q.Compress)
 	}
 	switch q.Code {

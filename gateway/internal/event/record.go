@@ -129,7 +129,8 @@ func record(c *metapb.ChangeRow, s Source) Record {
 			Object: Object{Sequencer: fmt.Sprintf("%X%016X", c.Stamp, c.Number)},
 		},
 	}
-	if o := &r.S3.Object; HasObject(c) {
+	o := &r.S3.Object
+	if HasObject(c) {
 		o.Size, o.ETag = &c.Size, digest.ETagOf(c.Etag, c.EtagParts).String()
 	}
 	if c.Versioned {
@@ -146,7 +147,8 @@ func AWS(c *metapb.ChangeRow, s Source) Record {
 		r.EventVersion = "2.1"
 	}
 	r.S3.Object.Key = strings.ReplaceAll(url.QueryEscape(c.Key), "%2F", "/")
-	if r.UserIdentity.PrincipalID = cmp.Or(r.UserIdentity.PrincipalID, "Anonymous"); c.Lifecycle {
+	r.UserIdentity.PrincipalID = cmp.Or(r.UserIdentity.PrincipalID, "Anonymous")
+	if c.Lifecycle {
 		r.UserIdentity.PrincipalID, r.RequestParameters.SourceIPAddress = lifecycleService, lifecycleService
 	}
 	if c.Kind == metapb.ChangeKind_CHANGE_TRANSITION {
@@ -175,7 +177,8 @@ func MinIO(c *metapb.ChangeRow, s Source) Record {
 	r.S3.ConfigurationID = cmp.Or(s.ConfigurationID, "Config")
 	r.S3.Bucket.OwnerIdentity.PrincipalID = cmp.Or(r.UserIdentity.PrincipalID, s.Owner) // MinIO's buckets have no owners
 	o := &r.S3.Object
-	if o.Key = url.QueryEscape(c.Key); ShowsAttributes(c) {
+	o.Key = url.QueryEscape(c.Key)
+	if ShowsAttributes(c) {
 		o.ContentType, o.UserMetadata = c.Attributes.ContentType, minioMetadata(c.Attributes)
 	}
 	return r

@@ -162,7 +162,8 @@ func (d *Delivery) serve(ctx context.Context, changed <-chan struct{}) error {
 			if errs.Is(err, errs.Conflict) {
 				return err
 			}
-			if due, behind = false, false; err != nil {
+			due, behind = false, false
+			if err != nil {
 				d.readAt = time.Time{} // again at the next tick
 			} else {
 				if a.Bucket.Revision != before {
@@ -279,11 +280,13 @@ func (d *Delivery) passTo(position []byte) {
 		if it.row.Number > through {
 			break
 		}
-		if it.done = true; it.cancel != nil {
+		it.done = true
+		if it.cancel != nil {
 			it.cancel()
 		}
 	}
-	if d.shrink(); through >= object.PositionNumber(d.position) {
+	d.shrink()
+	if through >= object.PositionNumber(d.position) {
 		d.position = position
 	}
 }

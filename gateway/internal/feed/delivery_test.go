@@ -58,7 +58,8 @@ func inStore(t *testing.T, test func(*testing.T, *store)) {
 func (s *store) apply(c *metapb.Command) (*metapb.Result, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.index++; c.GetAdvanceWorker() != nil {
+	s.index++
+	if c.GetAdvanceWorker() != nil {
 		s.advances++
 	}
 	c.Level, c.TimeMs = meta.LevelOf(c), time.Now().UnixMilli()
@@ -221,7 +222,8 @@ func TestEveryChangeArrivesInOrder(t *testing.T) {
 	inStore(t, func(t *testing.T, s *store) {
 		var down atomic.Bool
 		x := newTarget(t, func(Change) error {
-			if <-time.After(rand.N(300 * time.Millisecond)); down.Load() || rand.N(10) == 0 {
+			<-time.After(rand.N(300 * time.Millisecond))
+			if down.Load() || rand.N(10) == 0 {
 				return errDown
 			}
 			return nil

@@ -100,7 +100,8 @@ func (h *Hub) Subscribe(bucket []byte) (_ <-chan struct{}, cancel func()) {
 	return changed, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		if delete(h.readers[id], changed); len(h.readers[id]) == 0 {
+		delete(h.readers[id], changed)
+		if len(h.readers[id]) == 0 {
 			delete(h.readers, id)
 		}
 	}

@@ -69,7 +69,8 @@ func (d *Delivery) InLane(ctx context.Context, key string, f func(ctx context.Co
 // enqueue adds a change to its lane. The caller holds mu.
 func (d *Delivery) enqueue(ctx context.Context, it *item) {
 	l := &d.lanes[LaneOf(it.row.Key)]
-	if l.queue = append(l.queue, it); l.running {
+	l.queue = append(l.queue, it)
+	if l.running {
 		return
 	}
 	l.running = true
@@ -85,7 +86,8 @@ func (d *Delivery) sendNext(ctx context.Context, l *lane) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	d.mu.Lock()
-	if l.current = nil; len(l.queue) == 0 || ctx.Err() != nil {
+	l.current = nil
+	if len(l.queue) == 0 || ctx.Err() != nil {
 		l.running = false
 		d.mu.Unlock()
 		return false

@@ -80,7 +80,8 @@ func (c *call) exportBuckets(query url.Values, _ []byte) error {
 			if err != nil {
 				return err
 			}
-			if rows = append(rows, page.Buckets...); !page.Truncated {
+			rows = append(rows, page.Buckets...)
+			if !page.Truncated {
 				break
 			}
 			q.After = page.Buckets[len(page.Buckets)-1].Name
@@ -106,7 +107,8 @@ func (c *call) exportBuckets(query url.Values, _ []byte) error {
 			if err != nil {
 				return err
 			}
-			if name := row.Name + "/" + f.name; text != nil {
+			name := row.Name + "/" + f.name
+			if text != nil {
 				names, files[name] = append(names, name), text
 			}
 		}

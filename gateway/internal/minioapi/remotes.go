@@ -111,7 +111,8 @@ func (c *call) listRemotes(ctx context.Context, scope *ops.ReplicationScope) ([]
 			}),
 		}
 		_, t.Endpoint, _ = strings.Cut(r.Endpoint, "://")
-		if t.Credentials.AccessKey = r.AccessKey; r.VirtualHost {
+		t.Credentials.AccessKey = r.AccessKey
+		if r.VirtualHost {
 			t.Path = "off"
 		}
 	}

@@ -416,7 +416,8 @@ func TestPrepareRefusesRulesThatWouldNeverSendAnything(t *testing.T) {
 		{awsARN + "unknown", "s3:ObjectCreated:*", "is not a target"},
 		{"arn:minio:sqs::hook:kafka", "s3:ObjectCreated:*", "MINIO_NOTIFY_KAFKA_ENABLE_hook"},
 	} {
-		if _, err := s.prepare(service, true, rule("id", c.arn, c.events, "")); c.want == "" {
+		_, err := s.prepare(service, true, rule("id", c.arn, c.events, ""))
+		if c.want == "" {
 			assert.NoError(t, err, "%v", c)
 		} else if assert.Error(t, err, "%v", c) {
 			assert.Contains(t, s3.ErrorOf(err).Message, c.want)

@@ -76,10 +76,12 @@ func (s *Service) configs(ctx context.Context) (all []*config, err error) {
 			return nil, err
 		}
 		for _, b := range a.GetListBuckets().GetBuckets() {
-			if q.After = b.Name; allowed && !b.HasRemotes || !caller.MayUse(b.Name, b.Owner) {
+			q.After = b.Name
+			if allowed && !b.HasRemotes || !caller.MayUse(b.Name, b.Owner) {
 				continue
 			}
-			if allowed = true; !b.HasRemotes {
+			allowed = true
+			if !b.HasRemotes {
 				continue
 			}
 			if c, err := s.config(ctx, b.Name); err == nil {
@@ -171,7 +173,8 @@ func hasTags(row *metapb.ObjectRow, rule *documents.ReplicationRule) bool {
 func (rules ruleSet) forKey(key string) (some ruleSet) {
 	for _, rule := range rules {
 		if strings.HasPrefix(key, rule.Prefix) {
-			if some = append(some, rule); len(rule.Tags) == 0 {
+			some = append(some, rule)
+			if len(rule.Tags) == 0 {
 				break
 			}
 		}

@@ -84,7 +84,8 @@ func MinIOResyncs(all []ops.Replication) any {
 			Failed: r.Parked + r.Omitted, Count: r.Scan.Examined, Bucket: r.Bucket, Object: r.Scan.Cursor,
 		}
 		if r.Scan.EndedMs > 0 {
-			if t.End, t.Status = time.UnixMilli(r.Scan.EndedMs).UTC(), "Completed"; t.Failed > 0 {
+			t.End, t.Status = time.UnixMilli(r.Scan.EndedMs).UTC(), "Completed"
+			if t.Failed > 0 {
 				t.Status = "Failed"
 			}
 		}

@@ -40,7 +40,8 @@ func (m *mirror) compare(ctx context.Context, key string, deep bool) (difference
 	if rule == nil {
 		return difference{}, nil
 	}
-	if reason := m.unsendable(obj.Row, rule); there == nil {
+	reason := m.unsendable(obj.Row, rule)
+	if there == nil {
 		return difference{"missing", reason}, nil
 	} else if reason != "" {
 		return difference{"unreadable", reason}, nil

@@ -159,7 +159,8 @@ func (m *mirror) markersHere(ctx context.Context, key string) (n int, err error)
 			if e.Key != key {
 				return n, nil
 			}
-			if q.After, q.AfterVersion = e.Key, e.Row.Version; e.Row.DeleteMarker {
+			q.After, q.AfterVersion = e.Key, e.Row.Version
+			if e.Row.DeleteMarker {
 				n++
 			}
 		}

@@ -178,10 +178,12 @@ func (m *mirror) page(ctx context.Context, after string, quick bool) (keyPage, e
 	}
 	for _, e := range here.Entries {
 		twin, found := extra[e.Key]
-		if delete(extra, e.Key); !within(e.Key) || m.rules.match(e.Key, e.Row) == nil {
+		delete(extra, e.Key)
+		if !within(e.Key) || m.rules.match(e.Key, e.Row) == nil {
 			continue
 		}
-		if p.examined++; !quick || !found || twin.Size != int64(e.Row.Size) || twin.ETag != objects.RowETag(e.Row).String() {
+		p.examined++
+		if !quick || !found || twin.Size != int64(e.Row.Size) || twin.ETag != objects.RowETag(e.Row).String() {
 			p.keys = append(p.keys, e.Key)
 		}
 	}

@@ -173,7 +173,8 @@ func (s *Service) Skip(ctx context.Context, q *ops.ReplicateSkipRequest) (*ops.R
 			}
 			op := &metapb.UpdateReplication{BucketId: query.BucketId, Worker: query.Worker, AcceptOmitted: q.All && first}
 			for _, p := range page.Parked {
-				if query.After = p.Key; p.Error != "" && !p.Skipped {
+				query.After = p.Key
+				if p.Error != "" && !p.Skipped {
 					op.Skip = append(op.Skip, &metapb.ParkedRow{Key: p.Key, Number: p.Number})
 				}
 			}
@@ -181,7 +182,8 @@ func (s *Service) Skip(ctx context.Context, q *ops.ReplicateSkipRequest) (*ops.R
 				return err
 			}
 			a.Changes, more = a.Changes+uint64(len(op.Skip)), page.Truncated && q.All
-			if w := page.Workers[0]; op.AcceptOmitted {
+			w := page.Workers[0]
+			if op.AcceptOmitted {
 				a.Omitted, a.Lost = a.Omitted+w.GetReplication().GetOmitted(), a.Lost+w.Lost
 				if err := s.updateWorker(ctx, &metapb.UpdateWorker{BucketId: w.BucketId, Name: w.Name, Acknowledge: true}); err != nil {
 					return err

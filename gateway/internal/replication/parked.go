@@ -83,7 +83,8 @@ func (w *worker) retryParked(ctx context.Context) error {
 		select {
 		case <-due:
 		case <-w.retry:
-			if pause = 0; pace.Sleep(ctx, retryMin) != nil || !w.someParked.Load() {
+			pause = 0
+			if pace.Sleep(ctx, retryMin) != nil || !w.someParked.Load() {
 				continue
 			}
 		case <-ctx.Done():

@@ -109,9 +109,11 @@ func (s *Service) Add(ctx context.Context, q *ops.ReplicateAddRequest) (*ops.Rep
 		if err != nil {
 			return err
 		}
-		if l.rules = (ruleSet{{Prefix: q.Prefix}}); q.Endpoint != "" {
+		l.rules = (ruleSet{{Prefix: q.Prefix}})
+		if q.Endpoint != "" {
 			created, err := l.createBucket(ctx)
-			if a.Created = a.Created || created; err != nil {
+			a.Created = a.Created || created
+			if err != nil {
 				return err
 			}
 		}
@@ -158,7 +160,8 @@ func (c *config) withRule(r *remote, q *ops.ReplicateAddRequest) (*documents.Rep
 	}
 	taken := map[string]bool{}
 	for _, old := range c.rules.Rules {
-		if old.Destination = c.rules.DestinationOf(&old); c.remoteOf(&old) != r || old.Prefix != q.Prefix || len(old.Tags) > 0 {
+		old.Destination = c.rules.DestinationOf(&old)
+		if c.remoteOf(&old) != r || old.Prefix != q.Prefix || len(old.Tags) > 0 {
 			rules.Rules, taken[old.ID], rule.Priority = append(rules.Rules, old), true, max(rule.Priority, old.Priority+1)
 		} else if rule.ID == "" {
 			rule.ID = old.ID

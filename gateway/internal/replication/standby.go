@@ -69,7 +69,8 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 		}
 		call, cancel := context.WithTimeout(ctx, exchangeWait)
 		a, err := s.peer.Call(call, &standbypb.Request{Operation: standbypb.Operation_MEET, State: local.State(), Report: report})
-		if cancel(); errors.Is(call.Err(), context.DeadlineExceeded) && ctx.Err() == nil {
+		cancel()
+		if errors.Is(call.Err(), context.DeadlineExceeded) && ctx.Err() == nil {
 			s.silent.Store(s.remote.Endpoint, time.Now())
 		} else if ctx.Err() == nil {
 			s.silent.Delete(s.remote.Endpoint)
@@ -82,7 +83,8 @@ func (s *standby) exchange(ctx context.Context, local *sites.Local, w *metapb.Wo
 		}
 		// The other site lets go of an earlier timeline once it hears that this site has checked it.
 		settled := round > 1 || pairing.Checked(a.GetReport().GetHeld(), report.Position)
-		if met = a; err != nil || local.Row == told && settled || round == 3 {
+		met = a
+		if err != nil || local.Row == told && settled || round == 3 {
 			return a, err
 		}
 	}

@@ -134,7 +134,8 @@ func (t *transfer) replace(ctx context.Context, v sites.Version, wrong bool) (bo
 		return false, nil
 	}
 	var err error
-	if t.isNew, t.replaces = true, atomic; !atomic {
+	t.isNew, t.replaces = true, atomic
+	if !atomic {
 		err = t.removeIfSendable(ctx)
 	}
 	if err == nil {

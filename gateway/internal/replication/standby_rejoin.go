@@ -98,8 +98,10 @@ func (r *rejoin) run(ctx context.Context) error {
 	}
 	reported := time.Now()
 	err = sites.Merge(object.WithCaller(ctx, nil), r.Local, r.peer, sites.Range{}, func(v sites.Version) (bool, error) {
-		if r.result.Examined++; time.Since(reported) >= progressEvery {
-			if reported = time.Now(); r.notify(ops.RejoinEvent{Examined: r.result.Examined}) != nil {
+		r.result.Examined++
+		if time.Since(reported) >= progressEvery {
+			reported = time.Now()
+			if r.notify(ops.RejoinEvent{Examined: r.result.Examined}) != nil {
 				return false, errs.E("replication.Rejoin", errs.Canceled, "the client has gone")
 			}
 		}
@@ -168,7 +170,8 @@ func (r *rejoin) examine(ctx context.Context, v sites.Version) error {
 		Stays:      (kind == ops.LostPut || kind == ops.LostDelete) && (retained(row.Lock) || row.Lock.GetHold() == object.HoldOn || r.unsendable(row, everything[0]) != ""),
 	}
 	r.result.Unsure = r.result.Unsure || r.delivered == nil && v.Here != nil
-	if r.result.Lost++; len(r.result.Writes) < answeredMax {
+	r.result.Lost++
+	if len(r.result.Writes) < answeredMax {
 		r.result.Writes = append(r.result.Writes, lost)
 	}
 	if err := r.notify(ops.RejoinEvent{Write: &lost, Examined: r.result.Examined}); err != nil || r.request.DryRun {

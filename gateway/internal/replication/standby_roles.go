@@ -76,7 +76,8 @@ func (t *site) meet(ctx context.Context) error {
 		return err
 	}
 	a, err := t.exchange(object.WithCaller(ctx, nil), t.Local, w)
-	if t.heard, t.seen, t.bucket = a, a.GetState(), t.Row; err != nil {
+	t.heard, t.seen, t.bucket = a, a.GetState(), t.Row
+	if err != nil {
 		t.heard, t.seen, t.peerLeft = nil, nil, errors.Is(err, errLeftPair)
 		return errs.E("replication", errs.Unavailable, "cannot use the other site, %s: %s", t.remote.url(), describe(err))
 	}
@@ -86,7 +87,8 @@ func (t *site) meet(ctx context.Context) error {
 // set changes the role, unless the role or the term has changed since it was read.
 func (t *site) set(ctx context.Context, op *metapb.SetPair) error {
 	ctx, from := object.WithCaller(ctx, nil), t.State()
-	if op.Peer = t.seen; op.Action == metapb.PairAction_PAIR_HAND_OVER && sites.KeepsTimelines(t.meta) {
+	op.Peer = t.seen
+	if op.Action == metapb.PairAction_PAIR_HAND_OVER && sites.KeepsTimelines(t.meta) {
 		op.Position = &metapb.PeerPosition{Now: sites.Known(t.heard.GetReport().GetPosition())}
 	}
 	return again(func() error {
@@ -175,7 +177,8 @@ func (s *Service) pairWith(ctx context.Context, q *ops.RemoteAddRequest, action 
 		if err == nil {
 			err = s.storeRemote(ctx, c, l.remote, q.SecretKey)
 		}
-		if t = newSite(l, c.bucket); err != nil || c.bucket.Pair != nil {
+		t = newSite(l, c.bucket)
+		if err != nil || c.bucket.Pair != nil {
 			return err
 		}
 		return t.Set(object.WithCaller(ctx, nil), &metapb.SetPair{Action: action, Remote: l.remote.Name})
@@ -239,7 +242,8 @@ func (s *Service) Standby(ctx context.Context, q *ops.RemoteAddRequest) (*ops.Pa
 	}
 	_, err := s.authorized(ctx, q.Bucket)
 	created := errs.Is(err, errs.NoSuchBucket)
-	if owner := cmp.Or(ops.Viewer(ctx), s.root); created {
+	owner := cmp.Or(ops.Viewer(ctx), s.root)
+	if created {
 		if err := mayCreate(ctx, q.Bucket, owner); err != nil {
 			return nil, err
 		}
@@ -275,7 +279,8 @@ func (s *Service) Standby(ctx context.Context, q *ops.RemoteAddRequest) (*ops.Pa
 		return nil, err
 	}
 	a := t.answer()
-	if a.Created = created; primaryWaits {
+	a.Created = created
+	if primaryWaits {
 		a.PeerRole = ops.RolePrimary
 	}
 	return a, nil
@@ -380,7 +385,8 @@ func (s *Service) Switch(ctx context.Context, q *ops.SwitchRequest) (*ops.PairAn
 			"Run minikv replicate switch again, or take the bucket back with minikv replicate promote", q.Bucket, describe(err))
 	}
 	a := t.answer()
-	if a.Notes = notes; !began.IsZero() {
+	a.Notes = notes
+	if !began.IsZero() {
 		a.ReadOnlyMs = time.Since(began).Milliseconds()
 	}
 	return a, nil

@@ -120,7 +120,8 @@ func (t *transfer) apply(ctx context.Context, q *standbypb.Request, obj *objects
 		if q.Position, err = sites.Position(object.WithCaller(ctx, nil), t.meta); err != nil {
 			return nil, targetError{err}
 		}
-		if q.Replica.Number, q.StandbyTimeline = requests.Add(1), t.state.peerTimeline.Load(); obj == nil {
+		q.Replica.Number, q.StandbyTimeline = requests.Add(1), t.state.peerTimeline.Load()
+		if obj == nil {
 			a, err = t.peer.Call(ctx, q)
 		} else {
 			a, err = t.sendData(ctx, obj, q, 0, obj.Row.Size)
@@ -177,7 +178,8 @@ func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 		return err
 	}
 	q := t.request(standbypb.Operation_PUT, v)
-	if q.Attributes = row.Attributes; row.Seal != nil {
+	q.Attributes = row.Attributes
+	if row.Seal != nil {
 		q.Seal = &metapb.Seal{Kind: row.Seal.Kind, Context: row.Seal.Context, BucketKey: row.Seal.BucketKey}
 	}
 	var err error
@@ -198,7 +200,8 @@ func (t *transfer) store(ctx context.Context, obj *objects.Object) error {
 	if err != nil {
 		return ofPair(err)
 	}
-	if t.state.sent(row.Size); q.KmsKey != "" && !a.SameKey && t.records() {
+	t.state.sent(row.Size)
+	if q.KmsKey != "" && !a.SameKey && t.records() {
 		t.state.otherKey(q.KmsKey)
 	}
 	return nil

@@ -83,10 +83,12 @@ func (s *Service) identities(ctx context.Context, account string) (all []identit
 			}
 			keys := &metapb.IdentitiesQuery{Account: account}
 			for _, row := range a.Rows {
-				if q.After = row.Name; row.Disabled {
+				q.After = row.Name
+				if row.Disabled {
 					continue
 				}
-				if keys.AccessKeys = append(keys.AccessKeys, row.AccessKeys...); of.row != object.KindAccount {
+				keys.AccessKeys = append(keys.AccessKeys, row.AccessKeys...)
+				if of.row != object.KindAccount {
 					all = append(all, identity{of.kind, row.Name})
 				}
 			}

@@ -317,7 +317,8 @@ func (v *waiting) hideLater() uint64 {
 	w, at := v.row, object.PositionNumber(v.row.Position)
 	pending := w.Head - min(w.Head, at)
 	if at >= v.cutOff() {
-		if w.Head = at; w.Pair == nil && !object.Walking(w) {
+		w.Head = at
+		if w.Pair == nil && !object.Walking(w) {
 			w.Error = ""
 		}
 	}

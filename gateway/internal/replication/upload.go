@@ -83,7 +83,8 @@ func (u *upload) run(ctx context.Context) (done s3client.Uploaded, err error) {
 	if n := len(u.dropped); n > 0 {
 		u.lacks.Store(u.dropped[n-1], true)
 	}
-	if u.state.sent(u.obj.Size); encrypted && !done.Encrypted {
+	u.state.sent(u.obj.Size)
+	if encrypted && !done.Encrypted {
 		u.state.omit(u.key, "the remote has stored it without encryption; accept that with minikv remote set --allow-unencrypted")
 	}
 	return done, nil
@@ -282,7 +283,8 @@ func (u *upload) describeObject(class string) http.Header {
 	switch {
 	case row.Seal == nil || !u.uses(featureEncryption):
 	case row.Seal.Kind == object.SealedByMaster:
-		if h.Set(headerEncryption, "aws:kms"); u.rule.KMSKey != "" {
+		h.Set(headerEncryption, "aws:kms")
+		if u.rule.KMSKey != "" {
 			h.Set(headerEncryption+"-Aws-Kms-Key-Id", u.rule.KMSKey)
 		}
 	default:
@@ -291,7 +293,8 @@ func (u *upload) describeObject(class string) http.Header {
 	if u.mark != "" {
 		h[markHeader] = []string{u.mark} // in the spelling of SetHeader, so that it replaces an earlier mark
 	}
-	if delete(h, positionHeader); u.position != "" {
+	delete(h, positionHeader)
+	if u.position != "" {
 		h[positionHeader] = []string{u.position}
 	}
 	return h

@@ -79,7 +79,8 @@ func record(report *ops.ReplicaReport, r *remote, found []finding, notify ops.Pr
 			continue
 		}
 		d := ops.ReplicaDifference{Remote: r.Name, Key: f.key, Kind: f.kind, Detail: f.detail}
-		if report.Differences++; len(report.First) < reportedMax {
+		report.Differences++
+		if len(report.First) < reportedMax {
 			report.First = append(report.First, d)
 		}
 		if err := notify(ops.ReplicaEvent{Difference: &d}); err != nil {

@@ -61,7 +61,8 @@ func (w *worker) walk(ctx context.Context, walk *metapb.ReplicationWalk) error {
 		failures, walk.Cursor, walk.Examined = 0, page.last, walk.Examined+uint64(page.examined)
 		w.state.walked(walk, page.done)
 		w.delivery.Report(nil)
-		if w.delivery.Checkpoint(); page.done {
+		w.delivery.Checkpoint()
+		if page.done {
 			break
 		}
 	}

@@ -89,7 +89,8 @@ func (w *worker) configure(ctx context.Context, c *config) error {
 	}
 	if old != nil { // the transfers on their way follow the new limit too
 		old.link.limits.pace.Set(r.Bandwidth)
-		if l.limits.pace = old.link.limits.pace; old.link.limits.rate == l.limits.rate {
+		l.limits.pace = old.link.limits.pace
+		if old.link.limits.rate == l.limits.rate {
 			l.limits = old.link.limits
 		}
 	}

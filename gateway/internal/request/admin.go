@@ -103,7 +103,8 @@ func (r *Request) BeginStream(ctx context.Context) (done func()) {
 		}
 	})
 	return func() {
-		if close(ended); !unhook() {
+		close(ended)
+		if !unhook() {
 			<-returned
 		}
 	}

@@ -185,7 +185,8 @@ func (c *call) deleteItems(permit objects.Permit, items []s3.DeleteItem) ([]s3.D
 		if object.RefusalOf(err).Version { // unlike in DeleteObject
 			results[at[n]].Err = s3.NewError(s3.CodeNoSuchVersion, "")
 		}
-		if results[at[n]].DeleteMarker = r.DeleteMarker; r.DeleteMarker {
+		results[at[n]].DeleteMarker = r.DeleteMarker
+		if r.DeleteMarker {
 			results[at[n]].MarkerVersionID = object.VersionText(r.Version, r.NullVersion)
 		}
 	}

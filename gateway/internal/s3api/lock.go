@@ -98,7 +98,8 @@ func (c *call) putLock(parse func([]byte) (s3.ObjectLock, error)) error {
 	if err != nil {
 		return err
 	}
-	if c.sentLock = &l; c.lockAsked { // by a condition, before the body was read
+	c.sentLock = &l
+	if c.lockAsked { // by a condition, before the body was read
 		if permit, err = c.allow(); err != nil {
 			return err
 		}

@@ -29,7 +29,8 @@ func (c *call) Handle() error {
 	}
 	c.share()
 	op, routeErr := c.routeListener(c.routeReplication(s3.Route(c.HTTP.Method, c.target.Level, c.query, c.Headers)))
-	if c.op = op; op != nil {
+	c.op = op
+	if op != nil {
 		c.Operation = op.Name
 	}
 	if err := c.LimitRate(); err != nil {

@@ -29,7 +29,8 @@ func (c *call) putObjectTagging() error {
 	if err != nil {
 		return err
 	}
-	if c.sentTags, c.tagsRead = tags, true; c.tagsAsked {
+	c.sentTags, c.tagsRead = tags, true
+	if c.tagsAsked {
 		if permit, err = c.allow(); err != nil {
 			return err
 		}

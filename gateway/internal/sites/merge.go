@@ -97,7 +97,8 @@ func (l *listing) peek(ctx context.Context) (*metapb.VersionEntry, error) {
 			if len(e.GetRow().GetVersion()) != object.VersionLen || l.last != nil && compare(l.last, e) >= 0 {
 				return nil, errs.E("sites.Merge", errs.Corrupt, "the listing of versions is malformed at the key %q", e.GetKey())
 			}
-			if l.last = e; e.Row.Seal != nil && i < len(a.KmsKeys) {
+			l.last = e
+			if e.Row.Seal != nil && i < len(a.KmsKeys) {
 				e.Row.Seal.Master = a.KmsKeys[i]
 			}
 		}

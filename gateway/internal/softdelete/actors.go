@@ -24,7 +24,8 @@ func (a *actors) add(page *metapb.RestorePlanAnswer) {
 }
 
 func (a *actors) merge(other *actors, named bool) {
-	if a.matched = a.matched || other.matched; a.changes == nil {
+	a.matched = a.matched || other.matched
+	if a.changes == nil {
 		a.changes = map[string]uint64{}
 	}
 	for by, n := range other.changes {

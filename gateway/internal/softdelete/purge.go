@@ -163,7 +163,8 @@ func (u undo) purgeKeys(q *ops.UndoPurgeRequest, buckets []*metapb.BucketHistory
 			a.Objects, a.Bytes = a.Objects+n.Rows, a.Bytes+n.Bytes
 			inSnapshots, ofExisting = inSnapshots+n.InSnapshots, ofExisting+n.OfExisting
 		}
-		if a.Left += inSnapshots + ofExisting; inSnapshots > 0 {
+		a.Left += inSnapshots + ofExisting
+		if inSnapshots > 0 {
 			var names []string
 			for _, s := range b.Snapshots {
 				names = append(names, s.Name)

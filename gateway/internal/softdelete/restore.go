@@ -111,7 +111,8 @@ func (u undo) restoreName(q *ops.RestoreRequest, named []*metapb.BucketHistory, 
 	}
 	if t.actors != nil && q.Filtered() && q.To != "" && t.Complete && t.NotKept != "" && !t.Deleted && t.bucket.Rules.Public() {
 		// The history does not say who has created a bucket, and with which ACL.
-		if what := "was created after the moment, and stays public"; t.actors.matched {
+		what := "was created after the moment, and stays public"
+		if t.actors.matched {
 			out.Skipped = append(out.Skipped, ops.SkippedBucket{Bucket: name, Reason: "it " + what})
 		} else {
 			out.Notes = append(out.Notes, name+" "+what)
@@ -195,7 +196,8 @@ func (u undo) target(q *ops.RestoreRequest, named []*metapb.BucketHistory, to, u
 		if err != nil {
 			return t, err
 		}
-		if spec.Until = end.At.Stamp; t.At.TimeMs > end.At.TimeMs && end.At.TimeMs != 0 {
+		spec.Until = end.At.Stamp
+		if t.At.TimeMs > end.At.TimeMs && end.At.TimeMs != 0 {
 			return t, u.fail(errs.Invalid, "the end %s is before the moment %s", q.Until, q.To)
 		}
 	}

@@ -81,7 +81,8 @@ func readHistory(ctx context.Context, meta metadata.Store, q *metapb.HistoryQuer
 			return nil, err
 		}
 		page := a.GetHistory()
-		if all.KeepS, all.Buckets = page.GetKeepS(), append(all.Buckets, page.GetBuckets()...); len(page.GetNext()) == 0 {
+		all.KeepS, all.Buckets = page.GetKeepS(), append(all.Buckets, page.GetBuckets()...)
+		if len(page.GetNext()) == 0 {
 			return all, nil
 		}
 		q = &metapb.HistoryQuery{KeptOnly: q.KeptOnly, NowMs: q.NowMs, After: page.Next}

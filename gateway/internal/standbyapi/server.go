@@ -98,7 +98,8 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 	if q.Replica == nil {
 		return nil, s3.NewError(s3.CodeInvalidRequest, "A write of a primary must name its pair.")
 	}
-	if c.action = iam.ReplicateObject; q.Operation == standbypb.Operation_REMOVE || q.Replica.Version.GetDeleteMarker() {
+	c.action = iam.ReplicateObject
+	if q.Operation == standbypb.Operation_REMOVE || q.Replica.Version.GetDeleteMarker() {
 		c.action = iam.ReplicateDelete
 	}
 	ctx, o, answer := c.HTTP.Context(), c.Port.Objects, new(standbypb.Response)
@@ -139,7 +140,8 @@ func (c *call) serve(body *s3port.Body) (*standbypb.Response, error) {
 // level.
 func (c *call) addPosition() error {
 	r := c.q.Replica
-	if r.Position, r.StandbyTimeline, r.Replace = nil, 0, false; c.q.Position == nil {
+	r.Position, r.StandbyTimeline, r.Replace = nil, 0, false
+	if c.q.Position == nil {
 		return nil
 	}
 	if !sites.KeepsTimelines(c.meta) { // the gateway may not have heard of it yet
@@ -175,7 +177,8 @@ var errOtherPair = errs.E("standbyapi", errs.InvalidBucketState, object.ReplicaO
 func (c *call) read() (*standbypb.Response, error) {
 	ctx, q := c.HTTP.Context(), c.q
 	key := object.Key("*") // the right to replicate all keys
-	if c.action = iam.ReplicateObject; q.Operation == standbypb.Operation_LIST {
+	c.action = iam.ReplicateObject
+	if q.Operation == standbypb.Operation_LIST {
 		c.action, key = iam.ListBucketVersions, ""
 	}
 	p, err := c.allow(key)
@@ -247,7 +250,8 @@ func (c *call) Names() (bucket, key string) { return string(c.bucket), c.q.GetKe
 
 // Describe implements request.Handler.
 func (c *call) Describe(r audit.Record) audit.Record {
-	if r.Action = string(c.action); c.q.GetReplica().GetVersion() != nil {
+	r.Action = string(c.action)
+	if c.q.GetReplica().GetVersion() != nil {
 		v := c.q.Replica.Version
 		r.Version = object.VersionText(v.Version[:min(len(v.Version), object.VersionLen)], v.NullVersion)
 	}

@@ -190,7 +190,8 @@ func (s *Stream) begin(after *changestream.ID) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.at = (changestream.ID{Feed: feedID(a), Number: a.Feed.Head}); after != nil {
+	s.at = (changestream.ID{Feed: feedID(a), Number: a.Feed.Head})
+	if after != nil {
 		s.at = *after
 	}
 	return s.within(a)
@@ -212,7 +213,8 @@ func (s *Stream) within(a *metapb.ChangesAnswer) error {
 // read reads and authorizes the next page, and keeps the feed on.
 func (s *Stream) read(limit uint32) (*metapb.ChangesAnswer, error) {
 	if time.Since(s.checkedAt) >= recheckEvery {
-		if s.checkedAt = time.Now(); !s.request.StillAuthenticated(s.ctx, s.port.accounts) {
+		s.checkedAt = time.Now()
+		if !s.request.StillAuthenticated(s.ctx, s.port.accounts) {
 			return nil, s3.NewError(s3.CodeAccessDenied, "The credentials have expired or were revoked.")
 		}
 	}
@@ -274,7 +276,8 @@ func (s *Stream) Next(deadline time.Time) ([]*metapb.ChangeRow, error) {
 	}
 	visible := a.Changes[:0]
 	for _, c := range a.Changes {
-		if s.at.Number = c.Number; s.reduce(c) {
+		s.at.Number = c.Number
+		if s.reduce(c) {
 			visible = append(visible, c)
 		}
 	}

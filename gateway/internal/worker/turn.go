@@ -31,7 +31,8 @@ func (t *Turn) Progress(position []byte) *metapb.AdvanceWorker {
 
 // Advanced notes that a command with this progress was applied.
 func (t *Turn) Advanced(op *metapb.AdvanceWorker) {
-	if t.row.Error, t.row.ErrorKind = op.Error, op.ErrorKind; len(op.Position) > 0 {
+	t.row.Error, t.row.ErrorKind = op.Error, op.ErrorKind
+	if len(op.Position) > 0 {
 		t.row.Position = op.Position
 	}
 }

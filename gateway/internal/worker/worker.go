@@ -113,7 +113,8 @@ func (r *runner) look(ctx context.Context) {
 	for _, task := range r.Tasks {
 		for _, row := range rowsOf(task, a.GetWorkers()) {
 			key := string(row.BucketId) + row.Name
-			if seen[key] = true; r.known[key] == nil {
+			seen[key] = true
+			if r.known[key] == nil {
 				r.known[key] = &state{since: time.Now()}
 			}
 			r.consider(ctx, task, row, r.known[key], task.HasWork(row, a.GetWorkers()))
@@ -219,7 +220,8 @@ func (r *runner) work(ctx context.Context, task Task, row *metapb.WorkerRow, s *
 		if s.backoff > 0 {
 			r.Log.Info("a background task works again", zap.String("worker", row.Name))
 		}
-		if s.backoff = 0; t.row.Error != "" {
+		s.backoff = 0
+		if t.row.Error != "" {
 			_ = t.Advance(ctx, nil) // the next progress clears the error, too
 		}
 	default:

@@ -97,7 +97,8 @@ func (s *Stream) Mark() (wait func()) {
 // Close waits, and stops other streams from waiting for this one. Feed opens the stream again.
 func (s *Stream) Close() {
 	s.Wait()
-	if q := s.Scheduler; s.open {
+	q := s.Scheduler
+	if s.open {
 		s.open = false
 		q.mu.Lock()
 		q.open--

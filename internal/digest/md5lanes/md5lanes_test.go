@@ -76,7 +76,8 @@ func TestConcurrentStreams(t *testing.T) {
 						for rest := body; len(rest) > 0; {
 							n := min(len(rest), r.IntN(1<<r.IntN(20)))
 							s.Feed(rest[:n])
-							if rest = rest[n:]; r.IntN(8) == 0 {
+							rest = rest[n:]
+							if r.IntN(8) == 0 {
 								s.Wait()
 							} else if r.IntN(8) == 0 {
 								wg.Go(s.Mark())

@@ -49,7 +49,8 @@ func describeDisks(known *coordpb.NodesReply, l *metapb.Layout, volumes []ops.St
 			if k.SilentMs >= NodeUp.Milliseconds() {
 				disk.Health = ""
 			}
-			if add(disk, row); d.Replaces != 0 && d.State == ops.DiskUp {
+			add(disk, row)
+			if d.Replaces != 0 && d.State == ops.DiskUp {
 				replacedBy[d.Replaces] = row.GetNumber()
 			}
 		}

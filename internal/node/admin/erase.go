@@ -221,7 +221,8 @@ func (e *erasure) do(ctx context.Context, n *eraseNode, step string) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.answer.Undecided += did.Undecided; did.Coordinator != "" {
+	e.answer.Undecided += did.Undecided
+	if did.Coordinator != "" {
 		e.answer.Coordinators++
 	}
 	e.answer.Volumes += len(did.Volumes)

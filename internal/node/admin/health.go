@@ -387,7 +387,8 @@ func judgeCopies(a *ops.StatusAnswer, r *report) {
 
 func judgeClocks(a *ops.StatusAnswer, r *report) {
 	for _, n := range a.Nodes {
-		if d := time.Duration(n.ClockAhead * float64(time.Second)); n.Up && math.Abs(n.ClockAhead) >= member.ClockWorth.Seconds() {
+		d := time.Duration(n.ClockAhead * float64(time.Second))
+		if n.Up && math.Abs(n.ClockAhead) >= member.ClockWorth.Seconds() {
 			r.add(ops.ProblemClockSkew, "%s's clock is %s the other nodes'", n.Node, member.AheadText(d))
 		}
 	}

@@ -42,7 +42,8 @@ func poolOps(coord *coordinator.Coordinator, v View) []ops.Handler {
 			if err != nil {
 				return nil, err
 			}
-			if a.Warnings = warnings; !slices.ContainsFunc(a.Pools, func(p ops.Pool) bool { return p.Pool == uint32(code) && p.Default }) {
+			a.Warnings = warnings
+			if !slices.ContainsFunc(a.Pools, func(p ops.Pool) bool { return p.Pool == uint32(code) && p.Default }) {
 				a.Warnings = append(a.Warnings, fmt.Sprintf("to store new objects in the pool, run minikv storage set [BUCKET] --code %v", code))
 			}
 			return a, nil

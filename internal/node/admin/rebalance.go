@@ -103,7 +103,8 @@ func askMoves(ctx context.Context, d *ops.Dispatcher) *ops.RebalanceAnswer {
 
 // describeMoves adds the moves, their notes and the slow volumes to a status.
 func describeMoves(a *ops.StatusAnswer, moves *ops.RebalanceAnswer) {
-	if a.Rebalance = moves; moves == nil {
+	a.Rebalance = moves
+	if moves == nil {
 		return
 	}
 	a.Notes = append(a.Notes, moves.Notes...)

@@ -200,7 +200,8 @@ func (r repairer) compact(ctx context.Context, q *ops.CompactRequest, tell ops.P
 		wg.Go(func() {
 			v := ops.CompactVolume{Volume: row.Number}
 			did, err := r.volumes.Compact(ctx, row, dead)
-			if v.Segments, v.CopiedBytes, v.FreedBytes = did.Segments, did.CopiedBytes, did.FreedBytes; err != nil {
+			v.Segments, v.CopiedBytes, v.FreedBytes = did.Segments, did.CopiedBytes, did.FreedBytes
+			if err != nil {
 				v.Error = errs.Message(err)
 			}
 			done <- v

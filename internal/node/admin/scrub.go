@@ -60,7 +60,8 @@ func (m metadataCheck) run(ctx context.Context, q *ops.VerifyRequest, tell ops.P
 	var wg sync.WaitGroup
 	for i, member := range members {
 		r := &results[i]
-		if r.node = nodeAt(m.cfg, member.At()); member.ID == m.coord.ID() || m.others == nil {
+		r.node = nodeAt(m.cfg, member.At())
+		if member.ID == m.coord.ID() || m.others == nil {
 			own = r
 			continue
 		}

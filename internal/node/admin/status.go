@@ -234,7 +234,8 @@ func statusVolumes(ctx context.Context, v View, l *metapb.Layout) []ops.StatusVo
 				State: "down", Shards: shards[row.Number], Capacity: row.Capacity,
 			}
 			st, err := v.VolumeStats(ctx, row.Number)
-			if s.Cause = rpc.WhySilent(err); err == nil {
+			s.Cause = rpc.WhySilent(err)
+			if err == nil {
 				s.Up, s.State, s.Full, s.SpaceLacking = true, "up", st.Full, st.Lacking
 				switch {
 				case row.State != meta.VolumeIn:

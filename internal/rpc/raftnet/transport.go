@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -84,9 +85,7 @@ func (*Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 func (t *Transport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.CloseStreams()
-	if err2 := t.layer.Close(); err == nil {
-		err = err2
-	}
+	err = cmp.Or(err, t.layer.Close())
 	return err
 }
 

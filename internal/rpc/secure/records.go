@@ -42,7 +42,8 @@ func (c TLSConn) WriteBuffers(buffers ...[]byte) (err error) {
 			_, err = c.Conn.Write(b)
 		}
 	}
-	if flushErr := c.raw.flush(); err == nil {
+	flushErr := c.raw.flush()
+	if err == nil {
 		err = flushErr
 	}
 	return err

@@ -160,7 +160,8 @@ func (p *program) useType(u use, t types.Type, name string) {
 		// A value with only the methods of the release must implement it. That is impossible
 		// for another module if a method is unexported or has a hidden type.
 		s := speller{program: p}
-		if literal := s.spell(underlying); len(s.hidden) == 0 {
+		literal := s.spell(underlying)
+		if len(s.hidden) == 0 {
 			p.statement(u, fmt.Sprintf("var _ %s = *new(%s)", name, literal))
 		}
 	case *types.Struct:

@@ -97,7 +97,8 @@ func (s *speller) signature(t *types.Signature) string {
 	for v := range t.Params().Variables() {
 		params = append(params, s.spell(v.Type()))
 	}
-	if last := len(params) - 1; t.Variadic() {
+	last := len(params) - 1
+	if t.Variadic() {
 		params[last] = "..." + strings.TrimPrefix(params[last], "[]")
 	}
 	for v := range t.Results().Variables() {

@@ -191,7 +191,8 @@ func field(message []byte, number protowire.Number, wireType protowire.Type) []b
 		if length < 0 {
 			return nil
 		}
-		if _, _, tag := protowire.ConsumeTag(message); num == number && typ == wireType {
+		_, _, tag := protowire.ConsumeTag(message)
+		if num == number && typ == wireType {
 			return message[tag:length]
 		}
 		message = message[length:]

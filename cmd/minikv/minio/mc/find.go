@@ -98,7 +98,8 @@ func (q *search) search(ctx context.Context, arg string) error {
 		if p.key, err = filepath.Abs(p.key); err != nil {
 			return err
 		}
-		if start, top.arg = p.key, p.key; strings.HasSuffix(arg, "/") {
+		start, top.arg = p.key, p.key
+		if strings.HasSuffix(arg, "/") {
 			start = strings.TrimSuffix(start, "/") + "/"
 		}
 		if err := visit(top); err != nil || !top.mode.IsDir() {

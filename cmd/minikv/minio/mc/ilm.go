@@ -122,7 +122,8 @@ func (s *session) addRule() *cobra.Command {
 func filter(prefix, tags, larger, smaller string) (*types.LifecycleRuleFilter, error) {
 	var set []types.Tag
 	for pair := range strings.SplitSeq(tags, "&") { // unlike other tags, MinIO's mc does not URL-decode these
-		if key, value, _ := strings.Cut(pair, "="); pair != "" {
+		key, value, _ := strings.Cut(pair, "=")
+		if pair != "" {
 			set = append(set, types.Tag{Key: &key, Value: &value})
 		}
 	}

@@ -102,7 +102,8 @@ func prune(x any, unwanted func(name string, value any) bool) {
 	switch x := x.(type) {
 	case map[string]any:
 		for name, value := range x {
-			if prune(value, unwanted); unwanted(name, value) {
+			prune(value, unwanted)
+			if unwanted(name, value) {
 				delete(x, name)
 			}
 		}

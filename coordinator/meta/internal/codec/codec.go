@@ -47,20 +47,22 @@ type Decoder struct {
 // Entry decodes a log entry.
 func (d *Decoder) Entry(b []byte) (*metapb.Entry, error) {
 	d.failed = false
-	if x := d.decodeEntry(bytes.Clone(b)); !d.failed {
+	x := d.decodeEntry(bytes.Clone(b))
+	if !d.failed {
 		return x, nil
 	}
-	x := new(metapb.Entry)
+	x = new(metapb.Entry)
 	return x, proto.Unmarshal(b, x)
 }
 
 // ObjectRow decodes the row of an object.
 func (d *Decoder) ObjectRow(b []byte) (*metapb.ObjectRow, error) {
 	d.failed = false
-	if x := d.decodeObjectRow(bytes.Clone(b)); !d.failed {
+	x := d.decodeObjectRow(bytes.Clone(b))
+	if !d.failed {
 		return x, nil
 	}
-	x := new(metapb.ObjectRow)
+	x = new(metapb.ObjectRow)
 	return x, proto.Unmarshal(b, x)
 }
 
@@ -103,7 +105,8 @@ func (r *reader) fixed32() uint32 {
 
 func (r *reader) bytes() []byte {
 	v, n := protowire.ConsumeBytes(r.rest)
-	if r.skip(n); len(v) == 0 {
+	r.skip(n)
+	if len(v) == 0 {
 		return nil
 	}
 	return slices.Clip(v)

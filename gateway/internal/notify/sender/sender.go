@@ -159,7 +159,8 @@ func (s *Sender) session() *session {
 // Close ends the connection. Messages that are on their way to a broker fail.
 func (s *Sender) Close() {
 	s.mu.Lock()
-	if s.closed = true; s.current != nil {
+	s.closed = true
+	if s.current != nil {
 		s.current.end()
 	}
 	s.mu.Unlock()

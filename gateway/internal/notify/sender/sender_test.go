@@ -59,7 +59,8 @@ func TestOnlyASuccessOfTheWebhookAcknowledgesAMessage(t *testing.T) {
 	})))
 	for code, acknowledges := range map[int]bool{200: true, 202: true, 204: true, 304: false, 400: false, 429: false, 503: false} {
 		status.Store(int64(code))
-		if err := s.Send(t.Context(), message); acknowledges {
+		err := s.Send(t.Context(), message)
+		if acknowledges {
 			assert.NoError(t, err)
 		} else {
 			assert.ErrorContains(t, err, fmt.Sprint("responded with ", code))
