@@ -41,10 +41,10 @@ type Checkpointed struct {
 // errs.Conflict: one is being made.
 func (n *Node) Backup(ctx context.Context, f func(at Checkpointed, tar io.Reader) error) error {
 	const op = "consensus.Backup"
-	if !n.backing.TryLock() {
+	if !n.backupMu.TryLock() {
 		return errs.E(op, errs.Conflict, "another backup is in progress; wait for it to finish")
 	}
-	defer n.backing.Unlock()
+	defer n.backupMu.Unlock()
 	if err := n.reads.confirm(ctx); err != nil {
 		return errs.Wrap(op, err)
 	}

@@ -8,11 +8,11 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestARestoredGroupTakesItsFirstCommands: Raft counts entries that never reach the state
+// TestRestoredGroupAppliesItsFirstCommands: Raft counts entries that never reach the state
 // machine, so the rows of a backup may say of a snapshot above the last entry that changed
 // them. The restored log goes on behind that one; else its first entries would be taken for
 // known ones and left out.
-func TestARestoredGroupTakesItsFirstCommands(t *testing.T) {
+func TestRestoredGroupAppliesItsFirstCommands(t *testing.T) {
 	o := testOptions(t, vfs.NewMem(), testDir)
 	n := openNode(t, o)
 	awaitReady(t, n)

@@ -16,7 +16,7 @@ import (
 // cutOffLeader leads term 5, and reaches none of the other voters.
 func cutOffLeader(self raft.ServerID, voters int) (*reads, *fakeView) {
 	v := &fakeView{state: raft.Leader, term: 5, n: voters}
-	r := &reads{self: self, raft: v, ask: confirmFunc(func(context.Context, raft.Server, uint64) error {
+	r := &reads{self: self, raft: v, confirmer: confirmFunc(func(context.Context, raft.Server, uint64) error {
 		return errs.E("test", errs.Unavailable, "down")
 	})}
 	r.setReady(5)
@@ -70,7 +70,7 @@ func TestRoundsAskTheFastestVoter(t *testing.T) {
 		var delays sync.Map
 		r, _ := cutOffLeader("0", 3)
 		defer r.close()
-		r.ask = confirmFunc(func(ctx context.Context, s raft.Server, _ uint64) error {
+		r.confirmer = confirmFunc(func(ctx context.Context, s raft.Server, _ uint64) error {
 			delay, _ := delays.Load(s.ID)
 			select {
 			case <-time.After(delay.(time.Duration)):

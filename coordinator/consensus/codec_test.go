@@ -58,8 +58,8 @@ func TestCodecKeepsEveryField(t *testing.T) {
 	})
 }
 
-// TestEveryFlippedBitIsSeen (C1).
-func TestEveryFlippedBitIsSeen(t *testing.T) {
+// TestCodecDetectsEveryFlippedBit (C1).
+func TestCodecDetectsEveryFlippedBit(t *testing.T) {
 	b := encode(t, &raft.Log{Index: 7, Term: 2, Data: []byte("some data"), Extensions: []byte("more")})
 	for i := range len(b) * 8 {
 		bad := bytes.Clone(b)

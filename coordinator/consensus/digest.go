@@ -25,14 +25,14 @@ const (
 	digestsKept = 4
 	// digestShare of one processor's time goes into a digest at most; a million objects take 0.8 s
 	// of it.
-	digestShare = 10
-	restMax     = time.Second // at once; a process may have stood still
+	digestShare    = 10
+	digestPauseMax = time.Second // at once; a process may have stood still
 )
 
 // digests are made in the background, one at a time, of the entries that meta.Compared names.
 type digests struct {
-	log    *zap.Logger
-	wanted bool // there may be other coordinators to compare with
+	log     *zap.Logger
+	enabled bool // there may be other coordinators to compare with
 
 	mu     sync.Mutex // guards what follows
 	newest []Digest   // last comes first
@@ -42,7 +42,7 @@ type digests struct {
 
 // begin makes the digest of db as it is, unless the one before still takes its time.
 func (d *digests) begin(db *kv.DB, index uint64) {
-	if !d.wanted {
+	if !d.enabled {
 		return
 	}
 	d.mu.Lock()
@@ -57,7 +57,7 @@ func (d *digests) begin(db *kv.DB, index uint64) {
 	go func() {
 		defer close(done)
 		defer cancel()
-		h, err := meta.HashOf(s, paced(ctx))
+		h, err := meta.HashOf(s, digestThrottle(ctx))
 		err = cmp.Or(err, s.Close())
 		if err != nil && ctx.Err() == nil {
 			d.log.Warn("cannot read the metadata to compare coordinators", zap.Uint64("index", index), zap.Error(err))
@@ -71,18 +71,18 @@ func (d *digests) begin(db *kv.DB, index uint64) {
 	}()
 }
 
-// paced rests for the greater part of the time.
-func paced(ctx context.Context) func() error {
+// digestThrottle rests for the greater part of the time.
+func digestThrottle(ctx context.Context) func() error {
 	began := time.Now()
 	return func() error {
-		err := pace.Sleep(ctx, min((digestShare-1)*time.Since(began), restMax))
+		err := pace.Sleep(ctx, min((digestShare-1)*time.Since(began), digestPauseMax))
 		began = time.Now()
 		return err
 	}
 }
 
-// forget ends what reads the state, which is about to be closed, and drops what was said of it.
-func (d *digests) forget() {
+// reset ends what reads the state, which is about to be closed, and drops what was said of it.
+func (d *digests) reset() {
 	d.mu.Lock()
 	done := d.done
 	if done != nil {

@@ -8,10 +8,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestDigestsTellReplicasApart: each tick of the epoch leaves a digest of the same entry at every
-// coordinator, also when other entries were applied together with it. They are equal until a row
-// differs.
-func TestDigestsTellReplicasApart(t *testing.T) {
+// TestDigestsDetectDivergedReplicas: each tick of the epoch leaves a digest of the same entry at
+// every coordinator, also when other entries were applied together with it. They are equal until a
+// row differs.
+func TestDigestsDetectDivergedReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, first, second := twoVoters(t)
 		foundCluster(t, first)
@@ -41,10 +41,11 @@ func TestDigestsTellReplicasApart(t *testing.T) {
 	})
 }
 
-// TestADigestGoesOnAfterAFreeze: a process that stood still for an hour owes no rest for it.
-func TestADigestGoesOnAfterAFreeze(t *testing.T) {
+// TestDigestPauseIsBoundedAfterSuspension: a process that stood still for an hour owes no rest for
+// it.
+func TestDigestPauseIsBoundedAfterSuspension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rest := paced(t.Context())
+		rest := digestThrottle(t.Context())
 		time.Sleep(time.Hour)
 		began := time.Now()
 		must(t, rest())

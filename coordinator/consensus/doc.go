@@ -36,41 +36,41 @@
 // Log and snapshots:
 //
 //   - A CRC for each entry; a mismatch stops the process. Otherwise a flipped bit is applied.
-//     TestEveryFlippedBitIsSeen, TestDamageHalts, TestAMismatchWhileRunningIsFatal
+//     TestCodecDetectsEveryFlippedBit, TestDamageHalts, TestAMismatchWhileRunningIsFatal
 //   - A later batch, SYNCED and the index of a clean stop distinguish corruption from a torn write.
-//     Otherwise the log is cut there. TestTears, TestSyncedNamesTheLastBatch,
+//     Otherwise the log is cut there. TestTornWritesAreDistinguishedFromDamage, TestSyncedNamesTheLastBatch,
 //     TestABadSectorLosesNothingUnnoticed
 //   - Applied entries are skipped at the start: TestEntriesAreAppliedOnce. No snapshot is restored
 //     without need: TestARestartNeedsNoRestore.
 //   - A state older than the newest snapshot restores it first. Otherwise acknowledged writes are
-//     missing. TestACrashBetweenSinkAndMarker, TestTheLogIsBehindTheSnapshot
+//     missing. TestCrashDuringSnapshotRestoreLosesNothing, TestLogOlderThanSnapshotIsDropped
 //   - No start with a hole: without a usable snapshot, or when the log is lost or begins too late. If
 //     a log begins after its own snapshot, nothing is missing, since a snapshot covers committed
-//     entries only. TestDamagedSnapshotsAreSetAside, TestALostLogIsNoticed,
+//     entries only. TestDamagedSnapshotsAreQuarantined, TestALostLogIsNoticed,
 //     TestALogThatBeginsTooLateIsRefused
 //   - What a coordinator acknowledged stays: it installs no snapshot of which it has every entry.
-//     TestASnapshotTakesNoEntriesBack
+//     TestRedundantSnapshotKeepsLaterEntries
 //   - What a snapshot covers is not looked up in the log, or the leader sends it for ever.
-//     TestAFollowerKnowsWhatItHas
+//     TestSnapshotIsNotResentAfterALostResponse
 //   - A log that contradicts the leader's snapshot gives way to it, also after a power cut, or new
-//     entries are refused for ever. TestALogGivesWayToASnapshot
+//     entries are refused for ever. TestSnapshotReplacesConflictingLog
 //   - A snapshot that a restore overtook is dropped, and one that failed to restore covers nothing.
-//     Otherwise a state claims entries that it lacks. TestASnapshotThatARestoreOvertookIsRefused,
+//     Otherwise a state claims entries that it lacks. TestSnapshotFailsAfterConcurrentRestore,
 //     TestASnapshotThatIsNotRestoredCoversNothing
 //   - Committed entries at the end of the log are kept. Otherwise writes that only this coordinator
-//     still has disappear unnoticed. TestWhatTheOthersHaveLostIsKept, TestWhatFollowsASnapshotIsKept
+//     still has disappear unnoticed. TestCommittedEntriesLostByOthersAreKept, TestCommittedEntriesAfterASnapshotAreKept
 //   - A failed append ends the process, and so does one that takes 5 s (1 minute for a single voter).
-//     Otherwise a stalled disk keeps the lead. TestAFailedAppendIsFatal, TestWatchdog,
+//     Otherwise a stalled disk keeps the lead. TestAFailedAppendIsFatal, TestHungAppendIsFatal,
 //     TestASingleVoterWaitsForItsDisk
 //
 // Commands:
 //
 //   - Unknown commands are refused before they are proposed. Otherwise one of a newer gateway stops
-//     every coordinator. TestWhatWouldStopEveryReplicaIsNotProposed
+//     every coordinator. TestUnknownCommandsAreNotProposed
 //   - Groups of commands have bounds, or memory and log grow without one. TestGroupsAreBounded,
-//     TestCommandsGatherWhileTwoEntriesAreOnTheirWay
+//     TestCommandsAreBatchedWhileTwoEntriesAreInFlight
 //   - Coordinators compare a hash of all rows after the same entry. Otherwise a difference stays
-//     unseen. TestDigestsTellReplicasApart, TestACoordinatorThatDiffersIsTold
+//     unseen. TestDigestsDetectDivergedReplicas, TestACoordinatorThatDiffersIsTold
 //
 // Reads:
 //
@@ -78,35 +78,35 @@
 //     TestANewLeaderHasAppliedAllBeforeItIsReady, TestReadsNeedTheBarrierOfTheTerm
 //   - A read waits for a round that began after it arrived, of a majority of the voters, in the
 //     leader's term. Otherwise a thawed leader serves old answers.
-//     TestAThawedLeaderServesNothingOld, TestReadsThatComeDuringARoundGetTheNextOne,
+//     TestAThawedLeaderServesNothingOld, TestReadsDuringARoundWaitForTheNextRound,
 //     TestAMinorityDoesNotConfirm, TestOnlyVotersCount,
 //     TestATermThatEndsDuringTheRoundConfirmsNothing
 //   - VerifyLeader, AppliedIndex and LastContact serve no read: they may count what was sent earlier,
-//     what is queued, or a clock. TestWhatIsNotUsedOfRaft
+//     what is queued, or a clock. TestUnsafeRaftMethodsAreNotCalled
 //
 // Messages and elections:
 //
 //   - A follower commits only what it has compared with the leader. No message, sent or received,
 //     names a commit index above its own last entry. Otherwise a leader that returns applies what was
-//     never committed. TestWhatWasDeletedStaysDeleted,
-//     TestALeaderOfAnOlderProgramCommitsNoMoreThanItChecked
+//     never committed. TestReturningLeaderDoesNotApplyUncommittedEntries,
+//     TestFollowerClampsCommitIndexOfOlderLeader
 //   - A coordinator votes for one candidate in a term, whose log is not older than its own. Storing a
 //     vote takes two writes, and the first one forgets the candidate of an earlier term. Otherwise
 //     half a vote counts for the wrong one. TestAHalfWrittenVoteIsNoVote
 //   - Two leaders of one term are possible only when a coordinator was put back from a copy and
 //     forgot its vote. So leaders and candidates say when each term of their log began, to the
 //     nanosecond. If a term began twice, or a log lacks what is committed here, the coordinator
-//     refuses its entries, snapshots and votes, and keeps its own log. TestTwoHistoriesAreToldApart,
+//     refuses its entries, snapshots and votes, and keeps its own log. TestDivergedHistoriesAreDetected,
 //     TestSimulatedFolderPutBack
 //   - Nodes tell the leader the newest entry of which they heard. Otherwise lost writes are noticed
 //     only when a coordinator returns that still has them. TestANodeHasHeardOfMore
 //   - Raft's main loop never stands still: heartbeats go through it, a request that stops in the
 //     middle ends its connection, and NotifyCh is drained. TestHeartbeatsGoThroughTheMainLoop,
-//     TestALeaderThatFreezesInASnapshot, TestLeadershipMayChangeOften
+//     TestALeaderThatFreezesInASnapshot, TestFrequentLeadershipChangesDoNotBlockRaft
 //   - The start checks that pre-vote and these guards are in force.
 //     TestATransportWithoutPreVoteIsRefused
 //   - A wiped coordinator is a new one without a vote, and a group is formed once. Otherwise a node
-//     votes twice. TestAWipedCoordinatorHasNoVote, TestAFolderWithoutItsNameIsRefused,
+//     votes twice. TestAWipedCoordinatorHasNoVote, TestDirectoryWithoutIncarnationIsRefused,
 //     TestIncarnationsAreChecked, TestAnotherIncarnationConfirmsNothing, TestAGroupIsFormedOnce
 //
 // Three gaps that remain in hashicorp/raft are harmless:

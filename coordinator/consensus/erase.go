@@ -53,8 +53,8 @@ func (n *Node) StateBytes() uint64 {
 // The leader must go on appending entries meanwhile: only an append ends a segment.
 func (n *Node) Erase(ctx context.Context) error {
 	const op = "consensus.Erase"
-	n.scrubbing.Lock()
-	defer n.scrubbing.Unlock()
+	n.repairMu.Lock()
+	defer n.repairMu.Unlock()
 	if err := n.failure(); err != nil {
 		return errs.Wrap(op, err)
 	}
@@ -189,10 +189,10 @@ func (n *Node) dropSegments(ctx context.Context, segment, last uint64) error {
 // awaitBackup waits for the end of a backup, whose checkpoint may link to the old tables.
 func (n *Node) awaitBackup(ctx context.Context) error {
 	return await(ctx, "a backup is in progress", func() (bool, error) {
-		if !n.backing.TryLock() {
+		if !n.backupMu.TryLock() {
 			return false, nil
 		}
-		defer n.backing.Unlock()
+		defer n.backupMu.Unlock()
 		return true, n.removeBackup()
 	})
 }

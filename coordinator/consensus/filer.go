@@ -108,7 +108,7 @@ type tailWriter struct {
 func (w *tailWriter) Append(entries []types.LogEntry) error {
 	err := w.SegmentWriter.Append(entries)
 	if err == nil && len(entries) > 0 {
-		w.f.synced.note(syncedMark{w.id, entries[len(entries)-1].Index})
+		w.f.synced.write(syncedMark{w.id, entries[len(entries)-1].Index})
 	}
 	return err
 }

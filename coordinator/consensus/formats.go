@@ -19,7 +19,7 @@ const (
 // of it, before anything is changed: the newer one then goes on where it was. Every other fault is
 // left to whoever needs the file.
 func checkFormats(fs vfs.FS, dir string) error {
-	newer := func(path, magic string, decode func(name string, b []byte) error) error {
+	checkVersion := func(path, magic string, decode func(name string, b []byte) error) error {
 		b, err := readSealed(fs, path, magic)
 		if err == nil && decode != nil {
 			err = decode(path, b)
@@ -30,11 +30,11 @@ func checkFormats(fs vfs.FS, dir string) error {
 		return err
 	}
 	for _, err := range []error{
-		newer(fs.PathJoin(dir, nodeName), nodeMagic, nil),
-		newer(fs.PathJoin(dir, restoredName), restoredMagic, nil),
-		newer(fs.PathJoin(dir, tickName), tickMagic, nil),
-		newer(fs.PathJoin(dir, stateDir, currentName), currentMagic, nil),
-		newer(fs.PathJoin(dir, logDir, walMetaName), walMetaMagic, func(name string, b []byte) error {
+		checkVersion(fs.PathJoin(dir, nodeName), nodeMagic, nil),
+		checkVersion(fs.PathJoin(dir, restoredName), restoredMagic, nil),
+		checkVersion(fs.PathJoin(dir, tickName), tickMagic, nil),
+		checkVersion(fs.PathJoin(dir, stateDir, currentName), currentMagic, nil),
+		checkVersion(fs.PathJoin(dir, logDir, walMetaName), walMetaMagic, func(name string, b []byte) error {
 			_, err := decodeWALState(name, b)
 			return err
 		}),
@@ -43,13 +43,13 @@ func checkFormats(fs vfs.FS, dir string) error {
 			return err
 		}
 	}
-	for _, path := range below(fs, fs.PathJoin(dir, stateDir), tmpSuffix) {
+	for _, path := range pathsIn(fs, fs.PathJoin(dir, stateDir), tmpSuffix) {
 		if err := kv.CheckFormat(fs, path); errs.Is(err, errs.Unsupported) {
 			return err
 		}
 	}
-	for _, path := range below(fs, fs.PathJoin(dir, snapshotDir), tmpSuffix, badSuffix) {
-		if err := newer(fs.PathJoin(path, snapshotMeta), snapshotMagic, func(name string, b []byte) error {
+	for _, path := range pathsIn(fs, fs.PathJoin(dir, snapshotDir), tmpSuffix, badSuffix) {
+		if err := checkVersion(fs.PathJoin(path, snapshotMeta), snapshotMagic, func(name string, b []byte) error {
 			_, err := decodeSnapshotMeta(name, b)
 			return err
 		}); err != nil {
@@ -62,12 +62,12 @@ func checkFormats(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// below are the paths of what is in dir, but for names with one of the suffixes.
-func below(fs vfs.FS, dir string, but ...string) (paths []string) {
+// pathsIn are the paths of what is in dir, but for names with one of the suffixes.
+func pathsIn(fs vfs.FS, dir string, skipSuffixes ...string) (paths []string) {
 	names, _ := fs.List(dir)
 names:
 	for _, name := range names {
-		for _, suffix := range but {
+		for _, suffix := range skipSuffixes {
 			if strings.HasSuffix(name, suffix) {
 				continue names
 			}

@@ -56,8 +56,8 @@ files:
 	return found
 }
 
-// raise makes a sealed file one of the next version, or puts it back.
-func raise(by int) func([]byte) {
+// shiftVersion makes a sealed file one of the next version, or puts it back.
+func shiftVersion(by int) func([]byte) {
 	return func(b []byte) {
 		b[7] += byte(by)
 		binary.BigEndian.PutUint32(b[len(b)-4:], crc32c.Checksum(b[:len(b)-4]))
@@ -70,7 +70,7 @@ func TestNewerFormatsAreRefused(t *testing.T) {
 	must(t, writeSealed(fs, fs.PathJoin(testDir, restoredName), restoredMagic, nil))
 	sealed := func(parts ...string) func(int) {
 		name := onlyFile(t, fs, testDir, parts...)
-		return func(by int) { change(t, fs, name, raise(by)) }
+		return func(by int) { modifyFile(t, fs, name, shiftVersion(by)) }
 	}
 	store := func(parts ...string) func(int) {
 		name := onlyFile(t, fs, testDir, append(parts, "marker.format-version")...)
@@ -86,11 +86,11 @@ func TestNewerFormatsAreRefused(t *testing.T) {
 	for name, raise := range map[string]func(by int){
 		"incarnation": sealed("/NODE"), "restored": sealed("/RESTORED"), "log": sealed("/log/META"), "current": sealed("/CURRENT"),
 		"log entries": func(by int) {
-			change(t, fs, fs.PathJoin(testDir, logDir, walMetaName), func(b []byte) {
+			modifyFile(t, fs, fs.PathJoin(testDir, logDir, walMetaName), func(b []byte) {
 				id := fmt.Append(nil, codecID)
 				i := bytes.Index(b, id[:len(id)-1])
 				b[i+len(id)-1] += byte(by)
-				raise(0)(b)
+				shiftVersion(0)(b)
 			})
 		},
 		"tick": func(by int) {

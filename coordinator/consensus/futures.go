@@ -14,14 +14,14 @@ import (
 // them first, as long as its grace lasts.
 type futures struct {
 	mu      sync.Mutex // guards what follows
-	n       int
-	none    chan struct{} // closed when n is 0 and the node closes
+	pending int
+	drained chan struct{} // closed when n is 0 and the node closes
 	closing bool
 }
 
 // wait asks Raft and gives the answer when it comes. Once the node closes nothing is asked:
 // raft.ErrRaftShutdown.
-func (f *futures) wait(ask func() raft.Future) <-chan error {
+func (f *futures) wait(start func() raft.Future) <-chan error {
 	done := make(chan error, 1)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -29,9 +29,9 @@ func (f *futures) wait(ask func() raft.Future) <-chan error {
 		done <- errs.WrapKind("consensus.wait", errs.Unavailable, raft.ErrRaftShutdown)
 		return done
 	}
-	f.n++
+	f.pending++
 	go func() {
-		done <- ask().Error()
+		done <- start().Error()
 		f.ended()
 	}()
 	return done
@@ -40,23 +40,23 @@ func (f *futures) wait(ask func() raft.Future) <-chan error {
 func (f *futures) ended() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.n--; f.n == 0 && f.closing {
-		close(f.none)
+	if f.pending--; f.pending == 0 && f.closing {
+		close(f.drained)
 	}
 }
 
 // close lets no more begin and waits for those that wait, at most for the grace.
 func (f *futures) close(grace time.Duration) {
 	f.mu.Lock()
-	f.closing, f.none = true, make(chan struct{})
-	if f.n == 0 {
-		close(f.none)
+	f.closing, f.drained = true, make(chan struct{})
+	if f.pending == 0 {
+		close(f.drained)
 	}
 	f.mu.Unlock()
 	late := time.NewTimer(grace)
 	defer late.Stop()
 	select {
-	case <-f.none:
+	case <-f.drained:
 	case <-late.C:
 	}
 }

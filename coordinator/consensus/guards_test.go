@@ -74,25 +74,25 @@ func TestATransportWithoutPreVoteIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	bare := NewEmbeddedTransport("a")
-	if err := assertWrapped(bare, gappy{}); err == nil || !strings.Contains(err.Error(), "unchecked") {
+	if err := assertWrapped(bare, nonMonotonicLog{}); err == nil || !strings.Contains(err.Error(), "unchecked") {
 		t.Fatalf("a transport without guards: %v", err)
 	}
-	with, err := newProven(bare, holding{})
+	with, err := newSafeTransport(bare, messageGuard{})
 	must(t, err)
 	defer with.Close()
-	if err := assertWrapped(with, gappy{}); err == nil || !strings.Contains(err.Error(), "monotonic") {
+	if err := assertWrapped(with, nonMonotonicLog{}); err == nil || !strings.Contains(err.Error(), "monotonic") {
 		t.Fatalf("a log with gaps: %v", err)
 	}
 }
 
-// gappy is a log store that says that it may have gaps.
-type gappy struct{ raft.LogStore }
+// nonMonotonicLog is a log store that says that it may have gaps.
+type nonMonotonicLog struct{ raft.LogStore }
 
-func (gappy) IsMonotonic() bool { return false }
+func (nonMonotonicLog) IsMonotonic() bool { return false }
 
-// TestLeadershipMayChangeOften: Raft's main loop waits until its news of leadership are taken,
-// which no slow barrier may hold up.
-func TestLeadershipMayChangeOften(t *testing.T) {
+// TestFrequentLeadershipChangesDoNotBlockRaft: Raft's main loop waits until its news of leadership
+// are taken, which no slow barrier may hold up.
+func TestFrequentLeadershipChangesDoNotBlockRaft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, first, second := twoVoters(t)
 		changes := 3 * cap(first.notify)
@@ -130,9 +130,9 @@ func TestAnotherIncarnationConfirmsNothing(t *testing.T) {
 	}
 }
 
-// TestAFolderWithoutItsNameIsRefused: a coordinator that lost its incarnation's file would come
-// back as another one with old votes.
-func TestAFolderWithoutItsNameIsRefused(t *testing.T) {
+// TestDirectoryWithoutIncarnationIsRefused: a coordinator that lost its incarnation's file would
+// come back as another one with old votes.
+func TestDirectoryWithoutIncarnationIsRefused(t *testing.T) {
 	fs, _, _, _ := leaderWithSnapshot(t)
 	must(t, fs.Remove(fs.PathJoin(testDir, nodeName)))
 	if _, err := Open(testOptions(t, fs, testDir)); !errs.Is(err, errs.Corrupt) {
@@ -208,9 +208,9 @@ func TestAWipedCoordinatorHasNoVote(t *testing.T) {
 // silenceFile may know how long a leader is silent: it only has Raft look, which decides by itself.
 const silenceFile = "silence.go"
 
-// TestWhatIsNotUsedOfRaft: VerifyLeader may count an answer that was sent before the read,
-// AppliedIndex counts entries that are queued, and a lease trusts clocks.
-func TestWhatIsNotUsedOfRaft(t *testing.T) {
+// TestUnsafeRaftMethodsAreNotCalled: VerifyLeader may count an answer that was sent before the
+// read, AppliedIndex counts entries that are queued, and a lease trusts clocks.
+func TestUnsafeRaftMethodsAreNotCalled(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	must(t, err)
 	fset := token.NewFileSet()

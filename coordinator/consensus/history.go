@@ -20,54 +20,54 @@ const termsKept = 64
 
 // history is the terms of a log. It is not changed once it is made.
 type history struct {
-	whole uint64 // no later term is missing here that the log has, or had before it was cut
-	terms []begun
-	all   []byte // it, encoded
-	tip   []byte // its last term, encoded
+	completeAfter uint64 // no later term is missing here that the log has, or had before it was cut
+	terms         []termStart
+	encoded       []byte // it, encoded
+	encodedLast   []byte // its last term, encoded
 }
 
-// begun is the first entry of a term, and when its leader stored it, Unix ns.
-type begun struct {
+// termStart is the first entry of a term, and when its leader stored it, Unix ns.
+type termStart struct {
 	term, index uint64
 	at          int64
 }
 
-// beginnings are those of terms that began in the entries.
-func beginnings(logs []*raft.Log) (terms []begun) {
+// termStarts are those of terms that began in the entries.
+func termStarts(logs []*raft.Log) (terms []termStart) {
 	for _, l := range logs {
 		if l.Type == raft.LogNoop && !l.AppendedAt.IsZero() {
-			terms = append(terms, begun{l.Term, l.Index, l.AppendedAt.UnixNano()})
+			terms = append(terms, termStart{l.Term, l.Index, l.AppendedAt.UnixNano()})
 		}
 	}
 	return terms
 }
 
 // newHistory takes terms in any order. Of a term that is there twice the first counts.
-func newHistory(whole uint64, terms []begun) *history {
+func newHistory(completeAfter uint64, terms []termStart) *history {
 	terms = slices.Clone(terms)
-	byTerm := func(a, b begun) int { return cmp.Compare(a.term, b.term) }
+	byTerm := func(a, b termStart) int { return cmp.Compare(a.term, b.term) }
 	slices.SortStableFunc(terms, byTerm)
-	terms = slices.CompactFunc(terms, func(a, b begun) bool { return a.term == b.term })
+	terms = slices.CompactFunc(terms, func(a, b termStart) bool { return a.term == b.term })
 	if more := len(terms) - termsKept; more > 0 {
-		whole = max(whole, terms[more-1].term)
+		completeAfter = max(completeAfter, terms[more-1].term)
 		terms = terms[more:]
 	}
-	h := &history{whole: whole, terms: terms}
-	h.all = encodeHistory(whole, terms)
-	h.tip = encodeHistory(0, terms[max(0, len(terms)-1):])
+	h := &history{completeAfter: completeAfter, terms: terms}
+	h.encoded = encodeHistory(completeAfter, terms)
+	h.encodedLast = encodeHistory(0, terms[max(0, len(terms)-1):])
 	return h
 }
 
 // The first byte tells a history from an address, which programs without one send in its place.
 const (
-	historyMagic  = "\x00h"
-	historyHeader = len(historyMagic) + 8
-	begunBytes    = 24
+	historyMagic   = "\x00h"
+	historyHeader  = len(historyMagic) + 8
+	termStartBytes = 24
 )
 
-func encodeHistory(whole uint64, terms []begun) []byte {
-	b := append(make([]byte, 0, historyHeader+len(terms)*begunBytes), historyMagic...)
-	b = binary.BigEndian.AppendUint64(b, whole)
+func encodeHistory(completeAfter uint64, terms []termStart) []byte {
+	b := append(make([]byte, 0, historyHeader+len(terms)*termStartBytes), historyMagic...)
+	b = binary.BigEndian.AppendUint64(b, completeAfter)
 	for _, t := range terms {
 		b = binary.BigEndian.AppendUint64(b, t.term)
 		b = binary.BigEndian.AppendUint64(b, t.index)
@@ -77,19 +77,19 @@ func encodeHistory(whole uint64, terms []begun) []byte {
 }
 
 // decodeHistory gives nothing for what is no history.
-func decodeHistory(b []byte) (whole uint64, terms []begun, ok bool) {
-	if len(b) < historyHeader || string(b[:len(historyMagic)]) != historyMagic || (len(b)-historyHeader)%begunBytes != 0 {
+func decodeHistory(b []byte) (completeAfter uint64, terms []termStart, ok bool) {
+	if len(b) < historyHeader || string(b[:len(historyMagic)]) != historyMagic || (len(b)-historyHeader)%termStartBytes != 0 {
 		return 0, nil, false
 	}
-	whole = binary.BigEndian.Uint64(b[len(historyMagic):])
-	for b = b[historyHeader:]; len(b) > 0; b = b[begunBytes:] {
-		terms = append(terms, begun{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), int64(binary.BigEndian.Uint64(b[16:]))})
+	completeAfter = binary.BigEndian.Uint64(b[len(historyMagic):])
+	for b = b[historyHeader:]; len(b) > 0; b = b[termStartBytes:] {
+		terms = append(terms, termStart{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), int64(binary.BigEndian.Uint64(b[16:]))})
 	}
-	return whole, terms, true
+	return completeAfter, terms, true
 }
 
-// parts is the first term that has another beginning here; 0: none.
-func (h *history) parts(terms []begun) (first uint64) {
+// firstConflict is the first term that has another beginning here; 0: none.
+func (h *history) firstConflict(terms []termStart) (first uint64) {
 	for _, t := range terms {
 		i, found := h.find(t.term)
 		if found && h.terms[i].at != t.at && (first == 0 || t.term < first) {
@@ -99,100 +99,101 @@ func (h *history) parts(terms []begun) (first uint64) {
 	return first
 }
 
-// lacks is the first entry up to the given one that surely is not in the log; 0: there may be none.
-func (h *history) lacks(index, term uint64) uint64 {
+// firstMissing is the first entry up to the given one that surely is not in the log; 0: there may
+// be none.
+func (h *history) firstMissing(index, term uint64) uint64 {
 	i, found := h.find(term)
 	if found {
 		i++
 	}
 	switch {
-	case term < h.whole: // nobody knows when the next one began
+	case term < h.completeAfter: // nobody knows when the next one began
 	case i < len(h.terms) && h.terms[i].index <= index:
 		return h.terms[i].index
-	case !found && term > h.whole:
+	case !found && term > h.completeAfter:
 		return index
 	}
 	return 0
 }
 
 func (h *history) find(term uint64) (int, bool) {
-	return slices.BinarySearchFunc(h.terms, term, func(t begun, term uint64) int { return cmp.Compare(t.term, term) })
+	return slices.BinarySearchFunc(h.terms, term, func(t termStart, term uint64) int { return cmp.Compare(t.term, term) })
 }
 
 // The history of a log is that of what was cut off, which stays as it was, and that of the entries
 // that are there.
 
-// learn adds terms that begin in new entries.
-func (s *logStore) learn(terms []begun) {
+// addTerms adds terms that begin in new entries.
+func (s *logStore) addTerms(terms []termStart) {
 	if len(terms) == 0 {
 		return
 	}
-	s.learning.Lock()
-	defer s.learning.Unlock()
+	s.historyMu.Lock()
+	defer s.historyMu.Unlock()
 	h := s.history.Load()
-	terms = slices.DeleteFunc(terms, func(t begun) bool { return t.index <= s.cut })
-	s.history.Store(newHistory(h.whole, append(slices.Clone(h.terms), terms...)))
+	terms = slices.DeleteFunc(terms, func(t termStart) bool { return t.index <= s.compactedTo })
+	s.history.Store(newHistory(h.completeAfter, append(slices.Clone(h.terms), terms...)))
 }
 
-// forget drops terms that began in entries from one on, which gave way to others.
-func (s *logStore) forget(from uint64) {
-	s.learning.Lock()
-	defer s.learning.Unlock()
+// dropTerms drops terms that began in entries from one on, which gave way to others.
+func (s *logStore) dropTerms(from uint64) {
+	s.historyMu.Lock()
+	defer s.historyMu.Unlock()
 	h := s.history.Load()
-	gone := func(t begun) bool { return t.index >= from && t.index > s.cut }
+	gone := func(t termStart) bool { return t.index >= from && t.index > s.compactedTo }
 	if slices.ContainsFunc(h.terms, gone) {
-		s.history.Store(newHistory(h.whole, slices.DeleteFunc(slices.Clone(h.terms), gone)))
+		s.history.Store(newHistory(h.completeAfter, slices.DeleteFunc(slices.Clone(h.terms), gone)))
 	}
 }
 
 // cutHistory is for entries up to one that a snapshot covers.
 func (s *logStore) cutHistory(to uint64) error {
-	s.learning.Lock()
-	defer s.learning.Unlock()
-	s.cut = max(s.cut, to)
-	return s.noteHistory()
+	s.historyMu.Lock()
+	defer s.historyMu.Unlock()
+	s.compactedTo = max(s.compactedTo, to)
+	return s.saveHistory()
 }
 
 // replaceHistory is for a snapshot that takes the place of the log up to an entry. The terms are
 // those of a leader, and may go on behind it.
-func (s *logStore) replaceHistory(to, whole uint64, terms []begun) error {
-	s.learning.Lock()
-	defer s.learning.Unlock()
-	if to <= s.cut {
+func (s *logStore) replaceHistory(to, completeAfter uint64, terms []termStart) error {
+	s.historyMu.Lock()
+	defer s.historyMu.Unlock()
+	if to <= s.compactedTo {
 		return nil
 	}
-	terms = slices.DeleteFunc(terms, func(t begun) bool { return t.index > to })
+	terms = slices.DeleteFunc(terms, func(t termStart) bool { return t.index > to })
 	for _, t := range s.history.Load().terms {
-		if t.term <= whole || t.index > to {
+		if t.term <= completeAfter || t.index > to {
 			terms = append(terms, t)
 		}
 	}
-	s.cut = to
-	s.history.Store(newHistory(whole, terms))
-	return s.noteHistory()
+	s.compactedTo = to
+	s.history.Store(newHistory(completeAfter, terms))
+	return s.saveHistory()
 }
 
 // keyHistory is where the log notes the last entry that was cut off, and the history up to there.
 var keyHistory = []byte("History")
 
-func (s *logStore) noteHistory() error {
+func (s *logStore) saveHistory() error {
 	h := s.history.Load()
-	terms := slices.DeleteFunc(slices.Clone(h.terms), func(t begun) bool { return t.index > s.cut })
-	return s.wal.Set(keyHistory, append(binary.BigEndian.AppendUint64(nil, s.cut), encodeHistory(h.whole, terms)...))
+	terms := slices.DeleteFunc(slices.Clone(h.terms), func(t termStart) bool { return t.index > s.compactedTo })
+	return s.wal.Set(keyHistory, append(binary.BigEndian.AppendUint64(nil, s.compactedTo), encodeHistory(h.completeAfter, terms)...))
 }
 
-// recallHistory is for the start. terms began in the log, which follows the snapshot if it is
+// loadHistory is for the start. terms began in the log, which follows the snapshot if it is
 // empty. An older program may have cut it since its history was noted.
-func (s *logStore) recallHistory(terms []begun, snapshot, snapshotTerm uint64) error {
+func (s *logStore) loadHistory(terms []termStart, snapshot, snapshotTerm uint64) error {
 	b, err := s.wal.Get(keyHistory)
 	if err != nil {
 		return err
 	}
-	whole := uint64(1) // a group begins with an entry of term 1
+	completeAfter := uint64(1) // a group begins with an entry of term 1
 	if len(b) > 8 {
 		if w, noted, ok := decodeHistory(b[8:]); ok {
-			s.cut, whole = binary.BigEndian.Uint64(b), w
-			terms = append(noted, slices.DeleteFunc(terms, func(t begun) bool { return t.index <= s.cut })...)
+			s.compactedTo, completeAfter = binary.BigEndian.Uint64(b), w
+			terms = append(noted, slices.DeleteFunc(terms, func(t termStart) bool { return t.index <= s.compactedTo })...)
 		}
 	}
 	first, err := s.wal.FirstIndex()
@@ -205,15 +206,15 @@ func (s *logStore) recallHistory(terms []begun, snapshot, snapshotTerm uint64) e
 			return err
 		}
 	}
-	if l.Index > s.cut+1 {
-		whole = max(whole, l.Term)
+	if l.Index > s.compactedTo+1 {
+		completeAfter = max(completeAfter, l.Term)
 	}
-	s.history.Store(newHistory(whole, terms))
+	s.history.Store(newHistory(completeAfter, terms))
 	return nil
 }
 
-// from is where the log comes to a term, or begins if that is later; 0: it is empty.
-func (s *logStore) from(term uint64) (first, last uint64, err error) {
+// rangeFromTerm is where the log comes to a term, or begins if that is later; 0: it is empty.
+func (s *logStore) rangeFromTerm(term uint64) (first, last uint64, err error) {
 	if first, err = s.wal.FirstIndex(); err != nil || first == 0 {
 		return 0, 0, err
 	}

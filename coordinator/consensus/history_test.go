@@ -12,11 +12,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestTwoHistoriesAreToldApart: one of three coordinators is away, a second one is put back from a
-// copy, and both go on without the third. Its leaders had the same terms as theirs, or later ones.
-// It may have more entries than they, or fewer. What they acknowledged stays, and what it has is
-// kept and told.
-func TestTwoHistoriesAreToldApart(t *testing.T) {
+// TestDivergedHistoriesAreDetected: one of three coordinators is away, a second one is put back
+// from a copy, and both go on without the third. Its leaders had the same terms as theirs, or later
+// ones. It may have more entries than they, or fewer. What they acknowledged stays, and what it has
+// is kept and told.
+func TestDivergedHistoriesAreDetected(t *testing.T) {
 	for _, how := range []struct {
 		elections, before, after int
 		killed                   bool
@@ -97,11 +97,11 @@ func TestTwoHistoriesAreToldApart(t *testing.T) {
 				for _, n := range []*Node{second, third} {
 					awaitApplied(t, n, next.Applied())
 					for i := range how.after {
-						if !bucketThere(t, n, fmt.Sprintf("new-%d", i)) {
+						if !bucketExists(t, n, fmt.Sprintf("new-%d", i)) {
 							t.Errorf("new-%d was acknowledged, and is gone", i)
 						}
 					}
-					if bucketThere(t, n, "lost-0") || n.Status().KeptFrom > 0 {
+					if bucketExists(t, n, "lost-0") || n.Status().KeptFrom > 0 {
 						t.Errorf("two histories were mixed: %+v", n.Status())
 					}
 				}
@@ -110,15 +110,15 @@ func TestTwoHistoriesAreToldApart(t *testing.T) {
 	}
 }
 
-func bucketThere(t *testing.T, n *Node, name string) bool {
+func bucketExists(t *testing.T, n *Node, name string) bool {
 	t.Helper()
 	a, err := n.Peek(&metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}})
 	return err == nil && len(a.GetBucket().GetId()) > 0
 }
 
-// TestWhatGaveWayIsForgotten: a leader that nobody followed began a term, and gave its entries up
-// for those of an earlier term. Nobody may think that its log lacks these.
-func TestWhatGaveWayIsForgotten(t *testing.T) {
+// TestTruncatedTermsLeaveTheHistory: a leader that nobody followed began a term, and gave its
+// entries up for those of an earlier term. Nobody may think that its log lacks these.
+func TestTruncatedTermsLeaveTheHistory(t *testing.T) {
 	fs := vfs.NewMem()
 	s, err := openLog(logOpts(fs, func(err error) { t.Errorf("fatal: %v", err) }))
 	must(t, err)
@@ -133,10 +133,10 @@ func TestWhatGaveWayIsForgotten(t *testing.T) {
 	store(3, 4, raft.LogNoop)
 	for range 2 {
 		h := s.history.Load()
-		if first := h.lacks(2, 2); first != 0 {
+		if first := h.firstMissing(2, 2); first != 0 {
 			t.Errorf("entry %d is said to be missing", first)
 		}
-		if first := h.lacks(4, 2); first != 3 {
+		if first := h.firstMissing(4, 2); first != 3 {
 			t.Errorf("entry 3 is of another term, and %d is said to be missing", first)
 		}
 		must(t, s.Close())

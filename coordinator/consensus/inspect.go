@@ -108,7 +108,7 @@ func worthDeepCheck(fs vfs.FS, dir string) bool {
 		return true
 	}
 	total := int64(0)
-	for _, db := range below(fs, fs.PathJoin(dir, stateDir)) {
+	for _, db := range pathsIn(fs, fs.PathJoin(dir, stateDir)) {
 		size, _ := tarSize(fs, db) // the inspection reports what cannot be read
 		total += size
 	}
@@ -122,8 +122,8 @@ func (in *inspection) has(name string) bool {
 	return !vfs.IsNotExist(err)
 }
 
-// note records the result of checking a file, and reports whether the file is intact.
-func (in *inspection) note(file string, err error) bool {
+// record records the result of checking a file, and reports whether the file is intact.
+func (in *inspection) record(file string, err error) bool {
 	switch {
 	case err == nil:
 		in.Intact[file] = true
@@ -149,7 +149,7 @@ func (in *inspection) run() {
 	if len(in.snapshots) > 0 && in.snapshots[0].index > in.LogIndex {
 		in.LogTerm, in.LogIndex = in.snapshots[0].term, in.snapshots[0].index
 	}
-	in.judge()
+	in.decideUsable()
 }
 
 func (in *inspection) checkNode() {
@@ -157,7 +157,7 @@ func (in *inspection) checkNode() {
 		return // a new directory
 	}
 	b, err := readSealed(in.fs, in.path(nodeName), nodeMagic)
-	if in.note(nodeName, err) {
+	if in.record(nodeName, err) {
 		in.ID = hex.EncodeToString(b)
 	}
 }
@@ -169,7 +169,7 @@ func (in *inspection) checkState() {
 		return
 	}
 	number, _ := strconv.ParseUint(string(b), 10, 64)
-	if in.note(currentFile, err) {
+	if in.record(currentFile, err) {
 		in.state.name = path.Join(stateDir, stateName(number))
 		in.state.covered, in.state.intact = in.checkStore(in.state.name, true)
 	}
@@ -187,11 +187,11 @@ func (in *inspection) checkStore(name string, live bool) (at uint64, intact bool
 			at, err = covered(db)
 		}
 		if err != nil {
-			in.note(name, errs.WrapKind("", errs.Corrupt, err))
+			in.record(name, errs.WrapKind("", errs.Corrupt, err))
 		}
 	}) {
 		damaged := len(in.Damage)
-		in.note(path.Join(name, f.Name), f.Err)
+		in.record(path.Join(name, f.Name), f.Err)
 		if len(in.Damage) > damaged {
 			in.Damage[damaged].MaybeTorn = live && f.MaybeTorn && damaged == before
 		}
@@ -216,7 +216,7 @@ func (in *inspection) checkTable(name string, size int64) {
 			delete(in.tables, key) // another link to it may be left
 		}
 	}
-	in.note(name, err)
+	in.record(name, err)
 }
 
 // tableKey is the same for all hard links to a table, so that snapshots cost few reads.
@@ -240,7 +240,7 @@ func verifyStore(fs vfs.FS, dir string) error {
 func (in *inspection) checkSnapshots() {
 	ids, err := (&snapshotStore{fs: in.fs, dir: in.path(snapshotDir)}).ids()
 	if err != nil && !vfs.IsNotExist(err) {
-		in.note(snapshotDir, err)
+		in.record(snapshotDir, err)
 	}
 	for _, id := range ids {
 		in.snapshots = append(in.snapshots, in.checkSnapshot(id, id))
@@ -252,7 +252,7 @@ func (in *inspection) checkSnapshot(folder, id string) store {
 	s := store{name: path.Join(snapshotDir, folder)}
 	_, _ = fmt.Sscanf(id, "%d-%d-", &s.index, &s.term) // another name has no intact META
 	m, err := snaps.readMetaIn(folder, id)
-	s.listed = in.note(path.Join(s.name, snapshotMeta), err)
+	s.listed = in.record(path.Join(s.name, snapshotMeta), err)
 	s.intact = s.listed
 	if !in.deep {
 		return s
@@ -260,7 +260,7 @@ func (in *inspection) checkSnapshot(folder, id string) store {
 	db := path.Join(s.name, snapshotDB)
 	if s.covered, s.intact = in.checkStore(db, false); s.intact && s.listed {
 		if err := snaps.checkSize(folder, m); err != nil { // Intact lists only files
-			s.intact = in.note(db, err)
+			s.intact = in.record(db, err)
 		}
 	}
 	return s
@@ -283,13 +283,13 @@ func (in *inspection) checkLog() {
 			return // a new directory
 		}
 	}
-	if in.note(logMetaFile, err) {
+	if in.record(logMetaFile, err) {
 		in.meta = &meta
 	}
 	in.Term, in.VoteTerm = stableNumber(meta, string(keyCurrentTerm)), stableNumber(meta, keyVoteTerm)
 	for _, info := range meta.Segments {
 		s, synced, err := checkSegment(in.fs, dir, info, meta.Certified, mark)
-		r := segmentReport{SegmentInfo: info, damaged: !in.note(path.Join(logDir, segment.FileName(info)), err)}
+		r := segmentReport{SegmentInfo: info, damaged: !in.record(path.Join(logDir, segment.FileName(info)), err)}
 		entries := s.entries[:s.whole]
 		if r.damaged {
 			entries = s.entries
@@ -311,7 +311,7 @@ func (r *segmentReport) holds(index uint64) bool {
 
 // segmentsByName describes the segments without META. Each ends where a later one begins.
 func (in *inspection) segmentsByName() (all []types.SegmentInfo) {
-	for _, name := range below(in.fs, in.path(logDir)) {
+	for _, name := range pathsIn(in.fs, in.path(logDir)) {
 		var info types.SegmentInfo
 		if _, err := fmt.Sscanf(in.fs.PathBase(name), segmentNameFormat, &info.BaseIndex, &info.ID); err == nil {
 			info.MinIndex = info.BaseIndex
@@ -359,9 +359,9 @@ func (in *inspection) keptSegments() []segmentReport {
 	return in.segments
 }
 
-// judge decides whether a usable snapshot and the intact end of the log together hold every entry.
-// The live database is derived from them.
-func (in *inspection) judge() {
+// decideUsable decides whether a usable snapshot and the intact end of the log together hold every
+// entry. The live database is derived from them.
+func (in *inspection) decideUsable() {
 	kept := in.keptSegments()
 	if in.Usable = in.has(nodeName) == (in.ID != "") && !in.damaged(nodeName) && !in.damaged(logMetaFile) &&
 		(len(kept) > 0 || len(in.segments) == 0); !in.Usable {
@@ -379,12 +379,12 @@ func (in *inspection) judge() {
 		}
 		return first <= base+1 && max(base, last) >= in.LogIndex
 	}
-	if in.Usable = complete(in.base()) || complete(in.baseSetAside()); !in.Usable && !in.Damaged() {
-		in.note(snapshotDir, errs.E("", errs.Corrupt, "no snapshot reaches the beginning of the Raft log, or the log is missing"))
+	if in.Usable = complete(in.base()) || complete(in.quarantinedBase()); !in.Usable && !in.Damaged() {
+		in.record(snapshotDir, errs.E("", errs.Corrupt, "no snapshot reaches the beginning of the Raft log, or the log is missing"))
 	}
 	if in.Usable && in.logIsOutdated() {
 		in.Usable = false
-		in.note(logDir, errs.E("", errs.Corrupt, "it ends at entry %d, but the database has applied entries up to %d", in.LogIndex, in.state.covered))
+		in.record(logDir, errs.E("", errs.Corrupt, "it ends at entry %d, but the database has applied entries up to %d", in.LogIndex, in.state.covered))
 	}
 }
 
@@ -400,7 +400,7 @@ func (in *inspection) logIsOutdated() bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(below(in.fs, in.path(snapshotDir)), func(name string) bool { return strings.HasSuffix(name, badSuffix) })
+	return !slices.ContainsFunc(pathsIn(in.fs, in.path(snapshotDir)), func(name string) bool { return strings.HasSuffix(name, badSuffix) })
 }
 
 // endIsUnknown reports whether the log may have had entries of which nothing is left.
@@ -416,11 +416,11 @@ func (in *inspection) endIsUnknown() bool {
 	return gone || in.state.covered > in.Synced && in.logIsOutdated()
 }
 
-// baseSetAside is base for the snapshots that were set aside and are intact: see takeBack.
-func (in *inspection) baseSetAside() (index uint64) {
+// quarantinedBase is base for the snapshots that were set aside and are intact: see takeBack.
+func (in *inspection) quarantinedBase() (index uint64) {
 	quiet := &inspection{fs: in.fs, dir: in.dir, deep: true, tables: in.tables}
 	quiet.Intact = map[string]bool{}
-	for _, name := range below(in.fs, in.path(snapshotDir)) {
+	for _, name := range pathsIn(in.fs, in.path(snapshotDir)) {
 		if id, aside := strings.CutSuffix(in.fs.PathBase(name), badSuffix); aside {
 			if s := quiet.checkSnapshot(id+badSuffix, id); s.listed && s.intact {
 				index = max(index, s.index)

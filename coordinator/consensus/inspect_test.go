@@ -46,7 +46,7 @@ func agedNode(t *testing.T, fs vfs.FS) *Node {
 // filesBelow returns the content of all files by their paths.
 func filesBelow(t *testing.T, fs vfs.FS, dir string) map[string][]byte {
 	all := map[string][]byte{}
-	for _, name := range below(fs, dir) {
+	for _, name := range pathsIn(fs, dir) {
 		if info, err := fs.Stat(name); err == nil && info.IsDir() {
 			for name, b := range filesBelow(t, fs, name) {
 				all[name] = b
@@ -69,7 +69,7 @@ func eachBadSector(t *testing.T, base *vfs.Mem, f func(t *testing.T, fs vfs.FS, 
 		for _, at := range []int{0, written / 2, written - 1} {
 			t.Run(fmt.Sprint(name, "@", at), func(t *testing.T) {
 				fs := base.CrashClone(vfs.Survival{Percent: 100})
-				change(t, fs, name, func(b []byte) { clear(b[at/512*512 : min(len(b), at/512*512+512)]) })
+				modifyFile(t, fs, name, func(b []byte) { clear(b[at/512*512 : min(len(b), at/512*512+512)]) })
 				f(t, fs, name)
 			})
 		}
@@ -160,7 +160,7 @@ func TestARunningNodeRepairsItsFiles(t *testing.T) {
 					}
 				}
 			}
-			change(t, fs, name, func(b []byte) { clear(b[:min(len(b), 512)]) })
+			modifyFile(t, fs, name, func(b []byte) { clear(b[:min(len(b), 512)]) })
 			requireRepaired(t, n, nil)
 			createBucket(t, n, "afterwards")
 			want := hash(t, n)
@@ -221,7 +221,7 @@ func TestASnapshotIsRepairedWithoutAMajority(t *testing.T) {
 		g.stop(t, second)
 		for name := range filesBelow(t, fs, path.Join(testDir, snapshotDir)) {
 			if strings.Contains(name, "MANIFEST") {
-				change(t, fs, name, func(b []byte) { clear(b) })
+				modifyFile(t, fs, name, func(b []byte) { clear(b) })
 			}
 		}
 
@@ -236,7 +236,7 @@ func TestASnapshotIsRepairedWithoutAMajority(t *testing.T) {
 }
 
 // A write behind the snapshot keeps the last segment in the log, so the repair needs another one.
-func TestTheLastSegmentIsRepairedBesideAWrite(t *testing.T) {
+func TestLastSegmentIsRepairedDuringAWrite(t *testing.T) {
 	fs := vfs.NewMem()
 	n := openNode(t, testOptions(t, fs, testDir))
 	awaitReady(t, n)
@@ -244,7 +244,7 @@ func TestTheLastSegmentIsRepairedBesideAWrite(t *testing.T) {
 	createBucket(t, n, "before")
 	for name := range filesBelow(t, fs, testDir) {
 		if path.Ext(name) == ".wal" {
-			change(t, fs, name, func(b []byte) { b[100] ^= 1 })
+			modifyFile(t, fs, name, func(b []byte) { b[100] ^= 1 })
 		}
 	}
 	write := sync.OnceFunc(func() { createBucket(t, n, "behind-the-snapshot") })
@@ -290,7 +290,7 @@ func TestDamageDoesNotLeaveANode(t *testing.T) {
 	must(t, err)
 	for name := range filesBelow(t, fs, path.Join(testDir, snapshotDir, ids[0])) {
 		if isTable(name) {
-			change(t, fs, name, func(b []byte) { b[10] ^= 1 })
+			modifyFile(t, fs, name, func(b []byte) { b[10] ^= 1 })
 		}
 	}
 	_, _, err = n.snaps.Open(ids[0])
@@ -299,8 +299,8 @@ func TestDamageDoesNotLeaveANode(t *testing.T) {
 	require.ErrorContains(t, n.Backup(t.Context(), func(Checkpointed, io.Reader) error { return errors.New("it was sent") }), "does not match its checksum")
 }
 
-// TestInspectionsBesideWritesFindNothing: appends, rotations, flushes and snapshots are no damage.
-func TestInspectionsBesideWritesFindNothing(t *testing.T) {
+// TestInspectionDuringWritesFindsNoDamage: appends, rotations, flushes and snapshots are no damage.
+func TestInspectionDuringWritesFindsNoDamage(t *testing.T) {
 	fs := vfs.NewMem()
 	n := agedNode(t, fs)
 	done := make(chan struct{})
@@ -331,13 +331,13 @@ func TestSyncedNamesTheLastBatch(t *testing.T) {
 	s := openTestLog(t, fs)
 	appendEntries(t, s, 1, 20)
 	fs = fs.CrashClone(vfs.Survival{Percent: 100})
-	change(t, fs, tailFile(t, fs), func(b []byte) { clear(b[usedEnd(b)-200:]) })
+	modifyFile(t, fs, tailFile(t, fs), func(b []byte) { clear(b[usedEnd(b)-200:]) })
 	_, err := openLog(logOpts(fs, func(error) {}))
 	require.ErrorContains(t, err, "entries up to 20 were synced")
 }
 
-// TestABatchThatAKillLeftIsSyncedAtTheStart: else a power failure could tear it behind a later one.
-func TestABatchThatAKillLeftIsSyncedAtTheStart(t *testing.T) {
+// TestOpenSyncsAnUnsyncedBatch: else a power failure could tear it behind a later one.
+func TestOpenSyncsAnUnsyncedBatch(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
 	s := openTestLog(t, fs)
@@ -439,8 +439,8 @@ func TestExportSaysThatTheEndOfTheLogIsUnknown(t *testing.T) {
 	require.True(t, exportedLoss(t, fs).EndUnknown)
 }
 
-// TestARunningNodeMissesItsDirectories (I31): they do not pass for those of a new coordinator.
-func TestARunningNodeMissesItsDirectories(t *testing.T) {
+// TestRunningNodeDetectsMissingDirectories (I31): they do not pass for those of a new coordinator.
+func TestRunningNodeDetectsMissingDirectories(t *testing.T) {
 	fs := vfs.NewMem()
 	n := agedNode(t, fs)
 	want := hash(t, n)
@@ -453,7 +453,7 @@ func TestARunningNodeMissesItsDirectories(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, r.Damaged())
 	require.Error(t, n.Repair(t.Context(), nil))
-	require.Empty(t, below(fs, testDir), "a start must not find half a coordinator")
+	require.Empty(t, pathsIn(fs, testDir), "a start must not find half a coordinator")
 	must(t, fs.MkdirAll(path.Join(testDir, logDir), 0o700)) // for Close
 }
 
@@ -484,7 +484,7 @@ func TestSegmentsAreCombinedFromTheirCopies(t *testing.T) {
 			var copies []integrity.File
 			for _, at := range offsets {
 				clone := fs.CrashClone(vfs.Survival{Percent: 100})
-				change(t, clone, file, func(b []byte) { b[at] ^= 1 })
+				modifyFile(t, clone, file, func(b []byte) { b[at] ^= 1 })
 				copies = append(copies, integrity.File{FS: clone, Path: file})
 			}
 			return Combine(path.Join(logDir, path.Base(file)), copies, r.Synced)

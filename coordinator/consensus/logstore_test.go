@@ -185,8 +185,8 @@ func tailFile(t testing.TB, fs vfs.FS) string {
 	return fs.PathJoin(testLogDir, newest)
 }
 
-// change rewrites a file's content behind the back of everyone.
-func change(t testing.TB, fs vfs.FS, name string, f func(b []byte)) {
+// modifyFile rewrites a file's content behind the back of everyone.
+func modifyFile(t testing.TB, fs vfs.FS, name string, f func(b []byte)) {
 	t.Helper()
 	b, err := vfs.ReadFile(fs, name, 1<<30)
 	must(t, err)
@@ -219,7 +219,7 @@ func TestDamageHalts(t *testing.T) {
 		end := len(bytes.TrimRight(b, "\x00"))
 		for off := walFileHeader; off < end; off += 97 {
 			fs := base.CrashClone(vfs.Survival{Percent: 100})
-			change(t, fs, full, func(b []byte) { b[off] ^= 0x10 })
+			modifyFile(t, fs, full, func(b []byte) { b[off] ^= 0x10 })
 			again, err := openLog(logOpts(fs, func(error) {}))
 			if err == nil {
 				// A damaged length of padding or an unused field may be harmless; the entries are not.
@@ -235,8 +235,9 @@ func TestDamageHalts(t *testing.T) {
 	}
 }
 
-// TestTears is a table of what a crash may leave at the end of the log.
-func TestTears(t *testing.T) {
+// TestTornWritesAreDistinguishedFromDamage is a table of what a crash may leave at the end of the
+// log.
+func TestTornWritesAreDistinguishedFromDamage(t *testing.T) {
 	for name, x := range map[string]struct {
 		change func(b []byte, end int) // b up to end is in use
 		last   uint64                  // of 20 entries
@@ -265,7 +266,7 @@ func TestTears(t *testing.T) {
 			s.filer.close()
 			must(t, s.wal.Close())                                  // not certified: as after a crash
 			must(t, fs.Remove(fs.PathJoin(testLogDir, syncedName))) // a power failure may leave it behind
-			change(t, fs, tailFile(t, fs), func(b []byte) { x.change(b, usedEnd(b)) })
+			modifyFile(t, fs, tailFile(t, fs), func(b []byte) { x.change(b, usedEnd(b)) })
 			s, err = openLog(o)
 			if x.kind != 0 {
 				if !errs.Is(err, x.kind) {
@@ -297,7 +298,7 @@ func TestACleanlyClosedLogMayNotShrink(t *testing.T) {
 	s := openTestLog(t, fs)
 	appendEntries(t, s, 1, 5)
 	must(t, s.Close())
-	change(t, fs, tailFile(t, fs), func(b []byte) { b[usedEnd(b)-10] ^= 1 })
+	modifyFile(t, fs, tailFile(t, fs), func(b []byte) { b[usedEnd(b)-10] ^= 1 })
 	if _, err := openLog(logOpts(fs, func(error) {})); !errs.Is(err, errs.Corrupt) {
 		t.Fatalf("%v", err)
 	}
@@ -325,7 +326,7 @@ func TestAMismatchWhileRunningIsFatal(t *testing.T) {
 	must(t, err)
 	defer s.wal.Close()
 	appendEntries(t, s, 1, 200)
-	change(t, fs, tailFile(t, fs), func(b []byte) { b[walFileHeader+walFrameHeader+20] ^= 1 })
+	modifyFile(t, fs, tailFile(t, fs), func(b []byte) { b[walFileHeader+walFrameHeader+20] ^= 1 })
 	if err := s.GetLog(1, new(raft.Log)); !errs.Is(err, errs.Corrupt) || f.n.Load() != 1 {
 		t.Fatalf("%v, %d fatal", err, f.n.Load())
 	}
@@ -350,8 +351,8 @@ func TestAFailedAppendIsFatal(t *testing.T) {
 	}
 }
 
-// TestWatchdog: an append that hangs is fatal while it hangs.
-func TestWatchdog(t *testing.T) {
+// TestHungAppendIsFatal: an append that hangs is fatal while it hangs.
+func TestHungAppendIsFatal(t *testing.T) {
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
 	fatal := make(chan error, 1)
 	o := logOpts(fs, func(err error) { fatal <- err })
@@ -380,8 +381,8 @@ func TestWatchdog(t *testing.T) {
 	must(t, <-done)
 }
 
-// TestCutting at both ends, also while a rotation is on its way.
-func TestCutting(t *testing.T) {
+// TestDeleteRangeTruncatesBothEnds at both ends, also while a rotation is on its way.
+func TestDeleteRangeTruncatesBothEnds(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openTestLog(t, fs)
 	appendEntries(t, s, 1, 100)
@@ -419,7 +420,7 @@ func TestCutting(t *testing.T) {
 	}
 	appendEntries(t, s, 401, 500)
 	checkEntries(t, s, 401, 500)
-	must(t, s.follow(1000, 1))
+	must(t, s.alignWithSnapshot(1000, 1))
 	appendEntries(t, s, 1001, 1010)
 	must(t, s.Close())
 	checkEntries(t, openTestLog(t, fs), 1001, 1010)

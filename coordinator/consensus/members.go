@@ -10,8 +10,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// memberMax bounds one change of members.
-const memberMax = 5 * time.Second
+// memberChangeTimeout bounds one change of members.
+const memberChangeTimeout = 5 * time.Second
 
 // Member is a member of the Raft group.
 type Member struct {
@@ -50,7 +50,7 @@ func (n *Node) Form(voters []Member) error {
 // Stand has this node ask for votes at once, as if the lead was handed over to it. Raft would first
 // wait for the heartbeat of a leader, which the first node of a group knows that there can't be.
 func (n *Node) Stand() {
-	n.trans.hand(raft.RPC{
+	n.trans.deliver(raft.RPC{
 		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
 		RespChan: make(chan raft.RPCResponse, 1),
 	})
@@ -86,8 +86,8 @@ func (n *Node) Confirm(incarnation string, term uint64) error {
 // can.
 func (n *Node) Admit(id, addr string) error {
 	const op = "consensus.Admit"
-	n.changing.Lock()
-	defer n.changing.Unlock()
+	n.membersMu.Lock()
+	defer n.membersMu.Unlock()
 	members, err := n.Members()
 	if err != nil {
 		return err
@@ -97,20 +97,20 @@ func (n *Node) Admit(id, addr string) error {
 		case m.ID == id:
 			return nil
 		case m.Address == addr:
-			if err := n.raft.RemoveServer(raft.ServerID(m.ID), 0, memberMax).Error(); err != nil {
-				return changed(op, err)
+			if err := n.raft.RemoveServer(raft.ServerID(m.ID), 0, memberChangeTimeout).Error(); err != nil {
+				return classifyChangeError(op, err)
 			}
 		}
 	}
-	return changed(op, n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberMax).Error())
+	return classifyChangeError(op, n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberChangeTimeout).Error())
 }
 
 // Promote makes a member a voter; one that is no member any more stays out: errs.Conflict. Only the
 // leader can; the member should have caught up.
 func (n *Node) Promote(m Member) error {
 	const op = "consensus.Promote"
-	n.changing.Lock()
-	defer n.changing.Unlock()
+	n.membersMu.Lock()
+	defer n.membersMu.Unlock()
 	servers, err := n.configuration()
 	if err != nil {
 		return errs.Wrap(op, err)
@@ -118,15 +118,15 @@ func (n *Node) Promote(m Member) error {
 	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return memberOf(s) == m }) {
 		return errs.E(op, errs.Conflict, "%s is not a member, or is already a voter", m.ID)
 	}
-	return changed(op, n.raft.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, memberMax).Error())
+	return classifyChangeError(op, n.raft.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, memberChangeTimeout).Error())
 }
 
 // Readdress gives a member another address; one that votes still does. errs.Conflict: it is no
 // member any more, or another one has that address. Only the leader can.
 func (n *Node) Readdress(id, addr string) error {
 	const op = "consensus.Readdress"
-	n.changing.Lock()
-	defer n.changing.Unlock()
+	n.membersMu.Lock()
+	defer n.membersMu.Unlock()
 	servers, err := n.configuration()
 	if err != nil {
 		return errs.Wrap(op, err)
@@ -139,5 +139,5 @@ func (n *Node) Readdress(id, addr string) error {
 			return errs.E(op, errs.Conflict, "%s is at %s", s.ID, addr)
 		}
 	}
-	return changed(op, n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberMax).Error()) // takes no vote from a voter
+	return classifyChangeError(op, n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, memberChangeTimeout).Error()) // takes no vote from a voter
 }

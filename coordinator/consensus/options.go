@@ -24,11 +24,11 @@ const (
 	trailingEntriesMax    = 10240
 	trailingEntriesMin    = 64
 	watchEvery            = 100 * time.Millisecond
-	noteAfter             = time.Second // without a decision the newest is noted: a small write
-	noteAnyway            = 10          // times so long
-	confirmMax            = 2 * time.Second
+	saveEvery             = time.Second // without a decision the newest is noted: a small write
+	saveAnywayTicks       = 10          // times so long
+	confirmTimeout        = 2 * time.Second
 	closeGrace            = 5 * time.Second
-	settleMax             = 5 * time.Second // for the state's last flush; containers get 10 s to stop
+	settleTimeout         = 5 * time.Second // for the state's last flush; containers get 10 s to stop
 )
 
 // Options of a Node. FS, Dir and Fatal must be set; the rest has defaults.
@@ -67,7 +67,7 @@ func (o *Options) setDefaults() error {
 		o.Now = time.Now
 	}
 	if o.Witness == nil {
-		o.Witness = unwatched{}
+		o.Witness = nopWitness{}
 	}
 	if o.Transport == nil {
 		setDefault(&o.ElectionTimeout, electionTimeoutSingle)
@@ -102,7 +102,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c.NoLegacyTelemetry = true
 	c.NotifyCh = n.notify
 	logger := newRaftLogger(n.opts.Log, n.opts.Transport == nil)
-	logger.noise = n.noise
+	logger.filter = n.logFilter
 	c.Logger = logger
 	return c
 }

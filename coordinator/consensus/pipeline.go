@@ -16,15 +16,15 @@ import (
 // to single calls.
 type pipeline struct {
 	raft.AppendPipeline
-	has holding
+	guard messageGuard
 
 	responses chan raft.AppendFuture
 	closed    chan struct{}
 	close     func() error
 }
 
-func newPipeline(inner raft.AppendPipeline, has holding) *pipeline {
-	p := &pipeline{AppendPipeline: inner, has: has, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
+func newPipeline(inner raft.AppendPipeline, guard messageGuard) *pipeline {
+	p := &pipeline{AppendPipeline: inner, guard: guard, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
 	p.close = sync.OnceValue(func() error {
 		close(p.closed)
 		return inner.Close()
@@ -57,7 +57,7 @@ func (p *pipeline) forward() {
 
 // AppendEntries is raft.AppendPipeline's.
 func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	return p.AppendPipeline.AppendEntries(p.has.tell(prove(a)), r)
+	return p.AppendPipeline.AppendEntries(p.guard.attachHistory(clampCommitIndex(a)), r)
 }
 
 // Consumer is raft.AppendPipeline's.

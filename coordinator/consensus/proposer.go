@@ -28,7 +28,7 @@ const (
 	commandBytesMax  = 2 << 20
 	groupsInFlight   = 2    // of a term; never more: see surely
 	proposalsMax     = 4096 // waiting to be grouped
-	enqueueMax       = 5 * time.Second
+	enqueueTimeout   = 5 * time.Second
 )
 
 // stampLeadMax is how far stamps may be ahead of the clock, so that a small correction of the clock

@@ -69,9 +69,9 @@ func (r *fakeRaft) apply(b []byte) applyFuture {
 
 func always() bool { return true }
 
-// TestCommandsGatherWhileTwoEntriesAreOnTheirWay: the third waits, and takes along all
+// TestCommandsAreBatchedWhileTwoEntriesAreInFlight: the third waits, and takes along all
 // that came meanwhile.
-func TestCommandsGatherWhileTwoEntriesAreOnTheirWay(t *testing.T) {
+func TestCommandsAreBatchedWhileTwoEntriesAreInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &fakeRaft{held: true}
 		p := newProposer(r.apply, always, time.Now, nil)
@@ -145,8 +145,8 @@ func TestCommandsProposedTogether(t *testing.T) {
 	})
 }
 
-// TestAloneOneEntryIsOnItsWay, until others have to store entries too.
-func TestAloneOneEntryIsOnItsWay(t *testing.T) {
+// TestSingleMemberHasOneEntryInFlight, until others have to store entries too.
+func TestSingleMemberHasOneEntryInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &fakeRaft{held: true}
 		var together atomic.Bool
@@ -233,10 +233,10 @@ func TestGroupsAreBounded(t *testing.T) {
 	}
 }
 
-// TestWhatWouldStopEveryReplicaIsNotProposed: a field or an operation of a newer program comes as
+// TestUnknownCommandsAreNotProposed: a field or an operation of a newer program comes as
 // an unknown field of the command itself, or of what it holds, and is refused before it is in the
 // log, whether the command names its level or not.
-func TestWhatWouldStopEveryReplicaIsNotProposed(t *testing.T) {
+func TestUnknownCommandsAreNotProposed(t *testing.T) {
 	r := &fakeRaft{}
 	p := newProposer(r.apply, always, time.Now, nil)
 	defer p.close(time.Second)
@@ -305,8 +305,8 @@ func TestFailuresAreClassified(t *testing.T) {
 	}
 }
 
-// TestWhoGivesUpEarlyWasNotProposed; who gives up later does not know.
-func TestWhoGivesUpEarlyWasNotProposed(t *testing.T) {
+// TestCommandCanceledInQueueIsNotProposed; who gives up later does not know.
+func TestCommandCanceledInQueueIsNotProposed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &fakeRaft{held: true}
 		p := newProposer(r.apply, always, time.Now, nil)
@@ -339,8 +339,9 @@ func TestWhoGivesUpEarlyWasNotProposed(t *testing.T) {
 	})
 }
 
-// TestCloseWaitsForNothingForever: entries that Raft never answers are given up after the grace.
-func TestCloseWaitsForNothingForever(t *testing.T) {
+// TestCloseAbandonsEntriesAfterGracePeriod: entries that Raft never answers are given up after the
+// grace.
+func TestCloseAbandonsEntriesAfterGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &fakeRaft{held: true}
 		p := newProposer(r.apply, always, time.Now, nil)

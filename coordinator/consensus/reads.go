@@ -30,11 +30,11 @@ type readRaft interface {
 // reads lets a leader answer reads linearizably: a round of confirmations serves all reads that
 // wait when it begins (C6).
 type reads struct {
-	self raft.ServerID
-	raft readRaft
-	ask  Confirmer // nil: a single voter only
+	self      raft.ServerID
+	raft      readRaft
+	confirmer Confirmer // nil: a single voter only
 
-	asked, held atomic.Uint64 // reads, and the rounds of questions that served them; for Status
+	readCount, roundCount atomic.Uint64 // reads, and the rounds of questions that served them; for Status
 
 	// Only rounds use these, one at a time.
 	fastest  []raft.ServerID // the voters that confirmed the last round
@@ -42,12 +42,12 @@ type reads struct {
 
 	wg sync.WaitGroup // rounds and questions
 
-	mu      sync.Mutex // guards what follows, and what is added to wg from outside of it
-	ready   uint64     // term whose barrier was applied; 0: none
-	waiting *round     // the next to begin
-	running bool
-	asking  context.CancelFunc // ends the running round's questions
-	closed  bool
+	mu          sync.Mutex // guards what follows, and what is added to wg from outside of it
+	ready       uint64     // term whose barrier was applied; 0: none
+	waiting     *round     // the next to begin
+	running     bool
+	cancelRound context.CancelFunc // ends the running round's questions
+	closed      bool
 }
 
 // round is one round of confirmations.
@@ -77,7 +77,7 @@ func (r *reads) leading() (uint64, error) {
 
 // confirm returns nil when everything that was acknowledged before the call can be read here now.
 func (r *reads) confirm(ctx context.Context) error {
-	r.asked.Add(1)
+	r.readCount.Add(1)
 	term, err := r.leading()
 	if err != nil {
 		return err
@@ -129,8 +129,8 @@ var errReadsClosed = errs.E("consensus.Read", errs.Unavailable, "shutting down")
 func (r *reads) close() {
 	r.mu.Lock()
 	r.closed = true
-	if r.asking != nil {
-		r.asking()
+	if r.cancelRound != nil {
+		r.cancelRound()
 	}
 	r.mu.Unlock()
 	r.wg.Wait()
@@ -156,7 +156,7 @@ func (r *reads) rounds() {
 // oneRound returns as soon as a majority confirmed or can't any more.
 func (r *reads) oneRound() error {
 	const op = "consensus.Read"
-	r.held.Add(1)
+	r.roundCount.Add(1)
 	term, err := r.leading()
 	if err != nil {
 		return err
@@ -179,10 +179,10 @@ func (r *reads) oneRound() error {
 
 // begin gives a round's context, which ends with close too.
 func (r *reads) begin() (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(context.Background(), confirmMax)
+	ctx, cancel := context.WithTimeout(context.Background(), confirmTimeout)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.asking = cancel
+	r.cancelRound = cancel
 	if r.closed {
 		cancel()
 	}
@@ -216,13 +216,13 @@ func (r *reads) majority(ctx context.Context, voters []raft.Server, term uint64)
 			others = append(others, v)
 		}
 	}
-	spare, answers := len(others)-need, make(chan answer, len(others))
-	if spare < 0 || need > 0 && r.ask == nil {
+	failuresAllowed, answers := len(others)-need, make(chan answer, len(others))
+	if failuresAllowed < 0 || need > 0 && r.confirmer == nil {
 		return errs.E("consensus.Read", errs.Unavailable, "cannot connect to a majority of the voters")
 	}
 	ask := func(n int) {
 		for _, v := range others[:n] {
-			r.wg.Go(func() { answers <- answer{v.ID, r.ask.Confirm(ctx, v, term)} })
+			r.wg.Go(func() { answers <- answer{v.ID, r.confirmer.Confirm(ctx, v, term)} })
 		}
 		others = others[n:]
 	}
@@ -241,7 +241,7 @@ func (r *reads) majority(ctx context.Context, voters []raft.Server, term uint64)
 				r.fastest = append(r.fastest, a.from)
 				continue
 			}
-			if spare--; spare < 0 {
+			if failuresAllowed--; failuresAllowed < 0 {
 				return a.err
 			}
 		case <-late.C:

@@ -71,13 +71,13 @@ func TestOnlyVotersCount(t *testing.T) {
 	}
 }
 
-// TestReadsThatComeDuringARoundGetTheNextOne, and share it.
-func TestReadsThatComeDuringARoundGetTheNextOne(t *testing.T) {
+// TestReadsDuringARoundWaitForTheNextRound, and share it.
+func TestReadsDuringARoundWaitForTheNextRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &fakeView{state: raft.Leader, term: 1, n: 3}
 		var asked atomic.Int64
 		gate := make(chan struct{})
-		r := &reads{self: "0", raft: v, ask: confirmFunc(func(context.Context, raft.Server, uint64) error {
+		r := &reads{self: "0", raft: v, confirmer: confirmFunc(func(context.Context, raft.Server, uint64) error {
 			asked.Add(1)
 			<-gate
 			return nil
@@ -118,7 +118,7 @@ func TestAMinorityDoesNotConfirm(t *testing.T) {
 		ok           bool
 	}{{3, 1, true}, {3, 2, false}, {5, 2, true}, {5, 3, false}, {2, 1, false}, {4, 2, false}, {4, 1, true}} {
 		v := &fakeView{state: raft.Leader, term: 1, n: x.voters}
-		r := &reads{self: "0", raft: v, ask: confirmFunc(func(_ context.Context, s raft.Server, _ uint64) error {
+		r := &reads{self: "0", raft: v, confirmer: confirmFunc(func(_ context.Context, s raft.Server, _ uint64) error {
 			if s.ID > raft.ServerID(fmt.Sprint(x.voters-1-x.down)) {
 				return errs.E("test", errs.Unavailable, "down")
 			}
@@ -135,7 +135,7 @@ func TestAMinorityDoesNotConfirm(t *testing.T) {
 // TestATermThatEndsDuringTheRoundConfirmsNothing (C6).
 func TestATermThatEndsDuringTheRoundConfirmsNothing(t *testing.T) {
 	v := &fakeView{state: raft.Leader, term: 1, n: 3}
-	r := &reads{self: "0", raft: v, ask: confirmFunc(func(context.Context, raft.Server, uint64) error {
+	r := &reads{self: "0", raft: v, confirmer: confirmFunc(func(context.Context, raft.Server, uint64) error {
 		v.mu.Lock()
 		v.term = 2
 		v.mu.Unlock()
@@ -152,7 +152,7 @@ func TestClosingEndsTheRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &fakeView{state: raft.Leader, term: 1, n: 3}
 		var asking atomic.Int64
-		r := &reads{self: "0", raft: v, ask: confirmFunc(func(ctx context.Context, _ raft.Server, _ uint64) error {
+		r := &reads{self: "0", raft: v, confirmer: confirmFunc(func(ctx context.Context, _ raft.Server, _ uint64) error {
 			asking.Add(1)
 			defer asking.Add(-1)
 			<-ctx.Done()

@@ -30,7 +30,7 @@ func (n *Node) recover() error {
 			}
 		}
 	}
-	if err := n.log.follow(n.snaps.newest()); err != nil {
+	if err := n.log.alignWithSnapshot(n.snaps.newest()); err != nil {
 		return err
 	}
 	if first, err = n.log.FirstIndex(); err != nil {
@@ -75,7 +75,7 @@ func (n *Node) restoreNewest() (uint64, error) {
 			return 0, errs.Wrap(op, fmt.Errorf("snapshot %s: %w", id, err))
 		}
 		n.opts.Log.Error("moved a damaged snapshot aside", zap.String("id", id), zap.Error(err))
-		if err := n.snaps.setAside(id); err != nil {
+		if err := n.snaps.quarantine(id); err != nil {
 			return 0, errs.Wrap(op, err)
 		}
 	}

@@ -37,7 +37,7 @@ func (n *Node) discardDamage() error {
 	snaps := &snapshotStore{fs: fs, dir: in.path(snapshotDir)}
 	for _, s := range in.snapshots {
 		if !in.usable(s) {
-			if err := snaps.setAside(path.Base(s.name)); err != nil {
+			if err := snaps.quarantine(path.Base(s.name)); err != nil {
 				return err
 			}
 		}
@@ -87,8 +87,8 @@ type Fetch func(ctx context.Context, read func(tar io.Reader) error) error
 // segments. Only another inspection shows whether all damage is gone.
 func (n *Node) Repair(ctx context.Context, fetch Fetch) error {
 	const op = "consensus.Repair"
-	n.scrubbing.Lock()
-	defer n.scrubbing.Unlock()
+	n.repairMu.Lock()
+	defer n.repairMu.Unlock()
 	in, err := inspect(n.opts.FS, n.opts.Dir, integrity.Running)
 	if err == nil {
 		err = n.rewriteSmallFiles(in)
@@ -258,7 +258,7 @@ func (n *Node) rebuildState(ctx context.Context, fill func(dir string) error) (e
 	live.mu.Lock()
 	defer live.mu.Unlock()
 	noted := n.newestSnapshot()
-	if live.db == nil || live.restores != restores || !n.log.onlyMarkers(n.Applied()+1, noted) {
+	if live.db == nil || live.restores != restores || !n.log.hasNoCommands(n.Applied()+1, noted) {
 		return errs.E("", errs.Conflict, "the database was replaced or closed meanwhile")
 	}
 	if err := catchUp(); err != nil {
@@ -316,9 +316,9 @@ func (s *logStore) dropCovered(covered uint64) error {
 	return s.wal.DeleteRange(first, covered)
 }
 
-// onlyMarkers reports whether the entries from first to last are in the log and have no commands.
+// hasNoCommands reports whether the entries from first to last are in the log and have no commands.
 // That is not so while a leader's snapshot is stored and not yet restored.
-func (s *logStore) onlyMarkers(first, last uint64) bool {
+func (s *logStore) hasNoCommands(first, last uint64) bool {
 	var l raft.Log
 	for i := first; i <= last; i++ {
 		if s.readEntry(i, &l) != nil || l.Type == raft.LogCommand {

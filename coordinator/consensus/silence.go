@@ -13,8 +13,8 @@ import (
 // timeouts after the leader has gone silent. If followers look as soon as the timeout is over, one
 // after the other, an election takes little more than one timeout, and ties are rare.
 const (
-	silenceTicks = 20 // looks in an election timeout
-	silenceRank  = 10 // a follower gives each one before it an election timeout over this
+	silenceTicks     = 20 // looks in an election timeout
+	rankDelayDivisor = 10 // a follower gives each one before it an election timeout over this
 )
 
 // watchSilence has Raft look at once when the leader has been silent for the election timeout. Raft
@@ -23,10 +23,10 @@ const (
 // next may lack entries that the first one has. So candidates ask again after half the time. The
 // election that follows has all of the timeout: votes are synced, and a disk may be busy.
 func (n *Node) watchSilence() {
-	most := n.opts.ElectionTimeout
-	t := time.NewTicker(most / silenceTicks)
+	timeout := n.opts.ElectionTimeout
+	t := time.NewTicker(timeout / silenceTicks)
 	defer t.Stop()
-	s := silence{timeout: most}
+	s := silence{timeout: timeout}
 	term := n.raft.CurrentTerm() // that of a candidate who asks; one who was told yes is in a later one
 	for {
 		select {
@@ -41,13 +41,13 @@ func (n *Node) watchSilence() {
 		}
 		switch _, leader := n.raft.LeaderWithID(); {
 		case state == raft.Candidate && n.raft.CurrentTerm() == term:
-			err = n.setTimeouts(max(most/2, min(leaseTimeout, most)))
-		case state == raft.Candidate && n.raft.ReloadableConfig().ElectionTimeout < most:
-			err = n.lookNow(most)
-		case state == raft.Follower && leader != "" && s.over(n.raft.LastContact(), n.rank):
-			err = n.lookNow(most)
+			err = n.setTimeouts(max(timeout/2, min(leaseTimeout, timeout)))
+		case state == raft.Candidate && n.raft.ReloadableConfig().ElectionTimeout < timeout:
+			err = n.forceTimeoutCheck(timeout)
+		case state == raft.Follower && leader != "" && s.timedOut(n.raft.LastContact(), n.rank):
+			err = n.forceTimeoutCheck(timeout)
 		default:
-			err = n.setTimeouts(most)
+			err = n.setTimeouts(timeout)
 		}
 		if err != nil {
 			n.opts.Log.Warn("cannot change the election timeouts", zap.Error(err))
@@ -55,15 +55,15 @@ func (n *Node) watchSilence() {
 	}
 }
 
-// lookNow sets the timeouts and has Raft notice: it does when they become shorter. A follower looks
-// at its last contact, a candidate begins its time anew.
-func (n *Node) lookNow(d time.Duration) error {
+// forceTimeoutCheck sets the timeouts and has Raft notice: it does when they become shorter. A
+// follower looks at its last contact, a candidate begins its time anew.
+func (n *Node) forceTimeoutCheck(d time.Duration) error {
 	return errors.Join(n.setTimeouts(d+time.Millisecond), n.setTimeouts(d))
 }
 
 func (n *Node) setTimeouts(d time.Duration) error {
-	n.reload.Lock()
-	defer n.reload.Unlock()
+	n.reloadMu.Lock()
+	defer n.reloadMu.Unlock()
 	c := n.raft.ReloadableConfig()
 	if c.ElectionTimeout == d && c.HeartbeatTimeout == d {
 		return nil
@@ -78,14 +78,15 @@ type silence struct {
 	seen    time.Time // the last contact that was too long ago at the last look
 }
 
-// over says that two looks in a row found the last contact too long ago. One look is not enough: a
-// process that stood still first hears what waited for it. It is said once of each contact.
-func (s *silence) over(last time.Time, rank func() int) bool {
+// timedOut says that two looks in a row found the last contact too long ago. One look is not
+// enough: a process that stood still first hears what waited for it. It is said once of each
+// contact.
+func (s *silence) timedOut(last time.Time, rank func() int) bool {
 	if last.IsZero() || time.Since(last) < s.timeout {
 		return false
 	}
 	if s.seen.Equal(last) {
-		if time.Since(last) < s.timeout+time.Duration(rank())*s.timeout/silenceRank {
+		if time.Since(last) < s.timeout+time.Duration(rank())*s.timeout/rankDelayDivisor {
 			return false
 		}
 		s.seen = last.Add(-1) // neither this contact again, nor another one

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestFollowersLookOneAfterTheOther: each once, a little later than the one before it, and not when
+// TestFollowersTimeOutInRankOrder: each once, a little later than the one before it, and not when
 // the leader is heard.
-func TestFollowersLookOneAfterTheOther(t *testing.T) {
+func TestFollowersTimeOutInRankOrder(t *testing.T) {
 	for rank, want := range []time.Duration{time.Second, 1100 * time.Millisecond, 1200 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			s := silence{timeout: time.Second}
@@ -22,7 +22,7 @@ func TestFollowersLookOneAfterTheOther(t *testing.T) {
 				if time.Since(begin) < 5*time.Second {
 					heard = time.Now()
 				}
-				if s.over(heard, func() int { return rank }) {
+				if s.timedOut(heard, func() int { return rank }) {
 					looks = append(looks, time.Since(heard))
 				}
 			}
@@ -33,15 +33,15 @@ func TestFollowersLookOneAfterTheOther(t *testing.T) {
 	}
 }
 
-// TestWhoStoodStillHearsFirstWhatWaits: the first look after a long pause says nothing.
-func TestWhoStoodStillHearsFirstWhatWaits(t *testing.T) {
+// TestFirstCheckAfterSuspensionDoesNotTimeOut: the first look after a long pause says nothing.
+func TestFirstCheckAfterSuspensionDoesNotTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := silence{timeout: time.Second}
 		heard := time.Now()
 		time.Sleep(time.Minute) // a bubble's
 		first := func() int { return 0 }
-		require.False(t, s.over(heard, first))
-		require.False(t, s.over(time.Now(), first), "a heartbeat had waited")
-		require.False(t, s.over(time.Time{}, first), "no leader was ever heard")
+		require.False(t, s.timedOut(heard, first))
+		require.False(t, s.timedOut(time.Now(), first), "a heartbeat had waited")
+		require.False(t, s.timedOut(time.Time{}, first), "no leader was ever heard")
 	})
 }

@@ -34,12 +34,12 @@ const (
 
 // snapshotStore is Raft's SnapshotStore.
 type snapshotStore struct {
-	fs  vfs.FS
-	dir string
-	now func() time.Time
-	may func() error // take another snapshot; nil: always
-	// damaged, if not nil, is called when a snapshot has failed its verification.
-	damaged func()
+	fs        vfs.FS
+	dir       string
+	now       func() time.Time
+	mayCreate func() error // take another snapshot; nil: always
+	// onDamage, if not nil, is called when a snapshot has failed its verification.
+	onDamage func()
 
 	mu   sync.Mutex // guards open and the folder's entries
 	open map[string]int
@@ -74,8 +74,8 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	if version != 1 {
 		return nil, errs.E(op, errs.Unsupported, "snapshot version %d", version)
 	}
-	if s.may != nil {
-		if err := s.may(); err != nil {
+	if s.mayCreate != nil {
+		if err := s.mayCreate(); err != nil {
 			return nil, errs.Wrap(op, err)
 		}
 	}
@@ -201,8 +201,8 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	if err == nil {
 		err = verifyStore(s.fs, s.fs.PathJoin(s.dir, id, snapshotDB))
 	}
-	if errs.Is(err, errs.Corrupt) && s.damaged != nil {
-		s.damaged()
+	if errs.Is(err, errs.Corrupt) && s.onDamage != nil {
+		s.onDamage()
 	}
 	if err != nil {
 		s.release(id)

@@ -89,9 +89,9 @@ func TestARestartNeedsNoRestore(t *testing.T) {
 	}
 }
 
-// TestACrashBetweenSinkAndMarker: a follower has stored a leader's snapshot and dies at every step
-// until its state is switched (I1).
-func TestACrashBetweenSinkAndMarker(t *testing.T) {
+// TestCrashDuringSnapshotRestoreLosesNothing: a follower has stored a leader's snapshot and dies at
+// every step until its state is switched (I1).
+func TestCrashDuringSnapshotRestoreLosesNothing(t *testing.T) {
 	_, meta, stream, h := leaderWithSnapshot(t)
 	mem := vfs.NewMem()
 	var mu sync.Mutex
@@ -148,7 +148,7 @@ func TestACrashBetweenSinkAndMarker(t *testing.T) {
 
 // TestASnapshotBroughtTheLogIsBehind: the entries that the snapshot replaced are dropped,
 // so that the next fits.
-func TestTheLogIsBehindTheSnapshot(t *testing.T) {
+func TestLogOlderThanSnapshotIsDropped(t *testing.T) {
 	_, meta, stream, h := leaderWithSnapshot(t)
 	fs := vfs.NewMem()
 	o := testOptions(t, fs, testDir)
@@ -251,8 +251,8 @@ func TestRetention(t *testing.T) {
 	}
 }
 
-// TestSnapshotsComeByBytes, and the log stays bounded.
-func TestSnapshotsComeByBytes(t *testing.T) {
+// TestLogSizeTriggersSnapshot, and the log stays bounded.
+func TestLogSizeTriggersSnapshot(t *testing.T) {
 	fs := vfs.NewMem()
 	o := testOptions(t, fs, testDir)
 	o.SnapshotEveryBytes = 64 << 10
@@ -270,9 +270,9 @@ func TestSnapshotsComeByBytes(t *testing.T) {
 	}
 }
 
-// TestSnapshotsComeByBytesOfAllLives: a node that is stopped before it has written enough takes one
-// in the end, and a clean stop leaves nothing to apply again.
-func TestSnapshotsComeByBytesOfAllLives(t *testing.T) {
+// TestSnapshotTriggerCountsBytesAcrossRestarts: a node that is stopped before it has written enough
+// takes one in the end, and a clean stop leaves nothing to apply again.
+func TestSnapshotTriggerCountsBytesAcrossRestarts(t *testing.T) {
 	o := testOptions(t, vfs.NewMem(), testDir)
 	o.SnapshotEveryBytes = 64 << 10
 	for life := range 10 {
@@ -281,13 +281,13 @@ func TestSnapshotsComeByBytesOfAllLives(t *testing.T) {
 		awaitReady(t, n)
 		if life == 0 {
 			foundCluster(t, n)
-		} else if last := n.log.behind; last > 0 && applied == 0 {
+		} else if last := n.log.bytesAtOpen; last > 0 && applied == 0 {
 			t.Fatalf("%d bytes of log are applied again", last)
 		}
 		for n.log.appended.Load() < 20<<10 {
 			createBucket(t, n, fmt.Sprintf("bucket-%d-%06d", life, n.log.appended.Load()))
 		}
-		if n.log.behind+n.log.appended.Load() >= o.SnapshotEveryBytes {
+		if n.log.bytesAtOpen+n.log.appended.Load() >= o.SnapshotEveryBytes {
 			for begin := time.Now(); n.newestSnapshot() == 0; time.Sleep(time.Millisecond) {
 				if time.Since(begin) > time.Minute {
 					t.Fatal("no snapshot")

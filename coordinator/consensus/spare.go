@@ -31,28 +31,28 @@ type spares struct {
 	fs    vfs.FS
 	fatal func(error)
 
-	mu    sync.Mutex // guards what follows
-	size  uint64     // of the finished spare; 0: none
-	busy  bool       // one is being filled
-	ended bool
-	made  bool // a segment was made in this process
-	wg    sync.WaitGroup
+	mu         sync.Mutex // guards what follows
+	size       uint64     // of the finished spare; 0: none
+	busy       bool       // one is being filled
+	closed     bool
+	createdAny bool // a segment was made in this process
+	wg         sync.WaitGroup
 
 	filled chan struct{} // holds one when a spare was finished
-	end    chan struct{} // closed with ended
+	stop   chan struct{} // closed with ended
 }
 
 const (
-	spareAgain = time.Second     // rest after a spare could not be made
-	spareWait  = 3 * time.Second // of an append; less than a hang that ends the process
+	spareRetryDelay = time.Second     // rest after a spare could not be made
+	spareWait       = 3 * time.Second // of an append; less than a hang that ends the process
 )
 
-// withEnd adds room for the last append of a segment, which goes beyond its size, and for its
+// withHeadroom adds room for the last append of a segment, which goes beyond its size, and for its
 // index.
-func withEnd(size uint64) uint64 { return size + size/16 }
+func withHeadroom(size uint64) uint64 { return size + size/16 }
 
 func newSpares(v types.VFS, fs vfs.FS, fatal func(error)) *spares {
-	return &spares{VFS: v, fs: fs, fatal: fatal, filled: make(chan struct{}, 1), end: make(chan struct{})}
+	return &spares{VFS: v, fs: fs, fatal: fatal, filled: make(chan struct{}, 1), stop: make(chan struct{})}
 }
 
 // isZeros says whether a spare is as it should be: a crash may have undone the rename of one that
@@ -79,18 +79,18 @@ func isZeros(fs vfs.FS, name string, size uint64) bool {
 
 // Create makes a segment, and begins to fill the next spare.
 func (s *spares) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	size = withEnd(size)
+	size = withHeadroom(size)
 	ready := s.take(size)
 	s.mu.Lock()
-	first := !s.made && !s.ended
-	s.made = true
+	first := !s.createdAny && !s.closed
+	s.createdAny = true
 	s.mu.Unlock()
-	f, err := s.make(ready, dir, name, size)
+	f, err := s.createSegment(ready, dir, name, size)
 	if !ready && first && size > 0 && err == nil {
 		return s.fillFirst(f, dir, size), nil
 	}
 	if !ready && vfs.IsNoSpace(err) && s.await(size) {
-		f, err = s.make(true, dir, name, size)
+		f, err = s.createSegment(true, dir, name, size)
 	}
 	if err == nil && size > 0 {
 		s.fillLater(dir, size, 0)
@@ -118,14 +118,14 @@ func (s *spares) await(size uint64) bool {
 		case <-s.filled:
 		case <-late.C:
 			return false
-		case <-s.end:
+		case <-s.stop:
 			return false
 		}
 	}
 	return true
 }
 
-func (s *spares) make(ready bool, dir, name string, size uint64) (types.WritableFile, error) {
+func (s *spares) createSegment(ready bool, dir, name string, size uint64) (types.WritableFile, error) {
 	full := s.fs.PathJoin(dir, name)
 	if !ready {
 		return s.VFS.Create(dir, name, size)
@@ -144,15 +144,15 @@ func (s *spares) make(ready bool, dir, name string, size uint64) (types.Writable
 // fillFirst fills the first segment of an empty folder beside everything else, and
 // then the next spare.
 func (s *spares) fillFirst(f types.WritableFile, dir string, size uint64) types.WritableFile {
-	first := newFirstFile(f)
+	first := newFirstSegment(f)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy || s.ended {
+	if s.busy || s.closed {
 		return first
 	}
 	s.busy = true
 	s.wg.Go(func() {
-		if err := first.fill(int64(size), s.rest); err != nil {
+		if err := first.fill(int64(size), s.sleep); err != nil {
 			s.fatal(err)
 		}
 		s.mu.Lock()
@@ -168,20 +168,20 @@ func (s *spares) fillFirst(f types.WritableFile, dir string, size uint64) types.
 func (s *spares) fillLater(dir string, size uint64, after time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy || s.ended || s.size == size {
+	if s.busy || s.closed || s.size == size {
 		return
 	}
-	s.busy, s.made = true, true
+	s.busy, s.createdAny = true, true
 	s.wg.Go(func() {
 		name := s.fs.PathJoin(dir, spareName)
-		if !s.rest(after) {
+		if !s.sleep(after) {
 			return
 		}
 		var err error
 		if !isZeros(s.fs, name, size) {
 			err = s.fill(name, size)
 		}
-		for err != nil && s.rest(spareAgain) {
+		for err != nil && s.sleep(spareRetryDelay) {
 			err = s.fill(name, size)
 		}
 		s.mu.Lock()
@@ -197,14 +197,14 @@ func (s *spares) fillLater(dir string, size uint64, after time.Duration) {
 	})
 }
 
-// rest waits, and says whether to go on.
-func (s *spares) rest(d time.Duration) bool {
+// sleep waits, and says whether to go on.
+func (s *spares) sleep(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
 		return true
-	case <-s.end:
+	case <-s.stop:
 		return false
 	}
 }
@@ -231,7 +231,7 @@ func (s *spares) fill(name string, size uint64) error {
 func (s *spares) stopped() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ended {
+	if s.closed {
 		return os.ErrClosed
 	}
 	return nil
@@ -240,9 +240,9 @@ func (s *spares) stopped() error {
 // close ends the filling and waits for it.
 func (s *spares) close() {
 	s.mu.Lock()
-	if !s.ended {
-		s.ended = true
-		close(s.end)
+	if !s.closed {
+		s.closed = true
+		close(s.stop)
 	}
 	s.mu.Unlock()
 	s.wg.Wait()

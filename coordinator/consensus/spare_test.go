@@ -14,16 +14,16 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestTheLogGoesOnIntoItsSpare when the disk is full, also after a restart, and waits a moment for
-// room when that is used up.
-func TestTheLogGoesOnIntoItsSpare(t *testing.T) {
+// TestLogUsesItsSpareOnAFullDisk when the disk is full, also after a restart, and waits a moment
+// for room when that is used up.
+func TestLogUsesItsSpareOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
 		mem := vfs.NewMem()
 		fs := vfs.NewInject(mem, vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
-			_, err := mem.Stat(mem.PathJoin(testLogDir, metaRoomName))
+			_, err := mem.Stat(mem.PathJoin(testLogDir, metaReserveName))
 			meta := op.Kind == vfs.OpWrite && strings.HasSuffix(op.Path, walMetaName+".tmp") && err == nil
-			segment := op.Kind == vfs.OpPreallocate && !strings.HasSuffix(op.Path, metaRoomName)
+			segment := op.Kind == vfs.OpPreallocate && !strings.HasSuffix(op.Path, metaReserveName)
 			if full.Load() && (meta || segment) {
 				return vfs.Fault{Err: syscall.ENOSPC}
 			}
@@ -73,8 +73,8 @@ func TestLogContinuesWithoutItsDeletedSpare(t *testing.T) {
 	})
 }
 
-// TestTheFirstFileIsFilled beside what is appended to it, which stays as it is.
-func TestTheFirstFileIsFilled(t *testing.T) {
+// TestFillingFirstSegmentPreservesEntries beside what is appended to it, which stays as it is.
+func TestFillingFirstSegmentPreservesEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		s := openTestLog(t, mem)
@@ -92,22 +92,22 @@ func TestTheFirstFileIsFilled(t *testing.T) {
 // badSync is a file whose first sync fails, as the system tells it: once.
 type badSync struct {
 	types.WritableFile
-	told bool
+	failed bool
 }
 
 func (f *badSync) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
 
 func (f *badSync) Sync() error {
-	if f.told {
+	if f.failed {
 		return nil
 	}
-	f.told = true
+	f.failed = true
 	return errors.New("input/output error")
 }
 
-// TestAFailedSyncOfTheFirstFileIsNotForgotten: what failed may be what an append had just written.
-func TestAFailedSyncOfTheFirstFileIsNotForgotten(t *testing.T) {
-	f := newFirstFile(&badSync{})
+// TestFirstSegmentSyncErrorIsSticky: what failed may be what an append had just written.
+func TestFirstSegmentSyncErrorIsSticky(t *testing.T) {
+	f := newFirstSegment(&badSync{})
 	_, err := f.WriteAt([]byte("an entry"), 0)
 	must(t, err)
 	if err := f.fill(1<<20, func(time.Duration) bool { return true }); err == nil {

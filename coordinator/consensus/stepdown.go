@@ -10,11 +10,11 @@ import (
 	"minikv/internal/errs"
 )
 
-// transferMax bounds the handing over of leadership.
-const transferMax = 3 * time.Second
+// transferTimeout bounds the handing over of leadership.
+const transferTimeout = 3 * time.Second
 
-// transferAgain is how soon it is tried again while Raft has not let go of the attempt before.
-const transferAgain = 5 * time.Millisecond
+// transferRetryDelay is how soon it is tried again while Raft has not let go of the attempt before.
+const transferRetryDelay = 5 * time.Millisecond
 
 // StepDown hands leadership to another voter, if this node leads and there is one that can be
 // reached; it waits for some seconds at most. Raft proposes the one that has most of the log, which
@@ -24,7 +24,7 @@ func (n *Node) StepDown() error {
 	if !n.Leads() || n.alone() {
 		return nil
 	}
-	until := time.Now().Add(transferMax)
+	until := time.Now().Add(transferTimeout)
 	err := n.transfer(until, func() raft.Future { return n.raft.LeadershipTransfer() })
 	reached := false // by the attempt above it is not known who: it may end without a word of one that is gone
 	servers, _ := n.configuration()
@@ -32,9 +32,9 @@ func (n *Node) StepDown() error {
 		if err == nil || !n.Leads() {
 			return nil
 		}
-		if s.Suffrage == raft.Voter && s.ID != n.id && !n.noise.isDown(string(s.ID)) {
+		if s.Suffrage == raft.Voter && s.ID != n.id && !n.logFilter.isDown(string(s.ID)) {
 			err = n.transfer(until, func() raft.Future { return n.raft.LeadershipTransferToServer(s.ID, s.Address) })
-			reached = reached || !unreached(err) && !n.noise.isDown(string(s.ID))
+			reached = reached || !isTransferUnreachable(err) && !n.logFilter.isDown(string(s.ID))
 		}
 	}
 	switch {
@@ -42,7 +42,7 @@ func (n *Node) StepDown() error {
 		return nil
 	case !reached: // nobody is there; watchPeers tells that
 		return nil
-	case errors.Is(err, errLate):
+	case errors.Is(err, errTimedOut):
 		return errs.E(op, errs.Timeout, "no voter took over")
 	}
 	return errs.Wrap(op, err)
@@ -51,20 +51,20 @@ func (n *Node) StepDown() error {
 // transfer tries once. Raft answers an attempt a moment before the next may begin.
 func (n *Node) transfer(until time.Time, f func() raft.Future) error {
 	for {
-		err := n.within(time.Until(until), f)
+		err := n.waitFuture(time.Until(until), f)
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			return err
 		}
 		select {
-		case <-time.After(transferAgain):
+		case <-time.After(transferRetryDelay):
 		case <-n.stop:
 			return err
 		}
 	}
 }
 
-// unreached says that a transfer failed since the voter that was to lead could not be reached.
-// Raft tells it as text.
-func unreached(err error) bool {
+// isTransferUnreachable says that a transfer failed since the voter that was to lead could not be
+// reached. Raft tells it as text.
+func isTransferUnreachable(err error) bool {
 	return err != nil && strings.HasPrefix(err.Error(), "failed to make TimeoutNow RPC to ")
 }

@@ -9,29 +9,29 @@ import (
 	"minikv/internal/vfs"
 )
 
-// heldTransport is one whose word to take over reaches nobody, and is not refused either,
-// until it is released.
-type heldTransport struct {
+// blockedTransferTransport is one whose word to take over reaches nobody, and is not refused
+// either, until it is released.
+type blockedTransferTransport struct {
 	*raft.InmemTransport
 	released chan struct{}
 }
 
-func (h heldTransport) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowRequest, *raft.TimeoutNowResponse) error {
+func (h blockedTransferTransport) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowRequest, *raft.TimeoutNowResponse) error {
 	<-h.released
 	return errors.New("released")
 }
 
-// TestALeaderWhoseVotersAreGoneEndsQuietly, be it that Raft gave up on them before it saw it: on a
+// TestStepDownIgnoresVotersKnownToBeDown, be it that Raft gave up on them before it saw it: on a
 // machine that stood still, the time for an attempt and the lease end in one moment. Of voters that
 // are there, it is told.
-func TestALeaderWhoseVotersAreGoneEndsQuietly(t *testing.T) {
+func TestStepDownIgnoresVotersKnownToBeDown(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	for _, gone := range []int{1, 2} {
 		const attempts = 20 // a leader that stands still too long leads no more
 		for i := 0; ; i++ {
-			leader, others := heldLeader(t)
+			leader, others := leaderWithBlockedTransfer(t)
 			for _, n := range others[:gone] {
-				leader.noise.setDown(n.ID(), true)
+				leader.logFilter.setDown(n.ID(), true)
 			}
 			err := leader.StepDown()
 			if i < attempts && !leader.Leads() {
@@ -45,8 +45,8 @@ func TestALeaderWhoseVotersAreGoneEndsQuietly(t *testing.T) {
 	}
 }
 
-// heldLeader leads a group of three, and its word to take over is held.
-func heldLeader(t *testing.T) (leader *Node, others []*Node) {
+// leaderWithBlockedTransfer leads a group of three, and its word to take over is held.
+func leaderWithBlockedTransfer(t *testing.T) (leader *Node, others []*Node) {
 	t.Helper()
 	g := newGroup()
 	released := make(chan struct{})
@@ -55,7 +55,7 @@ func heldLeader(t *testing.T) (leader *Node, others []*Node) {
 	o.Transport = func(id raft.ServerID) (raft.Transport, error) {
 		_, tr := raft.NewInmemTransport(raft.ServerAddress(id))
 		g.trans[id] = tr
-		return heldTransport{tr, released}, nil
+		return blockedTransferTransport{tr, released}, nil
 	}
 	leader = openNode(t, o)
 	g.nodes[leader.ID()] = leader

@@ -51,7 +51,7 @@ func openSynced(fs vfs.FS, dir string) *syncedFile {
 	return &syncedFile{f: f}
 }
 
-func (s *syncedFile) note(m syncedMark) {
+func (s *syncedFile) write(m syncedMark) {
 	if s.f == nil {
 		s.failure.Store(&s.openErr)
 		return

@@ -66,7 +66,7 @@ func repairTail(fs vfs.FS, dir string, m *walMeta) error {
 	name := fs.PathJoin(dir, segment.FileName(info))
 	s, _, err := checkSegment(fs, dir, info, m.doc.Certified, readSynced(fs, dir))
 	if err == nil && s.data != nil {
-		err = zeroBehind(fs, name, s)
+		err = zeroTornTail(fs, name, s)
 	}
 	if err != nil || s.indexStart == 0 {
 		return errs.Wrap("consensus.repairTail: "+name, err)
@@ -91,8 +91,8 @@ func (m *walMeta) rotateTail(last, indexStart uint64) error {
 	return m.replaceLocked(next)
 }
 
-// zeroBehind overwrites what follows the whole batches, and syncs the segment.
-func zeroBehind(fs vfs.FS, name string, s *segmentScan) error {
+// zeroTornTail overwrites what follows the whole batches, and syncs the segment.
+func zeroTornTail(fs vfs.FS, name string, s *segmentScan) error {
 	f, err := vfs.OpenFile(fs, name, os.O_RDWR, 0)
 	if err != nil {
 		return err

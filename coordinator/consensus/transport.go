@@ -19,7 +19,7 @@ func assertWrapped(t raft.Transport, l raft.LogStore) error {
 	if _, ok := t.(raft.WithPreVote); !ok {
 		return errs.E(op, errs.Other, "the transport %T has no pre-vote", t)
 	}
-	if _, ok := t.(*proven); !ok {
+	if _, ok := t.(*safeTransport); !ok {
 		return errs.E(op, errs.Other, "the transport %T passes messages on unchecked", t)
 	}
 	if m, ok := l.(raft.MonotonicLogStore); !ok || !m.IsMonotonic() {

@@ -11,22 +11,22 @@ import (
 	"go.uber.org/zap"
 )
 
-// watched wakes whoever waits for a change.
-type watched struct {
+// broadcast wakes whoever waits for a change.
+type broadcast struct {
 	mu sync.Mutex
 	ch chan struct{}
 }
 
-func newWatched() *watched { return &watched{ch: make(chan struct{})} }
+func newBroadcast() *broadcast { return &broadcast{ch: make(chan struct{})} }
 
 // changed is closed at the next change.
-func (w *watched) changed() <-chan struct{} {
+func (w *broadcast) changed() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.ch
 }
 
-func (w *watched) change() {
+func (w *broadcast) notify() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	close(w.ch)
@@ -34,7 +34,7 @@ func (w *watched) change() {
 }
 
 // Changed is closed when leadership or readiness next changes. Take it before asking Ready.
-func (n *Node) Changed() <-chan struct{} { return n.term.changed() }
+func (n *Node) Changed() <-chan struct{} { return n.leadership.changed() }
 
 // watchLeadership drains NotifyCh, which Raft's main loop blocks on, and runs the barrier of each
 // term this node leads.
@@ -46,7 +46,7 @@ func (n *Node) watchLeadership() {
 		case leads := <-n.notify:
 			if !leads {
 				n.reads.setReady(0)
-				n.term.change()
+				n.leadership.notify()
 				continue
 			}
 			barriers.Go(n.barrier)
@@ -62,7 +62,7 @@ func (n *Node) barrier() {
 	term := n.raft.CurrentTerm()
 	ours := func() bool { return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term }
 	for ours() {
-		done := n.futures.wait(func() raft.Future { return n.raft.Barrier(enqueueMax) })
+		done := n.futures.wait(func() raft.Future { return n.raft.Barrier(enqueueTimeout) })
 		var err error
 		select {
 		case err = <-done:
@@ -72,7 +72,7 @@ func (n *Node) barrier() {
 		// The same term before and after: the barrier was an entry of that term.
 		if err == nil && ours() {
 			n.reads.setReady(term)
-			n.term.change()
+			n.leadership.notify()
 			return
 		}
 		if !ours() { // Raft has told why
@@ -93,14 +93,14 @@ func (n *Node) barrier() {
 func (n *Node) watchLogSize() {
 	t := time.NewTicker(watchEvery)
 	defer t.Stop()
-	behind, lastBytes, lastIndex := n.log.behind, uint64(0), n.newestSnapshot()
+	inherited, lastBytes, lastIndex := n.log.bytesAtOpen, uint64(0), n.newestSnapshot()
 	for {
 		select {
 		case <-t.C:
 		case <-n.stop:
 			return
 		}
-		bytes := behind + n.log.appended.Load() - lastBytes
+		bytes := inherited + n.log.appended.Load() - lastBytes
 		if bytes < n.opts.SnapshotEveryBytes {
 			continue
 		}
@@ -110,7 +110,7 @@ func (n *Node) watchLogSize() {
 			n.opts.Log.Warn("a snapshot failed", zap.Error(err))
 		}
 		// After a failure too: the next attempt comes after as many bytes again, not at once.
-		behind, lastBytes, lastIndex = 0, lastBytes+bytes-behind, index
+		inherited, lastBytes, lastIndex = 0, lastBytes+bytes-inherited, index
 	}
 }
 
@@ -120,8 +120,8 @@ func (n *Node) setTrailing(bytes, entries uint64) {
 	if entries > 0 {
 		keep = trailingBytes / max(1, bytes/entries)
 	}
-	n.reload.Lock()
-	defer n.reload.Unlock()
+	n.reloadMu.Lock()
+	defer n.reloadMu.Unlock()
 	c := n.raft.ReloadableConfig()
 	c.TrailingLogs = cmp.Or(n.opts.TrailingEntries, min(max(keep, trailingEntriesMin), trailingEntriesMax))
 	if err := n.raft.ReloadConfig(c); err != nil {
@@ -181,18 +181,18 @@ func (n *Node) Status() Status {
 		CommitIndex: n.raft.CommitIndex(), AppliedIndex: n.fsm.applied.Load(), LastIndex: n.raft.LastIndex(),
 		SnapshotIndex: n.newestSnapshot(), LogBytes: n.log.appended.Load(), FailedWrites: n.failedWrites.Load(),
 		Proposed: n.props.proposed.Load(), Queued: uint64(len(n.props.queue)), InFlight: n.props.inFlight(), Unknown: n.props.unknown.Load(),
-		Entries: n.props.entries.Load(), Reads: n.reads.asked.Load(), ReadRounds: n.reads.held.Load(),
+		Entries: n.props.entries.Load(), Reads: n.reads.readCount.Load(), ReadRounds: n.reads.roundCount.Load(),
 		KeptFrom: n.keptFrom(), Digests: n.state.digests.all(),
 	}
 }
 
 // Announce wakes whoever waits for Changed: something that Ready depends on changed outside the
 // node.
-func (n *Node) Announce() { n.term.change() }
+func (n *Node) Announce() { n.leadership.notify() }
 
 // syncMark makes SYNCED durable once a second.
 func (n *Node) syncMark() {
-	t := time.NewTicker(noteAfter)
+	t := time.NewTicker(saveEvery)
 	defer t.Stop()
 	for {
 		select {

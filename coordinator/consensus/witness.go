@@ -15,9 +15,9 @@ type Witness interface {
 	Applying(l *raft.Log)
 }
 
-// unwatched is the witness of a node that has none.
-type unwatched struct{}
+// nopWitness is the witness of a node that has none.
+type nopWitness struct{}
 
-func (unwatched) Storing([]*raft.Log) {}
-func (unwatched) Stands(uint64)       {}
-func (unwatched) Applying(*raft.Log)  {}
+func (nopWitness) Storing([]*raft.Log) {}
+func (nopWitness) Stands(uint64)       {}
+func (nopWitness) Applying(*raft.Log)  {}

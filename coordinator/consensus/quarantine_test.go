@@ -9,9 +9,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// cutStore is a closed node whose log begins behind its older snapshot, with the ids of both and
-// the state's hash.
-func cutStore(t testing.TB) (fs *vfs.Mem, ids []string, h [32]byte) {
+// compactedStore is a closed node whose log begins behind its older snapshot, with the ids of both
+// and the state's hash.
+func compactedStore(t testing.TB) (fs *vfs.Mem, ids []string, h [32]byte) {
 	t.Helper()
 	fs, _, _, _ = leaderWithSnapshot(t)
 	n := openNode(t, testOptions(t, fs, testDir))
@@ -28,21 +28,21 @@ func cutStore(t testing.TB) (fs *vfs.Mem, ids []string, h [32]byte) {
 	return fs, ids, h
 }
 
-// TestDamagedSnapshotsAreSetAside if the log reaches back to an older one. Without any, the start
-// is refused and changes nothing (C4).
-func TestDamagedSnapshotsAreSetAside(t *testing.T) {
+// TestDamagedSnapshotsAreQuarantined if the log reaches back to an older one. Without any, the
+// start is refused and changes nothing (C4).
+func TestDamagedSnapshotsAreQuarantined(t *testing.T) {
 	fs, meta, _, h := leaderWithSnapshot(t)
-	change(t, fs, fs.PathJoin(testDir, snapshotDir, meta.ID, snapshotMeta), func(b []byte) { b[20] ^= 1 })
+	modifyFile(t, fs, fs.PathJoin(testDir, snapshotDir, meta.ID, snapshotMeta), func(b []byte) { b[20] ^= 1 })
 	n := openNode(t, testOptions(t, fs, testDir))
 	awaitReady(t, n)
 	if _, err := fs.Stat(fs.PathJoin(testDir, snapshotDir, meta.ID+badSuffix)); err != nil || hash(t, n) != h {
 		t.Fatalf("the snapshot was not kept, or the state differs: %v", err)
 	}
 
-	fs, ids, _ := cutStore(t)
+	fs, ids, _ := compactedStore(t)
 	must(t, fs.RemoveAll(fs.PathJoin(testDir, stateDir)))
 	for _, id := range ids {
-		change(t, fs, fs.PathJoin(testDir, snapshotDir, id, snapshotMeta), func(b []byte) { b[20] ^= 1 })
+		modifyFile(t, fs, fs.PathJoin(testDir, snapshotDir, id, snapshotMeta), func(b []byte) { b[20] ^= 1 })
 	}
 	for range 2 {
 		if _, err := Open(testOptions(t, fs, testDir)); !errs.Is(err, errs.Corrupt) {
@@ -56,10 +56,10 @@ func TestDamagedSnapshotsAreSetAside(t *testing.T) {
 	}
 }
 
-// TestASnapshotThatCannotBeReadStays: the disk's errors say nothing about it.
-func TestASnapshotThatCannotBeReadStays(t *testing.T) {
+// TestUnreadableSnapshotIsNotQuarantined: the disk's errors say nothing about it.
+func TestUnreadableSnapshotIsNotQuarantined(t *testing.T) {
 	for _, name := range []string{snapshotMeta, "*.sst"} {
-		fs, ids, h := cutStore(t)
+		fs, ids, h := compactedStore(t)
 		must(t, fs.RemoveAll(fs.PathJoin(testDir, stateDir)))
 		path := fs.PathJoin(testDir, snapshotDir, ids[0])
 		refused := vfs.OnPath(name, vfs.Kinds(vfs.OpOpen))
@@ -80,10 +80,10 @@ func TestASnapshotThatCannotBeReadStays(t *testing.T) {
 	}
 }
 
-// TestSnapshotsSetAsideWithoutNeedComeBack, with the state and without.
-func TestSnapshotsSetAsideWithoutNeedComeBack(t *testing.T) {
+// TestIntactSnapshotsLeaveQuarantine, with the state and without.
+func TestIntactSnapshotsLeaveQuarantine(t *testing.T) {
 	for _, lost := range []string{"nothing", stateDir} {
-		fs, ids, h := cutStore(t)
+		fs, ids, h := compactedStore(t)
 		for _, id := range ids {
 			from := fs.PathJoin(testDir, snapshotDir, id)
 			must(t, fs.Rename(from, from+badSuffix))

@@ -9,15 +9,15 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// TestRepeatedMessagesAreLeftOut, of the same peer; another one's, and the first after
+// TestRepeatedMessagesAreSuppressed, of the same peer; another one's, and the first after
 // it was back, are news.
-func TestRepeatedMessagesAreLeftOut(t *testing.T) {
+func TestRepeatedMessagesAreSuppressed(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	now := time.Unix(1000, 0)
-	quiet := newNoise()
+	quiet := newLogFilter()
 	quiet.now = func() time.Time { return now }
 	l := newRaftLogger(zap.New(core), false)
-	l.noise = quiet
+	l.filter = quiet
 	for range 100 {
 		l.Error("failed to heartbeat to", "peer", raft.ServerAddress("a"), "error", "refused")
 		l.Error("failed to appendEntries to", "peer", raft.Server{ID: "1", Address: "a"})
@@ -26,13 +26,13 @@ func TestRepeatedMessagesAreLeftOut(t *testing.T) {
 	if logs.Len() != 3 {
 		t.Fatalf("%d messages", logs.Len())
 	}
-	now = now.Add(noiseEvery)
+	now = now.Add(logRepeatEvery)
 	l.Error("failed to heartbeat to", "peer", raft.ServerAddress("a"))
 	last := logs.All()[3]
 	if last.ContextMap()["left_out"] != int64(99) {
 		t.Fatalf("%v", last.ContextMap())
 	}
-	quiet.again("a")
+	quiet.resetPeer("a")
 	l.Error("failed to heartbeat to", "peer", raft.ServerAddress("a"))
 	l.Error("failed to heartbeat to", "peer", raft.ServerAddress("a"))
 	if logs.Len() != 5 {
@@ -40,20 +40,20 @@ func TestRepeatedMessagesAreLeftOut(t *testing.T) {
 	}
 }
 
-// TestAPeerThatIsDownIsToldOnce, and once when it is back.
-func TestAPeerThatIsDownIsToldOnce(t *testing.T) {
+// TestUnreachablePeerIsLoggedOnce, and once when it is back.
+func TestUnreachablePeerIsLoggedOnce(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	core, logs := observer.New(zap.InfoLevel)
 	_, nodes := threeVoters(t)
 	id := nodes[1].ID()
-	n := &Node{opts: Options{Log: zap.New(core)}, noise: newNoise(), raft: nodes[0].raft}
+	n := &Node{opts: Options{Log: zap.New(core)}, logFilter: newLogFilter(), raft: nodes[0].raft}
 	down := map[raft.ServerID]time.Time{}
 	for range 2 {
 		for range 10 {
-			n.peerSeen(raft.FailedHeartbeatObservation{PeerID: id, LastContact: time.Now()}, down)
+			n.handleObservation(raft.FailedHeartbeatObservation{PeerID: id, LastContact: time.Now()}, down)
 		}
-		n.peerSeen(raft.ResumedHeartbeatObservation{PeerID: id}, down)
-		n.peerSeen(raft.ResumedHeartbeatObservation{PeerID: id}, down)
+		n.handleObservation(raft.ResumedHeartbeatObservation{PeerID: id}, down)
+		n.handleObservation(raft.ResumedHeartbeatObservation{PeerID: id}, down)
 	}
 	if got := logs.FilterMessage("a coordinator is unreachable").Len(); got != 2 {
 		t.Fatalf("told %d times", got)

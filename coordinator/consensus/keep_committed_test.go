@@ -14,10 +14,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestWhatTheOthersHaveLostIsKept: while one of three coordinators was away, the folder of a second
-// is put back from an older copy, and these two go on without the third. It still has what was
-// acknowledged; when it is back it keeps that and says so, however it had ended.
-func TestWhatTheOthersHaveLostIsKept(t *testing.T) {
+// TestCommittedEntriesLostByOthersAreKept: while one of three coordinators was away, the folder of
+// a second is put back from an older copy, and these two go on without the third. It still has what
+// was acknowledged; when it is back it keeps that and says so, however it had ended.
+func TestCommittedEntriesLostByOthersAreKept(t *testing.T) {
 	for name, how := range map[string]struct{ killed, snapshot bool }{
 		"stopped": {}, "killed": {killed: true}, "with a snapshot": {snapshot: true}, "with a snapshot, killed": {true, true},
 	} {
@@ -99,14 +99,14 @@ func compact(t *testing.T, n *Node) {
 	must(t, n.Snapshot(t.Context()))
 }
 
-// TestWhatFollowsASnapshotIsKept: the leader has lost what is behind a snapshot, which is all of
-// the log. One that was replaced and tells of what it has there has lost nothing.
-func TestWhatFollowsASnapshotIsKept(t *testing.T) {
+// TestCommittedEntriesAfterASnapshotAreKept: the leader has lost what is behind a snapshot, which
+// is all of the log. One that was replaced and tells of what it has there has lost nothing.
+func TestCommittedEntriesAfterASnapshotAreKept(t *testing.T) {
 	_, meta, stream, _ := leaderWithSnapshot(t)
 	synctest.Test(t, func(t *testing.T) {
-		p := openPuppet(t, vfs.NewMem())
+		p := openScriptedFollower(t, vfs.NewMem())
 		term, last := meta.Term+5, meta.Index+3
-		if !p.snapshot("a", term, meta, stream) {
+		if !p.sendSnapshot("a", term, meta, stream) {
 			t.Fatal("the snapshot was refused")
 		}
 		tr, head := p.leader("a")
@@ -119,17 +119,18 @@ func TestWhatFollowsASnapshotIsKept(t *testing.T) {
 		must(t, tr.AppendEntries("", "voter", m, new(raft.AppendEntriesResponse)))
 		awaitApplied(t, p.Node, last)
 
-		if p.entries("b", meta.Term+1, meta.Index-2, meta.Term, last, meta.Term+1, 0) || p.Status().KeptFrom != 0 {
+		if p.sendEntries("b", meta.Term+1, meta.Index-2, meta.Term, last, meta.Term+1, 0) || p.Status().KeptFrom != 0 {
 			t.Fatalf("a leader that was replaced is heard: %+v", p.Status())
 		}
-		if p.entries("b", term+1, meta.Index, meta.Term, last, term+1, 0) || p.Status().KeptFrom != meta.Index+1 {
+		if p.sendEntries("b", term+1, meta.Index, meta.Term, last, term+1, 0) || p.Status().KeptFrom != meta.Index+1 {
 			t.Fatalf("entries %d to %d are gone: %+v", meta.Index+1, last, p.Status())
 		}
 	})
 }
 
-// TestALogThatCanNotBeCutKeepsNothing: whether a snapshot covers its beginning could not be read.
-func TestALogThatCanNotBeCutKeepsNothing(t *testing.T) {
+// TestFailedCompactionIsNotReportedAsLostWrites: whether a snapshot covers its beginning could not
+// be read.
+func TestFailedCompactionIsNotReportedAsLostWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
 		n := openNode(t, testOptions(t, fs, testDir))
@@ -150,9 +151,9 @@ func TestALogThatCanNotBeCutKeepsNothing(t *testing.T) {
 	})
 }
 
-// TestAFullDiskDoesNotEndACoordinatorThatIsQuiet: what it notes of decided entries can wait for
+// TestSavingDecidedIndexOnFullDiskIsNotFatal: what it notes of decided entries can wait for
 // room.
-func TestAFullDiskDoesNotEndACoordinatorThatIsQuiet(t *testing.T) {
+func TestSavingDecidedIndexOnFullDiskIsNotFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
 		g := &group{nodes: map[raft.ServerID]*Node{}, trans: map[raft.ServerID]*raft.InmemTransport{}}
@@ -167,7 +168,7 @@ func TestAFullDiskDoesNotEndACoordinatorThatIsQuiet(t *testing.T) {
 		must(t, n.failure())
 		fs.SetHooks(vfs.Hooks{})
 		time.Sleep(time.Minute)
-		if at, err := n.log.recallDecided(); err != nil || at != n.Applied() {
+		if at, err := n.log.loadDecided(); err != nil || at != n.Applied() {
 			t.Errorf("noted %d of %d: %v", at, n.Applied(), err)
 		}
 	})

@@ -9,8 +9,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// setAside takes a damaged snapshot out of the list, and keeps it for people.
-func (s *snapshotStore) setAside(id string) error { return s.rename(id, id+badSuffix) }
+// quarantine takes a damaged snapshot out of the list, and keeps it for people.
+func (s *snapshotStore) quarantine(id string) error { return s.rename(id, id+badSuffix) }
 
 // takeBack puts snapshots that are whole back into the list, and says whether there were any. The
 // first release set aside what it could not read for whatever reason, such as a newer format.

@@ -18,7 +18,7 @@ type raftLogger struct {
 	single bool
 	name   string
 	args   []any
-	noise  *noise // nil: everything is said
+	filter *logFilter // nil: everything is said
 }
 
 var _ hclog.Logger = (*raftLogger)(nil)
@@ -36,13 +36,13 @@ func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 		return
 	}
 	args = append(l.args[:len(l.args):len(l.args)], args...)
-	left := 0
+	suppressed := 0
 	switch {
-	case l.noise == nil:
-	case l.noise.ordinary(msg, args):
+	case l.filter == nil:
+	case l.filter.isRoutine(msg, args):
 		zl = zapcore.DebugLevel
 	default:
-		if ok, left = l.noise.pass(msg, args); !ok {
+		if ok, suppressed = l.filter.allow(msg, args); !ok {
 			return
 		}
 	}
@@ -51,8 +51,8 @@ func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 		return
 	}
 	fields := append(zapFields(args), zap.String("component", l.name))
-	if left > 0 {
-		fields = append(fields, zap.Int("left_out", left))
+	if suppressed > 0 {
+		fields = append(fields, zap.Int("left_out", suppressed))
 	}
 	e.Write(fields...)
 }
@@ -89,15 +89,15 @@ func (l *raftLogger) SetLevel(hclog.Level)          {}
 func (l *raftLogger) GetLevel() hclog.Level         { return hclog.Warn }
 
 func (l *raftLogger) With(args ...any) hclog.Logger {
-	return &raftLogger{z: l.z, single: l.single, noise: l.noise, name: l.name, args: append(l.args[:len(l.args):len(l.args)], args...)}
+	return &raftLogger{z: l.z, single: l.single, filter: l.filter, name: l.name, args: append(l.args[:len(l.args):len(l.args)], args...)}
 }
 
 func (l *raftLogger) Named(name string) hclog.Logger {
-	return &raftLogger{z: l.z, single: l.single, noise: l.noise, name: l.name + "." + name, args: l.args}
+	return &raftLogger{z: l.z, single: l.single, filter: l.filter, name: l.name + "." + name, args: l.args}
 }
 
 func (l *raftLogger) ResetNamed(name string) hclog.Logger {
-	return &raftLogger{z: l.z, single: l.single, noise: l.noise, name: name, args: l.args}
+	return &raftLogger{z: l.z, single: l.single, filter: l.filter, name: name, args: l.args}
 }
 
 func (l *raftLogger) StandardLogger(*hclog.StandardLoggerOptions) *log.Logger {

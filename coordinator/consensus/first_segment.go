@@ -8,26 +8,26 @@ import (
 	"minikv/internal/vfs"
 )
 
-// firstFile is the first segment of a new log, before which no spare could be made. A start does
+// firstSegment is the first segment of a new log, before which no spare could be made. A start does
 // not wait until it is filled with zeros: they are written later, where nothing was appended yet.
-type firstFile struct {
+type firstSegment struct {
 	types.WritableFile
 
-	turn    chan struct{} // full while something is written; a mutex would stop simulated time
+	sem     chan struct{} // full while something is written; a mutex would stop simulated time
 	written int64         // up to here
 	closed  bool
 	failed  error // of a sync; the system tells it once, and it may be of what others wrote
 }
 
-func newFirstFile(f types.WritableFile) *firstFile {
-	return &firstFile{WritableFile: f, turn: make(chan struct{}, 1)}
+func newFirstSegment(f types.WritableFile) *firstSegment {
+	return &firstSegment{WritableFile: f, sem: make(chan struct{}, 1)}
 }
 
-func (f *firstFile) lock()   { f.turn <- struct{}{} }
-func (f *firstFile) unlock() { <-f.turn }
+func (f *firstSegment) lock()   { f.sem <- struct{}{} }
+func (f *firstSegment) unlock() { <-f.sem }
 
 // Close implements io.Closer.
-func (f *firstFile) Close() error {
+func (f *firstSegment) Close() error {
 	f.lock()
 	defer f.unlock()
 	f.closed = true
@@ -35,7 +35,7 @@ func (f *firstFile) Close() error {
 }
 
 // WriteAt implements io.WriterAt.
-func (f *firstFile) WriteAt(p []byte, off int64) (int, error) {
+func (f *firstSegment) WriteAt(p []byte, off int64) (int, error) {
 	f.lock()
 	defer f.unlock()
 	n, err := f.WritableFile.WriteAt(p, off)
@@ -44,13 +44,13 @@ func (f *firstFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 // Sync makes durable what was appended, or fails if any sync before it has.
-func (f *firstFile) Sync() error {
+func (f *firstSegment) Sync() error {
 	f.lock()
 	defer f.unlock()
 	return f.sync()
 }
 
-func (f *firstFile) sync() error {
+func (f *firstSegment) sync() error {
 	if f.failed == nil {
 		f.failed = f.WritableFile.Sync()
 	}
@@ -64,7 +64,7 @@ const (
 
 // fill writes zeros up to size. rest waits, and says whether to go on. After an error nobody knows
 // what is on disk, as after one of an append.
-func (f *firstFile) fill(size int64, rest func(time.Duration) bool) error {
+func (f *firstSegment) fill(size int64, rest func(time.Duration) bool) error {
 	zeros := vfs.AlignedBuffer(firstFillStep)
 	for wait := firstFillAfter; rest(wait); wait = time.Millisecond {
 		if done, err := f.step(zeros, size); done || err != nil {
@@ -74,7 +74,7 @@ func (f *firstFile) fill(size int64, rest func(time.Duration) bool) error {
 	return nil
 }
 
-func (f *firstFile) step(zeros []byte, size int64) (done bool, err error) {
+func (f *firstSegment) step(zeros []byte, size int64) (done bool, err error) {
 	f.lock()
 	defer f.unlock()
 	if f.closed || f.written >= size {

@@ -11,36 +11,36 @@ import (
 
 // Bounds of what is said again.
 const (
-	noiseEvery    = time.Minute // the same of the same peer
-	noiseKindsMax = 512         // remembered; beyond that all is forgotten and said again
+	logRepeatEvery      = time.Minute // the same of the same peer
+	logFilterEntriesMax = 512         // remembered; beyond that all is forgotten and said again
 )
 
-// noise lets the first of many equal messages pass and then one a minute, which says how many
+// logFilter lets the first of many equal messages pass and then one a minute, which says how many
 // were left out: Raft reports each failed heartbeat and each failed append of a peer that is
 // down, some two a second.
-type noise struct {
+type logFilter struct {
 	now func() time.Time
 
 	mu   sync.Mutex // guards what follows
-	seen map[string]*said
+	seen map[string]*loggedMessage
 
 	causes map[string]string // by address: why a peer could last not be reached
 	down   map[string]bool   // ids of the members that watchPeers has told of
 }
 
-type said struct {
-	at   time.Time
-	left int // out since
-	peer string
+type loggedMessage struct {
+	at         time.Time
+	suppressed int // out since
+	peer       string
 }
 
-func newNoise() *noise {
-	return &noise{now: time.Now, seen: map[string]*said{}, causes: map[string]string{}, down: map[string]bool{}}
+func newLogFilter() *logFilter {
+	return &logFilter{now: time.Now, seen: map[string]*loggedMessage{}, causes: map[string]string{}, down: map[string]bool{}}
 }
 
-// pass says whether to log a message, and how many equal ones were left out since the last time.
+// allow says whether to log a message, and how many equal ones were left out since the last time.
 // args are names and values.
-func (n *noise) pass(msg string, args []any) (ok bool, left int) {
+func (n *logFilter) allow(msg string, args []any) (ok bool, suppressed int) {
 	peer := peerOf(args)
 	key := msg + "\x00" + peer
 	n.mu.Lock()
@@ -49,21 +49,21 @@ func (n *noise) pass(msg string, args []any) (ok bool, left int) {
 	now := n.now()
 	switch {
 	case s == nil:
-		if len(n.seen) >= noiseKindsMax {
+		if len(n.seen) >= logFilterEntriesMax {
 			clear(n.seen)
 		}
-		n.seen[key] = &said{at: now, peer: peer}
+		n.seen[key] = &loggedMessage{at: now, peer: peer}
 		return true, 0
-	case now.Sub(s.at) < noiseEvery:
-		s.left++
+	case now.Sub(s.at) < logRepeatEvery:
+		s.suppressed++
 		return false, 0
 	}
-	left, s.left, s.at = s.left, 0, now
-	return true, left
+	suppressed, s.suppressed, s.at = s.suppressed, 0, now
+	return true, suppressed
 }
 
-// again forgets what was said of a peer: its next failure is news.
-func (n *noise) again(peer string) {
+// resetPeer forgets what was said of a peer: its next failure is news.
+func (n *logFilter) resetPeer(peer string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for key, s := range n.seen {
@@ -105,32 +105,32 @@ func (n *Node) watchPeers() {
 	for {
 		select {
 		case x := <-seen:
-			n.peerSeen(x.Data, down)
+			n.handleObservation(x.Data, down)
 		case <-n.stop:
 			return
 		}
 	}
 }
 
-func (n *Node) peerSeen(x any, down map[raft.ServerID]time.Time) {
+func (n *Node) handleObservation(x any, down map[raft.ServerID]time.Time) {
 	switch x := x.(type) {
 	case raft.FailedHeartbeatObservation:
-		if _, known := down[x.PeerID]; !known && len(down) < noiseKindsMax {
+		if _, known := down[x.PeerID]; !known && len(down) < logFilterEntriesMax {
 			down[x.PeerID] = x.LastContact
-			n.noise.setDown(x.PeerID, true)
+			n.logFilter.setDown(x.PeerID, true)
 			addr := n.addressOf(x.PeerID)
 			n.opts.Log.Warn("a coordinator is unreachable", zap.String("address", addr), zap.String("id", string(x.PeerID)),
-				zap.Time("last_heard", x.LastContact), zap.String("cause", n.noise.cause(addr)))
+				zap.Time("last_heard", x.LastContact), zap.String("cause", n.logFilter.cause(addr)))
 		}
 	case raft.ResumedHeartbeatObservation:
 		addr := n.addressOf(x.PeerID)
-		n.noise.again(addr)
+		n.logFilter.resetPeer(addr)
 		since, known := down[x.PeerID]
 		if !known {
 			return
 		}
 		delete(down, x.PeerID)
-		n.noise.setDown(x.PeerID, false)
+		n.logFilter.setDown(x.PeerID, false)
 		n.opts.Log.Info("a coordinator is reachable again", zap.String("address", addr), zap.String("id", string(x.PeerID)),
 			zap.Duration("after", time.Since(since).Round(time.Millisecond)))
 	}

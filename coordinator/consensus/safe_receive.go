@@ -8,47 +8,47 @@ import (
 	"minikv/internal/errs"
 )
 
-// holding is what a node has.
-type holding struct {
+// messageGuard is what a node has.
+type messageGuard struct {
 	log     *logStore
 	covered func() (index, term uint64) // the last entry of the newest snapshot, 0 without any
-	// refused is told of a candidate that lacks committed entries, or has others in their place.
-	refused func(id string, from uint64)
+	// onVoteRefused is told of a candidate that lacks committed entries, or has others in their place.
+	onVoteRefused func(id string, from uint64)
 }
 
 // receive hands what comes to Raft, one after the other, so that nothing comes between a question
 // and what follows from its answer.
-func (t *proven) receive() {
+func (t *safeTransport) receive() {
 	for {
 		select {
 		case rpc := <-t.Transport.Consumer():
 			switch m := rpc.Command.(type) {
 			case *raft.AppendEntriesRequest:
-				a, err := t.has.checkable(prove(m))
+				a, err := t.guard.checkable(clampCommitIndex(m))
 				if err != nil {
 					rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: m.RPCHeader, Term: m.Term}, err)
 					continue
 				}
 				rpc.Command = a
 			case *raft.InstallSnapshotRequest:
-				if t.answered(rpc, m) {
+				if t.skipRedundantSnapshot(rpc, m) {
 					continue
 				}
-				if err := t.has.adopt(m); err != nil {
-					go t.answer(rpc, &raft.InstallSnapshotResponse{RPCHeader: m.RPCHeader, Term: m.Term}, err)
+				if err := t.guard.adopt(m); err != nil {
+					go t.respondToSnapshot(rpc, &raft.InstallSnapshotResponse{RPCHeader: m.RPCHeader, Term: m.Term}, err)
 					continue
 				}
 			case *raft.RequestVoteRequest:
-				rpc.Command = t.has.ballot(m)
+				rpc.Command = t.guard.screenVoteRequest(m)
 			}
-			t.hand(rpc)
+			t.deliver(rpc)
 		case <-t.stop:
 			return
 		}
 	}
 }
 
-func (t *proven) hand(rpc raft.RPC) bool {
+func (t *safeTransport) deliver(rpc raft.RPC) bool {
 	select {
 	case t.toRaft <- rpc:
 		return true
@@ -61,32 +61,32 @@ func (t *proven) hand(rpc raft.RPC) bool {
 // it: that is committed, so the leader has the same. Raft would look for the entry before the first
 // new one in the log, refuse, and be sent older ones, and then a snapshot. errs.Conflict: the
 // leader has others there; see lost.go.
-func (has holding) checkable(a *raft.AppendEntriesRequest) (*raft.AppendEntriesRequest, error) {
+func (g messageGuard) checkable(a *raft.AppendEntriesRequest) (*raft.AppendEntriesRequest, error) {
 	if a.PrevLogEntry == 0 && len(a.Entries) == 0 {
 		return a, nil // a heartbeat
 	}
-	if err := has.compare(a); err != nil {
+	if err := g.compare(a); err != nil {
 		return nil, err
 	}
-	if first, err := has.log.FirstIndex(); err != nil || first > 0 && a.PrevLogEntry >= first {
+	if first, err := g.log.FirstIndex(); err != nil || first > 0 && a.PrevLogEntry >= first {
 		return a, nil // Raft can look
 	}
-	covered, term := has.covered()
+	covered, term := g.covered()
 	if a.PrevLogEntry > covered {
 		return a, nil // it refuses
 	}
 	known := a.Entries[:min(uint64(len(a.Entries)), covered-a.PrevLogEntry)]
 	at := a.PrevLogEntry
-	lost := differs(at, a.PrevLogTerm, covered, term)
+	lost := conflictsWithSnapshot(at, a.PrevLogTerm, covered, term)
 	for i := 0; i < len(known) && !lost; i++ {
 		at = known[i].Index
-		lost = differs(at, known[i].Term, covered, term)
+		lost = conflictsWithSnapshot(at, known[i].Term, covered, term)
 	}
 	if lost {
-		if now, err := has.log.term(); err != nil || a.Term < now {
+		if now, err := g.log.term(); err != nil || a.Term < now {
 			return a, err // of a leader that was replaced: Raft refuses it
 		}
-		has.log.keep(at, covered)
+		g.log.markKept(at, covered)
 		return nil, errs.E("consensus.checkable", errs.Conflict, "entries %d to %d were committed, but the leader has different ones", at, covered)
 	}
 	b := *a
@@ -95,23 +95,23 @@ func (has holding) checkable(a *raft.AppendEntriesRequest) (*raft.AppendEntriesR
 	return &b, nil
 }
 
-// differs says that an entry can't be in a log that has the covered one at or behind it: terms
-// never fall along a log.
-func differs(index, term, covered, coveredTerm uint64) bool {
+// conflictsWithSnapshot says that an entry can't be in a log that has the covered one at or behind
+// it: terms never fall along a log.
+func conflictsWithSnapshot(index, term, covered, coveredTerm uint64) bool {
 	return term > coveredTerm || index == covered && term != coveredTerm
 }
 
-// answered says yes to a snapshot of which this node has every entry, and leaves the rest to Raft.
-// Raft would go back to the snapshot and forget all that came later, though it has acknowledged it
-// and the leader counts on it. The paper keeps it (figure 13, step 6).
-func (t *proven) answered(rpc raft.RPC, m *raft.InstallSnapshotRequest) bool {
-	ask, err := t.has.checkable(snapshotAsEntry(m))
+// skipRedundantSnapshot says yes to a snapshot of which this node has every entry, and leaves the
+// rest to Raft. Raft would go back to the snapshot and forget all that came later, though it has
+// acknowledged it and the leader counts on it. The paper keeps it (figure 13, step 6).
+func (t *safeTransport) skipRedundantSnapshot(rpc raft.RPC, m *raft.InstallSnapshotRequest) bool {
+	probe, err := t.guard.checkable(snapshotAsEntry(m))
 	if err != nil {
-		go t.answer(rpc, &raft.InstallSnapshotResponse{RPCHeader: m.RPCHeader, Term: m.Term}, err)
+		go t.respondToSnapshot(rpc, &raft.InstallSnapshotResponse{RPCHeader: m.RPCHeader, Term: m.Term}, err)
 		return true
 	}
 	answer := make(chan raft.RPCResponse, 1)
-	if !t.hand(raft.RPC{RespChan: answer, Command: ask}) {
+	if !t.deliver(raft.RPC{RespChan: answer, Command: probe}) {
 		return false
 	}
 	var a *raft.AppendEntriesResponse
@@ -125,14 +125,14 @@ func (t *proven) answered(rpc raft.RPC, m *raft.InstallSnapshotRequest) bool {
 		return false
 	}
 	// A snapshot of our own may have cut the log between the two looks.
-	if covered, _ := t.has.covered(); !a.Success && covered < m.LastLogIndex {
+	if covered, _ := t.guard.covered(); !a.Success && covered < m.LastLogIndex {
 		return false
 	}
-	go t.answer(rpc, &raft.InstallSnapshotResponse{RPCHeader: a.RPCHeader, Term: a.Term, Success: true}, nil)
+	go t.respondToSnapshot(rpc, &raft.InstallSnapshotResponse{RPCHeader: a.RPCHeader, Term: a.Term, Success: true}, nil)
 	return true
 }
 
-func (t *proven) answer(rpc raft.RPC, r *raft.InstallSnapshotResponse, err error) {
+func (t *safeTransport) respondToSnapshot(rpc raft.RPC, r *raft.InstallSnapshotResponse, err error) {
 	_, _ = io.Copy(io.Discard, rpc.Reader) // the connection goes on behind it
 	rpc.Respond(r, err)
 }

@@ -29,10 +29,10 @@ func (n *Node) configuration() ([]raft.Server, error) {
 // when the voters that would remain and answer are not a majority of those that would remain,
 // since then nothing could be decided any more. errs.NotLeader: only the leader can, and not
 // itself; see StepDown.
-func (n *Node) Remove(id string, answers func(Member) bool) error {
+func (n *Node) Remove(id string, isUp func(Member) bool) error {
 	const op = "consensus.Remove"
-	n.changing.Lock()
-	defer n.changing.Unlock()
+	n.membersMu.Lock()
+	defer n.membersMu.Unlock()
 	servers, err := n.configuration()
 	if err != nil {
 		return errs.Wrap(op, err)
@@ -42,18 +42,18 @@ func (n *Node) Remove(id string, answers func(Member) bool) error {
 		return errs.E(op, errs.NoSuchKey, "%s is not a member of the Raft group", id)
 	}
 	if servers[i].Suffrage == raft.Voter {
-		if err := mayLose(servers, servers[i].ID, answers); err != nil {
+		if err := mayLose(servers, servers[i].ID, isUp); err != nil {
 			return errs.Wrap(op, err)
 		}
 	}
 	if servers[i].ID == n.id {
 		return errs.E(op, errs.NotLeader, "the leader cannot remove itself")
 	}
-	return changed(op, n.raft.RemoveServer(servers[i].ID, 0, memberMax).Error())
+	return classifyChangeError(op, n.raft.RemoveServer(servers[i].ID, 0, memberChangeTimeout).Error())
 }
 
 // mayLose says whether the voters can do without one of them.
-func mayLose(servers []raft.Server, id raft.ServerID, answers func(Member) bool) error {
+func mayLose(servers []raft.Server, id raft.ServerID, isUp func(Member) bool) error {
 	const op = "consensus.mayLose"
 	left, up := 0, 0
 	var silent []string
@@ -62,7 +62,7 @@ func mayLose(servers []raft.Server, id raft.ServerID, answers func(Member) bool)
 			continue
 		}
 		left++
-		if answers(memberOf(s)) {
+		if isUp(memberOf(s)) {
 			up++
 		} else {
 			silent = append(silent, memberOf(s).At())
@@ -108,7 +108,7 @@ func (n *Node) TransferTo(id string) error {
 	} else if voters(servers) < 2 {
 		return errs.E(op, errs.Conflict, "there is no other voter")
 	}
-	return changed(op, n.within(transferMax, transfer))
+	return classifyChangeError(op, n.waitFuture(transferTimeout, transfer))
 }
 
 func voters(servers []raft.Server) (n int) {
@@ -120,10 +120,10 @@ func voters(servers []raft.Server) (n int) {
 	return n
 }
 
-var errLate = errors.New("the operation timed out")
+var errTimedOut = errors.New("the operation timed out")
 
-// within waits for a future, which goes on by itself when it is late.
-func (n *Node) within(d time.Duration, f func() raft.Future) error {
+// waitFuture waits for a future, which goes on by itself when it is late.
+func (n *Node) waitFuture(d time.Duration, f func() raft.Future) error {
 	done := n.futures.wait(f)
 	late := time.NewTimer(d)
 	defer late.Stop()
@@ -131,18 +131,18 @@ func (n *Node) within(d time.Duration, f func() raft.Future) error {
 	case err := <-done:
 		return err
 	case <-late.C:
-		return errLate
+		return errTimedOut
 	}
 }
 
-// changed classifies what Raft said of a change.
-func changed(op string, err error) error {
+// classifyChangeError classifies what Raft said of a change.
+func classifyChangeError(op string, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return errs.WrapKind(op, errs.NotLeader, err)
-	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, errLate):
+	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, errTimedOut):
 		return errs.WrapKind(op, errs.IndeterminateResult, err)
 	}
 	return errs.WrapKind(op, errs.Unavailable, err)

@@ -12,7 +12,7 @@ import (
 )
 
 // A copy names its source by key. Behind a lost write of that key, it takes the previous object.
-func TestExportNamesTheCopiesBehindALostEntry(t *testing.T) {
+func TestExportNamesTheCopiesAfterALostEntry(t *testing.T) {
 	live := vfs.NewMem()
 	n := openNode(t, testOptions(t, live, testDir))
 	defer n.Close()
@@ -21,13 +21,13 @@ func TestExportNamesTheCopiesBehindALostEntry(t *testing.T) {
 	createBucket(t, n, "bucket")
 	b := bucketOf(t, n)
 	copyTo := func(key string) {
-		decided(t, n, &metapb.Command{Op: &metapb.Command_CopyObject{CopyObject: &metapb.CopyObject{
+		mustApply(t, n, &metapb.Command{Op: &metapb.Command_CopyObject{CopyObject: &metapb.CopyObject{
 			Source: &metapb.Source{Bucket: b, Key: "source"}, Bucket: b, Key: key,
 		}}})
 	}
-	decided(t, n, putCommand(b, "source"))
+	mustApply(t, n, putCommand(b, "source"))
 	copyTo("before")
-	decided(t, n, markedPut(b, "source"))
+	mustApply(t, n, markedPut(b, "source"))
 	copyTo("behind")
 	copyTo("behind")
 
@@ -62,8 +62,8 @@ func TestExportNamesTheObjectsOfRefusedChanges(t *testing.T) {
 	foundCluster(t, n)
 	createBucket(t, n, "bucket")
 	b := bucketOf(t, n)
-	decided(t, n, markedPut(b, "temporary"))
-	decided(t, n, &metapb.Command{Op: &metapb.Command_RenameObject{RenameObject: &metapb.RenameObject{
+	mustApply(t, n, markedPut(b, "temporary"))
+	mustApply(t, n, &metapb.Command{Op: &metapb.Command_RenameObject{RenameObject: &metapb.RenameObject{
 		Bucket: b, Key: "final", Move: &metapb.Move{Source: "temporary"},
 	}}})
 
@@ -87,7 +87,7 @@ func damageMarkedEntry(t *testing.T, fs *vfs.Mem) {
 	t.Helper()
 	for name, content := range filesBelow(t, fs, path.Join(testDir, logDir)) {
 		if at := bytes.Index(content, []byte(lostMark)); at >= 0 {
-			change(t, fs, name, func(b []byte) { b[at]++ })
+			modifyFile(t, fs, name, func(b []byte) { b[at]++ })
 		}
 	}
 }

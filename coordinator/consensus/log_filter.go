@@ -14,10 +14,10 @@ import (
 	"minikv/internal/errs"
 )
 
-// ordinary says that a warning or error of Raft's belongs to coordinators that start, stop, elect a
-// leader or catch up. Such messages are logged at level debug. watchPeers logs instead that a peer
-// cannot be reached, once and with the cause, which is kept here.
-func (n *noise) ordinary(msg string, args []any) bool {
+// isRoutine says that a warning or error of Raft's belongs to coordinators that start, stop, elect
+// a leader or catch up. Such messages are logged at level debug. watchPeers logs instead that a
+// peer cannot be reached, once and with the cause, which is kept here.
+func (n *logFilter) isRoutine(msg string, args []any) bool {
 	switch msg {
 	case "appendEntries rejected, sending older logs",
 		"rejecting vote request since we have a leader", "rejecting pre-vote request since we have a leader",
@@ -40,7 +40,7 @@ func (n *noise) ordinary(msg string, args []any) bool {
 		if !unreachable(err) {
 			return false
 		}
-		n.keepCause(peerOf(args), err)
+		n.setCause(peerOf(args), err)
 		return true
 	}
 	return false
@@ -78,23 +78,23 @@ func argOf(args []any, name string) any {
 	return nil
 }
 
-func (n *noise) keepCause(peer string, err error) {
+func (n *logFilter) setCause(peer string, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if len(n.causes) >= noiseKindsMax {
+	if len(n.causes) >= logFilterEntriesMax {
 		clear(n.causes)
 	}
 	n.causes[peer] = err.Error()
 }
 
 // cause is why a peer could last not be reached.
-func (n *noise) cause(peer string) string {
+func (n *logFilter) cause(peer string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.causes[peer]
 }
 
-func (n *noise) setDown(id raft.ServerID, down bool) {
+func (n *logFilter) setDown(id raft.ServerID, down bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if down {
@@ -104,7 +104,7 @@ func (n *noise) setDown(id raft.ServerID, down bool) {
 	}
 }
 
-func (n *noise) isDown(id string) bool {
+func (n *logFilter) isDown(id string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.down[id]

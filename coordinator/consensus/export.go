@@ -233,7 +233,7 @@ func (in *inspection) bestStore() (name string, intact bool) {
 	if in.state.name != "" {
 		all = append(all, in.state)
 	} else { // CURRENT is damaged
-		for _, dir := range below(in.fs, in.path(stateDir), currentName, tmpSuffix) {
+		for _, dir := range pathsIn(in.fs, in.path(stateDir), currentName, tmpSuffix) {
 			s := store{name: path.Join(stateDir, in.fs.PathBase(dir))}
 			s.covered, s.intact = in.checkStore(s.name, true)
 			all = append(all, s)
@@ -271,19 +271,19 @@ func salvageRows(fs vfs.FS, from, to string) (gaps int, err error) {
 
 // salvagedLog reads the intact entries of a log, with one segment in memory.
 type salvagedLog struct {
-	in   *inspection
-	of   *segmentReport
-	scan *segmentScan
+	in      *inspection
+	segment *segmentReport
+	scan    *segmentScan
 }
 
 func (s *salvagedLog) read(index uint64, l *raft.Log) error {
-	if s.of == nil || !s.of.holds(index) {
+	if s.segment == nil || !s.segment.holds(index) {
 		i := slices.IndexFunc(s.in.segments, func(r segmentReport) bool { return r.holds(index) })
 		if i < 0 {
 			return raft.ErrLogNotFound
 		}
-		s.of = &s.in.segments[i]
-		s.scan, _ = readSegment(s.in.fs, s.in.path(path.Join(logDir, segment.FileName(s.of.SegmentInfo))), s.of.BaseIndex) // the inspection has the error
+		s.segment = &s.in.segments[i]
+		s.scan, _ = readSegment(s.in.fs, s.in.path(path.Join(logDir, segment.FileName(s.segment.SegmentInfo))), s.segment.BaseIndex) // the inspection has the error
 	}
 	i, found := slices.BinarySearchFunc(s.scan.entries, index, func(e entryFrame, index uint64) int { return cmp.Compare(e.index, index) })
 	if !found {

@@ -20,9 +20,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// TestOrdinaryMessagesAreForDebugging: what each start, stop and election brings; causes that an
-// operator has to look after stay loud.
-func TestOrdinaryMessagesAreForDebugging(t *testing.T) {
+// TestRoutineMessagesAreLoggedAtDebugLevel: what each start, stop and election brings; causes that
+// an operator has to look after stay loud.
+func TestRoutineMessagesAreLoggedAtDebugLevel(t *testing.T) {
 	peer := raft.Server{ID: "1", Address: "a"}
 	refused := errs.Wrap("raftnet.Dial", &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)})
 	for i, c := range []struct {
@@ -47,8 +47,8 @@ func TestOrdinaryMessagesAreForDebugging(t *testing.T) {
 	} {
 		core, logs := observer.New(zap.DebugLevel)
 		l := newRaftLogger(zap.New(core), false)
-		l.noise = newNoise()
-		l.noise.setDown("down", true)
+		l.filter = newLogFilter()
+		l.filter.setDown("down", true)
 		l.Error(c.msg, c.args...)
 		want := zapcore.DebugLevel
 		if c.loud {
@@ -102,27 +102,27 @@ func TestAPeerThatResetsIsUnreachable(t *testing.T) {
 	}
 }
 
-// TestTheCauseIsToldOnce, by whoever tells that the peer is down, and what follows from it
-// is not told any more.
-func TestTheCauseIsToldOnce(t *testing.T) {
+// TestCauseOfUnreachablePeerIsLoggedOnce, by whoever tells that the peer is down, and what follows
+// from it is not told any more.
+func TestCauseOfUnreachablePeerIsLoggedOnce(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	core, logs := observer.New(zap.InfoLevel)
 	_, nodes := threeVoters(t)
 	id := nodes[1].ID()
-	n := &Node{opts: Options{Log: zap.New(core)}, noise: newNoise(), raft: nodes[0].raft}
+	n := &Node{opts: Options{Log: zap.New(core)}, logFilter: newLogFilter(), raft: nodes[0].raft}
 	l := newRaftLogger(n.opts.Log, false)
-	l.noise = n.noise
+	l.filter = n.logFilter
 	down := map[raft.ServerID]time.Time{}
 	address := raft.ServerAddress(n.addressOf(id))
 	for range 5 {
 		l.Error("failed to heartbeat to", "peer", address, "error", errs.E("raftnet.Dial", errs.Unavailable, "connection refused"))
-		n.peerSeen(raft.FailedHeartbeatObservation{PeerID: id}, down)
+		n.handleObservation(raft.FailedHeartbeatObservation{PeerID: id}, down)
 		l.Warn("failed to contact", "server-id", id)
 	}
 	if logs.Len() != 1 || !strings.Contains(logs.All()[0].ContextMap()["cause"].(string), "connection refused") {
 		t.Fatalf("%v", logs.All())
 	}
-	n.peerSeen(raft.ResumedHeartbeatObservation{PeerID: id}, down)
+	n.handleObservation(raft.ResumedHeartbeatObservation{PeerID: id}, down)
 	l.Warn("failed to contact", "server-id", id)
 	if logs.FilterMessage("failed to contact").Len() != 1 {
 		t.Fatalf("%v", logs.All())

@@ -16,10 +16,10 @@ import (
 // folders were put back from older copies. Then what is to be dropped may be the last that is left
 // of acknowledged writes, and is kept: this coordinator stands still and says so.
 
-// surely is the newest entry from low to high that was committed for certain; 0: none was. What was
-// applied from this log is. And a leader proposes no further group of commands while groupsInFlight
-// are undecided, so all but the last so many of a term are.
-func (s *logStore) surely(low, high uint64) (uint64, error) {
+// lastCertainCommit is the newest entry from low to high that was committed for certain; 0: none
+// was. What was applied from this log is. And a leader proposes no further group of commands while
+// groupsInFlight are undecided, so all but the last so many of a term are.
+func (s *logStore) lastCertainCommit(low, high uint64) (uint64, error) {
 	if at := s.applied(); low <= at {
 		return min(high, at), nil
 	}
@@ -62,10 +62,10 @@ func (s *logStore) keepCommitted(low, high uint64) error {
 	if err != nil || last < low { // Raft believes in entries of a log that was emptied
 		return err
 	}
-	if last, err = s.surely(low, min(last, high)); err != nil || last == 0 {
+	if last, err = s.lastCertainCommit(low, min(last, high)); err != nil || last == 0 {
 		return err
 	}
-	s.keep(low, last)
+	s.markKept(low, last)
 	return errs.E("consensus.keepCommitted", errs.Conflict, "entries %d to %d were committed, but the leader has different ones", low, last)
 }
 
@@ -73,35 +73,35 @@ func (s *logStore) keepCommitted(low, high uint64) error {
 // nothing but a snapshot to send by then.
 var keyKept = []byte("KeptFrom")
 
-// keep notes what the leader has lost. A failure of the log's store ends the process.
-func (s *logStore) keep(first, last uint64) {
-	if s.kept.Swap(first) == first {
+// markKept notes what the leader has lost. A failure of the log's store ends the process.
+func (s *logStore) markKept(first, last uint64) {
+	if s.keptFrom.Swap(first) == first {
 		return
 	}
 	_ = s.wal.SetUint64(keyKept, first)
 	s.onKept(first, last)
 }
 
-// recallKept is for the start.
-func (s *logStore) recallKept() error {
+// loadKept is for the start.
+func (s *logStore) loadKept() error {
 	first, err := s.wal.GetUint64(keyKept)
 	if err != nil || first == 0 {
 		return err
 	}
 	last, err := s.wal.LastIndex()
-	s.kept.Store(first)
+	s.keptFrom.Store(first)
 	s.onKept(first, max(first, last))
 	return err
 }
 
-// letGo ends the keeping: a leader that has it all sends more.
-func (s *logStore) letGo() error {
-	s.alone.Store(0)
-	if s.kept.Load() == 0 {
+// clearKept ends the keeping: a leader that has it all sends more.
+func (s *logStore) clearKept() error {
+	s.candidateLacksFrom.Store(0)
+	if s.keptFrom.Load() == 0 {
 		return nil
 	}
 	err := s.wal.SetUint64(keyKept, 0)
-	s.kept.Store(0)
+	s.keptFrom.Store(0)
 	return err
 }
 
@@ -109,23 +109,23 @@ func (s *logStore) term() (uint64, error) { return s.GetUint64(keyCurrentTerm) }
 
 // mayReplace refuses a snapshot in the place of what keepCommitted keeps.
 func (s *logStore) mayReplace() error {
-	if low := s.kept.Load(); low > 0 {
+	if low := s.keptFrom.Load(); low > 0 {
 		return errs.E("consensus.mayReplace", errs.Conflict, "entries from %d on were committed, but the leader has different ones", low)
 	}
 	return nil
 }
 
-func (n *Node) tellKept(first, last uint64) {
+func (n *Node) logKept(first, last uint64) {
 	n.opts.Log.Error("the other coordinators have lost acknowledged writes that this one still has: halting to preserve them until an operator intervenes",
 		zap.Uint64("from_entry", first), zap.Uint64("to_entry", last))
 }
 
-// tellRefused is for a candidate that gets no vote. While no one leads it is as if the leader
+// recordRefusedVote is for a candidate that gets no vote. While no one leads it is as if the leader
 // lacked the entries.
-func (n *Node) tellRefused(id string, from uint64) {
-	n.log.alone.Store(from)
+func (n *Node) recordRefusedVote(id string, from uint64) {
+	n.log.candidateLacksFrom.Store(from)
 	const msg = "refusing to vote for a coordinator whose log lacks or contradicts acknowledged writes; its directory may have been restored from a copy"
-	if ok, _ := n.noise.pass(msg, nil); ok {
+	if ok, _ := n.logFilter.allow(msg, nil); ok {
 		n.opts.Log.Error(msg, zap.String("coordinator", id), zap.Uint64("from_entry", from))
 	}
 }
@@ -133,9 +133,9 @@ func (n *Node) tellRefused(id string, from uint64) {
 // keptFrom is the first entry that the leader lacks, or a candidate while there is none; 0: none.
 func (n *Node) keptFrom() uint64 {
 	if _, leader := n.raft.LeaderWithID(); leader != "" {
-		return n.log.kept.Load()
+		return n.log.keptFrom.Load()
 	}
-	return cmp.Or(n.log.kept.Load(), n.log.alone.Load())
+	return cmp.Or(n.log.keptFrom.Load(), n.log.candidateLacksFrom.Load())
 }
 
 // committed is the newest entry that was committed for certain; 0: none was.
@@ -152,7 +152,7 @@ func (s *logStore) committed() (index, term uint64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	index, err = s.surely(first, last)
+	index, err = s.lastCertainCommit(first, last)
 	if err != nil || index <= covered {
 		return covered, coveredTerm, err
 	}
@@ -165,20 +165,20 @@ func (s *logStore) committed() (index, term uint64, err error) {
 // a crash nothing else tells whether the last ones were committed.
 var keyDecided = []byte("Decided")
 
-// noteDecided is for quiet moments, and for the end.
-func (n *Node) noteDecided() {
+// saveDecided is for quiet moments, and for the end.
+func (n *Node) saveDecided() {
 	var l raft.Log
-	at := n.fsm.own.Load()
-	if at == n.log.decided || n.log.GetLog(at, &l) != nil {
+	at := n.fsm.lastFromLog.Load()
+	if at == n.log.savedDecided || n.log.GetLog(at, &l) != nil {
 		return
 	}
-	if n.log.meta.note(keyDecided, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, at), l.Term)) == nil {
-		n.log.decided = at
+	if n.log.meta.setIfSpace(keyDecided, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, at), l.Term)) == nil {
+		n.log.savedDecided = at
 	}
 }
 
-// recallDecided is for the start; 0: the log does not have that entry.
-func (s *logStore) recallDecided() (uint64, error) {
+// loadDecided is for the start; 0: the log does not have that entry.
+func (s *logStore) loadDecided() (uint64, error) {
 	b, err := s.wal.Get(keyDecided)
 	if err != nil || len(b) != 16 {
 		return 0, err
@@ -203,17 +203,17 @@ func (s *logStore) recallDecided() (uint64, error) {
 // log tells by itself, see surely. Where something is applied every second it is noted now and
 // then.
 func (n *Node) watchDecided() {
-	t := time.NewTicker(noteAfter)
+	t := time.NewTicker(saveEvery)
 	defer t.Stop()
 	last := uint64(0)
 	for i := 1; ; i++ {
 		select {
 		case <-t.C:
-			if at := n.fsm.own.Load(); at != last && i%noteAnyway != 0 {
+			if at := n.fsm.lastFromLog.Load(); at != last && i%saveAnywayTicks != 0 {
 				last = at
 				continue
 			}
-			n.noteDecided()
+			n.saveDecided()
 		case <-n.stop:
 			return
 		}

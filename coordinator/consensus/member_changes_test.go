@@ -51,8 +51,8 @@ func wantKind(t *testing.T, want errs.Kind, err error) {
 
 var allUp = func(Member) bool { return true }
 
-// TestLeadershipGoesToWhoeverIsThere: the voter that Raft would choose has just gone.
-func TestLeadershipGoesToWhoeverIsThere(t *testing.T) {
+// TestStepDownChoosesAReachableVoter: the voter that Raft would choose has just gone.
+func TestStepDownChoosesAReachableVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for gone := 1; gone <= 2; gone++ {
 			g, nodes := threeVoters(t)
@@ -68,8 +68,9 @@ func TestLeadershipGoesToWhoeverIsThere(t *testing.T) {
 	})
 }
 
-// TestALeaderThatReachesNobodyEndsQuietly: nothing is wrong with a node that is the last to end.
-func TestALeaderThatReachesNobodyEndsQuietly(t *testing.T) {
+// TestStepDownWithoutReachableVotersIsNoError: nothing is wrong with a node that is the last to
+// end.
+func TestStepDownWithoutReachableVotersIsNoError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, nodes := threeVoters(t)
 		for _, n := range nodes {
@@ -151,7 +152,7 @@ func TestRemoveKeepsAQuorum(t *testing.T) {
 	}
 }
 
-func TestMembersLeaveAndTheLeadMoves(t *testing.T) {
+func TestRemoveMembersAndTransferLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, nodes := threeVoters(t)
 		leader, second, third := nodes[0], nodes[1], nodes[2]
@@ -186,8 +187,9 @@ func TestMembersLeaveAndTheLeadMoves(t *testing.T) {
 	})
 }
 
-// TestTwoChangesAtOnce: of four voters of which one is down, any other may go, but not two.
-func TestTwoChangesAtOnce(t *testing.T) {
+// TestMembershipChangesAreSerialized: of four voters of which one is down, any other may go, but
+// not two.
+func TestMembershipChangesAreSerialized(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, nodes := threeVoters(t)
 		leader := nodes[0]
@@ -197,8 +199,8 @@ func TestTwoChangesAtOnce(t *testing.T) {
 		judged := 0
 		must(t, leader.Remove(string(nodes[1].ID()), func(m Member) bool {
 			judged++
-			if leader.changing.TryLock() { // nothing may get in between this judgement and this change
-				leader.changing.Unlock()
+			if leader.membersMu.TryLock() { // nothing may get in between this judgement and this change
+				leader.membersMu.Unlock()
 				t.Error("another change may be judged meanwhile")
 			}
 			return up(m)

@@ -13,15 +13,15 @@ import (
 	"minikv/internal/vfs"
 )
 
-// puppet is a voter that hears only what a test tells it in the name of leaders.
-type puppet struct {
+// scriptedFollower is a voter that hears only what a test tells it in the name of leaders.
+type scriptedFollower struct {
 	t *testing.T
 	*Node
 	trans *raft.InmemTransport
 }
 
-func openPuppet(t *testing.T, fs vfs.FS) *puppet {
-	p := &puppet{t: t}
+func openScriptedFollower(t *testing.T, fs vfs.FS) *scriptedFollower {
+	p := &scriptedFollower{t: t}
 	o := testOptions(t, fs, testDir)
 	o.Bootstrap, o.ElectionTimeout = false, time.Hour // it never asks for votes itself
 	o.Transport = func(id raft.ServerID) (raft.Transport, error) {
@@ -35,14 +35,14 @@ func openPuppet(t *testing.T, fs vfs.FS) *puppet {
 	return p
 }
 
-func (p *puppet) leader(name string) (*raft.InmemTransport, raft.RPCHeader) {
+func (p *scriptedFollower) leader(name string) (*raft.InmemTransport, raft.RPCHeader) {
 	_, tr := raft.NewInmemTransport(raft.ServerAddress(name))
 	tr.Connect("voter", p.trans)
 	return tr, raft.RPCHeader{ProtocolVersion: 3, ID: []byte(name), Addr: []byte(name)}
 }
 
-// entries tells of those behind after, up to last, all of one term.
-func (p *puppet) entries(leader string, term, after, afterTerm, last, lastTerm, commit uint64) bool {
+// sendEntries tells of those behind after, up to last, all of one term.
+func (p *scriptedFollower) sendEntries(leader string, term, after, afterTerm, last, lastTerm, commit uint64) bool {
 	p.t.Helper()
 	tr, head := p.leader(leader)
 	m := &raft.AppendEntriesRequest{RPCHeader: head, Term: term, PrevLogEntry: after, PrevLogTerm: afterTerm, LeaderCommitIndex: commit}
@@ -54,7 +54,7 @@ func (p *puppet) entries(leader string, term, after, afterTerm, last, lastTerm, 
 	return r.Success
 }
 
-func (p *puppet) snapshot(leader string, term uint64, meta *raft.SnapshotMeta, stream []byte) bool {
+func (p *scriptedFollower) sendSnapshot(leader string, term uint64, meta *raft.SnapshotMeta, stream []byte) bool {
 	p.t.Helper()
 	tr, head := p.leader(leader)
 	var r raft.InstallSnapshotResponse
@@ -65,12 +65,12 @@ func (p *puppet) snapshot(leader string, term uint64, meta *raft.SnapshotMeta, s
 	return err == nil && r.Success
 }
 
-// TestALeaderOfAnOlderProgramCommitsNoMoreThanItChecked: its message names a commit index beyond
+// TestFollowerClampsCommitIndexOfOlderLeader: its message names a commit index beyond
 // the last entry that it compares. What is behind that may never have been committed.
-func TestALeaderOfAnOlderProgramCommitsNoMoreThanItChecked(t *testing.T) {
+func TestFollowerClampsCommitIndexOfOlderLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := openPuppet(t, vfs.NewMem())
-		if !p.entries("a", 2, 1, 1, 5, 2, 0) || !p.entries("b", 3, 3, 2, 3, 2, 5) {
+		p := openScriptedFollower(t, vfs.NewMem())
+		if !p.sendEntries("a", 2, 1, 1, 5, 2, 0) || !p.sendEntries("b", 3, 3, 2, 3, 2, 5) {
 			t.Fatal("entries were refused")
 		}
 		if at := p.raft.CommitIndex(); at != 3 {
@@ -79,16 +79,16 @@ func TestALeaderOfAnOlderProgramCommitsNoMoreThanItChecked(t *testing.T) {
 	})
 }
 
-// TestASnapshotTakesNoEntriesBack: it is late, or an answer was lost. The leader counts on what was
-// acknowledged behind it.
-func TestASnapshotTakesNoEntriesBack(t *testing.T) {
+// TestRedundantSnapshotKeepsLaterEntries: it is late, or an answer was lost. The leader counts on
+// what was acknowledged behind it.
+func TestRedundantSnapshotKeepsLaterEntries(t *testing.T) {
 	_, meta, stream, _ := leaderWithSnapshot(t)
 	synctest.Test(t, func(t *testing.T) {
-		p := openPuppet(t, vfs.NewMem())
-		if !p.entries("a", meta.Term, 1, 1, meta.Index+10, meta.Term, 0) {
+		p := openScriptedFollower(t, vfs.NewMem())
+		if !p.sendEntries("a", meta.Term, 1, 1, meta.Index+10, meta.Term, 0) {
 			t.Fatal("the entries were refused")
 		}
-		if !p.snapshot("a", meta.Term, meta, stream) {
+		if !p.sendSnapshot("a", meta.Term, meta, stream) {
 			t.Error("the leader is not told that the follower has it all")
 		}
 		if last, err := p.log.LastIndex(); err != nil || last != meta.Index+10 {
@@ -97,15 +97,15 @@ func TestASnapshotTakesNoEntriesBack(t *testing.T) {
 	})
 }
 
-// TestALogGivesWayToASnapshot: the follower has entries of an old leader where the snapshot ends.
-// Afterwards it takes new ones, also if the power went at any step.
-func TestALogGivesWayToASnapshot(t *testing.T) {
+// TestSnapshotReplacesConflictingLog: the follower has entries of an old leader where the snapshot
+// ends. Afterwards it takes new ones, also if the power went at any step.
+func TestSnapshotReplacesConflictingLog(t *testing.T) {
 	_, meta, stream, _ := leaderWithSnapshot(t)
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		fs := vfs.NewInject(mem, vfs.Hooks{})
-		p := openPuppet(t, fs)
-		if !p.entries("a", 1, 1, 1, meta.Index+10, 1, 0) {
+		p := openScriptedFollower(t, fs)
+		if !p.sendEntries("a", 1, 1, 1, meta.Index+10, 1, 0) {
 			t.Fatal("the entries were refused")
 		}
 		var disks []*vfs.Mem
@@ -114,20 +114,20 @@ func TestALogGivesWayToASnapshot(t *testing.T) {
 				disks = append(disks, mem.CrashClone(vfs.Survival{Percent: 100}))
 			}
 		}})
-		if !p.snapshot("b", meta.Term+1, meta, stream) {
+		if !p.sendSnapshot("b", meta.Term+1, meta, stream) {
 			t.Fatal("the snapshot was refused")
 		}
 		fs.SetHooks(vfs.Hooks{})
-		follows := func(p *puppet) bool {
-			return p.entries("b", meta.Term+1, meta.Index, meta.Term, meta.Index+3, meta.Term+1, meta.Index+3)
+		follows := func(p *scriptedFollower) bool {
+			return p.sendEntries("b", meta.Term+1, meta.Index, meta.Term, meta.Index+3, meta.Term+1, meta.Index+3)
 		}
 		if !follows(p) {
 			t.Error("what comes after the snapshot is refused")
 		}
 		must(t, p.Close())
 		for i, disk := range disks {
-			p := openPuppet(t, disk)
-			if !follows(p) && (!p.snapshot("b", meta.Term+1, meta, stream) || !follows(p)) {
+			p := openScriptedFollower(t, disk)
+			if !follows(p) && (!p.sendSnapshot("b", meta.Term+1, meta, stream) || !follows(p)) {
 				t.Errorf("after a crash at step %d of %d what comes after the snapshot is refused", i+1, len(disks))
 			}
 			must(t, p.Close())
@@ -141,14 +141,14 @@ func TestASnapshotThatIsNotRestoredCoversNothing(t *testing.T) {
 	_, meta, stream, h := leaderWithSnapshot(t)
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
-		p := openPuppet(t, fs)
+		p := openScriptedFollower(t, fs)
 		onState := func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && strings.Contains(op.Path, "/"+stateDir+"/") }
 		fs.SetHooks(vfs.Hooks{Before: vfs.FailFrom(1, onState, errs.E("test", errs.StorageFull, "no room"))})
-		if p.snapshot("a", meta.Term, meta, stream) {
+		if p.sendSnapshot("a", meta.Term, meta, stream) {
 			t.Fatal("nothing is tested: the state was restored")
 		}
 		fs.SetHooks(vfs.Hooks{})
-		if !p.snapshot("a", meta.Term, meta, stream) || hash(t, p.Node) != h {
+		if !p.sendSnapshot("a", meta.Term, meta, stream) || hash(t, p.Node) != h {
 			t.Fatal("the snapshot is there, the state is not")
 		}
 	})
