@@ -15,16 +15,16 @@ func (t *txn) putACL(op *metapb.PutAcl, res *metapb.Result) error {
 		if op.By != nil && !proto.Equal(op.By, row.Acl) {
 			return refuse(errs.SourceChanged, "the object has another ACL")
 		}
-		if err := t.asSeen(op.Seen, row); err != nil {
+		if err := t.checkUnchanged(op.Seen, row); err != nil {
 			return err
 		}
 		row.Acl = op.Acl
-		return t.takeACL(op.Acl)
+		return t.checkACL(op.Acl)
 	})
 }
 
-// takeACL comes before an ACL is stored. The first of the cluster raises its level.
-func (t *txn) takeACL(a *metapb.Acl) error {
+// checkACL comes before an ACL is stored. The first of the cluster raises its level.
+func (t *txn) checkACL(a *metapb.Acl) error {
 	if a == nil {
 		return nil
 	}

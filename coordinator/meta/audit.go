@@ -16,7 +16,7 @@ import (
 // audit looks whether what objects and parts point to is alive, all in one state. A page may be
 // empty and not the last.
 func (v *view) audit(q *metapb.AuditQuery) (*metapb.AuditAnswer, error) {
-	a := auditor{v: v, sums: q.Sums, left: int(limited(q.Limit, queueLimitDefault, listLimitMax)), r: new(metapb.AuditAnswer)}
+	a := auditor{v: v, sums: q.Sums, rowsLeft: int(clampLimit(q.Limit, queueLimitDefault, listLimitMax)), answer: new(metapb.AuditAnswer)}
 	if len(q.LostRuns) > 0 {
 		a.lost = map[string]bool{}
 		for _, base := range q.LostRuns {
@@ -37,48 +37,48 @@ func (v *view) audit(q *metapb.AuditQuery) (*metapb.AuditAnswer, error) {
 				lower = append(bytes.Clone(q.After), 0)
 			}
 		}
-		err := scan(v.s, lower, []byte{table + 1}, a.row)
-		if err != nil || len(a.r.Next) > 0 {
-			return a.r, err
+		err := scan(v.s, lower, []byte{table + 1}, a.checkRow)
+		if err != nil || len(a.answer.Next) > 0 {
+			return a.answer, err
 		}
 	}
-	return a.r, nil
+	return a.answer, nil
 }
 
 type auditor struct {
-	v       *view
-	sums    bool
-	lost    map[string]bool   // bases of runs whose objects are to be named
-	buckets map[string]string // names by id, read when the first lost object is found
-	left    int
-	r       *metapb.AuditAnswer
+	v        *view
+	sums     bool
+	lost     map[string]bool   // bases of runs whose objects are to be named
+	buckets  map[string]string // names by id, read when the first lost object is found
+	rowsLeft int
+	answer   *metapb.AuditAnswer
 }
 
-func (a *auditor) row(key, value []byte) (more bool, err error) {
+func (a *auditor) checkRow(key, value []byte) (more bool, err error) {
 	switch key[0] {
 	case tableParts:
-		err = a.part(key, value)
+		err = a.checkPart(key, value)
 	case tableUploads:
 		u := new(metapb.UploadRow)
 		if err = decodeRow(value, u); err == nil {
-			err = a.nameIfLost(key, &metapb.ObjectRow{BodyId: u.Id})
+			err = a.reportIfLost(key, &metapb.ObjectRow{BodyId: u.Id})
 		}
 	default:
-		err = a.object(key, value)
+		err = a.checkObject(key, value)
 	}
-	if a.left--; a.left <= 0 {
-		a.r.Next = bytes.Clone(key)
+	if a.rowsLeft--; a.rowsLeft <= 0 {
+		a.answer.Next = bytes.Clone(key)
 	}
-	return a.left > 0, err
+	return a.rowsLeft > 0, err
 }
 
-func (a *auditor) object(key, value []byte) error {
+func (a *auditor) checkObject(key, value []byte) error {
 	past := &metapb.PastRow{Was: new(metapb.ObjectRow)}
 	var err error
 	if key[0] == tablePast {
 		err = decodeRow(value, past)
 	} else {
-		a.r.Objects++
+		a.answer.Objects++
 		err = decodeRow(value, past.Was)
 	}
 	if err != nil {
@@ -86,45 +86,45 @@ func (a *auditor) object(key, value []byte) error {
 	}
 	o := past.Was
 	if a.lost != nil {
-		return a.nameIfLost(key, o)
+		return a.reportIfLost(key, o)
 	}
 	switch run := object.RunOf(o); {
 	case run != nil:
-		if alive, err := a.run(run.Base); err != nil || !alive {
-			a.dangling(alive, key, "run %x", run.Base)
+		if alive, err := a.runAlive(run.Base); err != nil || !alive {
+			a.reportIfDead(alive, key, "run %x", run.Base)
 			return err
 		}
 		// Volumes can't sum what was encrypted, compressed or coded.
 		if c := o.Checksum; a.sums && o.Run != nil && o.Run.Frames == nil && !Coded(o.Run) &&
 			digest.Algorithm(c.GetAlgorithm()).IsCRC() && digest.Type(c.GetType()) == digest.FullObject {
-			a.r.Sums = append(a.r.Sums, &metapb.WholeSum{Row: a.name(key), Run: o.Run, Checksum: c})
+			a.answer.Sums = append(a.answer.Sums, &metapb.WholeSum{Row: a.describeKey(key), Run: o.Run, Checksum: c})
 		}
 	case o.Inline:
-		return a.inline(key, o)
+		return a.checkInline(key, o)
 	case len(o.BodyId) > 0:
 		body := new(metapb.BodyRow)
 		found, err := load(a.v.s, bodyKey(o.BodyId), body)
-		a.dangling(err != nil || (found && body.References > 0), key, "body %x", o.BodyId)
+		a.reportIfDead(err != nil || (found && body.References > 0), key, "body %x", o.BodyId)
 		return err
 	}
 	return nil
 }
 
-// nameIfLost names an object that uses one of the lost runs. Its parts count as rows of the page.
-func (a *auditor) nameIfLost(key []byte, o *metapb.ObjectRow) error {
+// reportIfLost names an object that uses one of the lost runs. Its parts count as rows of the page.
+func (a *auditor) reportIfLost(key []byte, o *metapb.ObjectRow) error {
 	lost := false
 	parts, err := a.v.runsOf(o, func(base []byte) bool {
 		lost = a.lost[string(base)]
 		return !lost
 	})
-	a.left -= parts
+	a.rowsLeft -= parts
 	if lost && err == nil {
 		var name string
-		name, err = a.nameWithBucket(key)
+		name, err = a.describeKeyWithBucket(key)
 		if key[0] == tableVersions { // the user must be able to delete this version and keep the others
 			name += ", version id " + object.VersionText(o.Version, o.NullVersion)
 		}
-		a.r.Lost = append(a.r.Lost, name)
+		a.answer.Lost = append(a.answer.Lost, name)
 	}
 	return err
 }
@@ -145,8 +145,8 @@ func (v *view) runsOf(o *metapb.ObjectRow, visit func(base []byte) bool) (parts 
 	return parts, err
 }
 
-// nameWithBucket is name with the bucket's name in place of its id, if the bucket exists.
-func (a *auditor) nameWithBucket(key []byte) (string, error) {
+// describeKeyWithBucket is name with the bucket's name in place of its id, if the bucket exists.
+func (a *auditor) describeKeyWithBucket(key []byte) (string, error) {
 	if a.buckets == nil {
 		a.buckets = map[string]string{}
 		err := scanTable(a.v.s, []byte{tableBuckets}, func(_, value []byte) (bool, error) {
@@ -159,41 +159,41 @@ func (a *auditor) nameWithBucket(key []byte) (string, error) {
 			return "", err
 		}
 	}
-	name := a.name(key)
+	name := a.describeKey(key)
 	i := strings.LastIndexByte(name, ' ') + 1
 	return name[:i] + cmp.Or(a.buckets[name[i:]], name[i:]), nil
 }
 
-// inline checks bytes that are in the metadata.
-func (a *auditor) inline(key []byte, o *metapb.ObjectRow) error {
+// checkInline checks bytes that are in the metadata.
+func (a *auditor) checkInline(key []byte, o *metapb.ObjectRow) error {
 	row, err := a.v.inline(inlineOf(o))
 	switch bytes := object.InlineBytes(row); {
 	case err != nil:
 		return err
 	case len(bytes) == 0:
-		a.finding(key, "its bytes in the metadata are not there")
+		a.report(key, "its bytes in the metadata are not there")
 	case uint64(len(bytes)) != object.InlineLen(row, o.Size) || crc32c.Checksum(bytes) != row.Crc:
-		a.finding(key, "its bytes in the metadata are damaged")
+		a.report(key, "its bytes in the metadata are damaged")
 	case o.Staged && key[0] != tablePast:
 		_, found, err := a.v.s.Get(nil, stagedKey(inlineOf(o)))
 		if err == nil && !found {
-			a.finding(key, "it is staged, but not queued for its move to volumes")
+			a.report(key, "it is staged, but not queued for its move to volumes")
 		}
 		return err
 	}
 	return nil
 }
 
-func (a *auditor) part(key, value []byte) error {
-	a.r.Parts++
+func (a *auditor) checkPart(key, value []byte) error {
+	a.answer.Parts++
 	p := new(metapb.PartRow)
 	if err := decodeRow(value, p); err != nil {
 		return err
 	}
 	for _, s := range p.Slices {
 		base := object.RunOfSlice(s).GetBase()
-		alive, err := a.run(base)
-		a.dangling(alive || err != nil, key, "run %x", base)
+		alive, err := a.runAlive(base)
+		a.reportIfDead(alive || err != nil, key, "run %x", base)
 		if err != nil {
 			return err
 		}
@@ -201,24 +201,24 @@ func (a *auditor) part(key, value []byte) error {
 	return nil
 }
 
-func (a *auditor) run(base []byte) (alive bool, err error) {
+func (a *auditor) runAlive(base []byte) (alive bool, err error) {
 	row := new(metapb.RunRow)
 	found, err := load(a.v.s, runKey(base), row)
 	return found && row.References > 0, err
 }
 
-func (a *auditor) dangling(alive bool, key []byte, what string, id []byte) {
+func (a *auditor) reportIfDead(alive bool, key []byte, what string, id []byte) {
 	if !alive {
-		a.finding(key, fmt.Sprintf(what+" is not alive", id))
+		a.report(key, fmt.Sprintf(what+" is not alive", id))
 	}
 }
 
-func (a *auditor) finding(key []byte, what string) {
-	a.r.Dangling = append(a.r.Dangling, &metapb.Dangling{Row: a.name(key), What: what})
+func (a *auditor) report(key []byte, what string) {
+	a.answer.Dangling = append(a.answer.Dangling, &metapb.Dangling{Row: a.describeKey(key), What: what})
 }
 
-// name is a row's key for people.
-func (a *auditor) name(key []byte) string {
+// describeKey is a row's key for people.
+func (a *auditor) describeKey(key []byte) string {
 	switch {
 	case key[0] == tableParts:
 		return fmt.Sprintf("part %x", key[1:])

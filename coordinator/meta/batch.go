@@ -22,7 +22,7 @@ func (t *txn) batch(op *metapb.Batch, res *metapb.Result) error {
 		return refuse(errs.LimitExceeded, "%d operations; a batch has at most %d", len(op.Ops), batchOpsMax)
 	}
 	out := &metapb.BatchResult{Results: make([]*metapb.BatchOpResult, len(op.Ops))}
-	purges := slices.ContainsFunc(op.Ops, purge)
+	purges := slices.ContainsFunc(op.Ops, removesVersion)
 	changed, resultBytes := map[string]bool{}, 0
 	ahead, err := t.readAhead(b.Id, op.Ops)
 	if err != nil {
@@ -34,7 +34,7 @@ func (t *txn) batch(op *metapb.Batch, res *metapb.Result) error {
 			t.ahead = ahead[i]
 		}
 		var r *metapb.BatchOpResult
-		if purges && purge(o) && changed[o.Key] { // the next newest version is looked for in what was there before the batch
+		if purges && removesVersion(o) && changed[o.Key] { // the next newest version is looked for in what was there before the batch
 			err = refuse(errs.Unsupported, "a batch can remove a version only before its other changes of that key")
 		} else {
 			r, err = t.batchOp(b, o)
@@ -94,7 +94,7 @@ func (t *txn) batchOp(b *metapb.BucketRow, o *metapb.BatchOp) (*metapb.BatchOpRe
 	case cur != nil:
 		return r, t.unpublish(b, o.Key, cur)
 	default:
-		t.gone(b, o.Key)
+		t.markGone(b, o.Key)
 	}
 	return r, nil
 }
@@ -129,8 +129,8 @@ func (t *txn) batchVersion(b *metapb.BucketRow, o *metapb.BatchOp) (*metapb.Batc
 	return &metapb.BatchOpResult{Found: p.row != nil}, err
 }
 
-// purge says that an operation removes a version for good.
-func purge(o *metapb.BatchOp) bool { return o.Version != "" && o.GetDelete() }
+// removesVersion says that an operation removes a version for good.
+func removesVersion(o *metapb.BatchOp) bool { return o.Version != "" && o.GetDelete() }
 
 func isRefusal(err error, kind errs.Kind) bool {
 	var no *refusal

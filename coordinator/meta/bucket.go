@@ -33,7 +33,7 @@ func (t *txn) bucket(ref *metapb.BucketRef) (*metapb.BucketRow, error) {
 		return nil, refuse(errs.StaleIAM, "bucket %q is at revision %d, and the request was authorized at %d", b.Name, b.Revision, ref.GetRevision())
 	}
 	if b.Pair != nil || t.c.Replica != nil {
-		if err := t.admit(b, ref); err != nil {
+		if err := t.checkPairRole(b, ref); err != nil {
 			return nil, err
 		}
 	}
@@ -102,7 +102,7 @@ func (t *txn) createBucket(op *metapb.CreateBucket, res *metapb.Result) error {
 	}
 	t.buckets = append(t.buckets, op.Name)
 	t.stats.buckets++
-	if op.ObjectLock || t.counts() {
+	if op.ObjectLock || t.countsNewBuckets() {
 		if _, err := t.usage(bucketUsageKey(b.Id), true); err != nil {
 			return err
 		}
@@ -129,11 +129,11 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 	if b.System {
 		return refuse(errs.InvalidRequest, "bucket %q is bound to the native API", b.Name)
 	}
-	if err := notPaired(b, "be deleted"); err != nil {
+	if err := checkNotPaired(b, "be deleted"); err != nil {
 		return err
 	}
 	for _, table := range []byte{tableObjects, tableVersions, tableStacks} {
-		if some, err := t.any(tableKey(table, b.Id)); err != nil {
+		if some, err := t.hasPrefix(tableKey(table, b.Id)); err != nil {
 			return err
 		} else if some {
 			return refuse(errs.BucketNotEmpty, "bucket %q is not empty", b.Name)
@@ -142,7 +142,7 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 	if b.Snapshots > 0 {
 		return refuse(errs.InvalidBucketState, "bucket %q has snapshots: remove them first with minikv snapshot rm", b.Name)
 	}
-	uploads, err := t.any(tableKey(tableUploads, b.Id))
+	uploads, err := t.hasPrefix(tableKey(tableUploads, b.Id))
 	if err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 			return err
 		}
 	}
-	if err := cmp.Or(t.noteDeleted(b, true), t.keepBucket(b)); err != nil {
+	if err := cmp.Or(t.noteDeleted(b, true), t.keepDeletedBucket(b)); err != nil {
 		return err
 	}
 	if err := t.endUsage(b); err != nil {
@@ -168,8 +168,8 @@ func (t *txn) deleteBucket(op *metapb.DeleteBucket) error {
 	return nil
 }
 
-// any says whether a row begins with prefix. It does not see changes of this transaction.
-func (t *txn) any(prefix []byte) (some bool, err error) {
+// hasPrefix says whether a row begins with prefix. It does not see changes of this transaction.
+func (t *txn) hasPrefix(prefix []byte) (some bool, err error) {
 	err = scanTable(t.b, prefix, func(_, _ []byte) (bool, error) {
 		some = true
 		return false, nil

@@ -19,8 +19,8 @@ const (
 	// DowntimeMaxMs is how far a clock may be ahead of the trusted time and still be explained by a
 	// store that was switched off. Beyond that, the operator has to accept the clock.
 	DowntimeMaxMs = 7 * dayMs
-	// sureFirstMs is September 2020: a clock that says less was never set.
-	sureFirstMs = 1_600_000_000_000
+	// plausibleClockMinMs is September 2020: a clock that says less was never set.
+	plausibleClockMinMs = 1_600_000_000_000
 )
 
 // now is the time that a command writes into rows. From object.LevelLimits on it is never before
@@ -45,10 +45,10 @@ func (t *txn) lockTime() int64 {
 	return min(max(t.c.TimeMs, sure), sure+ClockSlackMs)
 }
 
-// surely moves the trusted time towards the command's stamp, by at most stepMs.
-func (t *txn) surely(c *metapb.ClusterRow, stepMs int64) {
+// advanceTrustedTime moves the trusted time towards the command's stamp, by at most stepMs.
+func (t *txn) advanceTrustedTime(c *metapb.ClusterRow, stepMs int64) {
 	if c.SureMs == 0 {
-		if t.c.TimeMs >= sureFirstMs { // else it stays unknown: from 1970 on it would never catch up
+		if t.c.TimeMs >= plausibleClockMinMs { // else it stays unknown: from 1970 on it would never catch up
 			c.SureMs = t.c.TimeMs
 		}
 		return
@@ -64,7 +64,7 @@ func (t *txn) tickClock(c *metapb.ClusterRow, op *metapb.TickEpoch) {
 		step *= 2
 	}
 	if step > 0 {
-		t.surely(c, step)
+		t.advanceTrustedTime(c, step)
 	}
 }
 
@@ -72,19 +72,19 @@ func (t *txn) tickClock(c *metapb.ClusterRow, op *metapb.TickEpoch) {
 // stamp does not become the first one.
 func (t *txn) startClock(c *metapb.ClusterRow) {
 	if c.Level >= object.LevelLimits {
-		t.surely(c, 0)
+		t.advanceTrustedTime(c, 0)
 	}
 }
 
 // acceptClock sets the trusted time.
 func (t *txn) acceptClock(op *metapb.AcceptClock) error {
-	if op.TimeMs < sureFirstMs {
+	if op.TimeMs < plausibleClockMinMs {
 		return refuse(errs.Invalid, "the leader's clock says a time before September 2020: set it first")
 	}
 	if err := t.announceLevel(); err != nil {
 		return err
 	}
-	c := t.clusterNow()
+	c := t.clusterForUpdate()
 	c.SureMs, c.AcceptedMs = op.TimeMs, op.TimeMs
 	return t.setCluster(c)
 }

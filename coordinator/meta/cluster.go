@@ -105,7 +105,7 @@ func (t *txn) tickEpoch(op *metapb.TickEpoch, res *metapb.Result) error {
 	if op.From != old.Epoch {
 		return nil
 	}
-	c := t.clusterNow()
+	c := t.clusterForUpdate()
 	c.Epoch++
 	if c.Epoch > op.HorizonLag && c.Epoch-op.HorizonLag > c.Horizon {
 		c.Horizon, c.HorizonIndex = c.Epoch-op.HorizonLag, t.index
@@ -115,7 +115,7 @@ func (t *txn) tickEpoch(op *metapb.TickEpoch, res *metapb.Result) error {
 	if err := t.setCluster(c); err != nil {
 		return err
 	}
-	return t.endQuietSessions(c.Epoch)
+	return t.endIdleSessions(c.Epoch)
 }
 
 // loadLayout caches pools, shards and volumes.

@@ -25,10 +25,10 @@ func (t *txn) createPool(op *metapb.CreatePool, res *metapb.Result) error {
 		return refuse(errs.Conflict, "the pool %v exists already", object.Code(op.Pool))
 	}
 	if op.MakeDefault {
-		t.clusterNow().DefaultPool = op.Pool
+		t.clusterForUpdate().DefaultPool = op.Pool
 	}
 	res.Value = &metapb.Result_Pool{Pool: row}
-	t.raiseLevel(t.clusterNow())
+	t.raiseLevel(t.clusterForUpdate())
 	return t.layoutChanged()
 }
 
@@ -49,7 +49,7 @@ func (t *txn) storePool(op *metapb.CreatePool, blobSize uint32, volumes map[uint
 		}
 		// Volumes may know epochs of this slot that a restore has made the metadata forget. The
 		// cluster's epoch is then above them.
-		row := &metapb.ShardRow{Shard: code.Shard(uint32(group), slot), Epoch: t.clusterNow().Epoch, Members: []uint32{v}}
+		row := &metapb.ShardRow{Shard: code.Shard(uint32(group), slot), Epoch: t.clusterForUpdate().Epoch, Members: []uint32{v}}
 		if i < len(dropped) {
 			row.Epoch = max(row.Epoch, dropped[i].epoch+1)
 		}
@@ -84,7 +84,7 @@ func (t *txn) dropPool(op *metapb.DropPool) error {
 		}
 	}
 	t.remove(poolKey(op.Pool))
-	if c := t.clusterNow(); c.DefaultPool == op.Pool {
+	if c := t.clusterForUpdate(); c.DefaultPool == op.Pool {
 		c.DefaultPool = 0
 	}
 	t.layout = true
@@ -160,9 +160,9 @@ func ZoneTakes(code object.Code, source, target int) bool {
 	return target < code.Parity() || target+1 < source
 }
 
-// slotsRemovable is removable for an erasure-coded pool: with force, each group of the volume must
-// keep k slots on other volumes that are neither out nor removed.
-func (t *txn) slotsRemovable(code object.Code, number uint32, force bool) error {
+// checkSlotsRemovable is removable for an erasure-coded pool: with force, each group of the volume
+// must keep k slots on other volumes that are neither out nor removed.
+func (t *txn) checkSlotsRemovable(code object.Code, number uint32, force bool) error {
 	holds, short := 0, 0
 	for group := range slices.Chunk(t.m.shards[uint32(code)], code.Pieces()) {
 		has, others := false, 0
@@ -225,7 +225,7 @@ func (m *Machine) absorbStripes(changes []stripeChange) {
 		if p.Stripes, p.Bytes = uint64(int64(p.Stripes)+c.stripes), uint64(int64(p.Bytes)+c.bytes); p.Stripes == 0 {
 			pools = slices.Delete(pools, i, i+1)
 		}
-		m.stats.Pools, m.counted = pools, true
+		m.stats.Pools, m.statsDirty = pools, true
 	}
 }
 

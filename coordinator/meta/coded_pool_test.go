@@ -180,7 +180,7 @@ func TestDropPool(t *testing.T) {
 	h.do(createPool(testCode, 2, 3, 4, 5))
 	again := h.layout().Slots[0]
 	require.Greater(t, again.Epoch, was.Epoch)
-	require.Greater(t, h.restore(time.Unix(clockFirst, 0)).layout().Slots[0].Epoch, again.Epoch+1<<16)
+	require.Greater(t, h.restore(time.Unix(plausibleSecondsMin, 0)).layout().Slots[0].Epoch, again.Epoch+1<<16)
 }
 
 func TestAuditNamesLostUploads(t *testing.T) {

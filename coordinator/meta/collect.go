@@ -18,7 +18,7 @@ const (
 	pruneLimitMax       = 10000
 )
 
-func limited(n, byDefault, most uint32) uint32 {
+func clampLimit(n, byDefault, most uint32) uint32 {
 	if n == 0 {
 		return byDefault
 	}
@@ -39,12 +39,12 @@ func (t *txn) releaseParts(op *metapb.ReleaseParts, res *metapb.Result) error {
 	if !found {
 		return nil
 	}
-	limit := limited(op.Limit, releaseLimitDefault, releaseLimitMax)
+	limit := clampLimit(op.Limit, releaseLimitDefault, releaseLimitMax)
 	switch {
 	case len(row.BodyId) == idLen:
 		err = t.releaseBody(row.BodyId, limit, r)
 	case len(row.BucketId) == bucketIDLen:
-		err = t.abortAll(row.BucketId, binary.BigEndian.Uint64(op.QueueKey), limit, r)
+		err = t.abortBucketUploads(row.BucketId, binary.BigEndian.Uint64(op.QueueKey), limit, r)
 	default:
 		return refuse(errs.Invalid, "the queue row is of a run; its bytes go first")
 	}
@@ -83,9 +83,9 @@ func (t *txn) releaseBody(body []byte, limit uint32, r *metapb.ReleaseResult) er
 	return err
 }
 
-// abortAll ends uploads of a bucket that is gone: those that began up to an entry, since the
-// bucket may have been restored.
-func (t *txn) abortAll(bucket []byte, upTo uint64, limit uint32, r *metapb.ReleaseResult) error {
+// abortBucketUploads ends uploads of a bucket that is gone: those that began up to an entry, since
+// the bucket may have been restored.
+func (t *txn) abortBucketUploads(bucket []byte, upTo uint64, limit uint32, r *metapb.ReleaseResult) error {
 	return scanTable(t.b, tableKey(tableUploads, bucket), func(k, v []byte) (bool, error) {
 		if binary.BigEndian.Uint64(k[len(k)-idLen:]) > upTo {
 			return true, nil
@@ -136,7 +136,7 @@ func (t *txn) collectRuns(op *metapb.CollectRuns, res *metapb.Result) error {
 			return err
 		}
 		if found && run.References > 0 {
-			return broken("run %x is queued and alive", row.Run.Base)
+			return invariantError("run %x is queued and alive", row.Run.Base)
 		}
 		if err := t.forgetMissing(row.Run); err != nil {
 			return err
@@ -153,7 +153,7 @@ func (t *txn) collectRuns(op *metapb.CollectRuns, res *metapb.Result) error {
 
 // pruneCompleted forgets the answers of uploads completed before a time.
 func (t *txn) pruneCompleted(op *metapb.PruneCompleted, res *metapb.Result) error {
-	limit := limited(op.Limit, pruneLimitDefault, pruneLimitMax)
+	limit := clampLimit(op.Limit, pruneLimitDefault, pruneLimitMax)
 	r := &metapb.ReleaseResult{Done: true}
 	res.Value = &metapb.Result_Released{Released: r}
 	if Named(op) > 0 {

@@ -18,10 +18,10 @@ import (
 // parts left out, which get a body id of their own and are released through the queue. A refusal
 // leaves the upload open.
 func (t *txn) completeUpload(op *metapb.CompleteUpload, res *metapb.Result) error {
-	request := completeRequest(op.Parts)
+	request := completeRequestDigest(op.Parts)
 	b, up, upKey, err := t.upload(op.Upload)
 	if isRefusal(err, errs.NoSuchUpload) {
-		return t.completedBefore(op, request, res)
+		return t.repeatCompletion(op, request, res)
 	}
 	if err != nil {
 		return err
@@ -30,10 +30,10 @@ func (t *txn) completeUpload(op *metapb.CompleteUpload, res *metapb.Result) erro
 		return err
 	}
 	c := completion{t: t, op: op, up: up, row: &metapb.ObjectRow{
-		Version: t.version(), ModifiedMs: t.modified(), Owner: up.Owner, Attributes: up.Attributes, Tags: up.Tags,
+		Version: t.version(), ModifiedMs: t.modifiedMs(), Owner: up.Owner, Attributes: up.Attributes, Tags: up.Tags,
 		BodyId: up.Id, Parts: uint32(len(op.Parts)), Acl: up.Acl, Lock: up.Lock, Seal: up.Seal,
 	}}
-	if err := c.digest(); err != nil {
+	if err := c.computeDigests(); err != nil {
 		return err
 	}
 	old, err := t.current(b.Id, up.Key)
@@ -43,7 +43,7 @@ func (t *txn) completeUpload(op *metapb.CompleteUpload, res *metapb.Result) erro
 	if err := checkWrite(op.Conditions, old); err != nil {
 		return err
 	}
-	if err := t.mayBring(b, up.Key); err != nil {
+	if err := t.checkOriginWrite(b, up.Key); err != nil {
 		return err
 	}
 	if err := c.store(); err != nil {
@@ -51,7 +51,7 @@ func (t *txn) completeUpload(op *metapb.CompleteUpload, res *metapb.Result) erro
 	}
 	t.remove(upKey)
 	t.stats.uploads--
-	if err := t.holdsParts(b, -int64(up.GetBytes())); err != nil {
+	if err := t.countPartBytes(b, -int64(up.GetBytes())); err != nil {
 		return err
 	}
 	if err := t.publish(b, up.Key, c.row, old); err != nil {
@@ -65,8 +65,8 @@ func (t *txn) completeUpload(op *metapb.CompleteUpload, res *metapb.Result) erro
 	})
 }
 
-// completedBefore answers a repeated complete like the first time, if it is the same request.
-func (t *txn) completedBefore(op *metapb.CompleteUpload, request []byte, res *metapb.Result) error {
+// repeatCompletion answers a repeated complete like the first time, if it is the same request.
+func (t *txn) repeatCompletion(op *metapb.CompleteUpload, request []byte, res *metapb.Result) error {
 	b, err := t.bucket(op.Upload.Bucket)
 	if err != nil {
 		return err
@@ -83,8 +83,8 @@ func (t *txn) completedBefore(op *metapb.CompleteUpload, request []byte, res *me
 	return nil
 }
 
-// completeRequest is a digest of the (number, ETag) pairs.
-func completeRequest(parts []*metapb.CompletePart) []byte {
+// completeRequestDigest is a digest of the (number, ETag) pairs.
+func completeRequestDigest(parts []*metapb.CompletePart) []byte {
 	h := sha256.New()
 	var buf []byte
 	for _, p := range parts {
@@ -118,8 +118,8 @@ type completion struct {
 	unused []change          // rows of parts left out
 }
 
-// gather finds the named parts in one scan and checks them.
-func (c *completion) gather() error {
+// loadParts finds the named parts in one scan and checks them.
+func (c *completion) loadParts() error {
 	want := c.op.Parts
 	var short *metapb.PartRow
 	slices := 0
@@ -130,7 +130,7 @@ func (c *completion) gather() error {
 		if err != nil {
 			return false, err
 		}
-		if slices += n; slices > uploadSlicesMax && c.t.limited() {
+		if slices += n; slices > uploadSlicesMax && c.t.enforcesLimits() {
 			return false, refuse(errs.LimitExceeded, "the parts of the upload were copied from more than %d pieces: copy them again", uploadSlicesMax)
 		}
 		if len(want) == 0 || number < want[0].Number {
@@ -180,17 +180,17 @@ func samePart(want *metapb.CompletePart, p *metapb.PartRow) bool {
 	return have != nil && bytes.Equal(have.Value, want.Checksum.Value)
 }
 
-// digest gathers the parts, and sets ETag and checksum of the whole; errs.BadDigest when the client
-// gave another checksum.
-func (c *completion) digest() error {
+// computeDigests gathers the parts, and sets ETag and checksum of the whole; errs.BadDigest when
+// the client gave another checksum.
+func (c *completion) computeDigests() error {
 	a, typ := digest.Algorithm(c.up.ChecksumAlgorithm), digest.Type(c.up.ChecksumType)
 	if a == digest.None {
 		a, typ = digest.CRC64NVME, digest.FullObject
 	}
-	if err := c.checkAsked(a, typ); err != nil {
+	if err := c.checkChecksumKinds(a, typ); err != nil {
 		return err
 	}
-	if err := c.gather(); err != nil {
+	if err := c.loadParts(); err != nil {
 		return err
 	}
 	h := md5.New()
@@ -198,7 +198,7 @@ func (c *completion) digest() error {
 		h.Write(p.Etag)
 	}
 	c.row.Etag, c.row.EtagParts = h.Sum(nil), uint32(len(c.parts))
-	sum, ok, err := c.join(a, typ)
+	sum, ok, err := c.joinChecksums(a, typ)
 	if err != nil {
 		return err
 	}
@@ -215,12 +215,12 @@ func (c *completion) digest() error {
 	return nil
 }
 
-// checkAsked refuses checksums of another kind than the upload's, and a COMPOSITE complete
+// checkChecksumKinds refuses checksums of another kind than the upload's, and a COMPOSITE complete
 // that lacks one. Parts of an upload without an algorithm may be named with any checksum that
 // was recorded of them.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_CompleteMultipartUpload.html
-func (c *completion) checkAsked(a digest.Algorithm, typ digest.Type) error {
+func (c *completion) checkChecksumKinds(a digest.Algorithm, typ digest.Type) error {
 	if g := c.op.ChecksumType; g != 0 && digest.Type(g) != typ {
 		return refuse(errs.BadDigest, "%s", object.RefuseChecksumType(typ.String()))
 	}
@@ -243,9 +243,9 @@ func (c *completion) checkAsked(a digest.Algorithm, typ digest.Type) error {
 	return nil
 }
 
-// join makes the checksum of the whole from those of the parts. Parts of uploads that asked for
-// none may lack theirs: then there is none.
-func (c *completion) join(a digest.Algorithm, typ digest.Type) (digest.Checksum, bool, error) {
+// joinChecksums makes the checksum of the whole from those of the parts. Parts of uploads that
+// asked for none may lack theirs: then there is none.
+func (c *completion) joinChecksums(a digest.Algorithm, typ digest.Type) (digest.Checksum, bool, error) {
 	j, err := digest.NewJoiner(a, typ)
 	if err != nil {
 		return digest.Checksum{}, false, refuse(errs.InvalidRequest, "%s", errs.Message(err))

@@ -29,19 +29,19 @@ func checkWrite(c *metapb.Conditions, cur *metapb.ObjectRow) error {
 	}
 	switch {
 	case c.IfNoneMatchAny:
-		return isFalse(object.IfNoneMatch)
+		return preconditionFailed(object.IfNoneMatch)
 	case len(c.IfNoneMatch) > 0 && matchesAny(c.IfNoneMatch, cur):
-		return isFalse(object.IfNoneMatch)
+		return preconditionFailed(object.IfNoneMatch)
 	case len(c.IfMatch) > 0 && !c.IfMatchAny && !matchesAny(c.IfMatch, cur):
-		return isFalse(object.IfMatch)
+		return preconditionFailed(object.IfMatch)
 	case c.IfMatchSize != nil && *c.IfMatchSize != cur.Size:
-		return isFalse(object.IfMatchSize)
-	case c.IfMatchModifiedS != nil && *c.IfMatchModifiedS != seconds(cur):
-		return isFalse(object.IfMatchModified)
-	case c.IfUnmodifiedSinceS != nil && seconds(cur) > *c.IfUnmodifiedSinceS:
-		return isFalse(object.IfUnmodifiedSince)
-	case c.IfModifiedSinceS != nil && seconds(cur) <= *c.IfModifiedSinceS:
-		return isFalse(object.IfModifiedSince)
+		return preconditionFailed(object.IfMatchSize)
+	case c.IfMatchModifiedS != nil && *c.IfMatchModifiedS != modifiedSeconds(cur):
+		return preconditionFailed(object.IfMatchModified)
+	case c.IfUnmodifiedSinceS != nil && modifiedSeconds(cur) > *c.IfUnmodifiedSinceS:
+		return preconditionFailed(object.IfUnmodifiedSince)
+	case c.IfModifiedSinceS != nil && modifiedSeconds(cur) <= *c.IfModifiedSinceS:
+		return preconditionFailed(object.IfModifiedSince)
 	}
 	return nil
 }
@@ -67,25 +67,25 @@ func checkSource(c *metapb.Conditions, row *metapb.ObjectRow) error {
 	noneMatch := c.IfNoneMatchAny || len(c.IfNoneMatch) > 0
 	switch {
 	case match && !c.IfMatchAny && !matchesAny(c.IfMatch, row):
-		return isFalse(object.SourceIfMatch)
-	case !match && c.IfUnmodifiedSinceS != nil && seconds(row) > *c.IfUnmodifiedSinceS:
-		return isFalse(object.SourceIfUnmodifiedSince)
+		return preconditionFailed(object.SourceIfMatch)
+	case !match && c.IfUnmodifiedSinceS != nil && modifiedSeconds(row) > *c.IfUnmodifiedSinceS:
+		return preconditionFailed(object.SourceIfUnmodifiedSince)
 	case noneMatch && (c.IfNoneMatchAny || matchesAny(c.IfNoneMatch, row)):
-		return isFalse(object.SourceIfNoneMatch)
-	case !noneMatch && c.IfModifiedSinceS != nil && seconds(row) <= *c.IfModifiedSinceS:
-		return isFalse(object.SourceIfModifiedSince)
+		return preconditionFailed(object.SourceIfNoneMatch)
+	case !noneMatch && c.IfModifiedSinceS != nil && modifiedSeconds(row) <= *c.IfModifiedSinceS:
+		return preconditionFailed(object.SourceIfModifiedSince)
 	}
 	return nil
 }
 
-func isFalse(c object.Condition) error { return refuse(errs.Precondition, "%s", c) }
+func preconditionFailed(c object.Condition) error { return refuse(errs.Precondition, "%s", c) }
 
 func needsVersion(c *metapb.Conditions) bool {
 	return c.IfMatchAny || len(c.IfMatch) > 0 || c.IfMatchSize != nil || c.IfMatchModifiedS != nil
 }
 
-// seconds is when the row was modified, in whole seconds as headers show it.
-func seconds(o *metapb.ObjectRow) int64 { return o.ModifiedMs / msPerSecond }
+// modifiedSeconds is when the row was modified, in whole seconds as headers show it.
+func modifiedSeconds(o *metapb.ObjectRow) int64 { return o.ModifiedMs / msPerSecond }
 
 func matchesAny(tags []string, o *metapb.ObjectRow) bool {
 	var buf [64]byte

@@ -20,7 +20,7 @@ func (t *txn) copyObject(op *metapb.CopyObject, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
-	if err := t.takeACL(op.Acl); err != nil {
+	if err := t.checkACL(op.Acl); err != nil {
 		return err
 	}
 	if err := t.checkLock(b, op.Lock); err != nil {
@@ -57,7 +57,7 @@ func (t *txn) copyObject(op *metapb.CopyObject, res *metapb.Result) error {
 	}
 	switch {
 	case len(op.Etag) > 0:
-		err = t.copyAnew(op, row)
+		err = t.copyRewritten(op, row)
 	case !object.SealedAlike(op.Seal, src.Seal): // as gateways ask that know no seals, too
 		err = refuse(errs.SourceChanged, "the source is sealed otherwise than the copy")
 	case row.Inline:
@@ -77,19 +77,19 @@ func (t *txn) copyObject(op *metapb.CopyObject, res *metapb.Result) error {
 	return nil
 }
 
-// copyAnew gives a copy bytes of its own, which the gateway has read of the source and sealed
+// copyRewritten gives a copy bytes of its own, which the gateway has read of the source and sealed
 // otherwise.
-func (t *txn) copyAnew(op *metapb.CopyObject, row *metapb.ObjectRow) error {
+func (t *txn) copyRewritten(op *metapb.CopyObject, row *metapb.ObjectRow) error {
 	if len(op.Source.Expect) == 0 || len(op.Etag) != etagLen || op.Checksum == nil {
 		return refuse(errs.Invalid, "bytes that were written anew need the version that they are of, an ETag and a checksum")
 	}
-	if err := t.verify(op.Written, row.Size); err != nil {
+	if err := t.verifyWrite(op.Written, row.Size); err != nil {
 		return err
 	}
 	if err := t.checkSeal(op.Seal, op.Written); err != nil {
 		return err
 	}
-	if err := t.unpublished(op.Written.GetRun()); err != nil {
+	if err := t.checkUnpublished(op.Written.GetRun()); err != nil {
 		return err
 	}
 	row.Etag, row.EtagParts, row.Parts, row.BodyId, row.Run, row.Sealed = op.Etag, 0, 0, nil, nil, nil
@@ -104,7 +104,7 @@ func (t *txn) copyAnew(op *metapb.CopyObject, row *metapb.ObjectRow) error {
 // putTags replaces the tags of a version.
 func (t *txn) putTags(op *metapb.PutTags, res *metapb.Result) error {
 	return t.amend(op.Bucket, op.Key, op.Version, res, func(row *metapb.ObjectRow) error {
-		if err := t.asSeen(op.Seen, row); err != nil {
+		if err := t.checkUnchanged(op.Seen, row); err != nil {
 			return err
 		}
 		row.Tags = op.Tags
@@ -129,23 +129,23 @@ func (t *txn) amend(bucket *metapb.BucketRef, name, version string, res *metapb.
 		return err
 	}
 	var was *metapb.ObjectRow
-	if p.top && t.keeps(b) && t.c.GetSetLock() == nil { // locks have no history
+	if p.top && t.keepsHistory(b) && t.c.GetSetLock() == nil { // locks have no history
 		was = proto.CloneOf(p.row)
 	}
 	if err := change(p.row); err != nil {
 		return err
 	}
 	if was != nil && !proto.Equal(was, p.row) {
-		if err := t.keep(b, name, pastCurrent, was, false); err != nil {
+		if err := t.addToHistory(b, name, pastCurrent, was, false); err != nil {
 			return err
 		}
-		t.arrives(b, p.row)
-		t.wrote(0, pastRowBytes+2*len(name)+proto.Size(was))
-		t.writesTo(b)
+		t.markCurrent(b, p.row)
+		t.countWritten(0, pastRowBytes+2*len(name)+proto.Size(was))
+		t.noteWriter(b)
 	}
 	if t.c.GetPutAcl() == nil { // ACLs are not replicated
 		t.noteAmended(b, p.row)
 	}
 	res.Value = &metapb.Result_Put{Put: putResult(b, p.row)}
-	return cmp.Or(t.store(p.object, p.row), t.record(b, t.amendKind(), name, p.row, p.top))
+	return cmp.Or(t.store(p.rowKey, p.row), t.recordChange(b, t.amendKind(), name, p.row, p.top))
 }

@@ -20,16 +20,16 @@ func (v *view) damage(away []uint32) (*metapb.Damage, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := damageCount{v: v, l: l, away: away, a: new(metapb.Damage), lacking: map[object.BlobID][]missingAt{}, kept: map[string]uint64{}}
+	d := damageCount{v: v, layout: l, away: away, answer: new(metapb.Damage), lacking: map[object.BlobID][]missingAt{}, kept: map[string]uint64{}}
 	var run []byte
 	rows := 0
 	err = scanTable(v.s, []byte{tableMissing}, func(k, _ []byte) (bool, error) {
 		// The rows of a stripe are not adjacent, but those of one run in one pool are.
 		if prefix := k[1 : 1+idLen-counterLen]; !bytes.Equal(prefix, run) {
-			if err := d.endRun(); err != nil {
+			if err := d.countRun(); err != nil {
 				return false, err
 			}
-			if d.a.More = rows >= damageRowsMax; d.a.More {
+			if d.answer.More = rows >= damageRowsMax; d.answer.More {
 				return false, nil
 			}
 			run = append(run[:0], prefix...)
@@ -39,17 +39,17 @@ func (v *view) damage(away []uint32) (*metapb.Damage, error) {
 		d.lacking[x.blob.Sibling(0)] = append(d.lacking[x.blob.Sibling(0)], x)
 		return true, nil
 	})
-	if err := cmp.Or(err, d.endRun()); err != nil {
+	if err := cmp.Or(err, d.countRun()); err != nil {
 		return nil, err
 	}
-	return d.a, d.countSnapshots()
+	return d.answer, d.countSnapshots()
 }
 
 type damageCount struct {
 	v       *view
-	l       *metapb.Layout
+	layout  *metapb.Layout
 	away    []uint32
-	a       *metapb.Damage
+	answer  *metapb.Damage
 	lacking map[object.BlobID][]missingAt // of the current run, by blob or first piece
 	kept    map[string]uint64             // unreadable blobs by the base of their run, if soft delete keeps it
 	keepers []string                      // ids of the buckets whose histories hold those runs; empty for any
@@ -60,8 +60,8 @@ type damageCount struct {
 // read, all remaining blobs count as needed.
 func (d *damageCount) countSnapshots() error {
 	needed := func(base []byte) bool {
-		d.a.Unreadable += d.kept[string(base)]
-		d.a.UnreadableKept -= d.kept[string(base)]
+		d.answer.Unreadable += d.kept[string(base)]
+		d.answer.UnreadableKept -= d.kept[string(base)]
 		delete(d.kept, string(base))
 		return len(d.kept) > 0
 	}
@@ -97,60 +97,60 @@ func (d *damageCount) countSnapshots() error {
 		}
 	}
 	if left <= 0 {
-		d.a.Unreadable, d.a.UnreadableKept = d.a.Unreadable+d.a.UnreadableKept, 0
+		d.answer.Unreadable, d.answer.UnreadableKept = d.answer.Unreadable+d.answer.UnreadableKept, 0
 	}
 	return nil
 }
 
-func (d *damageCount) endRun() error {
+func (d *damageCount) countRun() error {
 	defer clear(d.lacking)
 	for id, rows := range d.lacking {
-		if err := d.blob(id, rows); err != nil {
+		if err := d.countBlob(id, rows); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// blob counts a replicated blob or a stripe that lacks some replicas or pieces.
-func (d *damageCount) blob(id object.BlobID, rows []missingAt) error {
+// countBlob counts a replicated blob or a stripe that lacks some replicas or pieces.
+func (d *damageCount) countBlob(id object.BlobID, rows []missingAt) error {
 	spare := -max(1, id.Code().Data())
 	for slot := range max(1, id.Code().Pieces()) {
-		for _, volume := range layout.Of(d.l, id.Sibling(slot)).GetMembers() {
+		for _, volume := range layout.Of(d.layout, id.Sibling(slot)).GetMembers() {
 			if !slices.Contains(d.away, volume) && !slices.Contains(rows, missingAt{id.Sibling(slot), volume}) {
 				spare++
 			}
 		}
 	}
 	if spare >= 0 {
-		d.repairable(uint32(id.Code()), uint32(spare), rows)
+		d.countRepairable(uint32(id.Code()), uint32(spare), rows)
 		return nil
 	}
 	run, base := new(metapb.RunRow), id.Run()
 	_, err := load(d.v.s, runKey(base[:]), run)
 	switch (references{&run.References, &run.Holds}).charge().kind {
 	case refLive, refSpared:
-		d.a.Unreadable++
+		d.answer.Unreadable++
 	case refKept:
-		d.a.UnreadableKept++
+		d.answer.UnreadableKept++
 		d.kept[string(base[:])]++
 		for _, h := range run.Holds {
 			d.keepers = append(d.keepers, string(h.BucketId))
 		}
 	}
-	d.a.UnrepairableRows += uint64(len(rows))
+	d.answer.UnrepairableRows += uint64(len(rows))
 	return err
 }
 
-func (d *damageCount) repairable(pool, spare uint32, rows []missingAt) {
-	i := slices.IndexFunc(d.a.Pools, func(p *metapb.PoolDamage) bool { return p.Pool == pool })
+func (d *damageCount) countRepairable(pool, spare uint32, rows []missingAt) {
+	i := slices.IndexFunc(d.answer.Pools, func(p *metapb.PoolDamage) bool { return p.Pool == pool })
 	if i < 0 {
-		i, d.a.Pools = len(d.a.Pools), append(d.a.Pools, &metapb.PoolDamage{Pool: pool, Spare: spare})
+		i, d.answer.Pools = len(d.answer.Pools), append(d.answer.Pools, &metapb.PoolDamage{Pool: pool, Spare: spare})
 	}
-	d.a.Pools[i].Spare = min(d.a.Pools[i].Spare, spare)
+	d.answer.Pools[i].Spare = min(d.answer.Pools[i].Spare, spare)
 	for _, x := range rows {
-		if !slices.Contains(d.a.Volumes, x.volume) {
-			d.a.Volumes = append(d.a.Volumes, x.volume)
+		if !slices.Contains(d.answer.Volumes, x.volume) {
+			d.answer.Volumes = append(d.answer.Volumes, x.volume)
 		}
 	}
 }

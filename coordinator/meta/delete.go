@@ -53,9 +53,9 @@ func (t *txn) deleteKey(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb.Delet
 	if err := checkDelete(k.Conditions, k.Strict, cur); err != nil {
 		return nil, err
 	}
-	mine, err := addresses(k.Version, cur)
+	mine, err := matchesVersion(k.Version, cur)
 	if err == nil && cur == nil && (mine || k.Version == object.NullVersion) {
-		t.gone(b, k.Key)
+		t.markGone(b, k.Key)
 	}
 	if err != nil || cur == nil || !mine {
 		return &metapb.DeleteResult{}, err
@@ -73,11 +73,11 @@ func (t *txn) deleteVersioned(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb
 		if err != nil {
 			return nil, err
 		}
-		marker := t.marker(b)
+		marker := t.newDeleteMarker(b)
 		if err := t.push(b, k.Key, marker, cur); err != nil {
 			return nil, err
 		}
-		return deleted(marker), t.flush()
+		return deleteResult(marker), t.flush()
 	}
 	p, err := placeOf(t, b, k.Key, k.Version)
 	if err != nil {
@@ -93,17 +93,17 @@ func (t *txn) deleteVersioned(b *metapb.BucketRow, k *metapb.DeleteKey) (*metapb
 	if err := t.pop(b, k.Key, p, k.Bypass); err != nil {
 		return nil, err
 	}
-	return deleted(p.row), t.flush()
+	return deleteResult(p.row), t.flush()
 }
 
-// deleted tells of a marker that was made or removed, or of a version that was removed.
-func deleted(row *metapb.ObjectRow) *metapb.DeleteResult {
+// deleteResult tells of a marker that was made or removed, or of a version that was removed.
+func deleteResult(row *metapb.ObjectRow) *metapb.DeleteResult {
 	return &metapb.DeleteResult{DeleteMarker: row.DeleteMarker, Version: row.Version, NullVersion: row.NullVersion}
 }
 
-// addresses says whether a version id, as the client wrote it, means the row; no id means the
+// matchesVersion says whether a version id, as the client wrote it, means the row; no id means the
 // current one. A malformed id is errs.Invalid.
-func addresses(version string, row *metapb.ObjectRow) (bool, error) {
+func matchesVersion(version string, row *metapb.ObjectRow) (bool, error) {
 	if version == "" {
 		return true, nil
 	}

@@ -50,7 +50,7 @@ func (t *txn) expire(op *metapb.Expire, res *metapb.Result) error {
 	if len(op.Items) > expireMax {
 		return refuse(errs.Invalid, "%d items; at most %d can expire at once", len(op.Items), expireMax)
 	}
-	e := expiry{t: t, did: new(metapb.Expired), above: make(map[string]uint32)}
+	e := expiry{t: t, counts: new(metapb.Expired), newerByKey: make(map[string]uint32)}
 	if len(op.Items) > 0 {
 		var err error
 		if e.b, err = t.bucket(op.Bucket); err != nil {
@@ -59,17 +59,17 @@ func (t *txn) expire(op *metapb.Expire, res *metapb.Result) error {
 	}
 	for i, item := range op.Items {
 		t.op = uint16(i)
-		if err := e.spare(e.item(item)); err != nil {
+		if err := e.skipIfRefused(e.expireItem(item)); err != nil {
 			return err
 		}
 	}
 	res.Value = &metapb.Result_Released{Released: &metapb.ReleaseResult{Released: e.released(), Done: true}}
-	return e.note(op.Walk)
+	return e.storeProgress(op.Walk)
 }
 
 // expireDue removes objects whose own time has come, the first of them first.
 func (t *txn) expireDue(op *metapb.ExpireDue, res *metapb.Result) error {
-	limit := int(limited(op.Limit, pruneLimitDefault, expireMax))
+	limit := int(clampLimit(op.Limit, pruneLimitDefault, expireMax))
 	r := &metapb.ReleaseResult{Done: true}
 	var due []change
 	err := scanTable(t.b, []byte{tableDue}, func(k, v []byte) (bool, error) {
@@ -85,7 +85,7 @@ func (t *txn) expireDue(op *metapb.ExpireDue, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
-	e := expiry{t: t, did: new(metapb.Expired)}
+	e := expiry{t: t, counts: new(metapb.Expired)}
 	for i, c := range due {
 		t.op = uint16(i)
 		row := new(metapb.DueRow)
@@ -101,9 +101,9 @@ func (t *txn) expireDue(op *metapb.ExpireDue, res *metapb.Result) error {
 		}
 		version := c.key[len(c.key)-versionLen:]
 		if object.ReadOnly(e.b) != "" {
-			err = t.dueAgain(e.b, row, version, op.BeforeMs)
+			err = t.postponeExpiry(e.b, row, version, op.BeforeMs)
 		} else {
-			err = e.spare(e.object(row.Key, version, nil))
+			err = e.skipIfRefused(e.expireObject(row.Key, version, nil))
 		}
 		if err != nil {
 			return err
@@ -111,11 +111,11 @@ func (t *txn) expireDue(op *metapb.ExpireDue, res *metapb.Result) error {
 	}
 	r.Released = e.released()
 	res.Value = &metapb.Result_Released{Released: r}
-	return e.note(nil)
+	return e.storeProgress(nil)
 }
 
-// due says when an object goes that has a time of its own.
-func (t *txn) due(b *metapb.BucketRow, key string, o *metapb.ObjectRow) error {
+// scheduleExpiry says when an object goes that has a time of its own.
+func (t *txn) scheduleExpiry(b *metapb.BucketRow, key string, o *metapb.ObjectRow) error {
 	if o.ExpiresMs == 0 {
 		return nil
 	}
@@ -132,22 +132,22 @@ func pairDueKey(b *metapb.BucketRow, ms int64, version []byte) []byte {
 	return slices.Concat(binary.BigEndian.AppendUint64([]byte{tableDue}, uint64(ms)), b.Id, version)
 }
 
-// dueAgainMs is how long an object that is due in a read-only bucket waits for the next look.
-const dueAgainMs = 60_000
+// postponeExpiryMs is how long an object that is due in a read-only bucket waits for the next look.
+const postponeExpiryMs = 60_000
 
-// dueAgain leaves an object to the primary, and keeps it due in case this site takes over.
-func (t *txn) dueAgain(b *metapb.BucketRow, row *metapb.DueRow, version []byte, nowMs int64) error {
+// postponeExpiry leaves an object to the primary, and keeps it due in case this site takes over.
+func (t *txn) postponeExpiry(b *metapb.BucketRow, row *metapb.DueRow, version []byte, nowMs int64) error {
 	cur, err := t.current(b.Id, row.Key)
 	if err != nil || !bytes.Equal(cur.GetVersion(), version) {
 		return err
 	}
-	return t.store(pairDueKey(b, nowMs+dueAgainMs, version), row)
+	return t.store(pairDueKey(b, nowMs+postponeExpiryMs, version), row)
 }
 
 // dropDue removes the due row of a version that is gone. Below object.LevelLimits the row stays
 // until its time.
 func (t *txn) dropDue(o *metapb.ObjectRow) {
-	if o.ExpiresMs != 0 && t.limited() {
+	if o.ExpiresMs != 0 && t.enforcesLimits() {
 		t.remove(dueKey(o))
 	}
 }
@@ -158,38 +158,38 @@ func dueKey(o *metapb.ObjectRow) []byte {
 
 // expiry is what one command removes, each item on its own.
 type expiry struct {
-	t     *txn
-	b     *metapb.BucketRow
-	did   *metapb.Expired
-	above map[string]uint32 // by key: so many older versions, at least, are newer than those that follow
+	t          *txn
+	b          *metapb.BucketRow
+	counts     *metapb.Expired
+	newerByKey map[string]uint32 // by key: so many older versions, at least, are newer than those that follow
 
 	workers []*metapb.WorkerRow // of b, once replicated has read them
 }
 
 func (e *expiry) released() uint32 {
-	return uint32(e.did.Objects + e.did.Versions + e.did.Markers + e.did.Uploads)
+	return uint32(e.counts.Objects + e.counts.Versions + e.counts.Markers + e.counts.Uploads)
 }
 
-// spare counts what may not go. A refusal has changed nothing.
-func (e *expiry) spare(err error) error {
+// skipIfRefused counts what may not go. A refusal has changed nothing.
+func (e *expiry) skipIfRefused(err error) error {
 	var no *refusal
 	if errors.As(err, &no) {
-		e.did.Kept++
+		e.counts.Kept++
 		return nil
 	}
 	return err
 }
 
-func (e *expiry) item(i *metapb.ExpireItem) error {
+func (e *expiry) expireItem(i *metapb.ExpireItem) error {
 	switch i.What {
 	case ExpireObject:
-		return e.object(i.Key, i.Id, &i.Seen)
+		return e.expireObject(i.Key, i.Id, &i.Seen)
 	case ExpireVersion:
-		return e.version(i)
+		return e.expireVersion(i)
 	case ExpireMarker:
-		return e.marker(i)
+		return e.expireMarker(i)
 	case ExpireUpload:
-		return e.upload(i)
+		return e.expireUpload(i)
 	case ExpireClass:
 		if i.StorageClass != "" { // only then has the command the level that knows transitions
 			return e.transition(i)
@@ -198,61 +198,61 @@ func (e *expiry) item(i *metapb.ExpireItem) error {
 	return refuse(errs.Invalid, "unknown item")
 }
 
-// object removes the current version of a key if it is still the one that was seen.
-func (e *expiry) object(key string, version []byte, seen *uint64) error {
+// expireObject removes the current version of a key if it is still the one that was seen.
+func (e *expiry) expireObject(key string, version []byte, seen *uint64) error {
 	cur, err := e.t.current(e.b.Id, key)
 	if err != nil {
 		return err
 	}
 	if cur == nil || !bytes.Equal(cur.Version, version) || seen != nil && *seen != ExpirySeen(cur) {
-		return e.changed()
+		return e.refuseChanged()
 	}
 	if seen != nil { // a time to live is kept, whatever becomes of the replicas
-		if err := e.replicated(key, cur); err != nil {
+		if err := e.checkReplicated(key, cur); err != nil {
 			return err
 		}
 	}
 	if err := e.t.unpublish(e.b, key, cur); err != nil {
 		return err
 	}
-	e.did.Objects++
+	e.counts.Objects++
 	if e.b.Versioning == metapb.Versioning_UNVERSIONED {
-		e.did.Bytes += cur.Size
+		e.counts.Bytes += cur.Size
 	}
 	return e.t.flush()
 }
 
-func (e *expiry) changed() error { return refuse(errs.Conflict, "it is another one by now") }
+func (e *expiry) refuseChanged() error { return refuse(errs.Conflict, "it is another one by now") }
 
-func (e *expiry) version(i *metapb.ExpireItem) error {
+func (e *expiry) expireVersion(i *metapb.ExpireItem) error {
 	row, at := new(metapb.ObjectRow), versionKey(e.b.Id, i.Key, i.Id)
 	found, err := e.t.load(at, row)
 	if err != nil {
 		return err
 	}
 	if !found || ExpirySeen(row) != i.Seen {
-		return e.changed()
+		return e.refuseChanged()
 	}
-	if err := e.replicated(i.Key, row); err != nil {
+	if err := e.checkReplicated(i.Key, row); err != nil {
 		return err
 	}
-	if ok, err := e.newer(i, at); err != nil || !ok {
-		return cmp.Or(err, e.changed())
+	if ok, err := e.hasEnoughNewer(i, at); err != nil || !ok {
+		return cmp.Or(err, e.refuseChanged())
 	}
-	if err := e.t.pop(e.b, i.Key, place{row: row, object: at}, false); err != nil {
+	if err := e.t.pop(e.b, i.Key, versionPlace{row: row, rowKey: at}, false); err != nil {
 		return err
 	}
-	e.did.Versions++
-	e.did.Bytes += row.Size
+	e.counts.Versions++
+	e.counts.Bytes += row.Size
 	return e.t.flush()
 }
 
-// newer says whether so many versions above an older one are older ones, too, as are to be kept.
-// Those who delete versions may have taken some since the leader looked. It counts a key
+// hasEnoughNewer says whether so many versions above an older one are older ones, too, as are to be
+// kept. Those who delete versions may have taken some since the leader looked. It counts a key
 // again only for an item that has more of them stay: items come newest first, and what goes is
 // never among the newer ones of the next.
-func (e *expiry) newer(i *metapb.ExpireItem, at []byte) (bool, error) {
-	if i.Keep <= e.above[i.Key] {
+func (e *expiry) hasEnoughNewer(i *metapb.ExpireItem, at []byte) (bool, error) {
+	if i.Keep <= e.newerByKey[i.Key] {
 		return true, nil
 	}
 	if i.Keep > expireKeepMax {
@@ -263,7 +263,7 @@ func (e *expiry) newer(i *metapb.ExpireItem, at []byte) (bool, error) {
 		n++
 		return n < i.Keep, nil
 	})
-	e.above[i.Key] = n
+	e.newerByKey[i.Key] = n
 	return n >= i.Keep, err
 }
 
@@ -283,51 +283,51 @@ func (e *expiry) transition(i *metapb.ExpireItem) error {
 			row.Attributes = new(metapb.Attributes)
 		}
 		row.Attributes.StorageClass = i.StorageClass
-		err = cmp.Or(e.t.store(at, row), e.t.record(e.b, metapb.ChangeKind_CHANGE_TRANSITION, i.Key, row, at[0] == tableObjects))
+		err = cmp.Or(e.t.store(at, row), e.t.recordChange(e.b, metapb.ChangeKind_CHANGE_TRANSITION, i.Key, row, at[0] == tableObjects))
 		return cmp.Or(err, e.t.flush())
 	}
-	return e.changed()
+	return e.refuseChanged()
 }
 
-func (e *expiry) marker(i *metapb.ExpireItem) error {
+func (e *expiry) expireMarker(i *metapb.ExpireItem) error {
 	s, err := stackOf(e.t, e.b.Id, i.Key)
 	if err != nil {
 		return err
 	}
 	if s.Marker == nil || !bytes.Equal(s.Marker.Version, i.Id) {
-		return e.changed()
+		return e.refuseChanged()
 	}
-	below, err := e.t.any(appendEscaped(tableKey(tableVersions, e.b.Id), i.Key))
+	below, err := e.t.hasPrefix(appendEscaped(tableKey(tableVersions, e.b.Id), i.Key))
 	if err != nil || below {
-		return cmp.Or(err, e.changed())
+		return cmp.Or(err, e.refuseChanged())
 	}
-	if err := e.t.pop(e.b, i.Key, place{row: s.Marker, top: true}, false); err != nil {
+	if err := e.t.pop(e.b, i.Key, versionPlace{row: s.Marker, top: true}, false); err != nil {
 		return err
 	}
-	e.did.Markers++
+	e.counts.Markers++
 	return e.t.flush()
 }
 
-func (e *expiry) upload(i *metapb.ExpireItem) error {
+func (e *expiry) expireUpload(i *metapb.ExpireItem) error {
 	key, row := uploadKey(e.b.Id, i.Key, i.Id), new(metapb.UploadRow)
 	found, err := e.t.load(key, row)
 	if err != nil {
 		return err
 	}
 	if !found {
-		return e.changed()
+		return e.refuseChanged()
 	}
-	if err := e.t.holdsParts(e.b, -int64(row.GetBytes())); err != nil {
+	if err := e.t.countPartBytes(e.b, -int64(row.GetBytes())); err != nil {
 		return err
 	}
-	e.did.Uploads++
-	e.did.Bytes += row.GetBytes()
+	e.counts.Uploads++
+	e.counts.Bytes += row.GetBytes()
 	return e.t.endUpload(key, row.Id)
 }
 
-// note adds to the sums, and keeps where the leader goes on.
-func (e *expiry) note(w *metapb.Walk) error {
-	if e.released() == 0 && e.did.Kept == 0 && w == nil {
+// storeProgress adds to the sums, and keeps where the leader goes on.
+func (e *expiry) storeProgress(w *metapb.Walk) error {
+	if e.released() == 0 && e.counts.Kept == 0 && w == nil {
 		return nil
 	}
 	row := new(metapb.WalkRow)
@@ -339,21 +339,21 @@ func (e *expiry) note(w *metapb.Walk) error {
 			row.Run = nil
 		}
 		row.Walk = w
-		row.Run = sum(row.Run, e.did)
+		row.Run = addExpired(row.Run, e.counts)
 	}
-	row.All = sum(row.All, e.did)
+	row.All = addExpired(row.All, e.counts)
 	return e.t.store(walkKey, row)
 }
 
-func sum(a, b *metapb.Expired) *metapb.Expired {
+func addExpired(a, b *metapb.Expired) *metapb.Expired {
 	return &metapb.Expired{
 		Objects: a.GetObjects() + b.Objects, Versions: a.GetVersions() + b.Versions, Markers: a.GetMarkers() + b.Markers,
 		Uploads: a.GetUploads() + b.Uploads, Bytes: a.GetBytes() + b.Bytes, Kept: a.GetKept() + b.Kept,
 	}
 }
 
-// expired adds how that stands to the answer of what there is.
-func expired(r kv.Reader, a *metapb.StatsAnswer) error {
+// addExpiryStats adds how that stands to the answer of what there is.
+func addExpiryStats(r kv.Reader, a *metapb.StatsAnswer) error {
 	w := new(metapb.WalkRow)
 	found, err := load(r, walkKey, w)
 	if err != nil {

@@ -28,9 +28,9 @@ func changeKey(bucket []byte, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(k, number)
 }
 
-// feeds are the cached FeedRows, by bucket id. nil: the bucket has none. A row changes with each
-// write to its bucket, and is stored once for each entry.
-type feeds struct {
+// feedCache are the cached FeedRows, by bucket id. nil: the bucket has none. A row changes with
+// each write to its bucket, and is stored once for each entry.
+type feedCache struct {
 	rows  map[string]*metapb.FeedRow
 	dirty map[string]bool
 }
@@ -53,14 +53,14 @@ func (t *txn) feed(bucket []byte) (*metapb.FeedRow, error) {
 	return row, nil
 }
 
-// changeFeed returns the FeedRow of a bucket for the caller to change. The bucket must have one.
-func (t *txn) changeFeed(bucket []byte) (*metapb.FeedRow, error) {
+// feedForUpdate returns the FeedRow of a bucket for the caller to change. The bucket must have one.
+func (t *txn) feedForUpdate(bucket []byte) (*metapb.FeedRow, error) {
 	if row := t.feeds[string(bucket)]; row != nil {
 		return row, nil
 	}
 	row, err := t.feed(bucket)
 	if err != nil || row == nil {
-		return nil, cmp.Or(err, broken("bucket %x has no change feed", bucket))
+		return nil, cmp.Or(err, invariantError("bucket %x has no change feed", bucket))
 	}
 	row = proto.CloneOf(row)
 	row.Changed, t.feeds[string(bucket)] = t.index, row
@@ -121,7 +121,7 @@ func (t *txn) openFeed(op *metapb.OpenFeed, res *metapb.Result) error {
 			return err
 		}
 	}
-	f, err := t.changeFeed(b.Id)
+	f, err := t.feedForUpdate(b.Id)
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (t *txn) noteDeleted(b *metapb.BucketRow, deleted bool) error {
 	if !b.Feed {
 		return nil
 	}
-	f, err := t.changeFeed(b.Id)
+	f, err := t.feedForUpdate(b.Id)
 	if err != nil {
 		return err
 	}
@@ -145,13 +145,13 @@ func (t *txn) noteDeleted(b *metapb.BucketRow, deleted bool) error {
 	return nil
 }
 
-// record adds a change of the version o to the feed of its bucket. latest says that o is or was the
-// newest version of the key. Call it after the operation's last refusal.
-func (t *txn) record(b *metapb.BucketRow, kind metapb.ChangeKind, key string, o *metapb.ObjectRow, latest bool) error {
+// recordChange adds a change of the version o to the feed of its bucket. latest says that o is or
+// was the newest version of the key. Call it after the operation's last refusal.
+func (t *txn) recordChange(b *metapb.BucketRow, kind metapb.ChangeKind, key string, o *metapb.ObjectRow, latest bool) error {
 	if !b.Feed {
 		return nil
 	}
-	f, err := t.changeFeed(b.Id)
+	f, err := t.feedForUpdate(b.Id)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (t *txn) record(b *metapb.BucketRow, kind metapb.ChangeKind, key string, o 
 		Versioned: b.Versioning != metapb.Versioning_UNVERSIONED, Version: o.Version, NullVersion: o.NullVersion,
 		DeleteMarker: o.DeleteMarker, Size: o.Size, Etag: o.Etag, EtagParts: o.EtagParts, Attributes: o.Attributes,
 		SealKind: o.Seal.GetKind(), By: t.by, Client: t.c.Client,
-		Lifecycle: t.c.GetExpire() != nil || t.c.GetExpireDue() != nil, Origin: t.brought() != nil, Replica: t.c.Replica != nil,
+		Lifecycle: t.c.GetExpire() != nil || t.c.GetExpireDue() != nil, Origin: t.originInfo() != nil, Replica: t.c.Replica != nil,
 	}
 	if o.Owner != b.Owner {
 		c.Owner = o.Owner
@@ -200,7 +200,7 @@ func (t *txn) recordAdded(b *metapb.BucketRow, key string, o *metapb.ObjectRow, 
 	case t.c.Client.GetForm():
 		kind = metapb.ChangeKind_CHANGE_POST
 	}
-	return t.record(b, kind, key, o, latest)
+	return t.recordChange(b, kind, key, o, latest)
 }
 
 // amendKind returns the kind of the change that the command makes to an existing version.

@@ -61,7 +61,7 @@ type follower struct {
 
 func (f *follower) take(t require.TestingT, c *metapb.ChangeRow) {
 	require.Equal(t, f.at+1, c.Number)
-	require.False(t, before(c.Stamp, f.stamp))
+	require.False(t, stampBefore(c.Stamp, f.stamp))
 	f.at, f.stamp = c.Number, c.Stamp
 	id := c.Key + " " + object.VersionText(c.Version, c.NullVersion)
 	switch c.Kind {
@@ -291,7 +291,7 @@ func TestFeedOfARestoredBackup(t *testing.T) {
 	h.put(b, "k", 1)
 	q := &metapb.ChangesQuery{BucketId: b.Id, Worker: "test/w", Limit: 10}
 	was := h.changes(q)
-	require.NoError(t, Rebase(h.db, []byte("0123456789abcdef"), clockFirst))
+	require.NoError(t, Rebase(h.db, []byte("0123456789abcdef"), plausibleSecondsMin))
 	h.reopen()
 	now := h.changes(q)
 	require.NotEqual(t, was.Id, now.Id, "the positions of watchers belong to another history")

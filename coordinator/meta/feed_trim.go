@@ -22,7 +22,7 @@ func FeedUnused(s *metapb.FeedState, beforeMs, watchedBeforeMs int64) bool {
 
 // feedState describes a feed for trimming, without the time of its oldest change.
 func feedState(r getter, bucket []byte, f *metapb.FeedRow, workers []*metapb.WorkerRow) (s *metapb.FeedState, err error) {
-	s = &metapb.FeedState{BucketId: bucket, Feed: f, Sent: sentBy(f, workers), Workers: uint32(keepingAlive(f, workers))}
+	s = &metapb.FeedState{BucketId: bucket, Feed: f, Sent: sentByAll(f, workers), Workers: uint32(countActiveWorkers(f, workers))}
 	if f.Deleted != nil {
 		_, s.Revivable, err = r.Get(nil, deletedKey(f.Deleted))
 	}
@@ -55,7 +55,7 @@ func (t *txn) trimFeed(op *metapb.TrimFeed, res *metapb.Result) error {
 		return err
 	}
 	for _, w := range workers {
-		lost, err := t.passOver(w, floor)
+		lost, err := t.skipChanges(w, floor)
 		if err == nil && lost > 0 {
 			w.Lost, w.LostTotal = w.Lost+lost, w.LostTotal+lost
 			err = t.store(workerKey(id, w.Name), w)
@@ -64,7 +64,7 @@ func (t *txn) trimFeed(op *metapb.TrimFeed, res *metapb.Result) error {
 			return err
 		}
 	}
-	if f, err = t.changeFeed(id); err != nil {
+	if f, err = t.feedForUpdate(id); err != nil {
 		return err
 	}
 	from := f.Floor
@@ -117,7 +117,7 @@ func (t *txn) endFeed(bucket []byte, f *metapb.FeedRow, workers []*metapb.Worker
 	}
 	b, err := t.bucketNamed(f.Bucket)
 	if err != nil || b == nil {
-		return cmp.Or(err, broken("the feed of %q has no bucket", f.Bucket))
+		return cmp.Or(err, invariantError("the feed of %q has no bucket", f.Bucket))
 	}
 	b = proto.CloneOf(b)
 	b.Feed = false

@@ -56,7 +56,7 @@ func (t *txn) setWorkers(b *metapb.BucketRow, kind string, names []string) (remo
 		if !missing[name] {
 			continue
 		}
-		if err := t.storeAtHead(&metapb.WorkerRow{BucketId: b.Id, Name: kind + "/" + name}); err != nil {
+		if err := t.storeWorkerAtHead(&metapb.WorkerRow{BucketId: b.Id, Name: kind + "/" + name}); err != nil {
 			return nil, err
 		}
 	}
@@ -68,8 +68,8 @@ func (t *txn) setWorkers(b *metapb.BucketRow, kind string, names []string) (remo
 	return removed, nil
 }
 
-func (t *txn) storeAtHead(w *metapb.WorkerRow) error {
-	f, err := t.changeFeed(w.BucketId)
+func (t *txn) storeWorkerAtHead(w *metapb.WorkerRow) error {
+	f, err := t.feedForUpdate(w.BucketId)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (t *txn) removeWorker(bucket []byte, name string) error {
 
 // wakeWorkers makes the holders of a bucket's workers read their rows.
 func (t *txn) wakeWorkers(bucket []byte) error {
-	_, err := t.changeFeed(bucket)
+	_, err := t.feedForUpdate(bucket)
 	return err
 }
 
@@ -123,8 +123,8 @@ func (t *txn) advanceInFeed(w *metapb.WorkerRow, position []byte) error {
 	return nil
 }
 
-// passOver moves a worker beyond changes that it has not sent, and returns how many those are.
-func (t *txn) passOver(w *metapb.WorkerRow, through uint64) (uint64, error) {
+// skipChanges moves a worker beyond changes that it has not sent, and returns how many those are.
+func (t *txn) skipChanges(w *metapb.WorkerRow, through uint64) (uint64, error) {
 	at := object.PositionNumber(w.Position)
 	if through <= at {
 		return 0, nil
@@ -143,7 +143,7 @@ func (t *txn) updateWorker(op *metapb.UpdateWorker, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
-	f, err := t.changeFeed(w.BucketId)
+	f, err := t.feedForUpdate(w.BucketId)
 	if err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (t *txn) updateWorker(op *metapb.UpdateWorker, res *metapb.Result) error {
 	if op.SkipAll {
 		through = f.Head
 	}
-	skipped, err := t.passOver(w, through)
+	skipped, err := t.skipChanges(w, through)
 	if err != nil {
 		return err
 	}
@@ -168,8 +168,8 @@ func (t *txn) updateWorker(op *metapb.UpdateWorker, res *metapb.Result) error {
 	return t.store(workerKey(w.BucketId, w.Name), w)
 }
 
-// sentBy returns the number of the last change that none of a feed's workers needs.
-func sentBy(f *metapb.FeedRow, workers []*metapb.WorkerRow) uint64 {
+// sentByAll returns the number of the last change that none of a feed's workers needs.
+func sentByAll(f *metapb.FeedRow, workers []*metapb.WorkerRow) uint64 {
 	sent := f.Head
 	for _, w := range workers {
 		sent = min(sent, object.PositionNumber(w.Position))
@@ -177,9 +177,9 @@ func sentBy(f *metapb.FeedRow, workers []*metapb.WorkerRow) uint64 {
 	return sent
 }
 
-// keepingAlive counts the workers for which a feed must stay. Those of a deleted bucket are done
-// once they have sent everything, and any loss is acknowledged.
-func keepingAlive(f *metapb.FeedRow, workers []*metapb.WorkerRow) int {
+// countActiveWorkers counts the workers for which a feed must stay. Those of a deleted bucket are
+// done once they have sent everything, and any loss is acknowledged.
+func countActiveWorkers(f *metapb.FeedRow, workers []*metapb.WorkerRow) int {
 	return len(slices.DeleteFunc(slices.Clone(workers), func(w *metapb.WorkerRow) bool {
 		return f.Deleted != nil && w.Lost == 0 && object.PositionNumber(w.Position) == f.Head
 	}))

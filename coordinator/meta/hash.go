@@ -26,7 +26,7 @@ func (m *Machine) Hash() ([32]byte, error) {
 // HashOf is a SHA-256 over every replicated row of s, each with its lengths: equal on replicas that
 // applied the same entries. It calls rest again and again, holding nothing but s, and ends with its
 // error.
-func HashOf(s *kv.Snapshot, rest func() error) (out [32]byte, err error) {
+func HashOf(s *kv.Snapshot, pause func() error) (out [32]byte, err error) {
 	const op = "meta.Hash"
 	h := sha256.New()
 	var n [8]byte
@@ -47,7 +47,7 @@ func HashOf(s *kv.Snapshot, rest func() error) (out [32]byte, err error) {
 			return true, nil
 		})
 		if err == nil {
-			err = rest()
+			err = pause()
 		}
 		if err != nil {
 			return out, errs.Wrap(op, err)

@@ -27,7 +27,7 @@ const commandLen = 10
 const pastRowBytes = 64
 
 func pastPrefix(bucket []byte, key string) []byte {
-	return appendEscaped(named(tablePast, bucket, ""), key)
+	return appendEscaped(namedKey(tablePast, bucket, ""), key)
 }
 
 func pastKey(bucket []byte, key string, kind byte, stamp []byte) []byte {
@@ -39,14 +39,14 @@ func orderKey(bucket, stamp []byte, kind byte, key string) []byte {
 	return append(append(append(append(append(k, tablePastOrder), bucket...), stamp...), kind), key...)
 }
 
-// cutPlace splits what follows the bucket in an orderKey.
-func cutPlace(place []byte) (stamp []byte, kind byte, key string) {
+// splitOrderKey splits what follows the bucket in an orderKey.
+func splitOrderKey(place []byte) (stamp []byte, kind byte, key string) {
 	return place[:versionLen], place[versionLen], string(place[versionLen+1:])
 }
 
 func historyKey(bucket []byte) []byte            { return tableKey(tableHistories, bucket) }
 func sharedKey(version []byte) []byte            { return tableKey(tableShared, version) }
-func snapshotKey(bucket []byte, n string) []byte { return named(tableSnapshots, bucket, n) }
+func snapshotKey(bucket []byte, n string) []byte { return namedKey(tableSnapshots, bucket, n) }
 func keptUsageKey(id []byte) string              { return string([]byte{tableUsage, 'h'}) + string(id) }
 
 // periodOf returns the soft delete period of a bucket in seconds. One with an origin has none: the
@@ -65,7 +65,7 @@ func keepsHistory(c *metapb.ClusterRow, b *metapb.BucketRow) bool {
 	return b.Snapshots > 0 || periodOf(c, b) > 0
 }
 
-func (t *txn) keeps(b *metapb.BucketRow) bool { return keepsHistory(t.m.cluster, b) }
+func (t *txn) keepsHistory(b *metapb.BucketRow) bool { return keepsHistory(t.m.cluster, b) }
 
 // sinceOf returns the stamp from which on a row was the current object.
 func sinceOf(o *metapb.ObjectRow) []byte {
@@ -75,30 +75,30 @@ func sinceOf(o *metapb.ObjectRow) []byte {
 	return o.Version
 }
 
-func before(a, b []byte) bool { return bytes.Compare(a, b) < 0 }
+func stampBefore(a, b []byte) bool { return bytes.Compare(a, b) < 0 }
 
-// arrives notes in a row that this operation makes it the current object, or changes it there.
-func (t *txn) arrives(b *metapb.BucketRow, row *metapb.ObjectRow) {
-	if !t.keeps(b) {
+// markCurrent notes in a row that this operation makes it the current object, or changes it there.
+func (t *txn) markCurrent(b *metapb.BucketRow, row *metapb.ObjectRow) {
+	if !t.keepsHistory(b) {
 		return
 	}
-	t.recorded, row.By, row.Since, row.AfterPurge = true, t.by, nil, false
+	t.historyChanged, row.By, row.Since, row.AfterPurge = true, t.by, nil, false
 	if now := t.version(); !bytes.Equal(row.Version, now) {
 		row.Since = now
 	}
 }
 
-// pushesOut reports whether what the command writes could push something out of a history.
+// canPushOutHistory reports whether what the command writes could push something out of a history.
 // Restores take no new room.
-func (t *txn) pushesOut() bool {
+func (t *txn) canPushOutHistory() bool {
 	kept := t.m.stats.KeptRows > 0 || t.m.cluster.Level >= object.LevelSettings && t.m.stats.KeptMetadataBytes > 0
 	return kept && t.c.GetPutBack() == nil && t.c.GetStartRestore() == nil
 }
 
-// wrote adds to the stored sums of what clients have written. Leaders of release 599c349 trim by
-// them.
-func (t *txn) wrote(volumeBytes, metadataBytes int) {
-	if t.pushesOut() {
+// countWritten adds to the stored sums of what clients have written. Leaders of release 599c349
+// trim by them.
+func (t *txn) countWritten(volumeBytes, metadataBytes int) {
+	if t.canPushOutHistory() {
 		t.stats.writtenBytes += int64(volumeBytes)
 		t.stats.writtenMetadataBytes += int64(metadataBytes)
 	}
@@ -115,12 +115,13 @@ func rowBytesWritten(key string, o *metapb.ObjectRow) int {
 
 // needsPast reports whether a row that goes must be kept. No moment lies within a command.
 func (t *txn) needsPast(b *metapb.BucketRow, kind byte, was *metapb.ObjectRow) bool {
-	return was != nil && t.keeps(b) && (kind == pastVersion || !bytes.HasPrefix(sinceOf(was), t.version()[:commandLen]))
+	return was != nil && t.keepsHistory(b) && (kind == pastVersion || !bytes.HasPrefix(sinceOf(was), t.version()[:commandLen]))
 }
 
-// keep gives a row to the history, with a reference of its own to the bytes. last says that the
-// version goes for good. Call it after the last refusal, and before the row is edited or dropped.
-func (t *txn) keep(b *metapb.BucketRow, key string, kind byte, was *metapb.ObjectRow, last bool) error {
+// addToHistory gives a row to the history, with a reference of its own to the bytes. last says that
+// the version goes for good. Call it after the last refusal, and before the row is edited or
+// dropped.
+func (t *txn) addToHistory(b *metapb.BucketRow, key string, kind byte, was *metapb.ObjectRow, last bool) error {
 	if !t.needsPast(b, kind, was) {
 		return nil
 	}
@@ -128,7 +129,7 @@ func (t *txn) keep(b *metapb.BucketRow, key string, kind byte, was *metapb.Objec
 }
 
 // retire is discard for the current object of a key. The history takes over its reference.
-func (t *txn) retire(b *metapb.BucketRow, key string, l leave) error {
+func (t *txn) retire(b *metapb.BucketRow, key string, l removalPermit) error {
 	if !t.needsPast(b, pastCurrent, l.row) {
 		return t.discard(b, key, l)
 	}
@@ -151,11 +152,11 @@ func (t *txn) storePast(b *metapb.BucketRow, key string, kind byte, was *metapb.
 		}
 	}
 	now, row := t.version(), &metapb.PastRow{Was: was, By: t.by, TimeMs: t.now(), Last: last}
-	if t.countsOnce() && !(last && neverShared(b, was)) {
+	if t.usesHolds() && !(last && neverShared(b, was)) {
 		row.Held, row.Last = true, false
 	}
 	t.put(orderKey(b.Id, now, kind, key), []byte{})
-	t.recorded = true
+	t.historyChanged = true
 	return t.putPast(b, key, pastKey(b.Id, key, kind, now), row, from)
 }
 
@@ -218,13 +219,14 @@ func (t *txn) changeHistory(b *metapb.BucketRow, change func(*metapb.HistoryRow)
 	return t.store(historyKey(b.Id), h)
 }
 
-// present returns the moment before this command. Its time is the first that means no earlier one.
-func (t *txn) present() *metapb.Moment {
+// currentMoment returns the moment before this command. Its time is the first that means no earlier
+// one.
+func (t *txn) currentMoment() *metapb.Moment {
 	return &metapb.Moment{Stamp: stamp(t.index, t.number, 0), TimeMs: t.now()}
 }
 
-// latest returns a moment that is not before any of the given ones, by stamp and by time.
-func latest(moments ...*metapb.Moment) *metapb.Moment {
+// latestMoment returns a moment that is not before any of the given ones, by stamp and by time.
+func latestMoment(moments ...*metapb.Moment) *metapb.Moment {
 	out := new(metapb.Moment)
 	for _, m := range moments {
 		out.Stamp = slices.MaxFunc([][]byte{out.Stamp, m.GetStamp()}, bytes.Compare)
@@ -236,7 +238,7 @@ func latest(moments ...*metapb.Moment) *metapb.Moment {
 // floorOf returns the oldest moment from which on the history of a bucket has no gap.
 func floorOf(c *metapb.ClusterRow, b *metapb.BucketRow, h *metapb.HistoryRow) *metapb.Moment {
 	if b.KeepS != nil {
-		return latest(h.Floor, c.HistoryFloor)
+		return latestMoment(h.Floor, c.HistoryFloor)
 	}
-	return latest(h.Floor, c.HistoryFloor, c.KeepSince)
+	return latestMoment(h.Floor, c.HistoryFloor, c.KeepSince)
 }

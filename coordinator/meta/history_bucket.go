@@ -25,9 +25,9 @@ func createdAt(b *metapb.BucketRow) []byte {
 	return stamp(id>>16, uint16(id), 0)
 }
 
-// keepBucket is for a bucket that is deleted, before its usage ends.
-func (t *txn) keepBucket(b *metapb.BucketRow) error {
-	kept := t.keeps(b)
+// keepDeletedBucket is for a bucket that is deleted, before its usage ends.
+func (t *txn) keepDeletedBucket(b *metapb.BucketRow) error {
+	kept := t.keepsHistory(b)
 	if !kept && t.m.cluster.Level >= object.LevelSoftDelete {
 		var err error
 		if _, kept, err = t.peek(historyKey(b.Id)); err != nil {
@@ -41,10 +41,10 @@ func (t *txn) keepBucket(b *metapb.BucketRow) error {
 	if err != nil {
 		return err
 	}
-	t.recorded = true
+	t.historyChanged = true
 	t.put(deletedKey(b), []byte{})
 	return t.changeHistory(b, func(h *metapb.HistoryRow) {
-		h.Deleted, h.DeletedAt = b, t.present()
+		h.Deleted, h.DeletedAt = b, t.currentMoment()
 		h.Quota = &metapb.UsageRow{QuotaBytes: u.GetQuotaBytes(), QuotaObjects: u.GetQuotaObjects()}
 	})
 }
@@ -71,9 +71,9 @@ func (t *txn) disownDeleted(account string) error {
 	})
 }
 
-// revive brings back a deleted bucket, empty, with its id, documents and quota. The uploads that
-// were open are aborted first: they are in no sums any more.
-func (t *txn) revive(h *metapb.HistoryRow) error {
+// recreateBucket brings back a deleted bucket, empty, with its id, documents and quota. The uploads
+// that were open are aborted first: they are in no sums any more.
+func (t *txn) recreateBucket(h *metapb.HistoryRow) error {
 	b := proto.CloneOf(h.Deleted)
 	if h.Ownerless {
 		return refuse(errs.Conflict, "bucket %q cannot be restored, because its account was removed", b.Name)
@@ -83,7 +83,7 @@ func (t *txn) revive(h *metapb.HistoryRow) error {
 			b.Name, object.Alias(b.Name, "TIME")))
 	}
 	aborted := &metapb.ReleaseResult{Done: true}
-	if err := t.abortAll(b.Id, math.MaxUint64, releaseLimitMax, aborted); err != nil {
+	if err := t.abortBucketUploads(b.Id, math.MaxUint64, releaseLimitMax, aborted); err != nil {
 		return err
 	}
 	if !aborted.Done {

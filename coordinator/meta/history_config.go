@@ -69,7 +69,7 @@ func storedDocument(r getter, b *metapb.BucketRow, name string) (*metapb.Setting
 }
 
 func (t *txn) keepsSettings(b *metapb.BucketRow) bool {
-	return t.m.cluster.Level >= object.LevelSettings && t.keeps(b)
+	return t.m.cluster.Level >= object.LevelSettings && t.keepsHistory(b)
 }
 
 // keepSetting gives a setting to the history, unless the one that replaces it is the same.
@@ -81,10 +81,10 @@ func (t *txn) keepSetting(b *metapb.BucketRow, row *metapb.PastSettingRow, now *
 	if err = cmp.Or(err, t.changeHistory(b, func(*metapb.HistoryRow) {})); err != nil {
 		return err
 	}
-	at := t.present().Stamp
-	row.By, row.TimeMs, t.recorded = t.by, t.now(), true
+	at := t.currentMoment().Stamp
+	row.By, row.TimeMs, t.historyChanged = t.by, t.now(), true
 	t.put(orderKey(b.Id, at, pastSetting, now.Name), []byte{})
-	t.writesTo(b)
+	t.noteWriter(b)
 	used := len(t.arena)
 	err = t.store(pastSettingKey(b.Id, now.Name, at), row)
 	t.sumKept(u, 0, 0, pastSettingBytes(now.Name, len(t.arena)-used))
@@ -122,11 +122,11 @@ func (t *txn) keepDocument(b *metapb.BucketRow, op *metapb.SetBucketConfig) (err
 
 // trimSetting is trimRow for a PastSettingRow.
 func (t *txn) trimSetting(b *metapb.BucketRow, order []byte, snapshots []*metapb.SnapshotRow) (int64, int, error) {
-	at, _, name := cutPlace(order[1+bucketIDLen:])
+	at, _, name := splitOrderKey(order[1+bucketIDLen:])
 	row, rowKey := new(metapb.PastSettingRow), pastSettingKey(b.Id, name, at)
 	value, found, err := t.peek(rowKey)
 	if err != nil || !found {
-		return 0, 0, cmp.Or(err, broken("the history of the setting %q lacks its row of %x", name, at))
+		return 0, 0, cmp.Or(err, invariantError("the history of the setting %q lacks its row of %x", name, at))
 	}
 	size := len(value)
 	if err := decodeRow(value, row); err != nil {
@@ -151,7 +151,7 @@ func (t *txn) trimSetting(b *metapb.BucketRow, order []byte, snapshots []*metapb
 // was replaced at a stamp: whether that was its first change after the last snapshot before it.
 func (t *txn) settingInSnapshot(b *metapb.BucketRow, name string, at []byte, snapshots []*metapb.SnapshotRow) (first bool, err error) {
 	for _, s := range slices.Backward(snapshots) {
-		if before(at, s.At.Stamp) {
+		if stampBefore(at, s.At.Stamp) {
 			continue
 		}
 		err = scan(t.b, pastSettingKey(b.Id, name, s.At.Stamp), prefixEnd(pastSettingKey(b.Id, name, nil)), func(k, _ []byte) (bool, error) {
@@ -196,19 +196,19 @@ func pastSettingAt(it *kv.Iter) (*metapb.PastSettingRow, error) {
 
 // settingsKnown reports whether the history has all changes of a bucket's configuration since a
 // moment: either the format level has recorded them, or its revision shows that there were none.
-func (p history) settingsKnown(b *metapb.BucketRow, at *metapb.Moment) (known bool, err error) {
+func (p historyReader) settingsKnown(b *metapb.BucketRow, at *metapb.Moment) (known bool, err error) {
 	since, from := p.c.SettingsSince, at.Stamp
-	recorded := before(since.GetStamp(), from)
+	recorded := stampBefore(since.GetStamp(), from)
 	if at.TimeMs != 0 {
 		// The stamp of a time is that of the next recorded change, and so too late for the others.
 		recorded = since.GetTimeMs() < at.TimeMs
 		_, from, err = timeBefore(p.r, timeKey(at.TimeMs))
 	}
-	if p.c.Level >= object.LevelSettings && (recorded || before(since.GetStamp(), createdAt(b))) {
+	if p.c.Level >= object.LevelSettings && (recorded || stampBefore(since.GetStamp(), createdAt(b))) {
 		return true, err
 	}
 	revised := stamp(b.Revision, 0, 0)
-	return !before(createdAt(b), revised) || before(revised, from), err
+	return !stampBefore(createdAt(b), revised) || stampBefore(revised, from), err
 }
 
 // pastConfig reads the configuration of an alias as of its moment.

@@ -9,13 +9,13 @@ import (
 
 // deletedKeys reads a page of the keys that an undelete would bring back. Its After is the Next of
 // the previous page: the first key that this one looks at.
-func (p history) deletedKeys(q *metapb.DeletedQuery) (*metapb.DiffAnswer, error) {
+func (p historyReader) deletedKeys(q *metapb.DeletedQuery) (*metapb.DiffAnswer, error) {
 	b, h, err := p.bucketByID(q.BucketId, q.Bucket)
 	a := new(metapb.DiffAnswer)
 	if err != nil || periodOf(p.c, b) == 0 {
 		return a, err
 	}
-	floor, limit := floorOf(p.c, b, h).Stamp, int(limited(q.Limit, changesMax, changesMax))
+	floor, limit := floorOf(p.c, b, h).Stamp, int(clampLimit(q.Limit, changesMax, changesMax))
 	return a, walkKeys(p.r, b.Id, q.Prefix, q.After, func(w *keyWalk) error {
 		for n, folder := 0, ""; w.pastKey != ""; {
 			if folder != "" && strings.HasPrefix(w.pastKey, folder) {
@@ -52,7 +52,7 @@ func (w *keyWalk) deletion(from []byte) (c *metapb.Change, err error) {
 	if w.hasObject() {
 		return nil, nil
 	}
-	err = w.each(pastCurrent, from, func(at []byte, row *metapb.PastRow) bool {
+	err = w.eachPastRow(pastCurrent, from, func(at []byte, row *metapb.PastRow) bool {
 		clear(at[commandLen:])
 		c = &metapb.Change{Key: w.key, Kind: object.ChangeDeleted, Size: row.Was.Size, TimeMs: row.TimeMs, By: row.By, Before: at}
 		return true

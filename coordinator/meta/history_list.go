@@ -47,7 +47,7 @@ func walkKeys(r kv.Reader, bucket []byte, prefix, from string, f func(*keyWalk) 
 func (w *keyWalk) seek(from string) {
 	w.objects.SeekGE(objectKey(w.bucket, from))
 	w.seekPast(appendEscapedOpen(tableKey(tablePast, w.bucket), from))
-	w.settle()
+	w.updateKey()
 }
 
 func (w *keyWalk) seekPast(to []byte) {
@@ -57,7 +57,7 @@ func (w *keyWalk) seekPast(to []byte) {
 	}
 }
 
-func (w *keyWalk) settle() {
+func (w *keyWalk) updateKey() {
 	if w.key = w.pastKey; w.objects.Valid() && (w.key == "" || string(w.objects.Key()[objectKeyAt:]) < w.key) {
 		w.key = string(w.objects.Key()[objectKeyAt:])
 	}
@@ -74,7 +74,7 @@ func (w *keyWalk) next() {
 	if w.pastKey == w.key {
 		w.seekPast(prefixEnd(pastPrefix(w.bucket, w.key)))
 	}
-	w.settle()
+	w.updateKey()
 }
 
 // current returns the current object of the key, or nil.
@@ -90,8 +90,8 @@ func (w *keyWalk) current() (*metapb.ObjectRow, error) {
 	return row, decodeRow(v, row)
 }
 
-// each calls f for the key's PastRows of a kind from a stamp on, until f returns false.
-func (w *keyWalk) each(kind byte, from []byte, f func(at []byte, row *metapb.PastRow) bool) error {
+// eachPastRow calls f for the key's PastRows of a kind from a stamp on, until f returns false.
+func (w *keyWalk) eachPastRow(kind byte, from []byte, f func(at []byte, row *metapb.PastRow) bool) error {
 	if w.pastKey != w.key {
 		return nil
 	}
@@ -109,16 +109,17 @@ func (w *keyWalk) each(kind byte, from []byte, f func(at []byte, row *metapb.Pas
 	return nil
 }
 
-// at returns the object of the key as of a stamp, or nil, and the PastRow that has replaced it.
-func (w *keyWalk) at(stamp []byte) (row *metapb.ObjectRow, past *metapb.PastRow, err error) {
-	err = w.each(pastCurrent, stamp, func(_ []byte, first *metapb.PastRow) bool {
+// objectAt returns the object of the key as of a stamp, or nil, and the PastRow that has replaced
+// it.
+func (w *keyWalk) objectAt(stamp []byte) (row *metapb.ObjectRow, past *metapb.PastRow, err error) {
+	err = w.eachPastRow(pastCurrent, stamp, func(_ []byte, first *metapb.PastRow) bool {
 		past = first
 		return false
 	})
 	if row = past.GetWas(); row == nil && err == nil {
 		row, err = w.current()
 	}
-	if err != nil || row == nil || !before(sinceOf(row), stamp) {
+	if err != nil || row == nil || !stampBefore(sinceOf(row), stamp) {
 		return nil, nil, err
 	}
 	return row, past, nil
@@ -132,7 +133,7 @@ func (v *view) listAlias(b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*meta
 	}
 	r := &metapb.ListObjectsAnswer{Bucket: b}
 	lower, upper := listBounds(b.Id, q)
-	if q.Limit == 0 || b.NotKept != "" || !less(lower, upper) {
+	if q.Limit == 0 || b.NotKept != "" || !belowBound(lower, upper) {
 		return r, nil
 	}
 	p := newPage(int(min(q.Limit, listLimitMax)))
@@ -142,7 +143,7 @@ func (v *view) listAlias(b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*meta
 				r.Resume, p.truncated = w.key, true
 				break
 			}
-			row, _, err := w.at(b.At.Stamp)
+			row, _, err := w.objectAt(b.At.Stamp)
 			if err != nil {
 				return err
 			}
@@ -202,14 +203,14 @@ func changeOf(key string, from, to *metapb.ObjectRow) *metapb.Change {
 const changesMax = 1000
 
 // diff reads a page of the keys that differ between two moments of a bucket.
-func (p history) diff(q *metapb.DiffQuery) (*metapb.DiffAnswer, error) {
-	from, err := p.shown(q.Bucket, q.From)
+func (p historyReader) diff(q *metapb.DiffQuery) (*metapb.DiffAnswer, error) {
+	from, err := p.findReadable(q.Bucket, q.From)
 	if err != nil {
 		return nil, err
 	}
 	a, end := new(metapb.DiffAnswer), p.now
 	if q.To != "" {
-		to, err := p.shown(q.Bucket, q.To)
+		to, err := p.findReadable(q.Bucket, q.To)
 		if err != nil {
 			return nil, err
 		}
@@ -226,11 +227,11 @@ func (p history) diff(q *metapb.DiffQuery) (*metapb.DiffAnswer, error) {
 				a.Next = last
 				break
 			}
-			first, replaced, err := w.at(from.at.Stamp)
+			first, replaced, err := w.objectAt(from.at.Stamp)
 			if err != nil {
 				return err
 			}
-			second, _, err := w.at(end)
+			second, _, err := w.objectAt(end)
 			if err != nil {
 				return err
 			}

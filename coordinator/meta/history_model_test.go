@@ -182,7 +182,7 @@ func (m *historyModel) view(then bucketCopy) (shown bool) {
 	}
 	for _, b := range m.h.histories(m.h.time) {
 		if string(b.Bucket.Id) == string(then.id) && b.KeepS > 0 && len(then.moment) == 2*versionLen {
-			require.True(m.t, before(then.at, b.Floor.Stamp), "%s as of %s: %v", then.bucket, then.moment, err)
+			require.True(m.t, stampBefore(then.at, b.Floor.Stamp), "%s as of %s: %v", then.bucket, then.moment, err)
 		}
 	}
 	return false
@@ -217,7 +217,7 @@ func (m *historyModel) restore(then bucketCopy) {
 		for _, key := range modelKeys {
 			if old := was.objects[key]; old.content != m.now[then.bucket].objects[key].content {
 				last := changed[string(then.id)+key]
-				require.True(t, !before(last.at, then.at) && before(last.at, job.Id) && object.IsActor(last.by, spec.AccessKey, "") ||
+				require.True(t, !stampBefore(last.at, then.at) && stampBefore(last.at, job.Id) && object.IsActor(last.by, spec.AccessKey, "") ||
 					spec.Undelete && old == seenObject{}, "%s was changed last at %x by %s", key, last.at, last.by)
 				require.False(t, spec.Undelete && old != seenObject{}, "an undelete replaced %s", key)
 			}

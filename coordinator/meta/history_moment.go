@@ -13,8 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// history reads the past, for a query or a command. It does not see a command's own changes.
-type history struct {
+// historyReader reads the past, for a query or a command. It does not see a command's own changes.
+type historyReader struct {
 	r         kv.Reader
 	c         *metapb.ClusterRow
 	now       []byte // the stamp after all changes that r has
@@ -24,12 +24,12 @@ type history struct {
 	trustsTimes bool
 }
 
-func (t *txn) history() history {
-	return history{t.b, t.m.cluster, t.present().Stamp, t.m.stats.Restoring > 0, t.now(), !t.countsOnce()}
+func (t *txn) history() historyReader {
+	return historyReader{t.b, t.m.cluster, t.currentMoment().Stamp, t.m.stats.Restoring > 0, t.now(), !t.usesHolds()}
 }
 
-func (v *view) history() (history, error) {
-	p, stats := history{r: v.s, c: new(metapb.ClusterRow), now: stamp(v.s.Index+1, 0, 0)}, new(metapb.StatsAnswer)
+func (v *view) history() (historyReader, error) {
+	p, stats := historyReader{r: v.s, c: new(metapb.ClusterRow), now: stamp(v.s.Index+1, 0, 0)}, new(metapb.StatsAnswer)
 	_, err := load(v.s, clusterKey, p.c)
 	if err == nil {
 		_, err = load(v.s, statsKey, stats)
@@ -55,9 +55,9 @@ type incarnation struct {
 
 func (i incarnation) deleted() bool { return i.h.Deleted != nil }
 
-// named returns the buckets that have or had a name, in the order of their deletion. One that
-// exists is last.
-func (p history) named(name string) (all []incarnation, err error) {
+// incarnations returns the buckets that have or had a name, in the order of their deletion. One
+// that exists is last.
+func (p historyReader) incarnations(name string) (all []incarnation, err error) {
 	err = scanTable(p.r, deletedPrefix(name), func(k, _ []byte) (bool, error) {
 		h := new(metapb.HistoryRow)
 		_, err := load(p.r, historyKey(k[len(k)-bucketIDLen:]), h)
@@ -81,7 +81,7 @@ func (p history) named(name string) (all []incarnation, err error) {
 }
 
 // bucketByID finds a bucket, which may be deleted.
-func (p history) bucketByID(id []byte, name string) (*metapb.BucketRow, *metapb.HistoryRow, error) {
+func (p historyReader) bucketByID(id []byte, name string) (*metapb.BucketRow, *metapb.HistoryRow, error) {
 	b, h := new(metapb.BucketRow), &metapb.HistoryRow{Name: name}
 	if _, err := load(p.r, historyKey(id), h); err != nil || h.Deleted != nil {
 		return h.Deleted, h, err
@@ -94,20 +94,20 @@ func (p history) bucketByID(id []byte, name string) (*metapb.BucketRow, *metapb.
 
 // find resolves a moment, and chooses the bucket that had the name then, or else the newest. The
 // empty moment is the floor. If only the moment is missing, the error comes with the newest bucket.
-func (p history) find(name, moment string) (incarnation, error) {
-	all, err := p.named(name)
+func (p historyReader) find(name, moment string) (incarnation, error) {
+	all, err := p.incarnations(name)
 	if err != nil {
 		return incarnation{}, err
 	}
 	for n := range all {
-		if all[n], err = p.dated(all[n]); err != nil {
+		if all[n], err = p.withTimeBounds(all[n]); err != nil {
 			return incarnation{}, err
 		}
 	}
 	newest := all[len(all)-1]
 	if moment == "" {
 		i, err := p.lastWithObjects(all)
-		i.at = latest(i.floor, &metapb.Moment{Stamp: createdAt(i.b)})
+		i.at = latestMoment(i.floor, &metapb.Moment{Stamp: createdAt(i.b)})
 		return i, err
 	}
 	m, err := object.ParseMoment(moment)
@@ -127,7 +127,7 @@ func (p history) find(name, moment string) (incarnation, error) {
 		if at.Stamp, err = stampAt(p.r, at.TimeMs, p.now); err != nil {
 			return newest, err
 		}
-	case before(p.now, m.Stamp) || !bytes.Equal(m.Stamp[commandLen:], []byte{0, 0}):
+	case stampBefore(p.now, m.Stamp) || !bytes.Equal(m.Stamp[commandLen:], []byte{0, 0}):
 		return newest, refuse(errs.NoSuchBucket, "%s is not a moment of this store", moment)
 	}
 	// A restored bucket also counts as existing while it was deleted, when a younger one had its name.
@@ -144,7 +144,7 @@ func (p history) find(name, moment string) (incarnation, error) {
 
 // lastWithObjects returns the last of the buckets of a name. It passes over those that were deleted
 // and keep nothing, such as one that an application created in place of a deleted one.
-func (p history) lastWithObjects(all []incarnation) (incarnation, error) {
+func (p historyReader) lastWithObjects(all []incarnation) (incarnation, error) {
 	last := all[len(all)-1]
 	for _, i := range slices.Backward(all) {
 		if !i.deleted() || i.b.Owner != last.b.Owner {
@@ -160,20 +160,20 @@ func (p history) lastWithObjects(all []incarnation) (incarnation, error) {
 
 // existed reports whether the bucket was there at the moment.
 func (i incarnation) existed() bool {
-	created := before(createdAt(i.b), i.at.Stamp) && (i.at.TimeMs == 0 || i.createdMs < i.at.TimeMs)
-	return i.snapshot || created && !(i.deleted() && before(i.h.DeletedAt.Stamp, i.at.Stamp))
+	created := stampBefore(createdAt(i.b), i.at.Stamp) && (i.at.TimeMs == 0 || i.createdMs < i.at.TimeMs)
+	return i.snapshot || created && !(i.deleted() && stampBefore(i.h.DeletedAt.Stamp, i.at.Stamp))
 }
 
-// notKept explains why a bucket can't be shown as of its moment. It is empty if it can.
-func (p history) notKept(i incarnation) string {
+// whyNotKept explains why a bucket can't be shown as of its moment. It is empty if it can.
+func (p historyReader) whyNotKept(i incarnation) string {
 	switch {
 	case i.snapshot:
 		return ""
 	case periodOf(p.c, i.b) == 0:
 		return fmt.Sprintf("soft delete is off for bucket %q", i.b.Name)
-	case i.deleted() && before(i.h.DeletedAt.Stamp, i.at.Stamp):
+	case i.deleted() && stampBefore(i.h.DeletedAt.Stamp, i.at.Stamp):
 		return fmt.Sprintf("bucket %q was deleted at %s", i.b.Name, object.MomentText(i.h.DeletedAt.TimeMs))
-	case !i.existed() || before(i.at.Stamp, i.floor.Stamp) || i.at.TimeMs != 0 && i.at.TimeMs < i.floor.TimeMs:
+	case !i.existed() || stampBefore(i.at.Stamp, i.floor.Stamp) || i.at.TimeMs != 0 && i.at.TimeMs < i.floor.TimeMs:
 		return fmt.Sprintf("the oldest time that is kept of bucket %q is %s", i.b.Name, object.MomentText(i.oldestMs()))
 	}
 	return ""
@@ -184,13 +184,13 @@ func (i incarnation) oldestMs() int64 {
 	return (max(i.floor.TimeMs, i.createdMs+1) + msPerSecond - 1) / msPerSecond * msPerSecond
 }
 
-// shown is find for a moment that can be shown; otherwise errs.NoSuchBucket.
-func (p history) shown(name, moment string) (incarnation, error) {
+// findReadable is find for a moment that can be shown; otherwise errs.NoSuchBucket.
+func (p historyReader) findReadable(name, moment string) (incarnation, error) {
 	i, err := p.find(name, moment)
 	if err != nil {
 		return i, err
 	}
-	if why := p.notKept(i); why != "" {
+	if why := p.whyNotKept(i); why != "" {
 		return i, refuse(errs.NoSuchBucket, "%s", why)
 	}
 	return i, nil
@@ -198,12 +198,12 @@ func (p history) shown(name, moment string) (incarnation, error) {
 
 // alias returns the row of the bucket that an alias shows, with the alias and its moment. If the
 // moment is not kept, the row says why: the gateway authorizes the caller before it passes that on.
-func (p history) alias(alias string) (*metapb.BucketRow, error) {
+func (p historyReader) alias(alias string) (*metapb.BucketRow, error) {
 	name, moment, ok := object.CutAlias(alias)
 	if !ok {
 		return nil, refuse(errs.NoSuchBucket, "there is no bucket %q", alias)
 	}
-	i, err := p.shown(name, moment)
+	i, err := p.findReadable(name, moment)
 	switch no, _ := errors.AsType[*refusal](err); {
 	case i.b != nil && no != nil && no.kind == errs.NoSuchBucket:
 		i.b.NotKept, i.at = no.msg, new(metapb.Moment)
@@ -226,7 +226,7 @@ func objectAt(r kv.Reader, bucket []byte, key string, at []byte) (row *metapb.Ob
 		row = new(metapb.ObjectRow)
 		_, err = load(r, objectKey(bucket, key), row)
 	}
-	if err != nil || len(row.Version) == 0 || !before(sinceOf(row), at) {
+	if err != nil || len(row.Version) == 0 || !stampBefore(sinceOf(row), at) {
 		return nil, err
 	}
 	return row, nil
@@ -268,16 +268,16 @@ func (t *txn) aliasSource(s *metapb.Source) (*metapb.ObjectRow, error) {
 }
 
 // moment answers what is known of a moment, whether it is kept or not.
-func (p history) moment(q *metapb.MomentQuery) (*metapb.MomentAnswer, error) {
+func (p historyReader) moment(q *metapb.MomentQuery) (*metapb.MomentAnswer, error) {
 	i, err := p.find(q.Bucket, q.Moment)
 	if err != nil {
 		return nil, err
 	}
 	a := &metapb.MomentAnswer{
-		Bucket: i.b, At: i.at, NotKept: p.notKept(i), Deleted: i.deleted(), Snapshot: i.snapshot, Off: periodOf(p.c, i.b) == 0,
-		Complete: !before(createdAt(i.b), i.floor.Stamp) && i.createdMs >= i.floor.TimeMs,
+		Bucket: i.b, At: i.at, NotKept: p.whyNotKept(i), Deleted: i.deleted(), Snapshot: i.snapshot, Off: periodOf(p.c, i.b) == 0,
+		Complete: !stampBefore(createdAt(i.b), i.floor.Stamp) && i.createdMs >= i.floor.TimeMs,
 	}
-	if a.Complete && before(i.at.Stamp, createdAt(i.b)) {
+	if a.Complete && stampBefore(i.at.Stamp, createdAt(i.b)) {
 		a.At = &metapb.Moment{Stamp: createdAt(i.b), TimeMs: i.at.TimeMs}
 	}
 	if a.SettingsKnown, err = p.settingsKnown(i.b, a.At); err != nil {

@@ -28,7 +28,7 @@ func (t *txn) purgeKeys(op *metapb.PurgeHistory, res *metapb.Result) error {
 		keys = pastPrefix(b.Id, op.Prefix)
 	}
 	from, rows, read := slices.MaxFunc([][]byte{keys, slices.Concat(table, op.After)}, bytes.Compare), 0, 0
-	if !before(from, prefixEnd(keys)) {
+	if !stampBefore(from, prefixEnd(keys)) {
 		return nil
 	}
 	err = scan(t.b, from, prefixEnd(keys), func(k, value []byte) (bool, error) {
@@ -67,7 +67,7 @@ func sweptKey(h *metapb.HistoryRow) string {
 	if len(h.Swept) <= versionLen+1 || h.Swept[versionLen] == pastSetting {
 		return ""
 	}
-	_, _, key := cutPlace(h.Swept[:len(h.Swept)-1])
+	_, _, key := splitOrderKey(h.Swept[:len(h.Swept)-1])
 	return key
 }
 

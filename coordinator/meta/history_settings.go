@@ -36,9 +36,9 @@ func (t *txn) setSoftDelete(op *metapb.SetSoftDelete) error {
 		return err
 	}
 	if op.Bucket == "" {
-		c := t.clusterNow()
+		c := t.clusterForUpdate()
 		if c.KeepS == 0 && *op.KeepS > 0 {
-			c.KeepSince = t.present()
+			c.KeepSince = t.currentMoment()
 		}
 		c.KeepS = *op.KeepS
 		return t.layoutChanged()
@@ -49,15 +49,15 @@ func (t *txn) setSoftDelete(op *metapb.SetSoftDelete) error {
 	}
 	b := proto.CloneOf(old)
 	b.KeepS = op.KeepS
-	return cmp.Or(t.changeKeeping(old, b), t.storeSetting(old, b, object.SettingSoftDelete))
+	return cmp.Or(t.changeHistoryPolicy(old, b), t.storeSetting(old, b, object.SettingSoftDelete))
 }
 
-// changeKeeping stores a bucket whose period or snapshots have changed.
-func (t *txn) changeKeeping(old, b *metapb.BucketRow) error {
+// changeHistoryPolicy stores a bucket whose period or snapshots have changed.
+func (t *txn) changeHistoryPolicy(old, b *metapb.BucketRow) error {
 	err := t.changeHistory(old, func(h *metapb.HistoryRow) {
 		h.Floor = floorOf(t.m.cluster, old, h)
-		if !t.keeps(old) {
-			h.Floor = latest(h.Floor, t.present())
+		if !t.keepsHistory(old) {
+			h.Floor = latestMoment(h.Floor, t.currentMoment())
 		}
 	})
 	return cmp.Or(err, t.storeBucket(b))
@@ -72,15 +72,15 @@ func (t *txn) purgeHistory(op *metapb.PurgeHistory, res *metapb.Result) error {
 		return t.purgeKeys(op, res)
 	}
 	if len(op.BucketId) == 0 {
-		c := t.clusterNow()
-		c.HistoryFloor = t.present()
+		c := t.clusterForUpdate()
+		c.HistoryFloor = t.currentMoment()
 		return t.setCluster(c)
 	}
 	b, _, err := t.history().bucketByID(op.BucketId, op.Bucket)
 	if err != nil {
 		return err
 	}
-	return t.changeHistory(b, func(h *metapb.HistoryRow) { h.Floor = t.present() })
+	return t.changeHistory(b, func(h *metapb.HistoryRow) { h.Floor = t.currentMoment() })
 }
 
 // setSnapshot names a moment or removes that name, in constant time: trimming does the rest.
@@ -92,7 +92,7 @@ func (t *txn) setSnapshot(op *metapb.SetSnapshot, res *metapb.Result) error {
 	if err := object.CheckSnapshotName(op.Name); err != nil {
 		return refuse(errs.Invalid, "%s", errs.Message(err))
 	}
-	b, key, row := proto.CloneOf(old), snapshotKey(old.Id, op.Name), &metapb.SnapshotRow{Name: op.Name, At: t.present()}
+	b, key, row := proto.CloneOf(old), snapshotKey(old.Id, op.Name), &metapb.SnapshotRow{Name: op.Name, At: t.currentMoment()}
 	found, err := t.load(key, row)
 	res.Value = &metapb.Result_Snapshot{Snapshot: row}
 	switch {
@@ -104,7 +104,7 @@ func (t *txn) setSnapshot(op *metapb.SetSnapshot, res *metapb.Result) error {
 		b.Snapshots--
 		t.remove(key)
 		err = t.changeHistory(b, func(h *metapb.HistoryRow) {
-			if before(row.At.Stamp, h.Swept) {
+			if stampBefore(row.At.Stamp, h.Swept) {
 				h.Swept = row.At.Stamp
 			}
 		})
@@ -117,7 +117,7 @@ func (t *txn) setSnapshot(op *metapb.SetSnapshot, res *metapb.Result) error {
 		return refuse(errs.InvalidBucketState, "bucket %q can have no snapshot while it has an origin", b.Name)
 	}
 	if op.Moment != "" {
-		then, err := t.history().shown(b.Name, op.Moment)
+		then, err := t.history().findReadable(b.Name, op.Moment)
 		if err != nil {
 			return err
 		}
@@ -130,5 +130,5 @@ func (t *txn) setSnapshot(op *metapb.SetSnapshot, res *metapb.Result) error {
 		return err
 	}
 	b.Snapshots++
-	return cmp.Or(t.changeKeeping(old, b), t.store(key, row))
+	return cmp.Or(t.changeHistoryPolicy(old, b), t.store(key, row))
 }

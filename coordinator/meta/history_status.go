@@ -14,16 +14,16 @@ import (
 // lower it.
 var historyPage = 500
 
-// conflictsAnswered bounds the bytes of the keys that the jobs in one answer name.
-const conflictsAnswered = 1 << 20
+// conflictsAnswerBytesMax bounds the bytes of the keys that the jobs in one answer name.
+const conflictsAnswerBytesMax = 1 << 20
 
 // describe answers what buckets keep.
-func (p history) describe(q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error) {
+func (p historyReader) describe(q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error) {
 	if q.Older != nil {
-		older, err := p.older(q.Older)
+		older, err := p.countOlder(q.Older)
 		return &metapb.HistoryAnswer{Older: older}, err
 	}
-	all, next, err := p.selected(q)
+	all, next, err := p.selectBuckets(q)
 	if err != nil {
 		return nil, err
 	}
@@ -41,8 +41,8 @@ func (p history) describe(q *metapb.HistoryQuery) (*metapb.HistoryAnswer, error)
 	return a, nil
 }
 
-// selected returns a page of the buckets of a query, and the position of the next page.
-func (p history) selected(q *metapb.HistoryQuery) (all []incarnation, next []byte, err error) {
+// selectBuckets returns a page of the buckets of a query, and the position of the next page.
+func (p historyReader) selectBuckets(q *metapb.HistoryQuery) (all []incarnation, next []byte, err error) {
 	if q.KeptOnly {
 		from := append(historyKey(q.After), 0)
 		err = scan(p.r, from, []byte{tableHistories + 1}, func(k, _ []byte) (bool, error) {
@@ -61,7 +61,7 @@ func (p history) selected(q *metapb.HistoryQuery) (all []incarnation, next []byt
 		}
 	}
 	for _, name := range names {
-		some, err := p.named(name)
+		some, err := p.incarnations(name)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -73,7 +73,7 @@ func (p history) selected(q *metapb.HistoryQuery) (all []incarnation, next []byt
 }
 
 // namesAfter returns the first historyPage names after one that a bucket has, or a deleted one had.
-func (p history) namesAfter(after string) ([]string, error) {
+func (p historyReader) namesAfter(after string) ([]string, error) {
 	var live, deleted []string
 	err := scan(p.r, bucketKey(after+"\x00"), []byte{tableBuckets + 1}, func(k, _ []byte) (bool, error) {
 		live = append(live, string(k[1:]))
@@ -93,8 +93,8 @@ func (p history) namesAfter(after string) ([]string, error) {
 	return names[:min(len(names), historyPage)], err
 }
 
-func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHistory, error) {
-	i, err := p.dated(i)
+func (p historyReader) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHistory, error) {
+	i, err := p.withTimeBounds(i)
 	if err != nil {
 		return nil, err
 	}
@@ -102,12 +102,12 @@ func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHisto
 		Bucket: i.b, KeepS: periodOf(p.c, i.b), Kept: new(metapb.UsageRow),
 		DeletedMs: i.h.DeletedAt.GetTimeMs(), CutMs: i.h.CutMs,
 	}
-	d.Floor = latest(i.floor, &metapb.Moment{Stamp: momentAfter(createdAt(i.b), 0).Stamp, TimeMs: i.oldestMs()})
+	d.Floor = latestMoment(i.floor, &metapb.Moment{Stamp: momentAfter(createdAt(i.b), 0).Stamp, TimeMs: i.oldestMs()})
 	end, err := p.trimEnd(i.b, i.h, nowMs-int64(d.KeepS)*msPerSecond, false)
 	if err != nil {
 		return nil, err
 	}
-	d.Due = i.deleted() && before(i.h.DeletedAt.Stamp, end)
+	d.Due = i.deleted() && stampBefore(i.h.DeletedAt.Stamp, end)
 	if _, err := load(p.r, []byte(keptUsageKey(i.b.Id)), d.Kept); err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHisto
 	d.Kept.SnapshotBytes = u.SnapshotBytes
 	table := tableKey(tablePastOrder, i.b.Id)
 	return d, scan(p.r, slices.Concat(table, i.h.Swept), prefixEnd(table), func(k, _ []byte) (bool, error) {
-		at, kind, key := cutPlace(k[len(table):])
+		at, kind, key := splitOrderKey(k[len(table):])
 		var row interface {
 			proto.Message
 			GetTimeMs() int64
@@ -128,7 +128,7 @@ func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHisto
 			row, rowKey = new(metapb.PastSettingRow), pastSettingKey(i.b.Id, key, at)
 		}
 		_, err := load(p.r, rowKey, row)
-		d.Due = before(at, end)
+		d.Due = stampBefore(at, end)
 		if err == nil {
 			d.OldestMs, err = p.changeTime(at, row.GetTimeMs())
 		}
@@ -136,8 +136,8 @@ func (p history) describeBucket(i incarnation, nowMs int64) (*metapb.BucketHisto
 	})
 }
 
-// older counts a page of the objects that trimming up to a time would drop.
-func (p history) older(q *metapb.OlderQuery) (*metapb.OlderAnswer, error) {
+// countOlder counts a page of the objects that trimming up to a time would drop.
+func (p historyReader) countOlder(q *metapb.OlderQuery) (*metapb.OlderAnswer, error) {
 	a, h, table := new(metapb.OlderAnswer), new(metapb.HistoryRow), tableKey(tablePastOrder, q.BucketId)
 	_, err := load(p.r, historyKey(q.BucketId), h)
 	end, badTime := stampAt(p.r, q.BeforeMs, p.now)
@@ -147,8 +147,8 @@ func (p history) older(q *metapb.OlderQuery) (*metapb.OlderAnswer, error) {
 	}
 	from, n := slices.MaxFunc([][]byte{h.Swept, q.After}, bytes.Compare), 0
 	return a, scan(p.r, slices.Concat(table, from), prefixEnd(table), func(k, _ []byte) (bool, error) {
-		at, kind, key := cutPlace(k[len(table):])
-		if !before(at, end) {
+		at, kind, key := splitOrderKey(k[len(table):])
+		if !stampBefore(at, end) {
 			return false, nil
 		}
 		if n++; n > walkKeysMax {
@@ -198,7 +198,7 @@ func (v *view) answerHistory(q *metapb.Query, a *metapb.Answer) error {
 }
 
 // restores returns the jobs with some ids, or all.
-func (p history) restores(ids [][]byte) (*metapb.RestoresAnswer, error) {
+func (p historyReader) restores(ids [][]byte) (*metapb.RestoresAnswer, error) {
 	a, size, asked := new(metapb.RestoresAnswer), 0, map[string]bool{}
 	for _, id := range ids {
 		asked[string(id)] = true
@@ -210,7 +210,7 @@ func (p history) restores(ids [][]byte) (*metapb.RestoresAnswer, error) {
 		for _, key := range job.Conflicts {
 			size += len(key)
 		}
-		if size > conflictsAnswered {
+		if size > conflictsAnswerBytesMax {
 			job.Conflicts = nil // they are still counted
 		}
 		a.Jobs = append(a.Jobs, job)

@@ -24,7 +24,7 @@ var timesEnd = []byte{tableTimes + 1}
 // known to be wrong, they stay, and its change counts for the last of them.
 func (t *txn) noteTime() error {
 	second := t.now() / msPerSecond
-	if t.m.noted == second || t.countsOnce() && t.c.TimeMs < t.m.cluster.SureMs && second < t.m.lastSecond.Load() {
+	if t.m.notedSecond == second || t.usesHolds() && t.c.TimeMs < t.m.cluster.SureMs && second < t.m.lastSecond.Load() {
 		return nil
 	}
 	key, first, ahead := timeKey(t.now()), []byte(nil), false
@@ -42,9 +42,9 @@ func (t *txn) noteTime() error {
 		return err
 	}
 	if first == nil {
-		first = t.present().Stamp
+		first = t.currentMoment().Stamp
 	}
-	t.m.noted = second
+	t.m.notedSecond = second
 	t.m.lastSecond.Store(max(0, second))
 	return t.b.Set(key, first)
 }
@@ -84,13 +84,13 @@ func stampAt(r kv.Reader, ms int64, now []byte) ([]byte, error) {
 
 // firstTimeOf returns the first second whose moment is not before a stamp, in milliseconds: the one
 // after the last row of table T with an earlier stamp, or 0 if there is no such row.
-func (p history) firstTimeOf(stamp []byte) (int64, error) {
+func (p historyReader) firstTimeOf(stamp []byte) (int64, error) {
 	last, _, err := timeBefore(p.r, timesEnd)
 	low, high := int64(0), last+1
 	for low < high && err == nil {
 		middle := low + (high-low)/2
 		var at []byte
-		if at, err = stampAt(p.r, middle*msPerSecond, p.now); before(at, stamp) {
+		if at, err = stampAt(p.r, middle*msPerSecond, p.now); stampBefore(at, stamp) {
 			low = middle + 1
 		} else {
 			high = middle
@@ -102,13 +102,13 @@ func (p history) firstTimeOf(stamp []byte) (int64, error) {
 // boundTime returns the time of a moment before which a bucket cannot be shown: its floor, or its
 // creation. The stored time is from a clock that was ahead if it is still in the future, or if a
 // later change has an earlier time. Then only the stamp counts, as far back as the period goes.
-func (p history) boundTime(b *metapb.BucketRow, stamp []byte, ms int64) (_ int64, wrong bool, err error) {
+func (p historyReader) boundTime(b *metapb.BucketRow, stamp []byte, ms int64) (_ int64, wrong bool, err error) {
 	if p.trustsTimes || ms == 0 {
 		return ms, false, nil
 	}
 	second, earlier, err := timeBefore(p.r, timeKey(ms))
 	nowMs := p.nowMs
-	if earlier != nil && !before(earlier, stamp) {
+	if earlier != nil && !stampBefore(earlier, stamp) {
 		nowMs = cmp.Or(nowMs, second*msPerSecond)
 	} else if err != nil || nowMs == 0 || ms <= nowMs+msPerSecond {
 		return ms, false, err
@@ -117,8 +117,8 @@ func (p history) boundTime(b *metapb.BucketRow, stamp []byte, ms int64) (_ int64
 	return min(ms, max(first, nowMs-int64(periodOf(p.c, b))*msPerSecond)), true, err
 }
 
-// dated returns a bucket with the times that limit its history.
-func (p history) dated(i incarnation) (_ incarnation, err error) {
+// withTimeBounds returns a bucket with the times that limit its history.
+func (p historyReader) withTimeBounds(i incarnation) (_ incarnation, err error) {
 	i.floor = floorOf(p.c, i.b, i.h)
 	if i.floor.TimeMs, _, err = p.boundTime(i.b, i.floor.Stamp, i.floor.TimeMs); err != nil {
 		return i, err
@@ -133,10 +133,10 @@ func (p history) dated(i incarnation) (_ incarnation, err error) {
 
 // changeTime returns the time of the change at a stamp. That is the one that its row has, unless
 // table T was corrected since.
-func (p history) changeTime(at []byte, ms int64) (int64, error) {
+func (p historyReader) changeTime(at []byte, ms int64) (int64, error) {
 	from, err := stampAt(p.r, ms, p.now)
 	to, errTo := stampAt(p.r, ms+msPerSecond, p.now)
-	if err = cmp.Or(err, errTo); err != nil || !before(at, from) && before(at, to) {
+	if err = cmp.Or(err, errTo); err != nil || !stampBefore(at, from) && stampBefore(at, to) {
 		return ms, err
 	}
 	after, err := p.firstTimeOf(momentAfter(at, 0).Stamp)

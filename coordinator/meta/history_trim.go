@@ -29,7 +29,7 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 	}
 	t.noteFreed(out)
 	if len(op.BucketId) == 0 {
-		err := t.recount(limited(op.Limit, trimRowsMax, trimRowsMax))
+		err := t.recount(clampLimit(op.Limit, trimRowsMax, trimRowsMax))
 		out.More = int64(t.m.stats.Uncounted)+t.stats.uncounted > 0
 		return cmp.Or(err, t.trimTimes(op.BeforeMs))
 	}
@@ -50,7 +50,7 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
-	limit, read, table := uint64(limited(op.Limit, trimRowsMax, trimRowsMax)), 0, tableKey(tablePastOrder, b.Id)
+	limit, read, table := uint64(clampLimit(op.Limit, trimRowsMax, trimRowsMax)), 0, tableKey(tablePastOrder, b.Id)
 	kept, err := t.usage(keptUsageKey(b.Id), false)
 	if err != nil {
 		return err
@@ -59,9 +59,9 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 	err = scan(t.b, slices.Concat(table, h.Swept), prefixEnd(table), func(k, _ []byte) (bool, error) {
 		place := k[len(table):]
 		at := bytes.Clone(place[:versionLen])
-		exhausted := t.countsOnce() && kept.GetKeptBytes() == 0 // further rows would free nothing on volumes
+		exhausted := t.usesHolds() && kept.GetKeptBytes() == 0 // further rows would free nothing on volumes
 		enough := forSpace && (out.Bytes >= op.Bytes || exhausted) && out.MetadataBytes >= op.MetadataBytes
-		if enough || !before(at, end) {
+		if enough || !stampBefore(at, end) {
 			ended = false
 			return false, nil
 		}
@@ -77,8 +77,8 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 		if err != nil {
 			return false, err
 		}
-		if !before(at, floor) {
-			h.Floor = latest(h.Floor, momentAfter(at, timeMs))
+		if !stampBefore(at, floor) {
+			h.Floor = latestMoment(h.Floor, momentAfter(at, timeMs))
 			if forSpace && periodOf(past.c, b) > 0 {
 				h.CutMs = t.now()
 				t.stats.pushedOut++
@@ -93,7 +93,7 @@ func (t *txn) trimHistory(op *metapb.TrimHistory, res *metapb.Result) error {
 		return err
 	}
 	out.More = out.More || t.slicesLeft == 0
-	if ended && h.Deleted != nil && before(h.DeletedAt.Stamp, end) {
+	if ended && h.Deleted != nil && stampBefore(h.DeletedAt.Stamp, end) {
 		return t.forgetBucket(b)
 	}
 	return t.store(historyKey(b.Id), h)
@@ -114,29 +114,29 @@ func momentAfter(at []byte, ms int64) *metapb.Moment {
 
 // trimEnd returns the stamp before which the rows of a bucket may be dropped: those from before a
 // time, unless a restore job needs them, and all that are below the floor.
-func (p history) trimEnd(b *metapb.BucketRow, h *metapb.HistoryRow, beforeMs int64, forSpace bool) ([]byte, error) {
+func (p historyReader) trimEnd(b *metapb.BucketRow, h *metapb.HistoryRow, beforeMs int64, forSpace bool) ([]byte, error) {
 	end, err := stampAt(p.r, beforeMs, p.now)
 	if periodOf(p.c, b) == 0 {
 		end = p.now
 	}
 	if err == nil && !forSpace && p.restoring {
 		err = scanRestores(p.r, func(job *metapb.RestoreRow) {
-			if job.EndedMs == 0 && bytes.Equal(job.BucketId, b.Id) && before(job.Spec.To, end) {
+			if job.EndedMs == 0 && bytes.Equal(job.BucketId, b.Id) && stampBefore(job.Spec.To, end) {
 				end = job.Spec.To
 			}
 		})
 	}
-	return latest(&metapb.Moment{Stamp: end}, floorOf(p.c, b, h)).Stamp, err
+	return latestMoment(&metapb.Moment{Stamp: end}, floorOf(p.c, b, h)).Stamp, err
 }
 
 // trimRow drops or spares the PastRow at a place in the order. It returns the time of the change
 // and the size of the row.
 func (t *txn) trimRow(b *metapb.BucketRow, order []byte, snapshots []*metapb.SnapshotRow) (int64, int, error) {
-	at, kind, key := cutPlace(order[1+bucketIDLen:])
+	at, kind, key := splitOrderKey(order[1+bucketIDLen:])
 	row, rowKey := new(metapb.PastRow), pastKey(b.Id, key, kind, at)
 	value, found, err := t.peek(rowKey)
 	if err != nil || !found {
-		return 0, 0, cmp.Or(err, broken("the history of %q lacks its row of %x", key, at))
+		return 0, 0, cmp.Or(err, invariantError("the history of %q lacks its row of %x", key, at))
 	}
 	size := len(value)
 	if err := decodeRow(value, row); err != nil {
@@ -161,7 +161,7 @@ func inSnapshot(snapshots []*metapb.SnapshotRow, row *metapb.PastRow, kind byte,
 	i, _ := slices.BinarySearchFunc(snapshots, append(bytes.Clone(sinceOf(row.Was)), 0), func(s *metapb.SnapshotRow, since []byte) int {
 		return bytes.Compare(s.At.Stamp, since)
 	})
-	return kind == pastCurrent && i < len(snapshots) && !before(at, snapshots[i].At.Stamp)
+	return kind == pastCurrent && i < len(snapshots) && !stampBefore(at, snapshots[i].At.Stamp)
 }
 
 // countSpared adds bytes that only snapshots hold to the sums that quotas bound, or takes them out.
@@ -194,9 +194,9 @@ func (t *txn) trimTimes(beforeMs int64) error {
 	if err != nil || !some {
 		return err
 	}
-	c := t.clusterNow()
-	c.HistoryFloor = latest(c.HistoryFloor, &metapb.Moment{TimeMs: beforeMs})
-	t.m.noted = 0
+	c := t.clusterForUpdate()
+	c.HistoryFloor = latestMoment(c.HistoryFloor, &metapb.Moment{TimeMs: beforeMs})
+	t.m.notedSecond = 0
 	if t.m.lastSecond.Load() < beforeMs/msPerSecond {
 		t.m.lastSecond.Store(0)
 	}

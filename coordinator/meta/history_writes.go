@@ -74,16 +74,17 @@ func (m *Machine) TakeWrites() Writes {
 	return all
 }
 
-// writesTo notes that a client's command adds something to a bucket.
-func (t *txn) writesTo(b *metapb.BucketRow) {
-	if t.pushesOut() {
+// noteWriter notes that a client's command adds something to a bucket.
+func (t *txn) noteWriter(b *metapb.BucketRow) {
+	if t.canPushOutHistory() {
 		t.writer = b
 	}
 }
 
-// writesRow is writesTo for a new version. It counts a little less than its PastRow will take.
-func (t *txn) writesRow(b *metapb.BucketRow, key string, o *metapb.ObjectRow) {
-	t.writesTo(b)
+// noteWrittenRow is noteWriter for a new version. It counts a little less than its PastRow will
+// take.
+func (t *txn) noteWrittenRow(b *metapb.BucketRow, key string, o *metapb.ObjectRow) {
+	t.noteWriter(b)
 	if t.writer == nil {
 		return
 	}
@@ -120,14 +121,14 @@ func (m *Machine) Overcount(rows int) (uint64, error) {
 	if err != nil {
 		return 0, errs.Wrap(op, err)
 	}
-	c := overcount{r: s, left: rows, seen: map[string]uint64{}}
+	c := overcount{r: s, rowsLeft: rows, seen: map[string]uint64{}}
 	err = scanTable(s, []byte{tablePast}, c.row)
 	return c.stored - min(c.stored, c.exact), errs.Wrap(op, cmp.Or(err, s.Close()))
 }
 
 type overcount struct {
 	r             kv.Reader
-	left          int
+	rowsLeft      int
 	seen          map[string]uint64 // references from histories, by the key of a shared run or body
 	stored, exact uint64
 }
@@ -147,12 +148,12 @@ func (c *overcount) row(_, value []byte) (more bool, err error) {
 	case len(row.Was.BodyId) > 0:
 		err = c.body(row.Was.BodyId)
 	}
-	c.left--
-	return c.left > 0, err
+	c.rowsLeft--
+	return c.rowsLeft > 0, err
 }
 
-// last counts a reference from a history, and reports whether all references are such.
-func (c *overcount) last(key []byte, references uint64) bool {
+// isLastReference counts a reference from a history, and reports whether all references are such.
+func (c *overcount) isLastReference(key []byte, references uint64) bool {
 	if c.seen[string(key)]++; c.seen[string(key)] < references {
 		return false
 	}
@@ -163,7 +164,7 @@ func (c *overcount) last(key []byte, references uint64) bool {
 func (c *overcount) run(base []byte) error {
 	row := new(metapb.RunRow)
 	_, err := load(c.r, runKey(base), row)
-	if c.last(runKey(base), row.References) {
+	if c.isLastReference(runKey(base), row.References) {
 		c.exact += row.Run.GetLength()
 	}
 	return err
@@ -171,14 +172,14 @@ func (c *overcount) run(base []byte) error {
 
 func (c *overcount) body(id []byte) error {
 	row := new(metapb.BodyRow)
-	if _, err := load(c.r, bodyKey(id), row); err != nil || !c.last(bodyKey(id), row.References) {
+	if _, err := load(c.r, bodyKey(id), row); err != nil || !c.isLastReference(bodyKey(id), row.References) {
 		return err
 	}
 	return scanTable(c.r, tableKey(tableParts, id), func(_, value []byte) (bool, error) {
 		p := new(metapb.PartRow)
 		err := decodeRow(value, p)
 		for _, s := range p.Slices {
-			c.left--
+			c.rowsLeft--
 			err = cmp.Or(err, c.run(object.RunOfSlice(s).Base))
 		}
 		return true, err

@@ -103,7 +103,7 @@ func (r references) change(from, to ref) error {
 			i = r.index(ref{kind: from.kind})
 		}
 		if i < 0 {
-			return broken("the history of bucket %x drops a reference that it does not hold", from.bucket)
+			return invariantError("the history of bucket %x drops a reference that it does not hold", from.bucket)
 		}
 		if (*r.holds)[i].Count--; (*r.holds)[i].Count == 0 {
 			*r.holds = slices.Delete(*r.holds, i, i+1)
@@ -268,7 +268,7 @@ func (t *txn) countBodies() (more bool, err error) {
 	err = scan(t.b, uncountedKey([]byte{0}), []byte{tableUncounted + 1}, func(k, _ []byte) (bool, error) {
 		id, row := bytes.Clone(k[1:]), new(metapb.BodyRow)
 		if found, err := t.load(bodyKey(id), row); err != nil || !found {
-			return false, cmp.Or(err, broken("body %x waits to be counted and has no row", id))
+			return false, cmp.Or(err, invariantError("body %x waits to be counted and has no row", id))
 		}
 		err := t.countBody(id, row)
 		more = row.NextPart > 0
@@ -329,5 +329,5 @@ func (t *txn) recountRow(rowKey, value []byte) error {
 	return t.putPast(b, key, rowKey, row, liveRef)
 }
 
-// countsOnce reports whether new PastRows get holds.
-func (t *txn) countsOnce() bool { return t.m.cluster.Level >= object.LevelRecovery }
+// usesHolds reports whether new PastRows get holds.
+func (t *txn) usesHolds() bool { return t.m.cluster.Level >= object.LevelRecovery }

@@ -32,22 +32,22 @@ func (t *txn) changeIdentity(op *metapb.ChangeIdentity, res *metapb.Result) erro
 	if len(op.Put)+len(op.Delete)+len(op.PutKeys)+len(op.DeleteKeys) > identityRowsMax {
 		return refuse(errs.LimitExceeded, "at most %d identities and keys change at once", identityRowsMax)
 	}
-	of := new(metapb.ChangedRow)
-	if _, err := t.load(changedKey(op.Account), of); err != nil {
+	changed := new(metapb.ChangedRow)
+	if _, err := t.load(changedKey(op.Account), changed); err != nil {
 		return err
 	}
-	if of.Any != op.Any {
+	if changed.Any != op.Any {
 		return refuse(errs.Conflict, "the account was changed by another request")
 	}
-	c := identityChange{t: t, account: op.Account, rules: map[string]bool{}}
-	if err := c.all(op); err != nil {
+	c := identityChange{t: t, account: op.Account, rulesChanged: map[string]bool{}}
+	if err := c.apply(op); err != nil {
 		return err
 	}
-	if c.rules[op.Account] {
-		of.Rules = t.index
+	if c.rulesChanged[op.Account] {
+		changed.Rules = t.index
 	}
-	of.Any = t.index
-	for id := range c.rules {
+	changed.Any = t.index
+	for id := range c.rulesChanged {
 		if id == op.Account {
 			continue
 		}
@@ -55,23 +55,23 @@ func (t *txn) changeIdentity(op *metapb.ChangeIdentity, res *metapb.Result) erro
 			return err
 		}
 	}
-	res.Value = &metapb.Result_Changed{Changed: of}
-	if err := t.store(changedKey(op.Account), of); err != nil {
+	res.Value = &metapb.Result_Changed{Changed: changed}
+	if err := t.store(changedKey(op.Account), changed); err != nil {
 		return err
 	}
-	cluster := t.clusterNow()
+	cluster := t.clusterForUpdate()
 	cluster.IdentityIndex = t.index
 	return t.setCluster(cluster)
 }
 
 // identityChange is one change of an account's identities.
 type identityChange struct {
-	t       *txn
-	account string
-	rules   map[string]bool // whose rules are others: callers', or those of the whole account
+	t            *txn
+	account      string
+	rulesChanged map[string]bool // whose rules are others: callers', or those of the whole account
 }
 
-func (c *identityChange) all(op *metapb.ChangeIdentity) error {
+func (c *identityChange) apply(op *metapb.ChangeIdentity) error {
 	for _, id := range op.Delete {
 		if err := c.remove(id); err != nil {
 			return err
@@ -95,9 +95,10 @@ func (c *identityChange) all(op *metapb.ChangeIdentity) error {
 	return nil
 }
 
-// note says that a row is another. Users and roles are callers; groups, policies and providers may
-// count for all in the account, but for who belongs to them: that is in the rows of those, too.
-func (c *identityChange) note(row, old *metapb.IdentityRow) {
+// noteRulesChanged says that a row is another. Users and roles are callers; groups, policies and
+// providers may count for all in the account, but for who belongs to them: that is in the rows of
+// those, too.
+func (c *identityChange) noteRulesChanged(row, old *metapb.IdentityRow) {
 	if old != nil && row.Kind != object.KindUser && row.Kind != object.KindRole {
 		same := proto.CloneOf(old)
 		same.Members = row.Members
@@ -106,10 +107,10 @@ func (c *identityChange) note(row, old *metapb.IdentityRow) {
 		}
 	}
 	if row.Kind == object.KindUser || row.Kind == object.KindRole {
-		c.rules[row.Id] = true
+		c.rulesChanged[row.Id] = true
 		return
 	}
-	c.rules[c.account] = true
+	c.rulesChanged[c.account] = true
 }
 
 func (c *identityChange) put(row *metapb.IdentityRow) error {
@@ -127,7 +128,7 @@ func (c *identityChange) put(row *metapb.IdentityRow) error {
 	case proto.Size(row) > identityBytesMax:
 		return refuse(errs.LimitExceeded, "an identity has at most %d bytes with its policies", identityBytesMax)
 	}
-	old, err := c.old(row.Id)
+	old, err := c.loadIdentity(row.Id)
 	if err != nil {
 		return err
 	}
@@ -144,7 +145,7 @@ func (c *identityChange) put(row *metapb.IdentityRow) error {
 		if old.Name != "" {
 			c.t.remove(identityNameKey(old))
 		}
-		c.note(row, old)
+		c.noteRulesChanged(row, old)
 	}
 	if row.Name != "" {
 		at := identityNameKey(row)
@@ -161,8 +162,8 @@ func (c *identityChange) put(row *metapb.IdentityRow) error {
 	return c.t.store(identityKey(row.Id), row)
 }
 
-// old is the row that there is; nil: none.
-func (c *identityChange) old(id string) (*metapb.IdentityRow, error) {
+// loadIdentity is the row that there is; nil: none.
+func (c *identityChange) loadIdentity(id string) (*metapb.IdentityRow, error) {
 	row := new(metapb.IdentityRow)
 	found, err := c.t.load(identityKey(id), row)
 	if err != nil || !found {
@@ -175,7 +176,7 @@ func (c *identityChange) old(id string) (*metapb.IdentityRow, error) {
 }
 
 func (c *identityChange) remove(id string) error {
-	row, err := c.old(id)
+	row, err := c.loadIdentity(id)
 	if err != nil || row == nil {
 		return err
 	}
@@ -188,7 +189,7 @@ func (c *identityChange) remove(id string) error {
 		c.t.remove(identityNameKey(row))
 	}
 	c.t.remove(identityKey(id))
-	c.note(row, nil)
+	c.noteRulesChanged(row, nil)
 	return c.t.indexMemberships(id, row, nil)
 }
 
@@ -211,7 +212,7 @@ func (c *identityChange) endAccount(id string) error {
 	return cmp.Or(c.t.disownDeleted(id), c.t.dropUsage(accountUsageKey(id)))
 }
 
-func (c *identityChange) oldKey(key string) (*metapb.AccessKeyRow, error) {
+func (c *identityChange) loadKey(key string) (*metapb.AccessKeyRow, error) {
 	row := new(metapb.AccessKeyRow)
 	found, err := c.t.load(accessKeyKey(key), row)
 	if err != nil || !found {
@@ -227,18 +228,18 @@ func (c *identityChange) putKey(row *metapb.AccessKeyRow) error {
 	if row.AccessKey == "" || len(row.AccessKey) > identityIDMax || row.Owner == "" || row.Account != c.account {
 		return refuse(errs.Invalid, "an access key needs a name and an owner in the account")
 	}
-	old, err := c.oldKey(row.AccessKey)
+	old, err := c.loadKey(row.AccessKey)
 	if err != nil {
 		return err
 	}
 	if old == nil || string(old.Secret) != string(row.Secret) {
-		if err := c.t.secretInRing(row.Secret); err != nil {
+		if err := c.t.checkSecretRingKey(row.Secret); err != nil {
 			return err
 		}
 	}
 	row.Since = c.t.index
 	if old != nil {
-		c.rules[old.Owner] = true
+		c.rulesChanged[old.Owner] = true
 		if string(old.Secret) == string(row.Secret) && old.Owner == row.Owner {
 			row.Since = old.Since
 		}
@@ -250,11 +251,11 @@ func (c *identityChange) putKey(row *metapb.AccessKeyRow) error {
 }
 
 func (c *identityChange) removeKey(key string) error {
-	row, err := c.oldKey(key)
+	row, err := c.loadKey(key)
 	if err != nil || row == nil {
 		return err
 	}
-	c.rules[row.Owner] = true
+	c.rulesChanged[row.Owner] = true
 	c.t.remove(accessKeyKey(key))
 	return nil
 }
@@ -279,9 +280,9 @@ func staleCaller(r getter, c *metapb.ClusterRow, caller *metapb.CallerRef) (bool
 	return false, nil
 }
 
-func identityKey(id string) []byte   { return named(tableIdentities, nil, id) }
-func accessKeyKey(key string) []byte { return named(tableAccessKeys, nil, key) }
-func changedKey(id string) []byte    { return named(tableChanged, nil, id) }
+func identityKey(id string) []byte   { return namedKey(tableIdentities, nil, id) }
+func accessKeyKey(key string) []byte { return namedKey(tableAccessKeys, nil, key) }
+func changedKey(id string) []byte    { return namedKey(tableChanged, nil, id) }
 
 // identityNameKey is where the id of an identity stands by its name. Accounts are of no account.
 func identityNameKey(row *metapb.IdentityRow) []byte {

@@ -89,11 +89,11 @@ func (v *view) identities(q *metapb.IdentitiesQuery) (*metapb.IdentitiesAnswer, 
 }
 
 func (v *view) identityRows(q *metapb.IdentitiesQuery) (*metapb.IdentitiesAnswer, error) {
-	a, of := new(metapb.IdentitiesAnswer), new(metapb.ChangedRow)
-	if _, err := load(v.s, changedKey(q.Account), of); err != nil {
+	a, changed := new(metapb.IdentitiesAnswer), new(metapb.ChangedRow)
+	if _, err := load(v.s, changedKey(q.Account), changed); err != nil {
 		return nil, err
 	}
-	a.Any = of.Any
+	a.Any = changed.Any
 	for _, key := range q.AccessKeys {
 		row := new(metapb.AccessKeyRow)
 		if found, err := load(v.s, accessKeyKey(key), row); err != nil {
@@ -135,7 +135,7 @@ func (v *view) identityPage(q *metapb.IdentitiesQuery, a *metapb.IdentitiesAnswe
 	if q.After != "" {
 		lower = append(identityNamed(q.Account, q.Kind, q.After), 0)
 	}
-	limit := int(limited(q.Limit, queueLimitDefault, listLimitMax))
+	limit := int(clampLimit(q.Limit, queueLimitDefault, listLimitMax))
 	return scan(v.s, lower, prefixEnd(all), func(_, id []byte) (bool, error) {
 		if len(a.Rows) == limit || size > identityPageMax {
 			a.Truncated = true

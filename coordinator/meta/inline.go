@@ -72,7 +72,7 @@ func (t *txn) copyInline(to, from []byte) error {
 		return err
 	}
 	if !found {
-		return broken("the inline bytes of version %x are gone", from)
+		return invariantError("the inline bytes of version %x are gone", from)
 	}
 	return t.store(inlineKey(to), bytes)
 }

@@ -207,15 +207,15 @@ func tableKey(table byte, parts ...[]byte) []byte {
 	return k
 }
 
-func named(table byte, id []byte, key string) []byte {
+func namedKey(table byte, id []byte, key string) []byte {
 	k := make([]byte, 0, 1+len(id)+len(key)+2+idLen)
 	return append(append(append(k, table), id...), key...)
 }
 
-func bucketKey(name string) []byte             { return named(tableBuckets, nil, name) }
-func objectKey(bucket []byte, k string) []byte { return named(tableObjects, bucket, k) }
-func stackKey(bucket []byte, k string) []byte  { return named(tableStacks, bucket, k) }
-func configKey(bucket []byte, n string) []byte { return named(tableConfig, bucket, n) }
+func bucketKey(name string) []byte             { return namedKey(tableBuckets, nil, name) }
+func objectKey(bucket []byte, k string) []byte { return namedKey(tableObjects, bucket, k) }
+func stackKey(bucket []byte, k string) []byte  { return namedKey(tableStacks, bucket, k) }
+func configKey(bucket []byte, n string) []byte { return namedKey(tableConfig, bucket, n) }
 func bodyKey(id []byte) []byte                 { return tableKey(tableBodies, id) }
 func runKey(base []byte) []byte                { return tableKey(tableRuns, base) }
 func inlineKey(version []byte) []byte          { return tableKey(tableInline, version) }

@@ -41,7 +41,7 @@ func (t *txn) announceLevel() error {
 	if t.m.cluster.Level >= t.c.Level {
 		return nil
 	}
-	t.raiseLevel(t.clusterNow())
+	t.raiseLevel(t.clusterForUpdate())
 	return t.layoutChanged()
 }
 
@@ -51,7 +51,7 @@ func (t *txn) raiseLevel(c *metapb.ClusterRow) {
 		t.startRecount()
 	}
 	if c.Level < object.LevelSettings && t.c.Level >= object.LevelSettings {
-		c.SettingsSince = t.present()
+		c.SettingsSince = t.currentMoment()
 	}
 	c.Level = max(c.Level, t.c.Level)
 	t.startClock(c)

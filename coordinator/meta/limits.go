@@ -27,14 +27,14 @@ const (
 	sessionRowsMax = 1 << 16
 )
 
-// limited reports whether the limits that came with object.LevelLimits apply.
-func (t *txn) limited() bool { return t.m.cluster.Level >= object.LevelLimits || t.m.trial }
+// enforcesLimits reports whether the limits that came with object.LevelLimits apply.
+func (t *txn) enforcesLimits() bool { return t.m.cluster.Level >= object.LevelLimits || t.m.trial }
 
 // partSlicesMax returns how many slices a copied part may have. The limit falls with the part's
 // number, which bounds the whole upload without a counter. An object of up to 10,000 parts that is
 // copied in n equal parts needs 10,000/n + 1 slices for each, so it stays within the limit.
 func (t *txn) partSlicesMax(number uint32) int {
-	if !t.limited() {
+	if !t.enforcesLimits() {
 		return slicesMax
 	}
 	return min(slicesMax, 2+object.PartsMax/int(number))
@@ -44,7 +44,7 @@ func (t *txn) partSlicesMax(number uint32) int {
 // large. Of the headers of an object, a get keeps only the content type. Tags and ACL stay, because
 // the gateway authorizes the read by them.
 func (t *txn) limitBatch(r *metapb.BatchOpResult, resultBytes *int) error {
-	if !t.limited() {
+	if !t.enforcesLimits() {
 		return nil
 	}
 	if a := r.Row.GetAttributes(); a != nil && !t.m.trial {

@@ -162,7 +162,7 @@ func TestOneTickEndsABoundedNumberOfSessions(t *testing.T) { // M6
 		}
 	}
 	require.NoError(t, batch.Commit())
-	h.live(sessionEpochsQuiet + 1)
+	h.live(sessionIdleEpochs + 1)
 	require.EqualValues(t, 2, h.stats().Sessions)
 	h.live(1)
 	require.Zero(t, h.rows(tableSessions)+h.rows(tableResults))

@@ -16,7 +16,7 @@ const (
 	rowBytesGuess = 256
 )
 
-func less(a, b []byte) bool { return b == nil || bytes.Compare(a, b) < 0 }
+func belowBound(a, b []byte) bool { return b == nil || bytes.Compare(a, b) < 0 }
 
 // listObjects reads a page in one scan that seeks past each common prefix.
 //
@@ -41,7 +41,7 @@ func (v *view) listObjects(q *metapb.ListObjectsQuery) (*metapb.ListObjectsAnswe
 		}
 	}
 	lower, upper := listBounds(b.Id, q)
-	if q.Limit == 0 || !less(lower, upper) {
+	if q.Limit == 0 || !belowBound(lower, upper) {
 		return r, nil
 	}
 	it, err := v.s.Iter(lower, upper)
@@ -66,7 +66,7 @@ func (v *view) listObjects(q *metapb.ListObjectsQuery) (*metapb.ListObjectsAnswe
 func listBounds(bucket []byte, q *metapb.ListObjectsQuery) (lower, upper []byte) {
 	lower = objectKey(bucket, max(q.Prefix, q.Start))
 	upper = prefixEnd(objectKey(bucket, q.Prefix))
-	if end := objectKey(bucket, q.End); q.End != "" && less(end, upper) {
+	if end := objectKey(bucket, q.End); q.End != "" && belowBound(end, upper) {
 		upper = end
 	}
 	if q.After == "" {
@@ -74,7 +74,7 @@ func listBounds(bucket []byte, q *metapb.ListObjectsQuery) (lower, upper []byte)
 	}
 	after := objectKey(bucket, q.After)
 	if q.Reverse {
-		if less(after, upper) {
+		if belowBound(after, upper) {
 			upper = after
 		}
 		return lower, upper
@@ -84,7 +84,7 @@ func listBounds(bucket []byte, q *metapb.ListObjectsQuery) (lower, upper []byte)
 	} else {
 		after = append(after, 0)
 	}
-	if less(lower, after) {
+	if belowBound(lower, after) {
 		lower = after
 	}
 	return lower, upper

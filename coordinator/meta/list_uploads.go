@@ -20,7 +20,7 @@ func (v *view) listUploads(q *metapb.ListUploadsQuery) (*metapb.ListUploadsAnswe
 	}
 	r := &metapb.ListUploadsAnswer{Bucket: b}
 	lower, upper, err := uploadBounds(b.Id, q)
-	if err != nil || q.Limit == 0 || !less(lower, upper) {
+	if err != nil || q.Limit == 0 || !belowBound(lower, upper) {
 		return r, err
 	}
 	it, err := v.s.Iter(lower, upper)
@@ -51,7 +51,7 @@ func uploadBounds(bucket []byte, q *metapb.ListUploadsQuery) (lower, upper []byt
 	default:
 		after = prefixEnd(uploadKey(bucket, q.KeyMarker, nil))
 	}
-	if less(lower, after) {
+	if belowBound(lower, after) {
 		lower = after
 	}
 	return lower, upper, nil

@@ -34,7 +34,7 @@ func (v *view) listVersions(q *metapb.ListVersionsQuery) (*metapb.ListVersionsAn
 	if b.Versioning == metapb.Versioning_UNVERSIONED { // each key has one version, and that was shown
 		q.AfterVersion = nil
 	}
-	m := merge{bucket: b.Id, q: q, a: a, limit: int(min(q.Limit, listLimitMax))}
+	m := versionMerge{bucket: b.Id, q: q, a: a, limit: int(min(q.Limit, listLimitMax))}
 	for i, table := range []byte{tableObjects, tableStacks, tableVersions} {
 		if i > 0 && b.Versioning == metapb.Versioning_UNVERSIONED {
 			break
@@ -42,7 +42,7 @@ func (v *view) listVersions(q *metapb.ListVersionsQuery) (*metapb.ListVersionsAn
 		c, err := m.open(v.s, table)
 		if err == nil {
 			defer func() { _ = c.it.Close() }()
-			m.from = append(m.from, c)
+			m.cursors = append(m.cursors, c)
 		}
 		if err != nil {
 			return nil, err
@@ -51,26 +51,26 @@ func (v *view) listVersions(q *metapb.ListVersionsQuery) (*metapb.ListVersionsAn
 	return a, m.run()
 }
 
-// cursor is one of the scans.
-type cursor struct {
+// versionCursor is one of the scans.
+type versionCursor struct {
 	table byte
 	it    *kv.Iter
 	ok    bool
 	key   string // of the object
 }
 
-type merge struct {
-	bucket []byte
-	q      *metapb.ListVersionsQuery
-	a      *metapb.ListVersionsAnswer
-	limit  int
-	from   []*cursor
+type versionMerge struct {
+	bucket  []byte
+	q       *metapb.ListVersionsQuery
+	a       *metapb.ListVersionsAnswer
+	limit   int
+	cursors []*versionCursor
 }
 
-// at is where the rows of a key begin in a table; open: of all keys that begin so.
-func (m *merge) at(table byte, key string, open bool) []byte {
+// keyPrefix is where the rows of a key begin in a table; open: of all keys that begin so.
+func (m *versionMerge) keyPrefix(table byte, key string, open bool) []byte {
 	if table != tableVersions {
-		return named(table, m.bucket, key)
+		return namedKey(table, m.bucket, key)
 	}
 	if open {
 		return appendEscapedOpen(tableKey(table, m.bucket), key)
@@ -78,14 +78,14 @@ func (m *merge) at(table byte, key string, open bool) []byte {
 	return appendEscaped(tableKey(table, m.bucket), key)
 }
 
-func (m *merge) open(s *kv.Newest, table byte) (*cursor, error) {
-	all := m.at(table, m.q.Prefix, true)
+func (m *versionMerge) open(s *kv.Newest, table byte) (*versionCursor, error) {
+	all := m.keyPrefix(table, m.q.Prefix, true)
 	lower := all
 	if m.q.After != "" {
-		after := m.at(table, m.q.After, false)
+		after := m.keyPrefix(table, m.q.After, false)
 		switch cp := commonPrefix([]byte(m.q.After), m.q.Prefix, m.q.Delimiter); {
 		case cp != nil:
-			after = prefixEnd(m.at(table, string(cp), true))
+			after = prefixEnd(m.keyPrefix(table, string(cp), true))
 		case len(m.q.AfterVersion) > 0 && table == tableVersions: // newer ones may be many, or removed
 			after = append(versionKey(m.bucket, m.q.After, m.q.AfterVersion), 0)
 		case len(m.q.AfterVersion) > 0: // the newest may be an older one by now
@@ -94,28 +94,28 @@ func (m *merge) open(s *kv.Newest, table byte) (*cursor, error) {
 		default:
 			after = append(after, 0)
 		}
-		if less(lower, after) {
+		if belowBound(lower, after) {
 			lower = after
 		}
 	}
 	upper := prefixEnd(all)
-	if !less(lower, upper) {
+	if !belowBound(lower, upper) {
 		lower = upper
 	}
 	it, err := s.Iter(lower, upper)
 	if err != nil {
 		return nil, err
 	}
-	c := &cursor{table: table, it: it, ok: it.First()}
-	return c, c.read(len(m.bucket))
+	c := &versionCursor{table: table, it: it, ok: it.First()}
+	return c, c.decodeKey(len(m.bucket))
 }
 
-// read takes the object's key from the row's.
-func (c *cursor) read(bucket int) (err error) {
+// decodeKey takes the object's key from the row's.
+func (c *versionCursor) decodeKey(bucketLen int) (err error) {
 	if !c.ok {
 		return c.it.Err()
 	}
-	k := c.it.Key()[1+bucket:]
+	k := c.it.Key()[1+bucketLen:]
 	if c.table == tableVersions {
 		c.key, _, err = cutEscaped(k)
 		return err
@@ -124,10 +124,10 @@ func (c *cursor) read(bucket int) (err error) {
 	return nil
 }
 
-func (m *merge) run() error {
+func (m *versionMerge) run() error {
 	for {
-		var first *cursor
-		for _, c := range m.from {
+		var first *versionCursor
+		for _, c := range m.cursors {
 			if c.ok && (first == nil || c.key < first.key) { // of equal ones the newer: objects, markers, versions
 				first = c
 			}
@@ -139,11 +139,11 @@ func (m *merge) run() error {
 			if !m.add(&metapb.VersionEntry{Key: string(cp)}) {
 				return nil
 			}
-			for _, c := range m.from {
-				past := prefixEnd(m.at(c.table, string(cp), true))
+			for _, c := range m.cursors {
+				past := prefixEnd(m.keyPrefix(c.table, string(cp), true))
 				if c.ok && bytes.Compare(c.it.Key(), past) < 0 {
 					c.ok = c.it.SeekGE(past)
-					if err := c.read(len(m.bucket)); err != nil {
+					if err := c.decodeKey(len(m.bucket)); err != nil {
 						return err
 					}
 				}
@@ -169,14 +169,14 @@ func (m *merge) run() error {
 			return nil
 		}
 		first.ok = first.it.Next()
-		if err := first.read(len(m.bucket)); err != nil {
+		if err := first.decodeKey(len(m.bucket)); err != nil {
 			return err
 		}
 	}
 }
 
 // add says whether there was room.
-func (m *merge) add(e *metapb.VersionEntry) bool {
+func (m *versionMerge) add(e *metapb.VersionEntry) bool {
 	if len(m.a.Entries) == m.limit {
 		m.a.Truncated = true
 		return false

@@ -9,22 +9,22 @@ import (
 )
 
 // A version that is locked leaves by no way: each ends in discard, which wants the leave that only
-// mayLeave gives. Buckets with object lock keep their versions enabled for good, so that what is
-// written replaces nothing.
+// permitRemoval gives. Buckets with object lock keep their versions enabled for good, so that what
+// is written replaces nothing.
 
-// leave lets a version go for good.
-type leave struct{ row *metapb.ObjectRow }
+// removalPermit lets a version go for good.
+type removalPermit struct{ row *metapb.ObjectRow }
 
-// mayLeave refuses what a lock keeps. bypass opens GOVERNANCE; nothing else is ever opened.
-func (t *txn) mayLeave(o *metapb.ObjectRow, bypass bool) (leave, error) {
-	if o.Lock.GetHold() == object.HoldOn || t.retained(effectiveLock(t.m.cluster, o), bypass) {
-		return leave{}, refuse(errs.AccessDenied, "%s", object.Locked)
+// permitRemoval refuses what a lock keeps. bypass opens GOVERNANCE; nothing else is ever opened.
+func (t *txn) permitRemoval(o *metapb.ObjectRow, bypass bool) (removalPermit, error) {
+	if o.Lock.GetHold() == object.HoldOn || t.retentionActive(effectiveLock(t.m.cluster, o), bypass) {
+		return removalPermit{}, refuse(errs.AccessDenied, "%s", object.Locked)
 	}
-	return leave{o}, nil
+	return removalPermit{o}, nil
 }
 
-// retained says that a retention runs, and is not bypassed.
-func (t *txn) retained(l *metapb.Lock, bypass bool) bool {
+// retentionActive says that a retention runs, and is not bypassed.
+func (t *txn) retentionActive(l *metapb.Lock, bypass bool) bool {
 	return l.GetMode() != 0 && l.UntilMs > t.lockTime() && !(bypass && l.Mode == object.Governance)
 }
 
@@ -42,9 +42,9 @@ func (t *txn) checkLock(b *metapb.BucketRow, l *metapb.Lock) error {
 	return nil
 }
 
-// lockNew gives a new object the lock of the bucket, unless it brings a retention of its own. A
-// clock that was set back does not make it end early.
-func (t *txn) lockNew(b *metapb.BucketRow, row *metapb.ObjectRow) {
+// applyDefaultRetention gives a new object the lock of the bucket, unless it brings a retention of
+// its own. A clock that was set back does not make it end early.
+func (t *txn) applyDefaultRetention(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	d := b.Lock
 	if d == nil || row.Lock.GetMode() != 0 || row.DeleteMarker {
 		return
@@ -79,12 +79,12 @@ func (t *txn) setLock(op *metapb.SetLock, res *metapb.Result) error {
 		} else {
 			old := effectiveLock(t.m.cluster, row)
 			longer := to.Mode == old.GetMode() && to.UntilMs >= old.GetUntilMs()
-			if !longer && t.retained(old, op.Bypass) {
+			if !longer && t.retentionActive(old, op.Bypass) {
 				return refuse(errs.AccessDenied, "%s", object.Locked)
 			}
 			// What accepting the clock would add beyond the new date stays: see effectiveLock.
 			row.LockAheadMs += l.UntilMs - to.UntilMs
-			if row.LockAheadMs <= 0 || !t.retained(old, op.Bypass) {
+			if row.LockAheadMs <= 0 || !t.retentionActive(old, op.Bypass) {
 				row.LockClockMs, row.LockAheadMs = 0, 0
 			}
 			l.Mode, l.UntilMs = to.Mode, to.UntilMs
@@ -124,7 +124,7 @@ func (t *txn) beginLocks() error {
 	if err := t.announceLevel(); err != nil || t.m.cluster.SureMs != 0 {
 		return err
 	}
-	c := t.clusterNow()
-	t.surely(c, 0)
+	c := t.clusterForUpdate()
+	t.advanceTrustedTime(c, 0)
 	return t.setCluster(c)
 }

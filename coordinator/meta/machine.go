@@ -21,10 +21,10 @@ const bucketsCachedMax = 4096
 // committed.
 type Machine struct {
 	db *kv.DB
-	// identities is when one last changed. It is raised before the entry is committed, and readers
-	// look at it after they have pinned a state: it is never behind that.
-	identities atomic.Uint64
-	shared     atomic.Pointer[metapb.ClusterRow] // cluster, for other goroutines
+	// identitiesChanged is when one last changed. It is raised before the entry is committed, and
+	// readers look at it after they have pinned a state: it is never behind that.
+	identitiesChanged atomic.Uint64
+	sharedCluster     atomic.Pointer[metapb.ClusterRow] // cluster, for other goroutines
 	// feedsChanged is like identities, for the FeedRows.
 	feedsChanged atomic.Uint64
 	writes       recentWrites
@@ -32,25 +32,25 @@ type Machine struct {
 	appliedMs    atomic.Int64 // the time of the last command; 0 before the first. Only queries use it.
 
 	// Of Apply.
-	txn       txn
-	failed    error // the fatal error, for good
-	trial     bool  // nothing is committed: see CheckLimits
-	cluster   *metapb.ClusterRow
-	pools     map[uint32]*metapb.PoolRow
-	shards    map[uint32][]*shard
-	volumes   map[uint32]*metapb.VolumeRow
-	buckets   map[string]*metapb.BucketRow
-	sessions  map[[idLen]byte]*session
-	published published
-	usages    usages
-	feeds     feeds
-	dirty     []*session // to be written at the end of the entry
-	stats     metapb.StatsAnswer
-	counted   bool   // stats changed
-	queued    uint32 // queue rows of the entry so far
-	noted     int64  // the last second of table T, if noteTime has written it
-	raftTerm  uint64
-	timeline  metapb.TimelineRow // the current one
+	txn           txn
+	failed        error // the fatal error, for good
+	trial         bool  // nothing is committed: see CheckLimits
+	cluster       *metapb.ClusterRow
+	pools         map[uint32]*metapb.PoolRow
+	shards        map[uint32][]*shard
+	volumes       map[uint32]*metapb.VolumeRow
+	buckets       map[string]*metapb.BucketRow
+	sessions      map[[idLen]byte]*session
+	runFilter     runFilter
+	usages        usageCache
+	feeds         feedCache
+	dirtySessions []*session // to be written at the end of the entry
+	stats         metapb.StatsAnswer
+	statsDirty    bool   // stats changed
+	queued        uint32 // queue rows of the entry so far
+	notedSecond   int64  // the last second of table T, if noteTime has written it
+	raftTerm      uint64
+	timeline      metapb.TimelineRow // the current one
 }
 
 // New makes the state machine over the rows of db. After a restore, make a new one.
@@ -59,9 +59,9 @@ func New(db *kv.DB) (*Machine, error) {
 		db:        db,
 		buckets:   make(map[string]*metapb.BucketRow),
 		sessions:  make(map[[idLen]byte]*session),
-		published: published{make(map[[blockPrefixBytes]byte]*blockRuns)},
-		usages:    usages{make(map[string]*metapb.UsageRow), make(map[string]bool)},
-		feeds:     feeds{make(map[string]*metapb.FeedRow), make(map[string]bool)},
+		runFilter: runFilter{make(map[[blockPrefixBytes]byte]*blockRuns)},
+		usages:    usageCache{make(map[string]*metapb.UsageRow), make(map[string]bool)},
+		feeds:     feedCache{make(map[string]*metapb.FeedRow), make(map[string]bool)},
 	}
 	m.txn.m, m.txn.feeds, m.writes.all = m, make(map[string]*metapb.FeedRow), Writes{}
 	second, _, err := timeBefore(db, timesEnd)
@@ -87,8 +87,8 @@ func New(db *kv.DB) (*Machine, error) {
 	}
 	if found {
 		m.cluster = c
-		m.shared.Store(c)
-		m.identities.Store(c.IdentityIndex)
+		m.sharedCluster.Store(c)
+		m.identitiesChanged.Store(c.IdentityIndex)
 	}
 	if c.Level > Level {
 		return nil, errs.E("meta.New", errs.Unsupported, "the rows are of level %d; this program knows 1 to %d", c.Level, Level)
@@ -98,7 +98,7 @@ func New(db *kv.DB) (*Machine, error) {
 
 // Cluster returns the cluster's row as of the last applied command, without reading the store; nil:
 // there is none yet. For concurrent use. The row must not be changed.
-func (m *Machine) Cluster() *metapb.ClusterRow { return m.shared.Load() }
+func (m *Machine) Cluster() *metapb.ClusterRow { return m.sharedCluster.Load() }
 
 // Apply applies one committed entry to b, which must then be committed; results are in the order
 // of the commands. Refusals are results, of the kinds of internal/errs. An error is fatal: the
@@ -127,7 +127,7 @@ func (m *Machine) apply(b *kv.Batch, index uint64, e *metapb.Entry) ([]*metapb.R
 	results := make([]*metapb.Result, len(e.Commands))
 	for i, c := range e.Commands {
 		m.txn.begin(b, index, uint16(i), c)
-		r, err := m.command(&m.txn)
+		r, err := m.applyCommand(&m.txn)
 		if err != nil {
 			return nil, err
 		}
@@ -139,32 +139,32 @@ func (m *Machine) apply(b *kv.Batch, index uint64, e *metapb.Entry) ([]*metapb.R
 
 // endEntry writes the rows that many commands of an entry change.
 func (m *Machine) endEntry(b *kv.Batch) error {
-	for _, s := range m.dirty {
+	for _, s := range m.dirtySessions {
 		s.dirty = false
 		if err := setRow(b, sessionKey(s.id[:]), &s.row); err != nil {
 			return err
 		}
 	}
-	m.dirty = m.dirty[:0]
+	m.dirtySessions = m.dirtySessions[:0]
 	if err := cmp.Or(m.writeUsages(b), m.writeFeeds(b)); err != nil {
 		return err
 	}
-	if !m.counted {
+	if !m.statsDirty {
 		return nil
 	}
-	m.counted = false
+	m.statsDirty = false
 	return setRow(b, statsKey, &m.stats)
 }
 
-// command runs one command within its session.
-func (m *Machine) command(t *txn) (*metapb.Result, error) {
-	s, known, err := m.enter(t)
+// applyCommand runs one command within its session.
+func (m *Machine) applyCommand(t *txn) (*metapb.Result, error) {
+	s, known, err := m.enterSession(t)
 	if known != nil || err != nil {
 		return known, err
 	}
 	res := &metapb.Result{Index: t.index}
-	if err = m.run(t, res); err == nil && bounded(t.c) {
-		err = t.withinQuota()
+	if err = m.run(t, res); err == nil && subjectToQuota(t.c) {
+		err = t.checkQuota()
 	}
 	var no *refusal
 	switch {
@@ -180,7 +180,7 @@ func (m *Machine) command(t *txn) (*metapb.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return res, m.leave(t, s, res)
+	return res, m.leaveSession(t, s, res)
 }
 
 // absorb takes over what a committed transaction changed in cached rows.
@@ -192,18 +192,18 @@ func (m *Machine) absorb(t *txn) error {
 	m.absorbFeeds(t)
 	m.absorbStripes(t.stripes)
 	if t.stats != (counters{}) {
-		m.count(&t.stats)
+		m.addCounters(&t.stats)
 	}
 	if t.cluster != nil {
 		m.cluster = t.cluster
-		m.shared.Store(t.cluster)
-		m.identities.Store(t.cluster.IdentityIndex)
+		m.sharedCluster.Store(t.cluster)
+		m.identitiesChanged.Store(t.cluster.IdentityIndex)
 	}
 	for _, name := range t.buckets {
 		delete(m.buckets, name)
 	}
-	for _, id := range t.ended {
-		m.forget(id)
+	for _, id := range t.endedSessions {
+		m.forgetSession(id)
 	}
 	for _, row := range t.pools {
 		m.pools[row.Pool] = row
@@ -220,7 +220,7 @@ func (m *Machine) absorb(t *txn) error {
 	return nil
 }
 
-func (m *Machine) count(d *counters) {
+func (m *Machine) addCounters(d *counters) {
 	s := &m.stats
 	for _, c := range []struct {
 		to *uint64
@@ -236,7 +236,7 @@ func (m *Machine) count(d *counters) {
 	} {
 		*c.to = uint64(int64(*c.to) + c.by)
 	}
-	m.counted = true
+	m.statsDirty = true
 }
 
 // run carries out the command's operation.

@@ -47,7 +47,7 @@ func (t *txn) dropMissing(blob object.BlobID, volume uint32) error {
 func (t *txn) countMissing(blob object.BlobID, volume uint32, by int64) error {
 	s := t.m.shardOf(blob)
 	if s == nil {
-		return broken("blob %s is of no pool", blob)
+		return invariantError("blob %s is of no pool", blob)
 	}
 	key := missingCountKey(s.number, volume)
 	row := new(metapb.MissingCountRow)
@@ -84,7 +84,7 @@ func (t *txn) forgetMissingIn(pool byte, base []byte) error {
 	prefix[1] = pool
 	return scanTable(t.b, prefix, func(k, _ []byte) (bool, error) {
 		if len(k) != 1+idLen+numberLen {
-			return false, broken("a malformed key of a missing row")
+			return false, invariantError("a malformed key of a missing row")
 		}
 		return true, t.dropMissing(object.BlobID(k[1:1+idLen]), binary.BigEndian.Uint32(k[1+idLen:]))
 	})
@@ -126,7 +126,7 @@ func (t *txn) reportMissing(op *metapb.ReportMissing, res *metapb.Result) error 
 		if x.Reason > MissingLost {
 			return refuse(errs.Invalid, "a row with reason %d", x.Reason)
 		}
-		belongs, err := t.belongs(x)
+		belongs, err := t.shouldHaveBlob(x)
 		if err != nil {
 			return err
 		}
@@ -147,9 +147,9 @@ func (t *txn) reportMissing(op *metapb.ReportMissing, res *metapb.Result) error 
 	return nil
 }
 
-// belongs says that the row's blob is alive and its volume a member or joining replica
+// shouldHaveBlob says that the row's blob is alive and its volume a member or joining replica
 // of the blob's shard.
-func (t *txn) belongs(x *metapb.MissingRow) (bool, error) {
+func (t *txn) shouldHaveBlob(x *metapb.MissingRow) (bool, error) {
 	id, err := object.BlobIDFrom(x.Blob)
 	if err != nil {
 		return false, refuse(errs.Invalid, "a row of a blob id of %d bytes", len(x.Blob))
@@ -170,17 +170,17 @@ func (t *txn) belongs(x *metapb.MissingRow) (bool, error) {
 	return named, nil
 }
 
-// lacks says how many blobs of a shard a replica lacks.
-func (t *txn) lacks(shard, volume uint32) (uint64, error) {
+// missingCount says how many blobs of a shard a replica lacks.
+func (t *txn) missingCount(shard, volume uint32) (uint64, error) {
 	row := new(metapb.MissingCountRow)
 	_, err := t.load(missingCountKey(shard, volume), row)
 	return row.Count, err
 }
 
-// whole refuses when one of the replicas of a shard lacks a blob.
-func (t *txn) whole(shard uint32, volumes []uint32) error {
+// checkNoneMissing refuses when one of the replicas of a shard lacks a blob.
+func (t *txn) checkNoneMissing(shard uint32, volumes []uint32) error {
 	for _, v := range volumes {
-		n, err := t.lacks(shard, v)
+		n, err := t.missingCount(shard, v)
 		if err != nil {
 			return err
 		}

@@ -13,10 +13,10 @@ import (
 // removed here must not come back from there, so table g keeps the keys. A key is known here if it
 // has an object or is in that table; of the others the origin decides.
 
-func goneKey(bucket []byte, key string) []byte { return named(tableGone, bucket, key) }
+func goneKey(bucket []byte, key string) []byte { return namedKey(tableGone, bucket, key) }
 
-// gone notes that the origin has no say any more in what a key is.
-func (t *txn) gone(b *metapb.BucketRow, key string) {
+// markGone notes that the origin has no say any more in what a key is.
+func (t *txn) markGone(b *metapb.BucketRow, key string) {
 	if b.Origin != 0 {
 		t.put(goneKey(b.Id, key), []byte{})
 	}
@@ -27,21 +27,21 @@ func (t *txn) gone(b *metapb.BucketRow, key string) {
 func (t *txn) setOrigin(b *metapb.BucketRow, has bool) error {
 	if !has {
 		b.Origin = 0
-		if t.keeps(b) { // its history begins
-			if err := t.changeHistory(b, func(h *metapb.HistoryRow) { h.Floor = t.present() }); err != nil {
+		if t.keepsHistory(b) { // its history begins
+			if err := t.changeHistory(b, func(h *metapb.HistoryRow) { h.Floor = t.currentMoment() }); err != nil {
 				return err
 			}
 		}
 		return t.forgetGone(b.Id)
 	}
-	if err := notPaired(b, "have an origin"); err != nil {
+	if err := checkNotPaired(b, "have an origin"); err != nil {
 		return err
 	}
 	if b.Snapshots > 0 {
 		return refuse(errs.InvalidBucketState, "a bucket with snapshots can have no origin")
 	}
 	if b.Origin == 0 {
-		if some, err := t.any(tableKey(tableStacks, b.Id)); err != nil {
+		if some, err := t.hasPrefix(tableKey(tableStacks, b.Id)); err != nil {
 			return err
 		} else if some {
 			return refuse(errs.InvalidBucketState, "objects of the bucket were deleted while it had versions; take one without delete markers")
@@ -57,36 +57,36 @@ func (t *txn) forgetGone(bucket []byte) error {
 	return t.b.DeleteRange(all, prefixEnd(all))
 }
 
-// brought is what the command says of an object that comes from the origin; nil: it
+// originInfo is what the command says of an object that comes from the origin; nil: it
 // comes from a client.
-func (t *txn) brought() *metapb.Brought {
+func (t *txn) originInfo() *metapb.Brought {
 	if p := t.c.GetPutObject(); p != nil {
 		return p.Brought
 	}
 	return t.c.GetCompleteUpload().GetBrought()
 }
 
-// mayBring refuses an object from the origin if the key is known here, or the bucket has
+// checkOriginWrite refuses an object from the origin if the key is known here, or the bucket has
 // another origin by now.
-func (t *txn) mayBring(b *metapb.BucketRow, key string) error {
-	from := t.brought()
+func (t *txn) checkOriginWrite(b *metapb.BucketRow, key string) error {
+	from := t.originInfo()
 	if from == nil {
 		return nil
 	}
 	if b.Origin == 0 || b.Origin != from.Origin {
 		return refuse(errs.SourceChanged, "the bucket has another origin, or none")
 	}
-	known, err := knownHere(t, b, key)
+	known, err := knownLocally(t, b, key)
 	if known {
-		return isFalse(object.IfNoneMatch)
+		return preconditionFailed(object.IfNoneMatch)
 	}
 	return err
 }
 
-// modified is the time of a new object.
-func (t *txn) modified() int64 { return cmp.Or(t.brought().GetModifiedMs(), t.now()) }
+// modifiedMs is the time of a new object.
+func (t *txn) modifiedMs() int64 { return cmp.Or(t.originInfo().GetModifiedMs(), t.now()) }
 
-func knownHere(r getter, b *metapb.BucketRow, key string) (known bool, err error) {
+func knownLocally(r getter, b *metapb.BucketRow, key string) (known bool, err error) {
 	for _, at := range [][]byte{objectKey(b.Id, key), goneKey(b.Id, key)} {
 		if _, known, err = r.Get(nil, at); known || err != nil {
 			break
@@ -101,7 +101,7 @@ func listGone(s *kv.Newest, b *metapb.BucketRow, q *metapb.ListObjectsQuery) (*m
 		return nil, nil
 	}
 	lower, upper := listBounds(b.Id, q)
-	if !less(lower, upper) {
+	if !belowBound(lower, upper) {
 		return new(metapb.Gone), nil
 	}
 	lower[0], upper[0] = tableGone, tableGone // bounds end within a bucket, or with the next one

@@ -40,7 +40,7 @@ func (t *txn) setPair(op *metapb.SetPair, res *metapb.Result) error {
 		err = t.changeRole(b, op)
 	}
 	if err == nil && t.m.cluster.Level >= object.LevelTimelines && object.TakesOver(old, b) {
-		err = t.walkRules(b)
+		err = t.startRuleWalks(b)
 	}
 	res.Value = &metapb.Result_Bucket{Bucket: b}
 	if err != nil || proto.Equal(b, old) {
@@ -85,7 +85,7 @@ func (t *txn) beginPair(b *metapb.BucketRow, op *metapb.SetPair) error {
 
 func (t *txn) checkNewStandby(b *metapb.BucketRow) error {
 	for _, table := range []byte{tableObjects, tableVersions, tableStacks} {
-		if some, err := t.any(tableKey(table, b.Id)); err != nil || some {
+		if some, err := t.hasPrefix(tableKey(table, b.Id)); err != nil || some {
 			return cmp.Or(err, refuse(errs.BucketNotEmpty, "bucket %q has objects or versions, and only an empty bucket can become a standby", b.Name))
 		}
 	}
@@ -103,7 +103,7 @@ func (t *txn) startPairWorker(b *metapb.BucketRow, held []*metapb.LogPosition) e
 		return err
 	}
 	t.clearLanes(b)
-	return t.storeAtHead(&metapb.WorkerRow{BucketId: b.Id, Name: name, Replication: &metapb.ReplicationState{Created: t.index, Held: held}})
+	return t.storeWorkerAtHead(&metapb.WorkerRow{BucketId: b.Id, Name: name, Replication: &metapb.ReplicationState{Created: t.index, Held: held}})
 }
 
 // endPair makes a bucket an ordinary one. Its new versions must sort above those that it has got.
@@ -125,7 +125,7 @@ func (t *txn) changeRole(b *metapb.BucketRow, op *metapb.SetPair) error {
 	}
 	switch own, peer := p.State, op.Peer; {
 	case op.Action == metapb.PairAction_PAIR_MEET && peer != nil:
-		return t.meet(b, w, op)
+		return t.applyPeerState(b, w, op)
 	case op.Action == metapb.PairAction_PAIR_LEAVE && pairing.Sends(own):
 		own.Role = pairing.Leaving
 	case op.Action == metapb.PairAction_PAIR_STAY && pairing.Sends(own):
@@ -157,9 +157,9 @@ func (t *txn) changeRole(b *metapb.BucketRow, op *metapb.SetPair) error {
 	return nil
 }
 
-// meet takes in what the other site has said in an exchange. A rollback of this site comes first,
-// so that it does not take a handover.
-func (t *txn) meet(b *metapb.BucketRow, w *metapb.WorkerRow, op *metapb.SetPair) error {
+// applyPeerState takes in what the other site has said in an exchange. A rollback of this site
+// comes first, so that it does not take a handover.
+func (t *txn) applyPeerState(b *metapb.BucketRow, w *metapb.WorkerRow, op *metapb.SetPair) error {
 	p, changed := b.Pair, false
 	if op.Position.GetRolledBack() {
 		p = pairing.RolledBack(p, op.Peer, op.Random[pairing.IDLen:])
@@ -188,9 +188,9 @@ func (t *txn) meet(b *metapb.BucketRow, w *metapb.WorkerRow, op *metapb.SetPair)
 	return t.store(workerKey(b.Id, w.Name), w)
 }
 
-// walkRules starts a walk for each remote of a bucket's replication rules, which do not send what
-// the bucket has received as a standby. The workers of a restored store wait for an operator.
-func (t *txn) walkRules(b *metapb.BucketRow) error {
+// startRuleWalks starts a walk for each remote of a bucket's replication rules, which do not send
+// what the bucket has received as a standby. The workers of a restored store wait for an operator.
+func (t *txn) startRuleWalks(b *metapb.BucketRow) error {
 	all, err := workersOf(t.b, b.Id)
 	for _, w := range all {
 		if err != nil || len(w.Replication.GetRules()) == 0 || w.Restored {
@@ -224,8 +224,8 @@ func (t *txn) checkDelivered(b *metapb.BucketRow, w *metapb.WorkerRow, op *metap
 	return nil
 }
 
-// notPaired refuses what a bucket cannot do as part of a pair.
-func notPaired(b *metapb.BucketRow, what string) error {
+// checkNotPaired refuses what a bucket cannot do as part of a pair.
+func checkNotPaired(b *metapb.BucketRow, what string) error {
 	if b.Pair == nil {
 		return nil
 	}

@@ -305,7 +305,7 @@ func TestTimeToLiveWaitsForPromotion(t *testing.T) {
 	b.do(expireDueCommand(b.time+2000, 10))
 	require.False(t, b.get(b.ref(), "k").DeleteMarker)
 	b.do(b.set(metapb.PairAction_PAIR_PROMOTE))
-	b.do(expireDueCommand(b.time+2000+dueAgainMs, 10))
+	b.do(expireDueCommand(b.time+2000+postponeExpiryMs, 10))
 	require.True(t, b.get(b.ref(), "k").DeleteMarker)
 }
 
@@ -372,12 +372,12 @@ func TestASwitchSendsWhatOnlyTheStandbyHad(t *testing.T) {
 func TestRestoredSitesDoNotGoOn(t *testing.T) {
 	a, b := newSites(t)
 	was := proto.CloneOf(b.pair())
-	b.restore(time.Unix(clockFirst+100, 0))
+	b.restore(time.Unix(plausibleSecondsMin+100, 0))
 	require.Equal(t, []any{pairing.Standby, was.Term, true}, []any{b.role(), b.pair().Term, len(b.pair().Behind) > 0})
 	a.meet()
 	require.True(t, object.Walking(a.worker()))
 
-	a.restore(time.Unix(clockFirst+200, 0))
+	a.restore(time.Unix(plausibleSecondsMin+200, 0))
 	require.Equal(t, pairing.Diverged, a.role())
 	a.do(a.set(metapb.PairAction_PAIR_PROMOTE))
 	b.meet()

@@ -41,7 +41,7 @@ func (t *txn) setReplication(op *metapb.SetReplication, res *metapb.Result) erro
 	if err := t.store(poolKey(row.Pool), row); err != nil {
 		return err
 	}
-	t.raiseLevel(t.clusterNow())
+	t.raiseLevel(t.clusterForUpdate())
 	return t.layoutChanged()
 }
 
@@ -62,6 +62,6 @@ func (t *txn) setVolumeWeight(op *metapb.SetVolumeWeight, res *metapb.Result) er
 	row := proto.CloneOf(old)
 	row.Weight = op.Weight
 	res.Value = &metapb.Result_Volume{Volume: row}
-	t.raiseLevel(t.clusterNow())
+	t.raiseLevel(t.clusterForUpdate())
 	return t.storeVolume(row)
 }

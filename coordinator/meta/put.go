@@ -13,7 +13,7 @@ func (t *txn) putObject(op *metapb.PutObject, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
-	if err := t.mayBring(b, op.Key); err != nil {
+	if err := t.checkOriginWrite(b, op.Key); err != nil {
 		return err
 	}
 	row, err := t.writeObject(b, op.Key, op.Conditions, op.Object, op.Written)
@@ -35,19 +35,19 @@ func (t *txn) writeObject(b *metapb.BucketRow, key string, c *metapb.Conditions,
 	if o.Size > object.PartBytesMax {
 		return nil, refuse(errs.EntityTooLarge, "%d bytes; at most %d can be put at once", o.Size, uint64(object.PartBytesMax))
 	}
-	if err := t.takeACL(o.Acl); err != nil {
+	if err := t.checkACL(o.Acl); err != nil {
 		return nil, err
 	}
 	if err := t.checkLock(b, o.Lock); err != nil {
 		return nil, err
 	}
-	if err := t.verify(w, o.Size); err != nil {
+	if err := t.verifyWrite(w, o.Size); err != nil {
 		return nil, err
 	}
 	if err := t.checkSeal(o.Seal, w); err != nil {
 		return nil, err
 	}
-	if err := t.unpublished(w.GetRun()); err != nil {
+	if err := t.checkUnpublished(w.GetRun()); err != nil {
 		return nil, err
 	}
 	old, err := t.current(b.Id, key)
@@ -58,7 +58,7 @@ func (t *txn) writeObject(b *metapb.BucketRow, key string, c *metapb.Conditions,
 		return nil, err
 	}
 	row := &metapb.ObjectRow{
-		Version: t.version(), Size: o.Size, Etag: o.Etag, ModifiedMs: t.modified(), Checksum: o.Checksum, Owner: o.Owner,
+		Version: t.version(), Size: o.Size, Etag: o.Etag, ModifiedMs: t.modifiedMs(), Checksum: o.Checksum, Owner: o.Owner,
 		Attributes: o.Attributes, Tags: o.Tags, Inline: w.GetInline() != nil, Acl: o.Acl,
 		Lock: o.Lock, Seal: o.Seal, Staged: w.GetStaged(),
 	}
@@ -77,5 +77,5 @@ func (t *txn) writeObject(b *metapb.BucketRow, key string, c *metapb.Conditions,
 	if err := t.publish(b, key, row, old); err != nil {
 		return nil, err
 	}
-	return row, t.due(b, key, row) // by the id that publish has given it
+	return row, t.scheduleExpiry(b, key, row) // by the id that publish has given it
 }

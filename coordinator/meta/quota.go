@@ -5,9 +5,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// bounded says whether quotas bind a command. What deletes is never refused, and can't be taken
-// back; a count finds what is there already.
-func bounded(c *metapb.Command) bool {
+// subjectToQuota says whether quotas bind a command. What deletes is never refused, and can't be
+// taken back; a count finds what is there already.
+func subjectToQuota(c *metapb.Command) bool {
 	switch c.Op.(type) {
 	case *metapb.Command_DeleteObjects, *metapb.Command_Expire, *metapb.Command_ExpireDue, *metapb.Command_CountUsage,
 		*metapb.Command_TrimHistory:
@@ -16,9 +16,9 @@ func bounded(c *metapb.Command) bool {
 	return true
 }
 
-// withinQuota refuses a command that makes grow what is above its quota then. One that makes it
+// checkQuota refuses a command that makes grow what is above its quota then. One that makes it
 // smaller passes.
-func (t *txn) withinQuota() error {
+func (t *txn) checkQuota() error {
 	for _, c := range t.usages {
 		r, old := c.row, c.old
 		if r == nil {

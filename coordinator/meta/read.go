@@ -29,7 +29,7 @@ func (m *Machine) Read(q *metapb.Query) (*metapb.Answer, error) {
 	}
 	v := &view{m: m, s: s, level: q.GetAsker().GetLevel()}
 	a, err := v.answer(q)
-	if caller := q.GetAsker().GetCaller(); err == nil && caller != nil && m.identities.Load() > caller.Seen {
+	if caller := q.GetAsker().GetCaller(); err == nil && caller != nil && m.identitiesChanged.Load() > caller.Seen {
 		a.Stale, err = v.stale(caller)
 	}
 	err = cmp.Or(err, s.Close())
@@ -87,7 +87,7 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 		a.A = &metapb.Answer_DataKeys{DataKeys: r}
 		return a, err
 	case *metapb.Query_Usage:
-		r, err := v.used(q.Usage)
+		r, err := v.usage(q.Usage)
 		a.A = &metapb.Answer_Usage{Usage: r}
 		return a, err
 	case *metapb.Query_ListVersions:
@@ -138,7 +138,7 @@ func (v *view) answer(query *metapb.Query) (*metapb.Answer, error) {
 		r := new(metapb.StatsAnswer)
 		_, err := load(v.s, statsKey, r)
 		if err == nil {
-			err = expired(v.s, r)
+			err = addExpiryStats(v.s, r)
 		}
 		if err == nil {
 			err = v.describeWorkers(r)
@@ -273,7 +273,7 @@ func (v *view) listBuckets(q *metapb.ListBucketsQuery) (*metapb.ListBucketsAnswe
 	if q.After >= q.Prefix {
 		lower = append(bucketKey(q.After), 0)
 	}
-	if limit == 0 || !less(lower, upper) {
+	if limit == 0 || !belowBound(lower, upper) {
 		return r, nil
 	}
 	err := scan(v.s, lower, upper, func(_, value []byte) (bool, error) {
@@ -333,7 +333,7 @@ func (v *view) layout() (*metapb.Layout, error) {
 
 func (v *view) queue(q *metapb.QueueQuery) (*metapb.QueueAnswer, error) {
 	r := new(metapb.QueueAnswer)
-	limit := int(limited(q.Limit, queueLimitDefault, listLimitMax))
+	limit := int(clampLimit(q.Limit, queueLimitDefault, listLimitMax))
 	lower := []byte{tableQueue}
 	if len(q.After) > 0 {
 		lower = append(queueKey(q.After), 0)

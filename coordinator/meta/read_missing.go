@@ -10,7 +10,7 @@ import (
 // missing pages through missing rows. A page may be empty and not the last.
 func (v *view) missing(q *metapb.MissingQuery) (*metapb.MissingAnswer, error) {
 	r := new(metapb.MissingAnswer)
-	limit := int(limited(q.Limit, queueLimitDefault, listLimitMax))
+	limit := int(clampLimit(q.Limit, queueLimitDefault, listLimitMax))
 	lower := []byte{tableMissing}
 	if q.After != nil {
 		lower = append(missingKey(q.After.Blob, q.After.Volume), 0)
@@ -39,7 +39,7 @@ func (v *view) missing(q *metapb.MissingQuery) (*metapb.MissingAnswer, error) {
 // A page may be empty and not the last.
 func (v *view) runs(q *metapb.RunsQuery) (*metapb.RunsAnswer, error) {
 	r := new(metapb.RunsAnswer)
-	limit := limited(q.Limit, queueLimitDefault, listLimitMax)
+	limit := clampLimit(q.Limit, queueLimitDefault, listLimitMax)
 	lower := []byte{tableRuns}
 	if len(q.After) > 0 {
 		lower = append(runKey(q.After), 0)

@@ -16,7 +16,7 @@ func (v *view) getObject(q *metapb.GetObjectQuery) (*metapb.GetObjectAnswer, err
 		return nil, err
 	}
 	r := &metapb.GetObjectAnswer{Bucket: b}
-	var p place
+	var p versionPlace
 	if b.At != nil {
 		p.row, err = aliasObject(v.s, b, q.Key, q.Version)
 	} else {
@@ -27,7 +27,7 @@ func (v *view) getObject(q *metapb.GetObjectQuery) (*metapb.GetObjectAnswer, err
 		err = v.showLock(r.Row)
 	}
 	if err == nil && p.row == nil && b.Origin != 0 {
-		r.Known, err = knownHere(v.s, b, q.Key)
+		r.Known, err = knownLocally(v.s, b, q.Key)
 	}
 	if err == nil && r.Row.GetInline() && q.WantInline {
 		r.Inline, err = v.inline(inlineOf(r.Row))
@@ -87,7 +87,7 @@ func partAt(r kv.Reader, body []byte, offset uint64) (number uint32, err error) 
 // partsFrom are the parts from a number on: at most limit of them, and few enough that their
 // slices stay bounded.
 func partsFrom(r kv.Reader, body []byte, from, limit uint32) (parts []*metapb.PartRow, more bool, err error) {
-	most, slices := int(limited(limit, partsLimitDefault, partsLimitMax)), 0
+	most, slices := int(clampLimit(limit, partsLimitDefault, partsLimitMax)), 0
 	err = scan(r, partKey(body, from), prefixEnd(tableKey(tableParts, body)), func(_, v []byte) (bool, error) {
 		if len(parts) == most || slices >= slicesMax {
 			more = true

@@ -15,9 +15,9 @@ import (
 // What a clock may say that is believed: 2026 to 2099, in Unix seconds. Epochs have 32 bits in the
 // index of a volume, and entries have 48 in the ids of buckets, so there is room until 2106.
 const (
-	clockFirst = 1767225600
-	clockLast  = 4102444800
-	epochLast  = 1<<32 - 1<<20 // leaves a century of hours
+	plausibleSecondsMin = 1767225600
+	plausibleSecondsMax = 4102444800
+	epochLast           = 1<<32 - 1<<20 // leaves a century of hours
 )
 
 // firstEpoch is where a restored cluster begins: at the Unix seconds. Another cluster may have been
@@ -25,11 +25,11 @@ const (
 // epochs and ids. Those began at an earlier second, and epochs tick hourly. If this second is not
 // above what the backup has used, some clock was wrong. Then it is a chance number above that: a
 // restore is an emergency, and no time to refuse.
-func firstEpoch(used uint64, seconds int64, chance uint32) (uint64, error) {
-	if seconds >= clockFirst && seconds < clockLast && uint64(seconds) > used {
+func firstEpoch(used uint64, seconds int64, random uint32) (uint64, error) {
+	if seconds >= plausibleSecondsMin && seconds < plausibleSecondsMax && uint64(seconds) > used {
 		return uint64(seconds), nil
 	}
-	next := used + 1<<16 + uint64(chance>>8)
+	next := used + 1<<16 + uint64(random>>8)
 	if next > epochLast {
 		return 0, errs.E("meta.Rebase", errs.LimitExceeded, "the backup has used epoch %d; there is no room above it", used)
 	}
@@ -69,7 +69,7 @@ func Rebase(db *kv.DB, id []byte, seconds int64, lost ...uint32) error {
 	c.Id, c.Epoch = id, epoch
 	c.Keep = true // what was written, and perhaps locked, after the backup has no row
 	if len(lost) > 0 {
-		c.Level = max(c.Level, levelFewer)
+		c.Level = max(c.Level, levelFewerMembers)
 	}
 	if c.Level >= object.LevelSoftDelete { // the bytes of the history may be gone since the backup
 		c.HistoryFloor = &metapb.Moment{Stamp: stamp(epoch<<entriesBits, 0, 0), TimeMs: seconds * msPerSecond}

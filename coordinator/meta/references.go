@@ -17,7 +17,7 @@ func (t *txn) changeRun(base []byte, from, to ref) error {
 		return err
 	}
 	if !found || row.References == 0 {
-		return broken("run %x is referenced and not alive", base)
+		return invariantError("run %x is referenced and not alive", base)
 	}
 	if err := t.changeAndCharge(references{&row.References, &row.Holds}, from, to, row.Run.GetLength(), false); err != nil {
 		return err
@@ -56,7 +56,7 @@ func (t *txn) changeBody(id []byte, from, to ref) error {
 		return err
 	}
 	if !found || row.References == 0 {
-		return broken("body %x is referenced and not alive", id)
+		return invariantError("body %x is referenced and not alive", id)
 	}
 	if err := (references{&row.References, &row.Holds}).change(from, to); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (t *txn) changeReference(o *metapb.ObjectRow, from, to ref) error {
 func (t *txn) addBody(o *metapb.ObjectRow) error { return t.changeReference(o, noRef, liveRef) }
 
 // dropBody lets go of the bytes of a version that leaves.
-func (t *txn) dropBody(l leave) error {
+func (t *txn) dropBody(l removalPermit) error {
 	t.unqueue(l.row)
 	return t.changeReference(l.row, liveRef, noRef)
 }
@@ -126,9 +126,9 @@ func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRo
 		return t.publishReplica(b, key, row)
 	}
 	t.addTerm(b, row)
-	t.arrives(b, row)
-	t.wrote(0, rowBytesWritten(key, row))
-	t.writesRow(b, key, row)
+	t.markCurrent(b, row)
+	t.countWritten(0, rowBytesWritten(key, row))
+	t.noteWrittenRow(b, key, row)
 	if row.Staged {
 		if err := t.stage(b, key, row); err != nil {
 			return err
@@ -139,7 +139,7 @@ func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRo
 	}
 	row.NullVersion = true
 	if old != nil {
-		l, err := t.mayLeave(old, false)
+		l, err := t.permitRemoval(old, false)
 		if err != nil {
 			return err
 		}
@@ -157,19 +157,19 @@ func (t *txn) publish(b *metapb.BucketRow, key string, row, old *metapb.ObjectRo
 // marker on top of it.
 func (t *txn) unpublish(b *metapb.BucketRow, key string, old *metapb.ObjectRow) error {
 	if b.Versioning != metapb.Versioning_UNVERSIONED {
-		return t.push(b, key, t.marker(b), old)
+		return t.push(b, key, t.newDeleteMarker(b), old)
 	}
-	l, err := t.mayLeave(old, false)
+	l, err := t.permitRemoval(old, false)
 	if err != nil {
 		return err
 	}
 	t.remove(objectKey(b.Id, key))
-	t.gone(b, key)
-	return cmp.Or(t.retire(b, key, l), t.record(b, metapb.ChangeKind_CHANGE_DELETE, key, old, true))
+	t.markGone(b, key)
+	return cmp.Or(t.retire(b, key, l), t.recordChange(b, metapb.ChangeKind_CHANGE_DELETE, key, old, true))
 }
 
 // discard gives up a version for good.
-func (t *txn) discard(b *metapb.BucketRow, key string, l leave) error {
+func (t *txn) discard(b *metapb.BucketRow, key string, l removalPermit) error {
 	if err := t.countObject(b, key, l.row, -1); err != nil {
 		return err
 	}
@@ -178,14 +178,14 @@ func (t *txn) discard(b *metapb.BucketRow, key string, l leave) error {
 
 func (t *txn) countObject(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int64) error {
 	t.countStats(o, by)
-	return t.holds(b, key, o, by)
+	return t.countVersionUsage(b, key, o, by)
 }
 
-// marker is a new delete marker.
-func (t *txn) marker(b *metapb.BucketRow) *metapb.ObjectRow {
+// newDeleteMarker is a new delete marker.
+func (t *txn) newDeleteMarker(b *metapb.BucketRow) *metapb.ObjectRow {
 	row := &metapb.ObjectRow{Version: t.version(), DeleteMarker: true, ModifiedMs: t.now(), Owner: b.Owner}
 	t.addTerm(b, row)
-	t.arrives(b, row)
+	t.markCurrent(b, row)
 	return row
 }
 

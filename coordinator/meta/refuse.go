@@ -20,7 +20,7 @@ func refuse(kind errs.Kind, format string, args ...any) error {
 	return &refusal{kind: kind, msg: fmt.Sprintf(format, args...)}
 }
 
-// broken is a violated invariant: going on would make it worse.
-func broken(format string, args ...any) error {
+// invariantError is a violated invariant: going on would make it worse.
+func invariantError(format string, args ...any) error {
 	return errs.E("meta.Apply", errs.Corrupt, format, args...)
 }

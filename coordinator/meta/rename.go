@@ -71,7 +71,7 @@ func (t *txn) move(b *metapb.BucketRow, key string, c *metapb.Conditions, m *met
 	if err != nil {
 		return nil, err
 	}
-	if err := t.asSeen(m.Seen, src); err != nil {
+	if err := t.checkUnchanged(m.Seen, src); err != nil {
 		return nil, err
 	}
 	if err := checkSource(m.Conditions, src); err != nil {
@@ -82,7 +82,7 @@ func (t *txn) move(b *metapb.BucketRow, key string, c *metapb.Conditions, m *met
 		return nil, err
 	}
 	if old == nil && c != nil && c.IfModifiedSinceS != nil {
-		return nil, isFalse(object.IfModifiedSince)
+		return nil, preconditionFailed(object.IfModifiedSince)
 	}
 	if err := checkWrite(c, old); err != nil || key == m.Source {
 		return src, err
@@ -95,20 +95,20 @@ func (t *txn) move(b *metapb.BucketRow, key string, c *metapb.Conditions, m *met
 	if row.Inline {
 		row.InlineOf = inlineOf(src) // a batch moves thousands: their bytes are not copied
 	}
-	if err := t.due(b, key, row); err != nil {
+	if err := t.scheduleExpiry(b, key, row); err != nil {
 		return nil, err
 	}
-	if err := t.keep(b, m.Source, pastCurrent, src, false); err != nil {
+	if err := t.addToHistory(b, m.Source, pastCurrent, src, false); err != nil {
 		return nil, err
 	}
 	t.remove(objectKey(b.Id, m.Source)) // and its references are the new row's
-	t.gone(b, m.Source)
+	t.markGone(b, m.Source)
 	t.dropDue(src)
 	if err := t.countObject(b, m.Source, src, -1); err != nil {
 		return nil, err
 	}
 	t.renaming.from, t.renaming.to = m.Source, key
-	err = cmp.Or(t.publish(b, key, row, old), t.record(b, metapb.ChangeKind_CHANGE_RENAME_SOURCE, m.Source, src, true))
+	err = cmp.Or(t.publish(b, key, row, old), t.recordChange(b, metapb.ChangeKind_CHANGE_RENAME_SOURCE, m.Source, src, true))
 	t.renaming.to = ""
 	return row, err
 }

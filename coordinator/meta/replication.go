@@ -170,12 +170,12 @@ func (t *txn) noteProgress(w *metapb.WorkerRow, p *metapb.ReplicationProgress) e
 			s.Walk.Cursor, s.Walk.EndedMs = "", max(1, t.now())
 		}
 	}
-	return holdStandby(s, p.Held)
+	return holdStandbyPositions(s, p.Held)
 }
 
-// holdStandby adds the positions at which a standby has confirmed the changes that the same command
-// counts as delivered.
-func holdStandby(s *metapb.ReplicationState, positions []*metapb.LogPosition) error {
+// holdStandbyPositions adds the positions at which a standby has confirmed the changes that the
+// same command counts as delivered.
+func holdStandbyPositions(s *metapb.ReplicationState, positions []*metapb.LogPosition) error {
 	if len(positions) <= pairing.HeldMax {
 		positions = pairing.Hold(s.Held, positions...)
 	}
@@ -210,7 +210,7 @@ func (t *txn) parkChange(op *metapb.ParkChange) error {
 	case op.Delivered:
 		s.Parked--
 		t.remove(at)
-		if err := holdStandby(s, op.Held); err != nil {
+		if err := holdStandbyPositions(s, op.Held); err != nil {
 			return err
 		}
 	case op.Retried:
@@ -277,9 +277,9 @@ func (t *txn) updateReplication(op *metapb.UpdateReplication, res *metapb.Result
 	return cmp.Or(t.wakeWorkers(w.BucketId), t.store(workerKey(w.BucketId, w.Name), w))
 }
 
-// replicated refuses the expiry of a version that a remote may still need. Apply does not know the
-// filters of the rules, so that also holds for objects that no rule covers.
-func (e *expiry) replicated(key string, o *metapb.ObjectRow) (err error) {
+// checkReplicated refuses the expiry of a version that a remote may still need. Apply does not know
+// the filters of the rules, so that also holds for objects that no rule covers.
+func (e *expiry) checkReplicated(key string, o *metapb.ObjectRow) (err error) {
 	if !e.b.Feed {
 		return nil
 	}
@@ -294,7 +294,7 @@ func (e *expiry) replicated(key string, o *metapb.ObjectRow) (err error) {
 		}
 		held := object.Unsent(w, key, o)
 		if !held && w.Replication.GetParked() > 0 {
-			if held, err = e.t.any(parkedOfKey(w, key)); err != nil {
+			if held, err = e.t.hasPrefix(parkedOfKey(w, key)); err != nil {
 				return err
 			}
 		}

@@ -43,16 +43,16 @@ func (t *txn) startRestore(op *metapb.StartRestore, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
-	if err := writable(b); err != nil {
+	if err := checkWritable(b); err != nil {
 		return err
 	}
-	spec, impossible, err := past.reachable(b, h, op.Spec)
+	spec, impossible, err := past.reachableSpec(b, h, op.Spec)
 	switch {
 	case err != nil:
 		return err
 	case impossible != "":
 		return refuse(errs.InvalidBucketState, "%s", impossible)
-	case len(spec.Prefix)+len(spec.AccessKey)+len(spec.User) > restoreTextMax || before(past.now, spec.Until):
+	case len(spec.Prefix)+len(spec.AccessKey)+len(spec.User) > restoreTextMax || stampBefore(past.now, spec.Until):
 		return refuse(errs.Invalid, "the prefix, key or user of the restore is too long, or its end is in the future")
 	case spec.Partial && !op.Spec.Partial && !spec.Undelete:
 		return refuse(errs.InvalidBucketState, "the history of bucket %q no longer reaches back to that moment", b.Name)
@@ -64,7 +64,7 @@ func (t *txn) startRestore(op *metapb.StartRestore, res *metapb.Result) error {
 		return refuse(errs.Conflict, "the configuration of bucket %q has just changed: check the plan, and try again", b.Name)
 	}
 	if h.Deleted != nil {
-		if err := t.revive(h); err != nil {
+		if err := t.recreateBucket(h); err != nil {
 			return err
 		}
 	}
@@ -148,10 +148,10 @@ func (t *txn) putBack(op *metapb.PutBack, res *metapb.Result) error {
 	if err != nil {
 		return err
 	}
-	if job.Cursor != op.After || h.Deleted != nil || !t.keeps(b) || before(op.Seen, floorOf(t.m.cluster, b, h).Stamp) {
+	if job.Cursor != op.After || h.Deleted != nil || !t.keepsHistory(b) || stampBefore(op.Seen, floorOf(t.m.cluster, b, h).Stamp) {
 		return refuse(errs.Conflict, "the job or the history has changed since the step was planned")
 	}
-	if err := cmp.Or(writable(b), checkPutBack(op)); err != nil {
+	if err := cmp.Or(checkWritable(b), checkPutBack(op)); err != nil {
 		return err
 	}
 	t.by = RestoreActor(job.Id)
@@ -206,7 +206,7 @@ func noteConflict(job *metapb.RestoreRow, key string) {
 
 // changedSince reports whether a key has a change from a stamp on.
 func (t *txn) changedSince(b *metapb.BucketRow, key string, cur *metapb.ObjectRow, seen []byte) (changed bool, err error) {
-	changed = cur != nil && !before(sinceOf(cur), seen)
+	changed = cur != nil && !stampBefore(sinceOf(cur), seen)
 	for kind := byte(pastCurrent); kind <= pastVersion && !changed && err == nil; kind++ {
 		if kind == pastVersion && b.Versioning == metapb.Versioning_UNVERSIONED {
 			break
@@ -225,7 +225,7 @@ func (t *txn) pastObject(job *metapb.RestoreRow, key string, kind byte, at []byt
 	if found, err := t.load(pastKey(job.BucketId, key, kind, at), row); err != nil || !found {
 		return nil, cmp.Or(err, refuse(errs.Conflict, "the history was trimmed since the step was planned"))
 	}
-	return returning(row.Was, job.Spec), nil
+	return prepareForRestore(row.Was, job.Spec), nil
 }
 
 // putBackKey brings back the removed versions of a key, and then its current object (I21).
@@ -245,7 +245,7 @@ func (t *txn) putBackKey(b *metapb.BucketRow, job *metapb.RestoreRow, item *meta
 			return err
 		}
 		var inserted bool
-		if cur, inserted, err = t.insert(b, item.Key, row, cur, replaces); err != nil {
+		if cur, inserted, err = t.reinsertVersion(b, item.Key, row, cur, replaces); err != nil {
 			return err
 		} else if inserted {
 			job.Counts.Versions++
@@ -266,7 +266,7 @@ func (t *txn) putBackKey(b *metapb.BucketRow, job *metapb.RestoreRow, item *meta
 	if sameObject(cur, want) {
 		return nil
 	}
-	if b, err = t.sparingNull(b, item.Key, cur != was && cur.GetNullVersion()); err != nil {
+	if b, err = t.bucketPreservingNull(b, item.Key, cur != was && cur.GetNullVersion()); err != nil {
 		return err
 	}
 	if want == nil {
@@ -275,10 +275,10 @@ func (t *txn) putBackKey(b *metapb.BucketRow, job *metapb.RestoreRow, item *meta
 	return t.republish(b, item.Key, want, cur)
 }
 
-// sparingNull returns the bucket under whose versioning a restore changes a key. While that is
-// suspended, the new version would be the null version and discard the one that the key has. It
-// gets an id of its own instead, if that one is noncurrent or has just returned.
-func (t *txn) sparingNull(b *metapb.BucketRow, key string, returned bool) (*metapb.BucketRow, error) {
+// bucketPreservingNull returns the bucket under whose versioning a restore changes a key. While
+// that is suspended, the new version would be the null version and discard the one that the key
+// has. It gets an id of its own instead, if that one is noncurrent or has just returned.
+func (t *txn) bucketPreservingNull(b *metapb.BucketRow, key string, returned bool) (*metapb.BucketRow, error) {
 	if b.Versioning != metapb.Versioning_SUSPENDED || t.m.cluster.Level < object.LevelSettings {
 		return b, nil
 	}
@@ -305,10 +305,10 @@ func (t *txn) republish(b *metapb.BucketRow, key string, row, cur *metapb.Object
 	return t.publish(b, key, row, cur)
 }
 
-// insert puts a removed version back under its id, and returns the key's current object. It leaves
-// out a version that is there, a second null version (but see keepsItsID), and one that would
-// change the current object unless the caller replaces that anyway.
-func (t *txn) insert(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow, replaces bool) (_ *metapb.ObjectRow, inserted bool, err error) {
+// reinsertVersion puts a removed version back under its id, and returns the key's current object.
+// It leaves out a version that is there, a second null version (but see keepsItsID), and one that
+// would change the current object unless the caller replaces that anyway.
+func (t *txn) reinsertVersion(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow, replaces bool) (_ *metapb.ObjectRow, inserted bool, err error) {
 	s, err := stackOf(t, b.Id, key)
 	if err != nil {
 		return nil, false, err
@@ -328,19 +328,19 @@ func (t *txn) insert(b *metapb.BucketRow, key string, row, cur *metapb.ObjectRow
 	}
 	row.ReplacedMs = 0
 	t.noteAmended(b, row)
-	cur, err = t.slot(b, key, s, row, cur)
+	cur, err = t.insertVersion(b, key, s, row, cur)
 	return cur, true, err
 }
 
-// slot puts a version in its place by its id, and returns the key's current object.
-func (t *txn) slot(b *metapb.BucketRow, key string, s *metapb.StackRow, row, cur *metapb.ObjectRow) (*metapb.ObjectRow, error) {
+// insertVersion puts a version in its place by its id, and returns the key's current object.
+func (t *txn) insertVersion(b *metapb.BucketRow, key string, s *metapb.StackRow, row, cur *metapb.ObjectRow) (*metapb.ObjectRow, error) {
 	if top := cmp.Or(cur, s.Marker); top == nil || bytes.Compare(row.Version, top.Version) > 0 {
 		row.ReplacedMs = 0
 		if row.DeleteMarker {
-			return nil, t.cover(b, key, s, row, cur)
+			return nil, t.putOnTop(b, key, s, row, cur)
 		}
-		t.arrives(b, row)
-		return row, t.cover(b, key, s, row, cur)
+		t.markCurrent(b, row)
+		return row, t.putOnTop(b, key, s, row, cur)
 	}
 	if err := t.recordAdded(b, key, row, false); err != nil {
 		return nil, err
@@ -350,7 +350,7 @@ func (t *txn) slot(b *metapb.BucketRow, key string, s *metapb.StackRow, row, cur
 		s.Null = row.Version
 	}
 	if !row.DeleteMarker {
-		if err := cmp.Or(t.countObject(b, key, row, 1), t.settles(b, key, row, 1)); err != nil {
+		if err := cmp.Or(t.countObject(b, key, row, 1), t.countNoncurrent(b, key, row, 1)); err != nil {
 			return nil, err
 		}
 	}

@@ -28,20 +28,20 @@ func RestoreActor(job []byte) string { return object.RestoreActorPrefix + hex.En
 
 // planner finds what a restore does with the keys of a bucket.
 type planner struct {
-	history
-	b     *metapb.BucketRow
-	spec  *metapb.RestoreSpec
-	job   string // its actor; empty: nothing is carried out
-	a     *metapb.RestorePlanAnswer
-	rows  int // of the step
-	bytes int
+	historyReader
+	b      *metapb.BucketRow
+	spec   *metapb.RestoreSpec
+	job    string // its actor; empty: nothing is carried out
+	answer *metapb.RestorePlanAnswer
+	rows   int // of the step
+	bytes  int
 }
 
 // plan reads the next step of a job, or a page of what a job would do.
-func (p history) plan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, error) {
+func (p historyReader) plan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, error) {
 	job := &metapb.RestoreRow{Bucket: q.Bucket, BucketId: q.BucketId, Spec: q.Spec, Cursor: q.After}
 	step := &metapb.PutBack{Job: q.Job, Seen: p.now}
-	l := &planner{history: p, a: &metapb.RestorePlanAnswer{Step: step, Counts: new(metapb.RestoreCounts)}}
+	l := &planner{historyReader: p, answer: &metapb.RestorePlanAnswer{Step: step, Counts: new(metapb.RestoreCounts)}}
 	if len(q.Job) > 0 {
 		if found, err := load(p.r, restoreKey(q.Job), job); err != nil || !found || job.EndedMs != 0 {
 			return nil, cmp.Or(err, refuse(errs.Conflict, "the restore job has ended"))
@@ -56,18 +56,18 @@ func (p history) plan(q *metapb.RestorePlanQuery) (*metapb.RestorePlanAnswer, er
 		return nil, err
 	}
 	l.b, step.After, step.Cursor = b, job.Cursor, job.Cursor
-	if l.spec, l.a.Impossible, err = p.reachable(b, h, job.Spec); err != nil || l.a.Impossible != "" {
-		return l.a, err
+	if l.spec, l.answer.Impossible, err = p.reachableSpec(b, h, job.Spec); err != nil || l.answer.Impossible != "" {
+		return l.answer, err
 	}
 	if q.Settings {
-		return l.a, l.settings(h)
+		return l.answer, l.planSettings(h)
 	}
 	step.Incomplete = !bytes.Equal(l.spec.To, job.Spec.To)
-	return l.a, walkKeys(p.r, b.Id, l.spec.Prefix, job.Cursor+"\x00", l.walk)
+	return l.answer, walkKeys(p.r, b.Id, l.spec.Prefix, job.Cursor+"\x00", l.walk)
 }
 
-// reachable returns the part of a restore that the history still allows, or why it allows none.
-func (p history) reachable(b *metapb.BucketRow, h *metapb.HistoryRow, asked *metapb.RestoreSpec) (*metapb.RestoreSpec, string, error) {
+// reachableSpec returns the part of a restore that the history still allows, or why it allows none.
+func (p historyReader) reachableSpec(b *metapb.BucketRow, h *metapb.HistoryRow, asked *metapb.RestoreSpec) (*metapb.RestoreSpec, string, error) {
 	if len(asked.GetTo()) != versionLen || len(asked.Until) != 0 && len(asked.Until) != versionLen {
 		return nil, "", refuse(errs.Invalid, "a restore needs stamps of %d bytes", versionLen)
 	}
@@ -78,9 +78,9 @@ func (p history) reachable(b *metapb.BucketRow, h *metapb.HistoryRow, asked *met
 	switch {
 	case !keepsHistory(p.c, b):
 		return nil, "soft delete is off for the bucket", nil
-	case before(spec.Until, floor):
+	case stampBefore(spec.Until, floor):
 		return nil, "the history of the bucket was purged, or pushed out for lack of space", nil
-	case !before(spec.To, floor):
+	case !stampBefore(spec.To, floor):
 		return spec, "", nil
 	}
 	// A snapshot has the objects of its moment, but not who has changed them since.
@@ -94,17 +94,17 @@ func (p history) reachable(b *metapb.BucketRow, h *metapb.HistoryRow, asked *met
 }
 
 func (l *planner) walk(w *keyWalk) error {
-	step := l.a.Step
+	step := l.answer.Step
 	for ; w.key != "" && (!l.spec.Exact || w.key == l.spec.Prefix); w.next() {
 		if int(step.Examined) == walkKeysMax || l.full() || len(step.Conflicts) == changesMax {
 			return nil
 		}
-		if err := l.key(w); err != nil || step.Unfinished {
+		if err := l.planKey(w); err != nil || step.Unfinished {
 			return err
 		}
 		step.Cursor = w.key
 		step.Examined++
-		l.a.Counts.Examined++
+		l.answer.Counts.Examined++
 	}
 	step.Done = true
 	return nil
@@ -112,8 +112,8 @@ func (l *planner) walk(w *keyWalk) error {
 
 func (l *planner) full() bool { return l.rows >= putBackRowsMax || l.bytes >= putBackBytesMax }
 
-func (l *planner) meant(at []byte, by string) bool {
-	return !before(at, l.spec.To) && before(at, l.spec.Until) && object.IsActor(by, l.spec.AccessKey, l.spec.User)
+func (l *planner) selects(at []byte, by string) bool {
+	return !stampBefore(at, l.spec.To) && stampBefore(at, l.spec.Until) && object.IsActor(by, l.spec.AccessKey, l.spec.User)
 }
 
 // actorsMax bounds the actors that a page of a plan names.
@@ -121,47 +121,47 @@ const actorsMax = 100
 
 // noteActor counts a change for a plan, so that it can say whom a restore could have meant.
 func (l *planner) noteActor(at []byte, by string) {
-	if l.job != "" || before(at, l.spec.To) || !before(at, l.spec.Until) {
+	if l.job != "" || stampBefore(at, l.spec.To) || !stampBefore(at, l.spec.Until) {
 		return
 	}
-	l.a.Matched = l.a.Matched || l.meant(at, by)
-	if l.a.Actors == nil {
-		l.a.Actors = map[string]uint64{}
+	l.answer.Matched = l.answer.Matched || l.selects(at, by)
+	if l.answer.Actors == nil {
+		l.answer.Actors = map[string]uint64{}
 	}
-	if len(l.a.Actors) < actorsMax || l.a.Actors[by] > 0 {
-		l.a.Actors[by]++
+	if len(l.answer.Actors) < actorsMax || l.answer.Actors[by] > 0 {
+		l.answer.Actors[by]++
 	}
 }
 
-// run follows the changes of a key's current object, oldest first.
-type run struct {
-	some   bool              // a change was meant
-	open   bool              // the last change was meant
-	want   *metapb.ObjectRow // before the open run; nil: no object
-	wantAt []byte            // stamp of its PastRow
-	last   []byte            // stamp of the last change
-	by     string
-	timeMs int64
-	purged bool // what the key had earlier may have been purged
+// changeStreak follows the changes of a key's current object, oldest first.
+type changeStreak struct {
+	anySelected  bool              // a change was meant
+	lastSelected bool              // the last change was meant
+	want         *metapb.ObjectRow // before the open run; nil: no object
+	wantAt       []byte            // stamp of its PastRow
+	last         []byte            // stamp of the last change
+	by           string
+	timeMs       int64
+	purged       bool // what the key had earlier may have been purged
 }
 
-// change notes that the object was replaced at a stamp. was is nil if the key had none.
-func (l *planner) change(r *run, at []byte, by string, timeMs int64, was *metapb.ObjectRow) {
-	if before(at, l.spec.To) || bytes.Equal(at, r.last) {
+// noteChange notes that the object was replaced at a stamp. was is nil if the key had none.
+func (l *planner) noteChange(r *changeStreak, at []byte, by string, timeMs int64, was *metapb.ObjectRow) {
+	if stampBefore(at, l.spec.To) || bytes.Equal(at, r.last) {
 		return
 	}
 	if !l.spec.Undelete {
 		l.noteActor(at, by)
 	}
-	meant := l.meant(at, by)
-	if meant && (!r.open || l.spec.Undelete) {
+	selected := l.selects(at, by)
+	if selected && (!r.lastSelected || l.spec.Undelete) {
 		r.want, r.wantAt = was, at
 	}
-	r.some, r.open, r.last, r.by, r.timeMs = r.some || meant, meant, at, by, timeMs
+	r.anySelected, r.lastSelected, r.last, r.by, r.timeMs = r.anySelected || selected, selected, at, by, timeMs
 }
 
-// key plans one key.
-func (l *planner) key(w *keyWalk) error {
+// planKey plans one key.
+func (l *planner) planKey(w *keyWalk) error {
 	if l.spec.Undelete && w.hasObject() && (l.job == "" || w.pastKey != w.key) {
 		return nil
 	}
@@ -169,10 +169,10 @@ func (l *planner) key(w *keyWalk) error {
 	if err != nil {
 		return err
 	}
-	r := run{purged: cur.GetAfterPurge()}
-	err = w.each(pastCurrent, l.spec.To, func(at []byte, row *metapb.PastRow) bool {
-		l.change(&r, sinceOf(row.Was), row.Was.By, row.Was.ModifiedMs, nil)
-		l.change(&r, at, row.By, row.TimeMs, row.Was)
+	r := changeStreak{purged: cur.GetAfterPurge()}
+	err = w.eachPastRow(pastCurrent, l.spec.To, func(at []byte, row *metapb.PastRow) bool {
+		l.noteChange(&r, sinceOf(row.Was), row.Was.By, row.Was.ModifiedMs, nil)
+		l.noteChange(&r, at, row.By, row.TimeMs, row.Was)
 		r.purged = r.purged || row.Was.AfterPurge
 		return true
 	})
@@ -180,7 +180,7 @@ func (l *planner) key(w *keyWalk) error {
 		return err
 	}
 	if cur != nil {
-		l.change(&r, sinceOf(cur), cur.By, cur.ModifiedMs, nil)
+		l.noteChange(&r, sinceOf(cur), cur.By, cur.ModifiedMs, nil)
 	}
 	if l.spec.Undelete && cur == nil { // only the deletion counts
 		l.noteActor(r.last, r.by)
@@ -192,30 +192,30 @@ func (l *planner) key(w *keyWalk) error {
 	item, want := &metapb.PutBackItem{Key: w.key}, cur
 	switch {
 	case l.job != "" && r.by == l.job: // an earlier step has left some versions
-	case l.spec.Undelete && (cur != nil || !r.open):
+	case l.spec.Undelete && (cur != nil || !r.lastSelected):
 		return nil
-	case r.some && !r.open && strings.HasPrefix(r.by, object.RestoreActorPrefix) && sameObject(cur, r.want): // an earlier job has done it
-	case r.some && !r.open, (displaces || r.open && r.purged && r.want == nil) && !sameObject(cur, r.want):
-		l.a.Step.Conflicts = append(l.a.Step.Conflicts, w.key)
-		l.a.Counts.Conflicts++
-		l.show(&metapb.Change{Key: w.key, Kind: object.ChangeConflict, Size: cur.GetSize()}, &r)
+	case r.anySelected && !r.lastSelected && strings.HasPrefix(r.by, object.RestoreActorPrefix) && sameObject(cur, r.want): // an earlier job has done it
+	case r.anySelected && !r.lastSelected, (displaces || r.lastSelected && r.purged && r.want == nil) && !sameObject(cur, r.want):
+		l.answer.Step.Conflicts = append(l.answer.Step.Conflicts, w.key)
+		l.answer.Counts.Conflicts++
+		l.reportChange(&metapb.Change{Key: w.key, Kind: object.ChangeConflict, Size: cur.GetSize()}, &r)
 		return nil
-	case !r.open, r.want == nil && l.spec.Partial:
+	case !r.lastSelected, r.want == nil && l.spec.Partial:
 	case r.want == nil:
 		want, item.Delete = nil, true
 	default:
-		want, item.Object = returning(r.want, l.spec), r.wantAt
+		want, item.Object = prepareForRestore(r.want, l.spec), r.wantAt
 	}
-	if err := l.versions(w, item, cur); err != nil {
+	if err := l.planVersions(w, item, cur); err != nil {
 		return err
 	}
-	l.a.Counts.Versions += uint64(len(item.Versions))
+	l.answer.Counts.Versions += uint64(len(item.Versions))
 	switch {
 	case !sameObject(cur, want):
-		countPutBack(l.a.Counts, cur, want)
-		l.show(changeOf(w.key, cur, want), &r)
+		countPutBack(l.answer.Counts, cur, want)
+		l.reportChange(changeOf(w.key, cur, want), &r)
 	case len(item.Versions) > 0:
-		l.show(&metapb.Change{Key: w.key, Kind: object.ChangeVersions}, &r)
+		l.reportChange(&metapb.Change{Key: w.key, Kind: object.ChangeVersions}, &r)
 	default:
 		return nil
 	}
@@ -224,43 +224,43 @@ func (l *planner) key(w *keyWalk) error {
 		l.bytes += int(want.Size)
 	}
 	if l.job != "" {
-		l.a.Step.Items = append(l.a.Step.Items, item)
+		l.answer.Step.Items = append(l.answer.Step.Items, item)
 	}
 	return nil
 }
 
 // displacesNull reports whether reverting a key would discard its noncurrent null version. From
 // object.LevelSettings on, putBackKey avoids that.
-func (l *planner) displacesNull(key string, r *run) (bool, error) {
-	if !r.open || l.b.Versioning != metapb.Versioning_SUSPENDED || l.c.Level >= object.LevelSettings {
+func (l *planner) displacesNull(key string, r *changeStreak) (bool, error) {
+	if !r.lastSelected || l.b.Versioning != metapb.Versioning_SUSPENDED || l.c.Level >= object.LevelSettings {
 		return false, nil
 	}
 	stack, err := stackOf(l.r, l.b.Id, key)
 	return len(stack.GetNull()) > 0, err
 }
 
-func (l *planner) show(c *metapb.Change, r *run) {
+func (l *planner) reportChange(c *metapb.Change, r *changeStreak) {
 	c.By, c.TimeMs = r.by, r.timeMs
 	if l.job == "" {
-		l.a.Changes = append(l.a.Changes, c)
+		l.answer.Changes = append(l.answer.Changes, c)
 	}
 }
 
-// versions adds the removed versions that return to an item: those whose removal is meant, but not
-// their creation. An undelete brings back all objects, and no delete markers.
-func (l *planner) versions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.ObjectRow) error {
+// planVersions adds the removed versions that return to an item: those whose removal is meant, but
+// not their creation. An undelete brings back all objects, and no delete markers.
+func (l *planner) planVersions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.ObjectRow) error {
 	type removed struct {
 		at, version []byte
 		null, byID  bool
 		bytes       int
 	}
 	var all []removed
-	err := w.each(pastVersion, l.spec.To, func(at []byte, row *metapb.PastRow) bool {
+	err := w.eachPastRow(pastVersion, l.spec.To, func(at []byte, row *metapb.PastRow) bool {
 		was := row.Was
 		if !l.spec.Undelete {
 			l.noteActor(at, row.By)
 		}
-		if l.meant(at, row.By) && (l.spec.Undelete && !was.DeleteMarker || !l.spec.Undelete && !l.meantCreation(was)) {
+		if l.selects(at, row.By) && (l.spec.Undelete && !was.DeleteMarker || !l.spec.Undelete && !l.selectsCreation(was)) {
 			all = append(all, removed{at, was.Version, was.NullVersion, keepsItsID(l.c, was), proto.Size(was)})
 		}
 		return true
@@ -283,7 +283,7 @@ func (l *planner) versions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.Obj
 			continue
 		}
 		if l.job != "" && len(item.Versions) > 0 && l.full() {
-			l.a.Step.Unfinished = true
+			l.answer.Step.Unfinished = true
 			break
 		}
 		item.Versions, hasNull = append(item.Versions, v.at), hasNull || v.null
@@ -292,12 +292,12 @@ func (l *planner) versions(w *keyWalk, item *metapb.PutBackItem, cur *metapb.Obj
 	return nil
 }
 
-// meantCreation reports whether a restore is known to revert the creation of a version. Its row
+// selectsCreation reports whether a restore is known to revert the creation of a version. Its row
 // names the author only until somebody else reveals it or changes its tags.
-func (l *planner) meantCreation(o *metapb.ObjectRow) bool {
+func (l *planner) selectsCreation(o *metapb.ObjectRow) bool {
 	created := object.StoredAt(o)
 	anybody := l.spec.AccessKey == "" && l.spec.User == ""
-	return l.meant(created, o.By) && (anybody || bytes.Equal(sinceOf(o), created))
+	return l.selects(created, o.By) && (anybody || bytes.Equal(sinceOf(o), created))
 }
 
 // keepsItsID reports whether a removed null version comes back as an ordinary one if the key has
@@ -330,8 +330,8 @@ func isPublic(o *metapb.ObjectRow) bool {
 	})
 }
 
-// returning changes a row of the history to what a restore brings back.
-func returning(o *metapb.ObjectRow, spec *metapb.RestoreSpec) *metapb.ObjectRow {
+// prepareForRestore changes a row of the history to what a restore brings back.
+func prepareForRestore(o *metapb.ObjectRow, spec *metapb.RestoreSpec) *metapb.ObjectRow {
 	o.ExpiresMs = 0
 	if spec.BlockPublic && isPublic(o) {
 		o.Acl = nil

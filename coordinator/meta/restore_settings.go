@@ -15,8 +15,8 @@ import (
 // A restore treats a setting like a key: it can get back its state before the unbroken run of meant
 // changes at the end of its history. The gateway decides which of them do.
 
-// settings plans the configuration of a bucket.
-func (l *planner) settings(h *metapb.HistoryRow) error {
+// planSettings plans the configuration of a bucket.
+func (l *planner) planSettings(h *metapb.HistoryRow) error {
 	return eachPastSetting(l.r, l.b.Id, l.spec.To, func(name string, it *kv.Iter, prefix []byte) error {
 		var first, c *metapb.SettingChange // of the first and the last run of meant changes
 		for ok := true; ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
@@ -26,28 +26,28 @@ func (l *planner) settings(h *metapb.HistoryRow) error {
 			}
 			at := bytes.Clone(it.Key()[len(prefix):])
 			l.noteActor(at, row.By)
-			meant := l.meant(at, row.By)
-			if meant && (c == nil || c.Conflict) {
+			selected := l.selects(at, row.By)
+			if selected && (c == nil || c.Conflict) {
 				c = &metapb.SettingChange{Was: row.Was, At: at, Buried: c != nil}
 				first = cmp.Or(first, c)
 			}
 			if c != nil {
-				c.By, c.TimeMs, c.Conflict = row.By, row.TimeMs, !meant
+				c.By, c.TimeMs, c.Conflict = row.By, row.TimeMs, !selected
 			}
 		}
-		now, err := l.setting(h, name)
+		now, err := l.currentSetting(h, name)
 		if err != nil || c == nil {
 			return err
 		}
 		if c.Same = proto.Equal(first.Was, now); !c.Same || name == ExpiresName {
-			l.a.Settings = append(l.a.Settings, c)
+			l.answer.Settings = append(l.answer.Settings, c)
 		}
 		return nil
 	})
 }
 
-// setting returns the present state of a setting.
-func (l *planner) setting(h *metapb.HistoryRow, name string) (*metapb.Setting, error) {
+// currentSetting returns the present state of a setting.
+func (l *planner) currentSetting(h *metapb.HistoryRow, name string) (*metapb.Setting, error) {
 	switch s := rowSetting(l.b, name); {
 	case s != nil:
 		return s, nil
@@ -68,7 +68,7 @@ func (t *txn) putBackSetting(old *metapb.BucketRow, ref *metapb.PastSettingRef) 
 	if found, err := t.load(pastSettingKey(old.Id, ref.Name, ref.At), row); err != nil || !found {
 		return nil, cmp.Or(err, refuse(errs.Conflict, "the history of bucket %q was trimmed since the restore was planned", old.Name))
 	}
-	if _, twice, err := t.peek(pastSettingKey(old.Id, ref.Name, t.present().Stamp)); err != nil || twice {
+	if _, twice, err := t.peek(pastSettingKey(old.Id, ref.Name, t.currentMoment().Stamp)); err != nil || twice {
 		return nil, cmp.Or(err, refuse(errs.Invalid, "the restore names the setting %q twice", ref.Name))
 	}
 	switch was := row.Was; {

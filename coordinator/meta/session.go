@@ -9,9 +9,9 @@ import (
 
 // Bounds of sessions.
 const (
-	OutstandingMax     = 4096  // sequences of a session between the lowest outstanding and the newest
-	sessionsMax        = 16384 // open at once; a gateway has one per start
-	sessionEpochsQuiet = 2     // epochs a session lives without a word
+	OutstandingMax    = 4096  // sequences of a session between the lowest outstanding and the newest
+	sessionsMax       = 16384 // open at once; a gateway has one per start
+	sessionIdleEpochs = 2     // epochs a session lives without a word
 )
 
 // session is a cached session row.
@@ -22,9 +22,10 @@ type session struct {
 	dirty   bool   // in Machine.dirty
 }
 
-// enter finds the command's session, nil when it has none. A known result ends the command: a
-// recorded one (M2) or a refusal that is not recorded, because there is no session to record it in.
-func (m *Machine) enter(t *txn) (*session, *metapb.Result, error) {
+// enterSession finds the command's session, nil when it has none. A known result ends the command:
+// a recorded one (M2) or a refusal that is not recorded, because there is no session to record it
+// in.
+func (m *Machine) enterSession(t *txn) (*session, *metapb.Result, error) {
 	c := t.c
 	if len(c.Session) == 0 || c.GetOpenSession() != nil {
 		return nil, nil, nil
@@ -39,7 +40,7 @@ func (m *Machine) enter(t *txn) (*session, *metapb.Result, error) {
 	if c.GetRenewSession() != nil {
 		return s, nil, nil
 	}
-	lowest := s.raised(c)
+	lowest := s.lowestAfter(c)
 	switch {
 	case c.Sequence < s.row.Lowest:
 		return nil, unknownSession(t, "the answer to this sequence is forgotten"), nil
@@ -60,8 +61,8 @@ func unknownSession(t *txn, msg string) *metapb.Result {
 	return &metapb.Result{Index: t.index, Kind: uint32(errs.UnknownSession), Message: msg, Failed: true}
 }
 
-// raised is the session's lowest sequence after the command: results below are forgotten.
-func (s *session) raised(c *metapb.Command) uint64 {
+// lowestAfter is the session's lowest sequence after the command: results below are forgotten.
+func (s *session) lowestAfter(c *metapb.Command) uint64 {
 	lowest := c.LowestOutstanding
 	if c.GetRenewSession() == nil {
 		lowest = min(lowest, c.Sequence)
@@ -69,13 +70,13 @@ func (s *session) raised(c *metapb.Command) uint64 {
 	return max(s.row.Lowest, lowest)
 }
 
-// leave records the result and renews the session.
-func (m *Machine) leave(t *txn, s *session, res *metapb.Result) error {
+// leaveSession records the result and renews the session.
+func (m *Machine) leaveSession(t *txn, s *session, res *metapb.Result) error {
 	if s == nil || m.sessions[s.id] != s { // the command itself may have ended it
 		return nil
 	}
 	c := t.c
-	lowest := s.raised(c)
+	lowest := s.lowestAfter(c)
 	for q := s.row.Lowest; q < lowest && q <= s.highest; q++ {
 		if err := t.b.Delete(resultKey(s.id[:], q)); err != nil {
 			return err
@@ -83,7 +84,7 @@ func (m *Machine) leave(t *txn, s *session, res *metapb.Result) error {
 	}
 	if s.row.Lowest != lowest || s.row.RenewedEpoch != m.cluster.Epoch {
 		s.row.Lowest, s.row.RenewedEpoch = lowest, m.cluster.Epoch
-		m.touch(s)
+		m.markSessionDirty(s)
 	}
 	if c.GetRenewSession() != nil {
 		res.Value = &metapb.Result_Cluster{Cluster: m.cluster}
@@ -93,10 +94,10 @@ func (m *Machine) leave(t *txn, s *session, res *metapb.Result) error {
 	return setRow(t.b, resultKey(s.id[:], c.Sequence), res)
 }
 
-func (m *Machine) touch(s *session) {
+func (m *Machine) markSessionDirty(s *session) {
 	if !s.dirty {
 		s.dirty = true
-		m.dirty = append(m.dirty, s)
+		m.dirtySessions = append(m.dirtySessions, s)
 	}
 }
 
@@ -132,16 +133,16 @@ func (t *txn) highestResult(id []byte) (highest uint64, err error) {
 	return highest, it.Close()
 }
 
-// forget drops a session that has ended from the cache.
-func (m *Machine) forget(id [idLen]byte) {
+// forgetSession drops a session that has ended from the cache.
+func (m *Machine) forgetSession(id [idLen]byte) {
 	s := m.sessions[id]
 	if s == nil {
 		return
 	}
 	delete(m.sessions, id)
-	for i, d := range m.dirty {
+	for i, d := range m.dirtySessions {
 		if d == s {
-			m.dirty = append(m.dirty[:i], m.dirty[i+1:]...)
+			m.dirtySessions = append(m.dirtySessions[:i], m.dirtySessions[i+1:]...)
 			break
 		}
 	}
@@ -164,12 +165,12 @@ func (t *txn) openSession(op *metapb.OpenSession, res *metapb.Result) error {
 	return t.store(key, &metapb.SessionRow{RenewedEpoch: cluster.Epoch, OpenedEpoch: cluster.Epoch})
 }
 
-// endQuietSessions ends the sessions that were not renewed for more than two epochs before the
+// endIdleSessions ends the sessions that were not renewed for more than two epochs before the
 // given one. Results go by key, not by range: a session has at most OutstandingMax of them.
 // Sessions beyond sessionRowsMax end with a later epoch.
-func (t *txn) endQuietSessions(epoch uint64) error {
+func (t *txn) endIdleSessions(epoch uint64) error {
 	return scanTable(t.b, []byte{tableSessions}, func(key, value []byte) (bool, error) {
-		if len(t.pending) >= sessionRowsMax && t.limited() {
+		if len(t.pending) >= sessionRowsMax && t.enforcesLimits() {
 			return false, nil
 		}
 		id := [idLen]byte(key[1:])
@@ -180,11 +181,11 @@ func (t *txn) endQuietSessions(epoch uint64) error {
 		if s := t.m.sessions[id]; s != nil {
 			row.RenewedEpoch = s.row.RenewedEpoch // the row is written at the end of the entry
 		}
-		if row.RenewedEpoch+sessionEpochsQuiet >= epoch {
+		if row.RenewedEpoch+sessionIdleEpochs >= epoch {
 			return true, nil
 		}
 		t.remove(sessionKey(id[:]))
-		t.ended = append(t.ended, id)
+		t.endedSessions = append(t.endedSessions, id)
 		t.stats.sessions--
 		return true, scanTable(t.b, tableKey(tableResults, id[:]), func(key, _ []byte) (bool, error) {
 			t.remove(append([]byte(nil), key...))

@@ -42,7 +42,7 @@ func (t *txn) stage(b *metapb.BucketRow, key string, o *metapb.ObjectRow) error 
 // usage stay as they are. The inline bytes are removed at once, so that the metadata stays small;
 // readers that found the old row get the run from a MovedRow.
 func (t *txn) moveStaged(op *metapb.MoveStaged, res *metapb.Result) error {
-	worker, err := t.advanced(op.Advance)
+	worker, err := t.advancedWorker(op.Advance)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (t *txn) moveStaged(op *metapb.MoveStaged, res *metapb.Result) error {
 	}
 	out, moved := new(metapb.MoveResult), new(metapb.MovedRow)
 	for i, item := range op.Items {
-		if err := t.unpublished(item.Written.Run); isRefusal(err, errs.Conflict) {
+		if err := t.checkUnpublished(item.Written.Run); isRefusal(err, errs.Conflict) {
 			continue // an earlier command has moved it: the caller must not abort these blobs
 		} else if err != nil {
 			return err
@@ -94,7 +94,7 @@ func (t *txn) checkMoves(items []*metapb.MoveItem) error {
 			return refuse(errs.Invalid, "a move needs ascending versions, each with a run")
 		}
 		last = item.Version
-		if _, err := t.m.published.surelyNot(t, base); err != nil { // it learns of new blocks only before the first change
+		if _, err := t.m.runFilter.definitelyAbsent(t, base); err != nil { // it learns of new blocks only before the first change
 			return err
 		}
 	}
@@ -108,7 +108,7 @@ func (t *txn) moveItem(item *metapb.MoveItem) (bool, error) {
 		return false, err
 	}
 	w := item.Written
-	if err := t.verify(w, row.Size); err != nil {
+	if err := t.verifyWrite(w, row.Size); err != nil {
 		return false, err
 	}
 	inline := new(metapb.InlineRow)
@@ -153,7 +153,7 @@ func (t *txn) stagedObject(version []byte) (at []byte, row *metapb.ObjectRow, er
 		_, err = t.load(at, row)
 	}
 	if err == nil && !(row.Staged && bytes.Equal(row.Version, version)) {
-		err = broken("version %x of %q is queued for a move and not staged", version, s.Key)
+		err = invariantError("version %x of %q is queued for a move and not staged", version, s.Key)
 	}
 	return at, row, err
 }
@@ -161,7 +161,7 @@ func (t *txn) stagedObject(version []byte) (at []byte, row *metapb.ObjectRow, er
 // staged reads a page of the staged objects with their bytes.
 func (v *view) staged(q *metapb.StagedQuery) (*metapb.StagedAnswer, error) {
 	a, size := new(metapb.StagedAnswer), 0
-	limit := int(limited(q.Limit, stagedPageMax, stagedPageMax))
+	limit := int(clampLimit(q.Limit, stagedPageMax, stagedPageMax))
 	return a, scan(v.s, append(stagedKey(q.After), 0), []byte{tableStaged + 1}, func(k, _ []byte) (bool, error) {
 		if a.Truncated = len(a.Objects) == limit || size >= stagedPageBytesMax-object.InlineMax; a.Truncated {
 			return false, nil

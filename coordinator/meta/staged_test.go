@@ -192,7 +192,7 @@ func TestWorkerTurns(t *testing.T) {
 	h.putStaged(h.bucket("notes"), "a", "12345")
 	require.Equal(t, "no volume", h.stats().Failing[0].Error)
 
-	require.NoError(t, Rebase(h.db, bytes.Repeat([]byte{1}, idLen), clockFirst))
+	require.NoError(t, Rebase(h.db, bytes.Repeat([]byte{1}, idLen), plausibleSecondsMin))
 	h.reopen()
 	h.refused(errs.Conflict, advance(&metapb.AdvanceWorker{Turn: second.Turn}))
 }

@@ -42,7 +42,7 @@ func (t *txn) setStorage(op *metapb.SetStorage) error {
 	if err != nil {
 		return err
 	}
-	c := t.clusterNow()
+	c := t.clusterForUpdate()
 	c.Storage = rules
 	if defaultPool {
 		c.DefaultPool = rule.GetPool()

@@ -58,7 +58,7 @@ func TestTimelines(t *testing.T) {
 		kept = append(kept, copied.step(3))
 		check()
 	}
-	copied.restore(time.Unix(clockFirst+100, 0))
+	copied.restore(time.Unix(plausibleSecondsMin+100, 0))
 	require.NotEqual(t, kept[len(kept)-1].Timeline, copied.step(3).Timeline)
 	check()
 }

@@ -13,39 +13,39 @@ import (
 // txn is what one command changes. Changes stay in the transaction until commit, so that a refusal
 // leaves no trace (M1); reads of single rows see them, scans do not.
 type txn struct {
-	m         *Machine
-	b         *kv.Batch
-	c         *metapb.Command
-	index     uint64
-	number    uint16 // of the command in the entry
-	op        uint16 // of the operation in the command
-	queued    uint32 // next number of a queue row in the entry
-	met       int    // new blocks of runs; see published
-	stats     counters
-	cluster   *metapb.ClusterRow // set when changed
-	layout    bool               // pools, shards and volumes changed all at once
-	shards    []*metapb.ShardRow // changed
-	volumes   []*metapb.VolumeRow
-	pools     []*metapb.PoolRow
-	stripes   []stripeChange
-	buckets   []string      // changed names
-	ended     [][idLen]byte // sessions that ended
-	usages    []usageChange
-	usageKeys usageKeys
-	// uncounted is what the sums did not have: see notCounted.
-	uncounted struct{ objects, bytes uint64 }
-	missing   []missingAt // scratch of verify
-	confirm   []confirmed // scratch of verify
-	arena     []byte      // keys and values of pending
-	pending   []change    // in order of first change
-	places    places
-	ahead     change // the stored row of a batch's current operation; see readAhead
-	decoder   codec.Decoder
-	scratch   []byte
-	by        string                     // who makes the changes, for the history
-	recorded  bool                       // a history has changed
-	feeds     map[string]*metapb.FeedRow // changed, by bucket id; nil: removed
-	renaming  struct{ from, to string }  // set during a move
+	m             *Machine
+	b             *kv.Batch
+	c             *metapb.Command
+	index         uint64
+	number        uint16 // of the command in the entry
+	op            uint16 // of the operation in the command
+	queued        uint32 // next number of a queue row in the entry
+	blockLoads    int    // new blocks of runs; see published
+	stats         counters
+	cluster       *metapb.ClusterRow // set when changed
+	layout        bool               // pools, shards and volumes changed all at once
+	shards        []*metapb.ShardRow // changed
+	volumes       []*metapb.VolumeRow
+	pools         []*metapb.PoolRow
+	stripes       []stripeChange
+	buckets       []string      // changed names
+	endedSessions [][idLen]byte // sessions that ended
+	usages        []usageChange
+	usageKeys     usageKeys
+	// uncounted is what the sums did not have: see noteUncounted.
+	uncounted      struct{ objects, bytes uint64 }
+	missing        []missingAt // scratch of verify
+	confirm        []confirmed // scratch of verify
+	arena          []byte      // keys and values of pending
+	pending        []change    // in order of first change
+	pendingIndex   pendingIndex
+	ahead          change // the stored row of a batch's current operation; see readAhead
+	decoder        codec.Decoder
+	scratch        []byte
+	by             string                     // who makes the changes, for the history
+	historyChanged bool                       // a history has changed
+	feeds          map[string]*metapb.FeedRow // changed, by bucket id; nil: removed
+	renaming       struct{ from, to string }  // set during a move
 
 	slicesLeft int               // that the command may still count; see countBody
 	charged    Space             // bytes that have begun to count as kept
@@ -68,12 +68,12 @@ type counters struct {
 // begin makes the transaction empty for the next command.
 func (t *txn) begin(b *kv.Batch, index uint64, number uint16, c *metapb.Command) {
 	t.b, t.c, t.index, t.number, t.op = b, c, index, number, 0
-	t.queued, t.met, t.by, t.recorded = t.m.queued, 0, c.By, false
+	t.queued, t.blockLoads, t.by, t.historyChanged = t.m.queued, 0, c.By, false
 	t.stats, t.cluster, t.layout = counters{}, nil, false
 	t.uncounted.objects, t.uncounted.bytes = 0, 0
 	t.shards, t.volumes, t.pools, t.stripes = nil, nil, nil, t.stripes[:0]
-	t.buckets, t.ended, t.usages = t.buckets[:0], t.ended[:0], t.usages[:0]
-	t.arena, t.pending, t.places = t.arena[:0], t.pending[:0], t.places[:0]
+	t.buckets, t.endedSessions, t.usages = t.buckets[:0], t.endedSessions[:0], t.usages[:0]
+	t.arena, t.pending, t.pendingIndex = t.arena[:0], t.pending[:0], t.pendingIndex[:0]
 	t.ahead, t.usageKeys.of = change{}, nil
 	t.slicesLeft, t.charged, t.writer, t.written = countSlicesMax, Space{}, nil, Space{}
 	clear(t.feeds)
@@ -135,7 +135,7 @@ func (t *txn) commit() error {
 	if err := t.writePending(); err != nil {
 		return err
 	}
-	if t.recorded || t.correctsTime() {
+	if t.historyChanged || t.correctsTime() {
 		if err := t.noteTime(); err != nil {
 			return err
 		}

@@ -25,7 +25,7 @@ func (t *txn) createUpload(op *metapb.CreateUpload, res *metapb.Result) error {
 	}
 	typ, err := uploadChecksumType(op)
 	if err == nil {
-		err = t.takeACL(op.Acl)
+		err = t.checkACL(op.Acl)
 	}
 	if err == nil {
 		err = t.checkLock(b, op.Lock)
@@ -94,7 +94,7 @@ func (t *txn) abortUpload(op *metapb.AbortUpload) error {
 	if err != nil {
 		return err
 	}
-	if err := t.holdsParts(b, -int64(row.GetBytes())); err != nil {
+	if err := t.countPartBytes(b, -int64(row.GetBytes())); err != nil {
 		return err
 	}
 	return t.endUpload(key, row.Id)
@@ -174,13 +174,13 @@ func (t *txn) newRun(up *metapb.UploadRow, w *metapb.Written, size uint64) ([]*m
 	if w.GetInline() != nil {
 		return nil, refuse(errs.Invalid, "parts are not inline")
 	}
-	if err := t.verify(w, size); err != nil {
+	if err := t.verifyWrite(w, size); err != nil {
 		return nil, err
 	}
 	if err := t.checkSeal(up.Seal, w); err != nil {
 		return nil, err
 	}
-	if err := t.unpublished(w.GetRun()); err != nil {
+	if err := t.checkUnpublished(w.GetRun()); err != nil {
 		return nil, err
 	}
 	if w == nil {
@@ -190,7 +190,7 @@ func (t *txn) newRun(up *metapb.UploadRow, w *metapb.Written, size uint64) ([]*m
 }
 
 func (t *txn) storePart(b *metapb.BucketRow, upKey []byte, up *metapb.UploadRow, row *metapb.PartRow, res *metapb.Result) error {
-	t.writesTo(b)
+	t.noteWriter(b)
 	key := partKey(up.Id, row.Number)
 	old := new(metapb.PartRow)
 	found, err := t.load(key, old)
@@ -205,7 +205,7 @@ func (t *txn) storePart(b *metapb.BucketRow, upKey []byte, up *metapb.UploadRow,
 	if up.Bytes != nil {
 		by := int64(row.Size) - int64(old.Size)
 		*up.Bytes = uint64(int64(*up.Bytes) + by)
-		if err := t.holdsParts(b, by); err != nil {
+		if err := t.countPartBytes(b, by); err != nil {
 			return err
 		}
 		if err := t.store(upKey, up); err != nil {

@@ -17,8 +17,8 @@ import (
 // usagesCachedMax bounds the cached rows.
 const usagesCachedMax = 4096
 
-// usages are the cached rows, by key. nil: there is no such row.
-type usages struct {
+// usageCache are the cached rows, by key. nil: there is no such row.
+type usageCache struct {
 	rows  map[string]*metapb.UsageRow
 	dirty map[string]bool // to be written at the end of the entry
 }
@@ -81,8 +81,8 @@ func (t *txn) usage(key string, create bool) (*metapb.UsageRow, error) {
 	return c.row, nil
 }
 
-// holds says that a version of a key comes (by: 1) or goes (-1).
-func (t *txn) holds(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int64) error {
+// countVersionUsage says that a version of a key comes (by: 1) or goes (-1).
+func (t *txn) countVersionUsage(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int64) error {
 	if o.DeleteMarker {
 		return nil
 	}
@@ -90,29 +90,29 @@ func (t *txn) holds(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int
 	if err != nil || u == nil {
 		return err
 	}
-	if !counted(u, key, o) {
+	if !isCounted(u, key, o) {
 		if by < 0 {
-			t.notCounted(o)
+			t.noteUncounted(o)
 		}
 		return nil
 	}
-	return t.sums(b, u, by, by*int64(o.Size), 0)
+	return t.addUsage(b, u, by, by*int64(o.Size), 0)
 }
 
-// notCounted says that a version was there, though not in the sums, and leaves or gets into them:
-// it is no reason to refuse the command.
-func (t *txn) notCounted(o *metapb.ObjectRow) {
+// noteUncounted says that a version was there, though not in the sums, and leaves or gets into
+// them: it is no reason to refuse the command.
+func (t *txn) noteUncounted(o *metapb.ObjectRow) {
 	t.uncounted.objects++
 	t.uncounted.bytes += o.Size
 }
 
-// counted says whether a version is in the sums of its bucket.
-func counted(u *metapb.UsageRow, key string, o *metapb.ObjectRow) bool {
+// isCounted says whether a version is in the sums of its bucket.
+func isCounted(u *metapb.UsageRow, key string, o *metapb.ObjectRow) bool {
 	return len(u.Since) == 0 || bytes.Compare(object.StoredAt(o), u.Since) > 0 || key <= u.Counted
 }
 
-// sums changes those of a bucket and of its account.
-func (t *txn) sums(b *metapb.BucketRow, u *metapb.UsageRow, objects, bytes, uploads int64) error {
+// addUsage changes those of a bucket and of its account.
+func (t *txn) addUsage(b *metapb.BucketRow, u *metapb.UsageRow, objects, bytes, uploads int64) error {
 	a, err := t.usage(t.usageKeysOf(b).account, true)
 	if err != nil {
 		return err
@@ -125,9 +125,9 @@ func (t *txn) sums(b *metapb.BucketRow, u *metapb.UsageRow, objects, bytes, uplo
 	return nil
 }
 
-// holdsParts says that the parts of an upload have more bytes, or fewer. nil: nobody counts them,
-// or the bucket is gone.
-func (t *txn) holdsParts(b *metapb.BucketRow, by int64) error {
+// countPartBytes says that the parts of an upload have more bytes, or fewer. nil: nobody counts
+// them, or the bucket is gone.
+func (t *txn) countPartBytes(b *metapb.BucketRow, by int64) error {
 	if b == nil || by == 0 {
 		return nil
 	}
@@ -135,12 +135,12 @@ func (t *txn) holdsParts(b *metapb.BucketRow, by int64) error {
 	if err != nil || u == nil {
 		return err
 	}
-	return t.sums(b, u, 0, 0, by)
+	return t.addUsage(b, u, 0, 0, by)
 }
 
-// counts says that buckets that are made now are counted from their beginning. All programs
-// that apply the entry know that: one that does not can't have opened the store.
-func (t *txn) counts() bool { return t.m.cluster.Level >= object.LevelIdentity }
+// countsNewBuckets says that buckets that are made now are counted from their beginning. All
+// programs that apply the entry know that: one that does not can't have opened the store.
+func (t *txn) countsNewBuckets() bool { return t.m.cluster.Level >= object.LevelIdentity }
 
 // endUsage takes a bucket out of the sums of its account.
 func (t *txn) endUsage(b *metapb.BucketRow) error {
@@ -149,7 +149,7 @@ func (t *txn) endUsage(b *metapb.BucketRow) error {
 	if err != nil || u == nil {
 		return err
 	}
-	if err := t.sums(b, u, -int64(u.Objects), -int64(u.Bytes), -int64(u.UploadBytes)); err != nil {
+	if err := t.addUsage(b, u, -int64(u.Objects), -int64(u.Bytes), -int64(u.UploadBytes)); err != nil {
 		return err
 	}
 	return cmp.Or(t.sumSnapshots(b, u, -int64(u.SnapshotBytes)), t.dropUsage(key))
@@ -234,7 +234,7 @@ func (t *txn) countUsage(op *metapb.CountUsage, res *metapb.Result) error {
 	if u.Counted != "" {
 		lower = append(objectKey(b.Id, u.Counted), 0)
 	}
-	left, last := int(limited(op.Limit, queueLimitDefault, listLimitMax)), ""
+	left, last := int(clampLimit(op.Limit, queueLimitDefault, listLimitMax)), ""
 	var objects, size int64
 	err = scan(t.b, lower, prefixEnd(table), func(k, v []byte) (bool, error) {
 		if left--; left < 0 {
@@ -257,11 +257,11 @@ func (t *txn) countUsage(op *metapb.CountUsage, res *metapb.Result) error {
 	if left >= 0 { // that was all
 		u.Counted, u.Since = "", nil
 	}
-	return t.sums(b, u, objects, size, 0)
+	return t.addUsage(b, u, objects, size, 0)
 }
 
-// used reads what buckets and an account hold.
-func (v *view) used(q *metapb.UsageQuery) (*metapb.UsageAnswer, error) {
+// usage reads what buckets and an account hold.
+func (v *view) usage(q *metapb.UsageQuery) (*metapb.UsageAnswer, error) {
 	l, err := v.listBuckets(&metapb.ListBucketsQuery{Owner: q.Account, Prefix: q.Prefix, After: q.After, Limit: q.Limit})
 	if err != nil {
 		return nil, err

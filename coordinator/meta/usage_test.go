@@ -23,7 +23,7 @@ func auditUsage(t *rapid.T, h *harness) {
 		require.NoError(t, scanTable(h.db, objectKey(b.Bucket.Id, ""), func(k, v []byte) (bool, error) {
 			o := new(metapb.ObjectRow)
 			require.NoError(t, decodeRow(v, o))
-			if counted(b.Usage, string(k[1+bucketIDLen:]), o) {
+			if isCounted(b.Usage, string(k[1+bucketIDLen:]), o) {
 				want.Objects, want.Bytes = want.Objects+1, want.Bytes+o.Size
 			}
 			return true, nil

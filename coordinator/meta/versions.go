@@ -34,26 +34,26 @@ func (t *txn) storeStack(bucket []byte, key string, s *metapb.StackRow) error {
 	return t.store(stackKey(bucket, key), s)
 }
 
-// place is where a version of a key is.
-type place struct {
+// versionPlace is where a version of a key is.
+type versionPlace struct {
 	row    *metapb.ObjectRow // nil: there is no such version
 	top    bool              // it is the newest
-	object []byte            // key of its row, if it has one of its own: no marker on top has
+	rowKey []byte            // key of its row, if it has one of its own: no marker on top has
 }
 
 // placeOf finds a version by its id as the client wrote it; "": the newest, be it a delete marker.
 // A malformed id is a refusal of kind errs.Invalid.
-func placeOf(r getter, b *metapb.BucketRow, key, version string) (p place, err error) {
+func placeOf(r getter, b *metapb.BucketRow, key, version string) (p versionPlace, err error) {
 	cur, at := new(metapb.ObjectRow), objectKey(b.Id, key)
 	found, err := load(r, at, cur)
 	if err != nil {
 		return p, err
 	}
 	if found {
-		if mine, err := addresses(version, cur); err != nil || mine {
-			return place{cur, true, at}, err
+		if mine, err := matchesVersion(version, cur); err != nil || mine {
+			return versionPlace{cur, true, at}, err
 		}
-	} else if _, err := addresses(version, nil); err != nil {
+	} else if _, err := matchesVersion(version, nil); err != nil {
 		return p, err
 	}
 	if b.Versioning == metapb.Versioning_UNVERSIONED {
@@ -64,8 +64,8 @@ func placeOf(r getter, b *metapb.BucketRow, key, version string) (p place, err e
 		return p, err
 	}
 	if s.Marker != nil {
-		if mine, _ := addresses(version, s.Marker); mine {
-			return place{row: s.Marker, top: true}, nil
+		if mine, _ := matchesVersion(version, s.Marker); mine {
+			return versionPlace{row: s.Marker, top: true}, nil
 		}
 	}
 	id, null, _ := object.ParseVersion(version)
@@ -80,35 +80,35 @@ func placeOf(r getter, b *metapb.BucketRow, key, version string) (p place, err e
 	if err != nil || !found || row.NullVersion != null {
 		return p, err
 	}
-	return place{row: row, object: at}, nil
+	return versionPlace{row: row, rowKey: at}, nil
 }
 
 // push makes row the newest version of a key of a versioned bucket; old is its current
 // object, nil: it has none.
 func (t *txn) push(b *metapb.BucketRow, key string, row, old *metapb.ObjectRow) error {
 	if row.DeleteMarker && old == nil { // it deletes nothing, and only adds a row
-		t.writesRow(b, key, row)
+		t.noteWrittenRow(b, key, row)
 	}
-	t.lockNew(b, row)
+	t.applyDefaultRetention(b, row)
 	s, err := stackOf(t, b.Id, key)
 	if err != nil {
 		return err
 	}
-	row.NullVersion = b.Versioning == metapb.Versioning_SUSPENDED || t.brought() != nil // lists showed it as that
+	row.NullVersion = b.Versioning == metapb.Versioning_SUSPENDED || t.originInfo() != nil // lists showed it as that
 	if row.NullVersion {
 		if old, err = t.dropNull(b, key, s, old); err != nil {
 			return err
 		}
 	}
-	return t.cover(b, key, s, row, old)
+	return t.putOnTop(b, key, s, row, old)
 }
 
-// cover puts row on top of the stack of a key, whose current object is old.
-func (t *txn) cover(b *metapb.BucketRow, key string, s *metapb.StackRow, row, old *metapb.ObjectRow) error {
+// putOnTop puts row on top of the stack of a key, whose current object is old.
+func (t *txn) putOnTop(b *metapb.BucketRow, key string, s *metapb.StackRow, row, old *metapb.ObjectRow) error {
 	if err := t.recordAdded(b, key, row, true); err != nil {
 		return err
 	}
-	if err := t.keep(b, key, pastCurrent, old, false); err != nil {
+	if err := t.addToHistory(b, key, pastCurrent, old, false); err != nil {
 		return err
 	}
 	for _, top := range []*metapb.ObjectRow{old, s.Marker} { // one of them at most
@@ -122,14 +122,14 @@ func (t *txn) cover(b *metapb.BucketRow, key string, s *metapb.StackRow, row, ol
 		if err := t.store(versionKey(b.Id, key, top.Version), top); err != nil {
 			return err
 		}
-		if err := t.settles(b, key, top, 1); err != nil {
+		if err := t.countNoncurrent(b, key, top, 1); err != nil {
 			return err
 		}
 	}
 	s.Marker = nil
 	if row.DeleteMarker {
 		s.Marker = row
-		t.gone(b, key)
+		t.markGone(b, key)
 		if old != nil {
 			t.remove(objectKey(b.Id, key))
 		}
@@ -149,7 +149,7 @@ func (t *txn) cover(b *metapb.BucketRow, key string, s *metapb.StackRow, row, ol
 func (t *txn) dropNull(b *metapb.BucketRow, key string, s *metapb.StackRow, cur *metapb.ObjectRow) (*metapb.ObjectRow, error) {
 	switch {
 	case cur.GetNullVersion():
-		l, err := t.mayLeave(cur, false)
+		l, err := t.permitRemoval(cur, false)
 		if err != nil {
 			return cur, err
 		}
@@ -164,18 +164,18 @@ func (t *txn) dropNull(b *metapb.BucketRow, key string, s *metapb.StackRow, cur 
 			return cur, err
 		}
 		if !found {
-			return cur, broken("the null version of %q is not there", key)
+			return cur, invariantError("the null version of %q is not there", key)
 		}
-		l, err := t.mayLeave(row, false)
+		l, err := t.permitRemoval(row, false)
 		if err != nil {
 			return cur, err
 		}
-		if err := t.keep(b, key, pastVersion, row, true); err != nil {
+		if err := t.addToHistory(b, key, pastVersion, row, true); err != nil {
 			return cur, err
 		}
 		s.Null = nil
 		t.remove(at)
-		return cur, t.discardOld(b, l)
+		return cur, t.discardNoncurrent(b, l)
 	}
 	return cur, nil
 }
@@ -183,17 +183,17 @@ func (t *txn) dropNull(b *metapb.BucketRow, key string, s *metapb.StackRow, cur 
 // pop removes one version for good. If it was the newest, the next one takes its place: it is
 // looked for behind the removed one, since who purges a key leaves many removed rows before that.
 // If a lock keeps the version, nothing has changed; bypass opens GOVERNANCE.
-func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
-	l, err := t.mayLeave(p.row, bypass)
+func (t *txn) pop(b *metapb.BucketRow, key string, p versionPlace, bypass bool) error {
+	l, err := t.permitRemoval(p.row, bypass)
 	if err != nil {
 		return err
 	}
-	t.gone(b, key)
+	t.markGone(b, key)
 	current := p.top && !p.row.DeleteMarker
-	if err := t.record(b, metapb.ChangeKind_CHANGE_DELETE_VERSION, key, p.row, p.top); err != nil {
+	if err := t.recordChange(b, metapb.ChangeKind_CHANGE_DELETE_VERSION, key, p.row, p.top); err != nil {
 		return err
 	}
-	if err := t.keep(b, key, pastVersion, p.row, !current); err != nil {
+	if err := t.addToHistory(b, key, pastVersion, p.row, !current); err != nil {
 		return err
 	}
 	s, err := stackOf(t, b.Id, key)
@@ -204,8 +204,8 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 		if bytes.Equal(s.Null, p.row.Version) {
 			s.Null = nil
 		}
-		t.remove(p.object)
-		if err := t.discardOld(b, l); err != nil {
+		t.remove(p.rowKey)
+		if err := t.discardNoncurrent(b, l); err != nil {
 			return err
 		}
 		return t.storeStack(b.Id, key, s)
@@ -213,7 +213,7 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 	if p.row.DeleteMarker {
 		s.Marker = nil
 	} else {
-		t.remove(p.object)
+		t.remove(p.rowKey)
 		if err := t.retire(b, key, l); err != nil {
 			return err
 		}
@@ -228,7 +228,7 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 		return cmp.Or(err, t.storeStack(b.Id, key, s))
 	}
 	t.remove(at)
-	if err := t.settles(b, key, next, -1); err != nil {
+	if err := t.countNoncurrent(b, key, next, -1); err != nil {
 		return err
 	}
 	next.ReplacedMs = 0
@@ -239,21 +239,21 @@ func (t *txn) pop(b *metapb.BucketRow, key string, p place, bypass bool) error {
 		s.Marker = next
 		return t.storeStack(b.Id, key, s)
 	}
-	t.arrives(b, next)
-	if err := t.record(b, metapb.ChangeKind_CHANGE_REVEAL, key, next, true); err != nil {
+	t.markCurrent(b, next)
+	if err := t.recordChange(b, metapb.ChangeKind_CHANGE_REVEAL, key, next, true); err != nil {
 		return err
 	}
 	if err := t.store(objectKey(b.Id, key), next); err != nil {
 		return err
 	}
-	if err := t.due(b, key, next); err != nil { // its time may have come while it was covered
+	if err := t.scheduleExpiry(b, key, next); err != nil { // its time may have come while it was covered
 		return err
 	}
 	return t.storeStack(b.Id, key, s)
 }
 
-// discardOld gives up a version in table v for good: those are in the sums of the bucket.
-func (t *txn) discardOld(b *metapb.BucketRow, l leave) error {
+// discardNoncurrent gives up a version in table v for good: those are in the sums of the bucket.
+func (t *txn) discardNoncurrent(b *metapb.BucketRow, l removalPermit) error {
 	o := l.row
 	if o.DeleteMarker {
 		return nil
@@ -261,7 +261,7 @@ func (t *txn) discardOld(b *metapb.BucketRow, l leave) error {
 	t.countStats(o, -1)
 	u, err := t.usage(bucketUsageKey(b.Id), false)
 	if err == nil && u != nil {
-		err = t.sums(b, u, -1, -int64(o.Size), 0)
+		err = t.addUsage(b, u, -1, -int64(o.Size), 0)
 	}
 	if err != nil {
 		return err
@@ -269,20 +269,20 @@ func (t *txn) discardOld(b *metapb.BucketRow, l leave) error {
 	return t.dropBody(l)
 }
 
-// settles keeps the sums right when a version moves into table v (1) or out of it (-1) while the
-// bucket is counted for the first time: all of v are in the sums, and not yet all of o.
-func (t *txn) settles(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int64) error {
+// countNoncurrent keeps the sums right when a version moves into table v (1) or out of it (-1)
+// while the bucket is counted for the first time: all of v are in the sums, and not yet all of o.
+func (t *txn) countNoncurrent(b *metapb.BucketRow, key string, o *metapb.ObjectRow, by int64) error {
 	if o.DeleteMarker {
 		return nil
 	}
 	u, err := t.usage(bucketUsageKey(b.Id), false)
-	if err != nil || u == nil || counted(u, key, o) {
+	if err != nil || u == nil || isCounted(u, key, o) {
 		return err
 	}
 	if by > 0 {
-		t.notCounted(o)
+		t.noteUncounted(o)
 	}
-	return t.sums(b, u, by, by*int64(o.Size), 0)
+	return t.addUsage(b, u, by, by*int64(o.Size), 0)
 }
 
 // flush makes what was changed visible to scans. Only for commands whose parts stand for
@@ -312,7 +312,7 @@ func (t *txn) changeVersioning(old *metapb.BucketRow, to metapb.Versioning) (*me
 	if old.ObjectLock && to != metapb.Versioning_ENABLED {
 		return nil, refuse(errs.InvalidBucketState, "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.")
 	}
-	if err := notPaired(old, "suspend versioning"); err != nil && to != metapb.Versioning_ENABLED {
+	if err := checkNotPaired(old, "suspend versioning"); err != nil && to != metapb.Versioning_ENABLED {
 		return nil, err
 	}
 	if err := t.announceLevel(); err != nil {

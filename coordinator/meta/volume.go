@@ -56,7 +56,7 @@ func (t *txn) registerVolume(op *metapb.RegisterVolume, res *metapb.Result) erro
 		if len(t.m.volumes) >= volumesMax {
 			return refuse(errs.LimitExceeded, "there are %d volumes", volumesMax)
 		}
-		c := t.clusterNow()
+		c := t.clusterForUpdate()
 		number := c.LastVolume
 		for n := range t.m.volumes {
 			number = max(number, n)
@@ -108,7 +108,7 @@ func (t *txn) setVolumeState(op *metapb.SetVolumeState, res *metapb.Result) erro
 		return refuse(errs.Invalid, "there is no volume state %d", op.To)
 	}
 	if op.To == VolumeRemoved {
-		if err := t.removable(op.Number, op.Force); err != nil {
+		if err := t.checkRemovable(op.Number, op.Force); err != nil {
 			return err
 		}
 	}
@@ -135,12 +135,12 @@ func (t *txn) setLoadSteps(op *metapb.SetLoadSteps, res *metapb.Result) error {
 	return t.storeVolume(row)
 }
 
-// removable refuses to remove a volume that shards count on: any, or with force those without a
-// quorum of other members that are neither out nor removed.
-func (t *txn) removable(number uint32, force bool) error {
+// checkRemovable refuses to remove a volume that shards count on: any, or with force those without
+// a quorum of other members that are neither out nor removed.
+func (t *txn) checkRemovable(number uint32, force bool) error {
 	for _, pool := range slices.Sorted(maps.Keys(t.m.pools)) {
 		if code, ok := object.CodeOf(pool); ok {
-			if err := t.slotsRemovable(code, number, force); err != nil {
+			if err := t.checkSlotsRemovable(code, number, force); err != nil {
 				return err
 			}
 			continue
@@ -179,9 +179,9 @@ func (t *txn) storeVolume(row *metapb.VolumeRow) error {
 	return t.layoutChanged()
 }
 
-// clusterNow is the cluster's row as this transaction changes it; the caller may alter and must set
-// it.
-func (t *txn) clusterNow() *metapb.ClusterRow {
+// clusterForUpdate is the cluster's row as this transaction changes it; the caller may alter and
+// must set it.
+func (t *txn) clusterForUpdate() *metapb.ClusterRow {
 	if t.cluster == nil {
 		t.cluster = proto.CloneOf(t.m.cluster)
 	}
@@ -190,7 +190,7 @@ func (t *txn) clusterNow() *metapb.ClusterRow {
 
 // layoutChanged lets gateways and nodes know that their layout is old.
 func (t *txn) layoutChanged() error {
-	c := t.clusterNow()
+	c := t.clusterForUpdate()
 	c.LayoutIndex = t.index
 	return t.setCluster(c)
 }

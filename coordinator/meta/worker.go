@@ -20,7 +20,7 @@ func workerKey(bucket []byte, name string) []byte {
 	if len(bucket) == 0 {
 		bucket = make([]byte, bucketIDLen)
 	}
-	return named(tableWorkers, bucket, name)
+	return namedKey(tableWorkers, bucket, name)
 }
 
 // claimWorker begins a new turn, unless the row has changed since the gateway read it. The first
@@ -44,15 +44,15 @@ func (t *txn) claimWorker(op *metapb.ClaimWorker, res *metapb.Result) error {
 
 // advanceWorker records the progress of a worker's holder.
 func (t *txn) advanceWorker(op *metapb.AdvanceWorker, res *metapb.Result) error {
-	row, err := t.advanced(op)
+	row, err := t.advancedWorker(op)
 	if err != nil {
 		return err
 	}
 	return t.storeWorker(row, res)
 }
 
-// advanced returns the row of a worker as op changes it, without storing it.
-func (t *txn) advanced(op *metapb.AdvanceWorker) (*metapb.WorkerRow, error) {
+// advancedWorker returns the row of a worker as op changes it, without storing it.
+func (t *txn) advancedWorker(op *metapb.AdvanceWorker) (*metapb.WorkerRow, error) {
 	row := new(metapb.WorkerRow)
 	_, err := t.load(workerKey(op.GetBucketId(), op.GetName()), row)
 	switch {

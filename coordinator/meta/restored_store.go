@@ -37,7 +37,7 @@ func (t *txn) dropUnnamed() error {
 	if !t.m.cluster.Keep {
 		return nil
 	}
-	c := t.clusterNow()
+	c := t.clusterForUpdate()
 	c.Keep = false
 	return t.setCluster(c)
 }

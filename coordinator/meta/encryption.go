@@ -70,7 +70,7 @@ func (t *txn) putDataKey(op *metapb.PutDataKey) error {
 	if found || !bytes.Equal(newest, op.Instead) {
 		return refuse(errs.Conflict, "another request has made a key for objects")
 	}
-	if err := t.inRing(op.Ring); err != nil {
+	if err := t.checkRingKey(op.Ring); err != nil {
 		return err
 	}
 	t.put(newestKeyKey(op.Master), bytes.Clone(op.Id))
@@ -79,8 +79,8 @@ func (t *txn) putDataKey(op *metapb.PutDataKey) error {
 	})
 }
 
-// inRing refuses what a key of the ring has sealed that is gone.
-func (t *txn) inRing(number uint32) error {
+// checkRingKey refuses what a key of the ring has sealed that is gone.
+func (t *txn) checkRingKey(number uint32) error {
 	if number == 0 {
 		return nil
 	}
@@ -102,7 +102,7 @@ func (t *txn) resealDataKeys(keys []*metapb.ResealedDataKey) error {
 		if !found || !bytes.Equal(row.Sealed, k.Was) {
 			continue
 		}
-		if err := t.inRing(k.Ring); err != nil {
+		if err := t.checkRingKey(k.Ring); err != nil {
 			return err
 		}
 		row.Sealed, row.Ring = k.Sealed, k.Ring
@@ -113,9 +113,9 @@ func (t *txn) resealDataKeys(keys []*metapb.ResealedDataKey) error {
 	return nil
 }
 
-// sealsObjects refuses to give up a key of the ring that has sealed keys for objects:
+// checkRingKeyUnused refuses to give up a key of the ring that has sealed keys for objects:
 // those would be lost.
-func (t *txn) sealsObjects(number uint32) error {
+func (t *txn) checkRingKeyUnused(number uint32) error {
 	return scanTable(t.b, []byte{tableDataKeys}, func(_, v []byte) (bool, error) {
 		row := new(metapb.DataKeyRow)
 		if err := decodeRow(v, row); err != nil {
@@ -157,7 +157,7 @@ func (v *view) dataKeys(q *metapb.DataKeysQuery) (*metapb.DataKeysAnswer, error)
 	if len(q.After) > 0 {
 		lower = append(dataKeyKey(q.After), 0)
 	}
-	limit := int(limited(q.Limit, queueLimitDefault, dataKeysMax))
+	limit := int(clampLimit(q.Limit, queueLimitDefault, dataKeysMax))
 	return a, scan(v.s, lower, prefixEnd(table), func(_, b []byte) (bool, error) {
 		if a.Truncated = len(a.Keys) == limit; a.Truncated {
 			return false, nil
@@ -169,4 +169,4 @@ func (v *view) dataKeys(q *metapb.DataKeysQuery) (*metapb.DataKeysAnswer, error)
 }
 
 func dataKeyKey(id []byte) []byte       { return tableKey(tableDataKeys, id) }
-func newestKeyKey(master string) []byte { return named(tableNewestKeys, nil, master) }
+func newestKeyKey(master string) []byte { return namedKey(tableNewestKeys, nil, master) }

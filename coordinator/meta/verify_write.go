@@ -22,10 +22,10 @@ type missingAt struct {
 	volume uint32
 }
 
-// verify checks that a write's bytes may be published: not older than the horizon, placed by the
-// shard epochs of now, every blob of the run confirmed by a quorum of distinct replicas (M5). It
-// notes who is missing for publishRun.
-func (t *txn) verify(w *metapb.Written, size uint64) error {
+// verifyWrite checks that a write's bytes may be published: not older than the horizon, placed by
+// the shard epochs of now, every blob of the run confirmed by a quorum of distinct replicas (M5).
+// It notes who is missing for publishRun.
+func (t *txn) verifyWrite(w *metapb.Written, size uint64) error {
 	t.missing = t.missing[:0]
 	if w == nil {
 		if size > 0 {
@@ -54,7 +54,7 @@ func (t *txn) verify(w *metapb.Written, size uint64) error {
 	if pool == nil || pool.Pool != 0 { // the ranges name the other pools
 		return refuse(errs.Invalid, "there is no pool %d", w.Run.Base[0])
 	}
-	if err := t.confirmations(w); err != nil {
+	if err := t.collectConfirmations(w); err != nil {
 		return err
 	}
 	return t.countQuorums(w.Run, pool)
@@ -86,8 +86,8 @@ func checkRun(r *metapb.Run) error {
 	return nil
 }
 
-// confirmations gathers who has which blob, ordered by counter and slot.
-func (t *txn) confirmations(w *metapb.Written) error {
+// collectConfirmations gathers who has which blob, ordered by counter and slot.
+func (t *txn) collectConfirmations(w *metapb.Written) error {
 	t.confirm = t.confirm[:0]
 	for _, sw := range w.Shards {
 		s := t.m.shard(sw.Shard)
@@ -157,9 +157,9 @@ func (t *txn) publishRun(w *metapb.Written) error {
 		return nil
 	}
 	key := runKey(w.Run.Base)
-	t.m.published.note(w.Run.Base)
+	t.m.runFilter.add(w.Run.Base)
 	t.countStripes(w.Run, 1)
-	t.wrote(int(w.Run.Length), 0)
+	t.countWritten(int(w.Run.Length), 0)
 	for _, x := range t.missing {
 		if err := t.addMissing(x.blob, x.volume, MissingUnconfirmed); err != nil {
 			return err
@@ -168,13 +168,13 @@ func (t *txn) publishRun(w *metapb.Written) error {
 	return t.store(key, &metapb.RunRow{Epoch: w.LowestEpoch, Run: w.Run, References: 1})
 }
 
-// unpublished refuses a run that has a row: it is alive or dying, and its references
+// checkUnpublished refuses a run that has a row: it is alive or dying, and its references
 // never rise from 0 (M3).
-func (t *txn) unpublished(r *metapb.Run) error {
+func (t *txn) checkUnpublished(r *metapb.Run) error {
 	if r == nil {
 		return nil
 	}
-	if not, err := t.m.published.surelyNot(t, r.Base); not || err != nil {
+	if not, err := t.m.runFilter.definitelyAbsent(t, r.Base); not || err != nil {
 		return err
 	}
 	_, found, err := t.Get(nil, runKey(r.Base))

@@ -105,7 +105,7 @@ func (t *txn) flipShard(op *metapb.FlipShard, res *metapb.Result) error {
 		return refuse(errs.Conflict, "shard %d would have %d members instead of %d; now the pool is to have %d", op.Shard, len(next), len(row.Members), want)
 	}
 	if !layout.IsSlot(op.Shard) {
-		if err := t.whole(op.Shard, next); err != nil {
+		if err := t.checkNoneMissing(op.Shard, next); err != nil {
 			return err
 		}
 	}
@@ -149,7 +149,7 @@ func (t *txn) releaseShard(op *metapb.ReleaseShard, res *metapb.Result) error {
 		if t.m.cluster.Horizon <= row.FlippedEpoch && !op.Early {
 			return refuse(errs.Unavailable, "the horizon is %d and must pass %d", t.m.cluster.Horizon, row.FlippedEpoch)
 		}
-		if err := t.whole(op.Shard, row.Members); err != nil {
+		if err := t.checkNoneMissing(op.Shard, row.Members); err != nil {
 			return err
 		}
 	}

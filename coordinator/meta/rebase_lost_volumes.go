@@ -8,8 +8,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// levelFewer is the level from which on a shard may have fewer members than its pool asks for.
-const levelFewer = 2
+// levelFewerMembers is the level from which on a shard may have fewer members than its pool asks
+// for.
+const levelFewerMembers = 2
 
 // removeLost marks volumes that are lost for good as removed, in a cluster that is being restored.
 func removeLost(db *kv.DB, b *kv.Batch, lost []uint32) error {

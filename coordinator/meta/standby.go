@@ -30,14 +30,15 @@ func (t *txn) clearLanes(b *metapb.BucketRow) {
 	}
 }
 
-// admit lets only the primary write to a standby, and nobody to a leaving or diverged bucket.
-func (t *txn) admit(b *metapb.BucketRow, ref *metapb.BucketRef) error {
+// checkPairRole lets only the primary write to a standby, and nobody to a leaving or diverged
+// bucket.
+func (t *txn) checkPairRole(b *metapb.BucketRow, ref *metapb.BucketRef) error {
 	r, own := t.c.Replica, b.Pair.GetState()
 	switch {
 	case r == nil && ref == writtenBucket(t.c):
-		return writable(b)
+		return checkWritable(b)
 	case r == nil:
-	case !replicates(t.c):
+	case !isReplicaCommand(t.c):
 		return refuse(errs.Invalid, "a primary does not send this command")
 	case !pairing.HasID(own, r.Pair):
 		return refuse(errs.InvalidBucketState, object.ReplicaOtherPair)
@@ -47,14 +48,14 @@ func (t *txn) admit(b *metapb.BucketRow, ref *metapb.BucketRef) error {
 	return nil
 }
 
-func writable(b *metapb.BucketRow) error {
+func checkWritable(b *metapb.BucketRow) error {
 	if why := object.ReadOnly(b); why != "" {
 		return refuse(errs.AccessDenied, "%s", why)
 	}
 	return nil
 }
 
-func replicates(c *metapb.Command) bool {
+func isReplicaCommand(c *metapb.Command) bool {
 	switch c.Op.(type) {
 	case *metapb.Command_PutObject, *metapb.Command_AmendReplica, *metapb.Command_CreateUpload, *metapb.Command_PutPart,
 		*metapb.Command_CompleteUpload, *metapb.Command_AbortUpload:
@@ -74,8 +75,8 @@ func writtenBucket(c *metapb.Command) *metapb.BucketRef {
 		c.GetCompleteUpload().GetUpload().GetBucket(), c.GetExpire().GetBucket(), c.GetSaveVersions().GetBucket())
 }
 
-// giveVersion gives a row that this operation has made another id than its stamp.
-func (t *txn) giveVersion(row *metapb.ObjectRow, version []byte) {
+// setVersionID gives a row that this operation has made another id than its stamp.
+func (t *txn) setVersionID(row *metapb.ObjectRow, version []byte) {
 	if row.Inline {
 		row.InlineOf = inlineOf(row)
 	}
@@ -86,7 +87,7 @@ func (t *txn) giveVersion(row *metapb.ObjectRow, version []byte) {
 // either site has written before.
 func (t *txn) addTerm(b *metapb.BucketRow, row *metapb.ObjectRow) {
 	if b.Term > 0 {
-		t.giveVersion(row, object.WithTerm(row.Version, b.Term))
+		t.setVersionID(row, object.WithTerm(row.Version, b.Term))
 	}
 }
 
@@ -99,18 +100,18 @@ func (t *txn) noteAmended(b *metapb.BucketRow, row *metapb.ObjectRow) {
 }
 
 // placeByID finds a version by its id, also if clients know it as the null version.
-func placeByID(r getter, b *metapb.BucketRow, key string, id []byte) (place, error) {
+func placeByID(r getter, b *metapb.BucketRow, key string, id []byte) (versionPlace, error) {
 	for _, null := range []bool{false, true} {
 		if p, err := placeOf(r, b, key, object.VersionText(id, null)); err != nil || bytes.Equal(p.row.GetVersion(), id) {
 			return p, err
 		}
 	}
-	return place{}, nil
+	return versionPlace{}, nil
 }
 
-// takeRequest refuses a request of the primary unless it is the newest of its lane, and finds the
-// version that it is about.
-func (t *txn) takeRequest(b *metapb.BucketRow, key string) (v *metapb.ReplicaVersion, p place, err error) {
+// acceptPrimaryRequest refuses a request of the primary unless it is the newest of its lane, and
+// finds the version that it is about.
+func (t *txn) acceptPrimaryRequest(b *metapb.BucketRow, key string) (v *metapb.ReplicaVersion, p versionPlace, err error) {
 	r := t.c.Replica
 	switch v = r.GetVersion(); {
 	case len(v.GetVersion()) != versionLen || object.TermOf(v.Version) > r.Term || object.AtOrigin(&metapb.ObjectRow{Version: v.Version}),
@@ -121,7 +122,7 @@ func (t *txn) takeRequest(b *metapb.BucketRow, key string) (v *metapb.ReplicaVer
 	case v.Lock.GetMode() > object.Compliance || v.Lock.GetHold() > object.HoldOff:
 		return nil, p, refuse(errs.Invalid, "the lock is of a kind that is not known")
 	}
-	if err := t.holdPrimary(b, r); err != nil {
+	if err := t.holdPrimaryPosition(b, r); err != nil {
 		return nil, p, err
 	}
 	last := new(metapb.LaneRow)
@@ -138,11 +139,11 @@ func (t *txn) takeRequest(b *metapb.BucketRow, key string) (v *metapb.ReplicaVer
 	return v, p, err
 }
 
-// holdPrimary stores the position from which the primary has sent a request. It refuses one from a
-// timeline that no exchange has checked, because a rolled-back primary uses version ids again. It
-// also refuses one that was meant for an earlier timeline of this store, whose lanes may have been
-// rolled back since they refused it.
-func (t *txn) holdPrimary(b *metapb.BucketRow, r *metapb.Replica) error {
+// holdPrimaryPosition stores the position from which the primary has sent a request. It refuses one
+// from a timeline that no exchange has checked, because a rolled-back primary uses version ids
+// again. It also refuses one that was meant for an earlier timeline of this store, whose lanes may
+// have been rolled back since they refused it.
+func (t *txn) holdPrimaryPosition(b *metapb.BucketRow, r *metapb.Replica) error {
 	if t.m.cluster.Level < object.LevelTimelines {
 		return nil
 	}
@@ -162,7 +163,7 @@ func (t *txn) holdPrimary(b *metapb.BucketRow, r *metapb.Replica) error {
 // publishReplica is publish for an object of the primary. One that is there already is refused with
 // errs.Precondition, so that the gateway gives up the new data and amends the version.
 func (t *txn) publishReplica(b *metapb.BucketRow, key string, row *metapb.ObjectRow) error {
-	v, p, err := t.takeRequest(b, key)
+	v, p, err := t.acceptPrimaryRequest(b, key)
 	switch {
 	case err != nil:
 		return err
@@ -175,11 +176,11 @@ func (t *txn) publishReplica(b *metapb.BucketRow, key string, row *metapb.Object
 			return err
 		}
 	}
-	t.giveVersion(row, v.Version)
+	t.setVersionID(row, v.Version)
 	row.Etag, row.EtagParts, row.Checksum, row.Tags, row.Lock = v.Etag, v.EtagParts, v.Checksum, v.Tags, v.Lock
 	row.ExpiresMs = v.ExpiresMs
-	t.wrote(0, rowBytesWritten(key, row))
-	t.writesRow(b, key, row)
+	t.countWritten(0, rowBytesWritten(key, row))
+	t.noteWrittenRow(b, key, row)
 	if row.Staged {
 		if err := t.stage(b, key, row); err != nil {
 			return err
@@ -212,8 +213,8 @@ func (t *txn) addByID(b *metapb.BucketRow, key string, row *metapb.ObjectRow) er
 	if err != nil {
 		return err
 	}
-	t.arrives(b, row)
-	_, err = t.slot(b, key, s, row, cur)
+	t.markCurrent(b, row)
+	_, err = t.insertVersion(b, key, s, row, cur)
 	return err
 }
 
@@ -223,7 +224,7 @@ func (t *txn) amendReplica(op *metapb.AmendReplica) error {
 	if err != nil {
 		return err
 	}
-	v, p, err := t.takeRequest(b, op.Key)
+	v, p, err := t.acceptPrimaryRequest(b, op.Key)
 	switch {
 	case err != nil, op.Remove && p.row == nil:
 		return err
@@ -236,7 +237,7 @@ func (t *txn) amendReplica(op *metapb.AmendReplica) error {
 		return t.pop(b, op.Key, p, op.Bypass)
 	case p.row == nil && v.DeleteMarker:
 		marker := &metapb.ObjectRow{DeleteMarker: true, Owner: b.Owner}
-		t.giveVersion(marker, v.Version)
+		t.setVersionID(marker, v.Version)
 		return t.addReplica(b, op.Key, marker, v)
 	case p.row == nil:
 		return refuse(errs.NoSuchKey, "the standby lacks the version")
@@ -246,9 +247,9 @@ func (t *txn) amendReplica(op *metapb.AmendReplica) error {
 	return t.amendObject(b, op, p, v)
 }
 
-func (t *txn) amendObject(b *metapb.BucketRow, op *metapb.AmendReplica, p place, v *metapb.ReplicaVersion) error {
+func (t *txn) amendObject(b *metapb.BucketRow, op *metapb.AmendReplica, p versionPlace, v *metapb.ReplicaVersion) error {
 	row, was := p.row, proto.CloneOf(p.row)
-	if err := t.takeLock(row, v.Lock, op.Bypass); err != nil {
+	if err := t.applyPrimaryLock(row, v.Lock, op.Bypass); err != nil {
 		return err
 	}
 	if row.Attributes.GetStorageClass() != v.StorageClass {
@@ -264,30 +265,30 @@ func (t *txn) amendObject(b *metapb.BucketRow, op *metapb.AmendReplica, p place,
 			kind = metapb.ChangeKind_CHANGE_DELETE_TAGS
 		}
 		if p.top {
-			if err := t.keep(b, op.Key, pastCurrent, was, false); err != nil {
+			if err := t.addToHistory(b, op.Key, pastCurrent, was, false); err != nil {
 				return err
 			}
-			t.arrives(b, row)
-			t.writesTo(b)
+			t.markCurrent(b, row)
+			t.noteWriter(b)
 		}
 	case was.Lock.GetHold() != row.Lock.GetHold():
 		kind = metapb.ChangeKind_CHANGE_LEGAL_HOLD
 	case !proto.Equal(was.Lock, row.Lock):
 		kind = metapb.ChangeKind_CHANGE_RETENTION
 	case was.Attributes.GetStorageClass() == v.StorageClass:
-		return t.store(p.object, row)
+		return t.store(p.rowKey, row)
 	}
-	return cmp.Or(t.store(p.object, row), t.record(b, kind, op.Key, row, p.top))
+	return cmp.Or(t.store(p.rowKey, row), t.recordChange(b, kind, op.Key, row, p.top))
 }
 
-// takeLock gives a version the lock that it has at the primary. A running COMPLIANCE retention is
-// never weakened: it stays, and verify reports the difference.
-func (t *txn) takeLock(row *metapb.ObjectRow, to *metapb.Lock, bypass bool) error {
+// applyPrimaryLock gives a version the lock that it has at the primary. A running COMPLIANCE
+// retention is never weakened: it stays, and verify reports the difference.
+func (t *txn) applyPrimaryLock(row *metapb.ObjectRow, to *metapb.Lock, bypass bool) error {
 	old := effectiveLock(t.m.cluster, row)
 	if proto.Equal(old, to) {
 		return nil
 	}
-	if weaker := to.GetMode() < old.GetMode() || to.GetUntilMs() < old.GetUntilMs(); weaker && t.retained(old, bypass) {
+	if weaker := to.GetMode() < old.GetMode() || to.GetUntilMs() < old.GetUntilMs(); weaker && t.retentionActive(old, bypass) {
 		if old.Mode == object.Governance {
 			return refuse(errs.AccessDenied, "%s", object.Locked)
 		}
@@ -346,6 +347,6 @@ func (t *txn) saveVersion(from, b *metapb.BucketRow, v *metapb.VersionRef) error
 	row.NullVersion = row.NullVersion && null.row == nil
 	row.Lock, row.LockClockMs, row.LockAheadMs, row.Acl, row.Owner, row.ExpiresMs = nil, 0, 0, nil, b.Owner, 0
 	row.Staged = false // its bytes stay in the metadata, where both rows share them
-	t.giveVersion(row, row.Version)
+	t.setVersionID(row, row.Version)
 	return cmp.Or(t.addBody(row), t.addByID(b, v.Key, row))
 }

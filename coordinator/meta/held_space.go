@@ -26,7 +26,7 @@ func (m *Machine) Held(rows int) (Held, error) {
 	if err != nil {
 		return Held{}, errs.Wrap(op, err)
 	}
-	c := heldCount{r: s, left: rows}
+	c := heldCount{r: s, rowsLeft: rows}
 	if err = c.queue(); err == nil {
 		err = c.uploads()
 	}
@@ -35,19 +35,19 @@ func (m *Machine) Held(rows int) (Held, error) {
 }
 
 type heldCount struct {
-	r    kv.Reader
-	h    Held
-	left int
+	r        kv.Reader
+	h        Held
+	rowsLeft int
 }
 
 // each is scanTable until there are no rows left to look at.
 func (c *heldCount) each(prefix []byte, f func(v []byte) error) error {
 	return scanTable(c.r, prefix, func(_, v []byte) (bool, error) {
-		if c.left <= 0 {
+		if c.rowsLeft <= 0 {
 			c.h.More = true
 			return false, nil
 		}
-		c.left--
+		c.rowsLeft--
 		return true, f(v)
 	})
 }

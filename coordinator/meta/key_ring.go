@@ -38,7 +38,7 @@ func (t *txn) setRing(op *metapb.SetRing, res *metapb.Result) error {
 		if t.m.cluster.Level >= object.LevelChanges && !op.KnowsRemotes {
 			return refuse(errs.Conflict, "the key may encrypt the secrets of remotes, which this gateway does not know")
 		}
-		if err := t.sealsObjects(op.Number); err != nil {
+		if err := t.checkRingKeyUnused(op.Number); err != nil {
 			return err
 		}
 		t.remove(ringKey(op.Number))
@@ -77,7 +77,7 @@ func (t *txn) reseal(op *metapb.Reseal) error {
 		if !found || string(row.Secret) != string(k.Was) {
 			continue
 		}
-		if err := t.secretInRing(k.Secret); err != nil {
+		if err := t.checkSecretRingKey(k.Secret); err != nil {
 			return err
 		}
 		row.Secret = k.Secret
@@ -85,25 +85,26 @@ func (t *txn) reseal(op *metapb.Reseal) error {
 			return err
 		}
 		// Who changes the row at this moment, and has read the former one, reads it again.
-		of := new(metapb.ChangedRow)
-		if _, err := t.load(changedKey(row.Account), of); err != nil {
+		changed := new(metapb.ChangedRow)
+		if _, err := t.load(changedKey(row.Account), changed); err != nil {
 			return err
 		}
-		of.Any = t.index
-		if err := t.store(changedKey(row.Account), of); err != nil {
+		changed.Any = t.index
+		if err := t.store(changedKey(row.Account), changed); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// secretInRing refuses a secret that is encrypted with a key that the ring no longer has: nobody
-// could decrypt it. gateway/keyring writes the format 1 and the key's number in front of a secret.
-func (t *txn) secretInRing(secret []byte) error {
+// checkSecretRingKey refuses a secret that is encrypted with a key that the ring no longer has:
+// nobody could decrypt it. gateway/keyring writes the format 1 and the key's number in front of a
+// secret.
+func (t *txn) checkSecretRingKey(secret []byte) error {
 	if t.m.cluster.Level < object.LevelLimits || len(secret) < 1+numberLen || secret[0] != 1 {
 		return nil
 	}
-	return t.inRing(binary.BigEndian.Uint32(secret[1:]))
+	return t.checkRingKey(binary.BigEndian.Uint32(secret[1:]))
 }
 
 // Outer is what keys outside the store open.

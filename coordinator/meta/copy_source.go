@@ -18,7 +18,7 @@ func (t *txn) source(s *metapb.Source) (*metapb.ObjectRow, error) {
 	if len(s.Expect) > 0 && !bytes.Equal(s.Expect, row.Version) {
 		return nil, refuse(errs.SourceChanged, "the source was replaced since it was read")
 	}
-	if err := t.asSeen(s.Seen, row); err != nil {
+	if err := t.checkUnchanged(s.Seen, row); err != nil {
 		return nil, err
 	}
 	return row, checkSource(s.Conditions, row)
@@ -94,8 +94,8 @@ func (t *txn) slicesOf(o *metapb.ObjectRow, offset, length uint64, most int) ([]
 	return out, err
 }
 
-// asSeen refuses a command that was allowed by what its object was then.
-func (t *txn) asSeen(seen []byte, row *metapb.ObjectRow) error {
+// checkUnchanged refuses a command that was allowed by what its object was then.
+func (t *txn) checkUnchanged(seen []byte, row *metapb.ObjectRow) error {
 	if len(seen) == 0 {
 		return nil
 	}

@@ -14,15 +14,15 @@ import (
 // Pebble then follows mostly the path of the key before, which is in the processor's cache.
 const pendingLinearMax = 16
 
-// places is a hash table of the positions in txn.pending, plus one. Unlike a map, it needs no copy
-// of the keys. It is empty while there are few changes.
-type places []int32
+// pendingIndex is a hash table of the positions in txn.pending, plus one. Unlike a map, it needs no
+// copy of the keys. It is empty while there are few changes.
+type pendingIndex []int32
 
-var placesSeed = maphash.MakeSeed()
+var pendingIndexSeed = maphash.MakeSeed()
 
 // slot returns where the key is in the table, or where it belongs.
-func (p places) slot(pending []change, key []byte) *int32 {
-	for i := maphash.Bytes(placesSeed, key); ; i++ {
+func (p pendingIndex) slot(pending []change, key []byte) *int32 {
+	for i := maphash.Bytes(pendingIndexSeed, key); ; i++ {
 		s := &p[i&uint64(len(p)-1)]
 		if *s == 0 || bytes.Equal(pending[*s-1].key, key) {
 			return s
@@ -32,8 +32,8 @@ func (p places) slot(pending []change, key []byte) *int32 {
 
 // find returns the position of a key in pending, or -1.
 func (t *txn) find(key []byte) int {
-	if len(t.places) > 0 {
-		return int(*t.places.slot(t.pending, key)) - 1
+	if len(t.pendingIndex) > 0 {
+		return int(*t.pendingIndex.slot(t.pending, key)) - 1
 	}
 	return slices.IndexFunc(t.pending, func(c change) bool { return bytes.Equal(c.key, key) })
 }
@@ -47,13 +47,13 @@ func (t *txn) put(key, value []byte) {
 	t.pending = append(t.pending, change{key, value})
 	switch n := len(t.pending); {
 	case n <= pendingLinearMax:
-	case 2*n <= len(t.places):
-		*t.places.slot(t.pending, key) = int32(n)
+	case 2*n <= len(t.pendingIndex):
+		*t.pendingIndex.slot(t.pending, key) = int32(n)
 	default:
-		size := 4 * max(len(t.places), 2*pendingLinearMax)
-		t.places = append(t.places[:0], make(places, size)...)
+		size := 4 * max(len(t.pendingIndex), 2*pendingLinearMax)
+		t.pendingIndex = append(t.pendingIndex[:0], make(pendingIndex, size)...)
 		for i, c := range t.pending {
-			*t.places.slot(t.pending, c.key) = int32(i + 1)
+			*t.pendingIndex.slot(t.pending, c.key) = int32(i + 1)
 		}
 	}
 }
@@ -68,7 +68,7 @@ func (t *txn) writePending() error {
 			return err
 		}
 	}
-	t.pending, t.places = t.pending[:0], t.places[:0]
+	t.pending, t.pendingIndex = t.pending[:0], t.pendingIndex[:0]
 	return nil
 }
 

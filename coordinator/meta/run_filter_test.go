@@ -36,7 +36,7 @@ func TestNoRunIsPublishedTwice(t *testing.T) {
 			twice(w, "at once")
 		}
 	}
-	require.LessOrEqual(t, len(h.m.published.blocks), blocksCachedMax)
+	require.LessOrEqual(t, len(h.m.runFilter.blocks), blocksCachedMax)
 	for _, w := range all {
 		twice(w, "later")
 	}
@@ -58,10 +58,10 @@ func TestARunThatIsNotPublishedIsNotAskedFor(t *testing.T) {
 	require.False(t, h.apply(h.stamped(putCommand(b, "k", newObject("x", 100), w, nil)))[0].Failed)
 	next := h.written(100)
 	h.m.txn.begin(h.db.NewBatch(), h.index, 0, &metapb.Command{})
-	not, err := h.m.published.surelyNot(&h.m.txn, next.Run.Base)
+	not, err := h.m.runFilter.definitelyAbsent(&h.m.txn, next.Run.Base)
 	require.NoError(t, err)
 	require.True(t, not)
-	not, err = h.m.published.surelyNot(&h.m.txn, w.Run.Base)
+	not, err = h.m.runFilter.definitelyAbsent(&h.m.txn, w.Run.Base)
 	require.NoError(t, err)
 	require.False(t, not)
 	require.NoError(t, h.m.txn.b.Close())

@@ -95,9 +95,9 @@ func eachRow[R any, P interface {
 
 func (t *tracer) fail(err error) { t.err = cmp.Or(t.err, err) }
 
-// has reports whether a key is in the scope. A bucket of which nothing is kept may have had any
+// inScope reports whether a key is in the scope. A bucket of which nothing is kept may have had any
 // name.
-func (t *tracer) has(bucket []byte, key string) bool {
+func (t *tracer) inScope(bucket []byte, key string) bool {
 	b := t.buckets[string(bucket)]
 	return t.scope.hasKey(key) && (t.scope.Bucket == "" || b == nil || b.Name == t.scope.Bucket)
 }
@@ -119,7 +119,7 @@ func (t *tracer) exists(bucket []byte, key string, version []byte) (found bool) 
 
 // removed reports whether a key is in the scope, and has no object or delete marker.
 func (t *tracer) removed(bucket []byte, key string) bool {
-	return t.has(bucket, key) && !t.exists(bucket, key, nil)
+	return t.inScope(bucket, key) && !t.exists(bucket, key, nil)
 }
 
 func (t *tracer) escapedKey(k []byte) string {
@@ -138,7 +138,7 @@ func eachInScope[R any, P interface {
 		if t.scope.Bucket != "" && b.Name != t.scope.Bucket {
 			continue
 		}
-		prefix := named(table, b.Id, t.scope.Prefix)
+		prefix := namedKey(table, b.Id, t.scope.Prefix)
 		if escaped {
 			prefix = appendEscapedOpen(tableKey(table, b.Id), t.scope.Prefix)
 		}
@@ -183,7 +183,7 @@ func (m *Machine) Traces(ctx context.Context, scope Scope) (*Traces, error) {
 
 func (t *tracer) findRemovable(a *Traces) {
 	eachRow(t, []byte{tableChanges}, func(k []byte, c *metapb.ChangeRow) {
-		if b := k[:bucketIDLen]; t.has(b, c.Key) && (len(c.Version) == 0 || !t.exists(b, c.Key, c.Version)) || t.removed(b, c.OtherKey) {
+		if b := k[:bucketIDLen]; t.inScope(b, c.Key) && (len(c.Version) == 0 || !t.exists(b, c.Key, c.Version)) || t.removed(b, c.OtherKey) {
 			a.Changes[string(b)] = c
 		}
 	})
@@ -193,7 +193,7 @@ func (t *tracer) findRemovable(a *Traces) {
 		}
 	}
 	eachRow(t, []byte{tableCompleted}, func(id []byte, c *metapb.CompletedRow) {
-		if t.has(c.BucketId, c.Key) && !t.exists(c.BucketId, c.Key, c.Result.GetVersion()) {
+		if t.inScope(c.BucketId, c.Key) && !t.exists(c.BucketId, c.Key, c.Result.GetVersion()) {
 			prune(&a.Prune.Uploads, id)
 		}
 	})
@@ -252,7 +252,7 @@ func (t *tracer) findLeft() []string {
 		})
 	}
 	eachRow(t, []byte{tableParked}, func(k []byte, p *metapb.ParkedRow) {
-		if b := k[:bucketIDLen]; t.removed(b, p.Key) || t.has(b, p.Key) && len(p.Version) > 0 && !t.exists(b, p.Key, p.Version) {
+		if b := k[:bucketIDLen]; t.removed(b, p.Key) || t.inScope(b, p.Key) && len(p.Version) > 0 && !t.exists(b, p.Key, p.Version) {
 			add(b, "the replication of %s has parked or skipped changes of purged objects: see minikv replicate status")
 		}
 	})
@@ -260,7 +260,7 @@ func (t *tracer) findLeft() []string {
 		if r := w.Replication; t.removed(w.BucketId, r.GetOmittedKey()) || t.removed(w.BucketId, r.GetWalk().GetCursor()) {
 			add(w.BucketId, "the replication status of %s names a purged key: run minikv replicate resync")
 		}
-		if t.scope.Prefix != "" && strings.Contains(w.Error, t.scope.Prefix) && (len(w.BucketId) == 0 || t.has(w.BucketId, t.scope.Prefix)) {
+		if t.scope.Prefix != "" && strings.Contains(w.Error, t.scope.Prefix) && (len(w.BucketId) == 0 || t.inScope(w.BucketId, t.scope.Prefix)) {
 			left[fmt.Sprintf("the last error of %s may name a purged key: see minikv status", w.Name)] = true
 		}
 	})
@@ -346,7 +346,7 @@ func (m *Machine) Sharers(ctx context.Context, scope Scope, owner string) (found
 		eachRow(t, []byte{tableVersions}, func(k []byte, o *metapb.ObjectRow) { check("a version of", k, true, dataID(o)) })
 		eachRow(t, []byte{tableUploads}, func(k []byte, u *metapb.UploadRow) { check("an upload of", k, true, string(bodyKey(u.Id))) })
 		eachRow(t, []byte{tablePast}, func(k []byte, p *metapb.PastRow) {
-			if id := dataID(p.Was); ids[id] && !t.has(k[:bucketIDLen], t.escapedKey(k)) {
+			if id := dataID(p.Was); ids[id] && !t.inScope(k[:bucketIDLen], t.escapedKey(k)) {
 				check("the history of", k, true, id)
 			}
 		})
