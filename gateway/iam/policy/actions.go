@@ -8,7 +8,7 @@ import (
 // The actions of S3, by what they are done on.
 // Source: https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
 var (
-	onObjects = strings.Fields(`AbortMultipartUpload BypassGovernanceRetention DeleteObject
+	objectActionNames = strings.Fields(`AbortMultipartUpload BypassGovernanceRetention DeleteObject
 		DeleteObjectAnnotation DeleteObjectTagging DeleteObjectVersion DeleteObjectVersionAnnotation
 		DeleteObjectVersionTagging GetObject GetObjectAcl GetObjectAnnotation GetObjectAttributes
 		GetObjectLegalHold GetObjectRetention GetObjectTagging GetObjectTorrent GetObjectVersion
@@ -19,7 +19,7 @@ var (
 		PutObjectAnnotation PutObjectLegalHold PutObjectRetention PutObjectTagging
 		PutObjectVersionAcl PutObjectVersionAnnotation PutObjectVersionTagging ReplicateDelete
 		ReplicateObject ReplicateObjectAnnotation ReplicateTags RestoreObject UpdateObjectEncryption`)
-	onBuckets = strings.Fields(`AllowVendedLogDeliveryForResource CreateBucket
+	bucketActionNames = strings.Fields(`AllowVendedLogDeliveryForResource CreateBucket
 		CreateBucketMetadataTableConfiguration DeleteBucket DeleteBucketMetadataTableConfiguration
 		DeleteBucketPolicy DeleteBucketWebsite GetAccelerateConfiguration GetAnalyticsConfiguration
 		GetBucketAbac GetBucketAcl GetBucketCORS GetBucketLocation GetBucketLogging
@@ -38,7 +38,7 @@ var (
 		UntagResource UpdateBucketMetadataAnnotationTableConfiguration
 		UpdateBucketMetadataInventoryTableConfiguration
 		UpdateBucketMetadataJournalTableConfiguration`)
-	onNothing = strings.Fields(`ListAllMyBuckets`)
+	accountActionNames = strings.Fields(`ListAllMyBuckets`)
 )
 
 // actionSet is a set of the actions of S3.
@@ -46,35 +46,35 @@ type actionSet [3]uint64
 
 func (a *actionSet) add(i int)      { a[i/64] |= 1 << (i % 64) }
 func (a *actionSet) has(i int) bool { return a[i/64]&(1<<(i%64)) != 0 }
-func (a *actionSet) meets(b *actionSet) bool {
+func (a *actionSet) intersects(b *actionSet) bool {
 	return a[0]&b[0]|a[1]&b[1]|a[2]&b[2] != 0
 }
 
 var (
-	names      = slices.Concat(onObjects, onBuckets, onNothing)
-	lowerNames = strings.Fields(strings.ToLower(strings.Join(names, " ")))
-	numbers    = map[string]int{} // by name in lower case, and as AWS writes it, both with s3:
-	objectActs actionSet
-	bucketActs actionSet
-	allActs    actionSet
+	actionNames      = slices.Concat(objectActionNames, bucketActionNames, accountActionNames)
+	lowerActionNames = strings.Fields(strings.ToLower(strings.Join(actionNames, " ")))
+	actionNumbers    = map[string]int{} // by name in lower case, and as AWS writes it, both with s3:
+	objectActions    actionSet
+	bucketActions    actionSet
+	allActions       actionSet
 )
 
 func init() {
-	for i, name := range names {
-		numbers["s3:"+name], numbers["s3:"+strings.ToLower(name)] = i, i
-		allActs.add(i)
+	for i, name := range actionNames {
+		actionNumbers["s3:"+name], actionNumbers["s3:"+strings.ToLower(name)] = i, i
+		allActions.add(i)
 		switch {
-		case i < len(onObjects):
-			objectActs.add(i)
-		case i < len(onObjects)+len(onBuckets):
-			bucketActs.add(i)
+		case i < len(objectActionNames):
+			objectActions.add(i)
+		case i < len(objectActionNames)+len(bucketActionNames):
+			bucketActions.add(i)
 		}
 	}
 }
 
 // actionNumber returns the number of an action that this package names, without its prefix.
 func actionNumber(name string) int {
-	i := slices.Index(names, name)
+	i := slices.Index(actionNames, name)
 	if i < 0 {
 		panic("policy: S3 has no action " + name)
 	}
@@ -87,7 +87,7 @@ type otherActions struct {
 	patterns []pattern // in lower case
 }
 
-func parseOthers(values []string, not bool) (o otherActions, err error) {
+func parseOtherActions(values []string, not bool) (o otherActions, err error) {
 	o.not = not
 	for _, v := range values {
 		if v = strings.ToLower(v); strings.HasPrefix(v, "s3:") {
@@ -116,8 +116,8 @@ var undoActions = prefixed(UndoPrefix, []string{"Read", "Restore", "Configure"})
 // IsUndo reports whether an action is one of soft delete.
 func IsUndo(action string) bool { return slices.Contains(undoActions, action) }
 
-// minioActions are those of patterns that name something in MinIO, but no object or bucket.
-func minioActions(patterns []string) []string {
+// filterMinIOActions are those of patterns that name something in MinIO, but no object or bucket.
+func filterMinIOActions(patterns []string) []string {
 	return slices.DeleteFunc(slices.Clone(patterns), func(s string) bool {
 		s = strings.ToLower(s)
 		return !strings.HasPrefix(s, minioPrefix) && !strings.HasPrefix(s, "kms:") && !strings.HasPrefix(s, UndoPrefix)
@@ -127,7 +127,7 @@ func minioActions(patterns []string) []string {
 func (o *otherActions) match(r *Request) bool {
 	action := strings.ToLower(r.Action)
 	for _, p := range o.patterns {
-		if p.match(action, &r.steps) {
+		if p.match(action, &r.stepsLeft) {
 			return !o.not
 		}
 	}
@@ -140,9 +140,9 @@ func parseActions(patterns []string, lax bool) (actionSet, error) {
 	var set actionSet
 	for _, s := range patterns {
 		if s == "*" {
-			return allActs, nil
+			return allActions, nil
 		}
-		if i, ok := numbers[s]; ok {
+		if i, ok := actionNumbers[s]; ok {
 			set.add(i)
 			continue
 		}
@@ -150,8 +150,8 @@ func parseActions(patterns []string, lax bool) (actionSet, error) {
 		p, err := parsePattern(name, true, false)
 		found := false
 		if err == nil && (service == "s3" || lax && service != "" && matchesS3(service)) {
-			for i := range names {
-				if steps := stepsMax; p.match(lowerNames[i], &steps) {
+			for i := range actionNames {
+				if steps := stepsMax; p.match(lowerActionNames[i], &steps) {
 					set.add(i)
 					found = true
 				}
@@ -173,9 +173,9 @@ func matchesS3(service string) bool {
 
 // OnObjects says whether an action is one on objects.
 func OnObjects(action string) bool {
-	i, ok := numbers[action]
-	return ok && objectActs.has(i)
+	i, ok := actionNumbers[action]
+	return ok && objectActions.has(i)
 }
 
 // Known says whether s is an action of S3 that policies can name.
-func Known(s string) bool { _, ok := numbers[s]; return ok }
+func Known(s string) bool { _, ok := actionNumbers[s]; return ok }

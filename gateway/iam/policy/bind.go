@@ -6,7 +6,7 @@ import "slices"
 func (p *Policy) Names() []string {
 	var all []string
 	for i := range p.statements {
-		for _, arn := range p.statements[i].who.arns {
+		for _, arn := range p.statements[i].principals.arns {
 			if !slices.Contains(all, arn) {
 				all = append(all, arn)
 			}
@@ -22,14 +22,14 @@ func (p *Policy) Bind(ids map[string]string) {
 		return
 	}
 	for i := range p.statements {
-		who := p.statements[i].who
+		who := p.statements[i].principals
 		if len(who.arns) == 0 { // as in the one that identities' policies share
 			continue
 		}
 		who.arns = slices.DeleteFunc(who.arns, func(arn string) bool {
 			id, bound := ids[arn]
 			if bound {
-				who.bound = append(who.bound, id)
+				who.boundIDs = append(who.boundIDs, id)
 			}
 			return bound
 		})

@@ -12,76 +12,76 @@ import (
 
 // condition compares what a request has for a key with values.
 type condition struct {
-	key      string
-	name     string // the key as the policy spells it
-	tests    []test // one for each value: any of them may match
-	negated  bool   // none may match
-	ifExists bool
-	every    bool // ForAllValues
-	some     bool // ForAnyValue
-	null     bool // the key has no value; nothing is compared
-	limits   bool // to few callers: see Public
+	key           string
+	name          string      // the key as the policy spells it
+	tests         []valueTest // one for each value: any of them may match
+	negated       bool        // none may match
+	ifExists      bool
+	forAll        bool // ForAllValues
+	forAny        bool // ForAnyValue
+	null          bool // the key has no value; nothing is compared
+	limitsCallers bool // to few callers: see Public
 	// variables are the keys whose values its own have.
 	variables []string
 	// prefixes are its values, if it allows listings by their prefix.
 	prefixes []pattern
 }
 
-// test says whether a value of the request matches one of the policy.
-type test func(r *Request, have string) bool
+// valueTest says whether a value of the request matches one of the policy.
+type valueTest func(r *Request, have string) bool
 
 // operator makes the test for a value of the policy. false: that value can't be compared this way.
 type operator struct {
 	negated bool
-	make    func(want string, variables bool) (test, bool)
+	compile func(want string, variables bool) (valueTest, bool)
 }
 
 var operators = map[string]operator{
-	"StringEquals":              {false, text(false, nil)},
-	"StringNotEquals":           {true, text(false, nil)},
-	"StringEqualsIgnoreCase":    {false, text(false, strings.EqualFold)},
-	"StringNotEqualsIgnoreCase": {true, text(false, strings.EqualFold)},
-	"StringLike":                {false, text(true, nil)},
-	"StringNotLike":             {true, text(true, nil)},
-	"NumericEquals":             {false, number(func(c int) bool { return c == 0 })},
-	"NumericNotEquals":          {true, number(func(c int) bool { return c == 0 })},
-	"NumericLessThan":           {false, number(func(c int) bool { return c < 0 })},
-	"NumericLessThanEquals":     {false, number(func(c int) bool { return c <= 0 })},
-	"NumericGreaterThan":        {false, number(func(c int) bool { return c > 0 })},
-	"NumericGreaterThanEquals":  {false, number(func(c int) bool { return c >= 0 })},
-	"DateEquals":                {false, date(func(c int) bool { return c == 0 })},
-	"DateNotEquals":             {true, date(func(c int) bool { return c == 0 })},
-	"DateLessThan":              {false, date(func(c int) bool { return c < 0 })},
-	"DateLessThanEquals":        {false, date(func(c int) bool { return c <= 0 })},
-	"DateGreaterThan":           {false, date(func(c int) bool { return c > 0 })},
-	"DateGreaterThanEquals":     {false, date(func(c int) bool { return c >= 0 })},
-	"Bool":                      {false, boolean},
-	"BinaryEquals":              {false, binary},
-	"IpAddress":                 {false, address},
-	"NotIpAddress":              {true, address},
-	"ArnEquals":                 {false, arn},
-	"ArnLike":                   {false, arn},
-	"ArnNotEquals":              {true, arn},
-	"ArnNotLike":                {true, arn},
-	"Null":                      {false, boolean},
+	"StringEquals":              {false, stringOperator(false, nil)},
+	"StringNotEquals":           {true, stringOperator(false, nil)},
+	"StringEqualsIgnoreCase":    {false, stringOperator(false, strings.EqualFold)},
+	"StringNotEqualsIgnoreCase": {true, stringOperator(false, strings.EqualFold)},
+	"StringLike":                {false, stringOperator(true, nil)},
+	"StringNotLike":             {true, stringOperator(true, nil)},
+	"NumericEquals":             {false, numericOperator(func(c int) bool { return c == 0 })},
+	"NumericNotEquals":          {true, numericOperator(func(c int) bool { return c == 0 })},
+	"NumericLessThan":           {false, numericOperator(func(c int) bool { return c < 0 })},
+	"NumericLessThanEquals":     {false, numericOperator(func(c int) bool { return c <= 0 })},
+	"NumericGreaterThan":        {false, numericOperator(func(c int) bool { return c > 0 })},
+	"NumericGreaterThanEquals":  {false, numericOperator(func(c int) bool { return c >= 0 })},
+	"DateEquals":                {false, dateOperator(func(c int) bool { return c == 0 })},
+	"DateNotEquals":             {true, dateOperator(func(c int) bool { return c == 0 })},
+	"DateLessThan":              {false, dateOperator(func(c int) bool { return c < 0 })},
+	"DateLessThanEquals":        {false, dateOperator(func(c int) bool { return c <= 0 })},
+	"DateGreaterThan":           {false, dateOperator(func(c int) bool { return c > 0 })},
+	"DateGreaterThanEquals":     {false, dateOperator(func(c int) bool { return c >= 0 })},
+	"Bool":                      {false, boolTest},
+	"BinaryEquals":              {false, binaryTest},
+	"IpAddress":                 {false, ipAddressTest},
+	"NotIpAddress":              {true, ipAddressTest},
+	"ArnEquals":                 {false, arnTest},
+	"ArnLike":                   {false, arnTest},
+	"ArnNotEquals":              {true, arnTest},
+	"ArnNotLike":                {true, arnTest},
+	"Null":                      {false, boolTest},
 }
 
-// text compares by equal, or as a pattern: one that is not wild matches only itself.
-func text(wild bool, equal func(a, b string) bool) func(string, bool) (test, bool) {
-	return func(want string, variables bool) (test, bool) {
+// stringOperator compares by equal, or as a pattern: one that is not wild matches only itself.
+func stringOperator(wild bool, equal func(a, b string) bool) func(string, bool) (valueTest, bool) {
+	return func(want string, variables bool) (valueTest, bool) {
 		p, err := parsePattern(want, wild, variables)
 		if err != nil {
 			return nil, false
 		}
 		return func(r *Request, have string) bool {
-			p, ok := p.filled(r)
+			p, ok := p.expand(r)
 			if !ok {
 				return false
 			}
 			if equal == nil {
-				return p.match(have, &r.steps)
+				return p.match(have, &r.stepsLeft)
 			}
-			return p.bytes() <= foldMax*len(have) && equal(p.plain(), have)
+			return p.textLen() <= foldMax*len(have) && equal(p.literalText(), have)
 		}, true
 	}
 }
@@ -89,15 +89,15 @@ func text(wild bool, equal func(a, b string) bool) func(string, bool) (test, boo
 // foldMax is how much longer a text can be than one that equals it but for case.
 const foldMax = utf8.UTFMax
 
-func (p pattern) bytes() (n int) {
+func (p pattern) textLen() (n int) {
 	for i := range p {
 		n += len(p[i].text)
 	}
 	return n
 }
 
-// plain is the text of a pattern without wildcards.
-func (p pattern) plain() string {
+// literalText is the text of a pattern without wildcards.
+func (p pattern) literalText() string {
 	if len(p) == 1 {
 		return p[0].text
 	}
@@ -108,8 +108,8 @@ func (p pattern) plain() string {
 	return b.String()
 }
 
-func number(holds func(int) bool) func(string, bool) (test, bool) {
-	return func(want string, _ bool) (test, bool) {
+func numericOperator(holds func(int) bool) func(string, bool) (valueTest, bool) {
+	return func(want string, _ bool) (valueTest, bool) {
 		w, ok := parseNumber(want)
 		return func(_ *Request, have string) bool {
 			h, ok := parseNumber(have)
@@ -125,8 +125,8 @@ func parseNumber(s string) (*big.Rat, bool) {
 	return new(big.Rat).SetString(s)
 }
 
-func date(holds func(int) bool) func(string, bool) (test, bool) {
-	return func(want string, _ bool) (test, bool) {
+func dateOperator(holds func(int) bool) func(string, bool) (valueTest, bool) {
+	return func(want string, _ bool) (valueTest, bool) {
 		w, ok := parseDate(want)
 		return func(_ *Request, have string) bool {
 			h, ok := parseDate(have)
@@ -150,12 +150,12 @@ func parseDate(s string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-func boolean(want string, _ bool) (test, bool) {
+func boolTest(want string, _ bool) (valueTest, bool) {
 	want = strings.ToLower(want)
 	return func(_ *Request, have string) bool { return strings.EqualFold(want, have) }, want == "true" || want == "false"
 }
 
-func binary(want string, _ bool) (test, bool) {
+func binaryTest(want string, _ bool) (valueTest, bool) {
 	w, err := base64.StdEncoding.DecodeString(want)
 	return func(_ *Request, have string) bool {
 		if len(have) != base64.StdEncoding.EncodedLen(len(w)) {
@@ -166,7 +166,7 @@ func binary(want string, _ bool) (test, bool) {
 	}, err == nil
 }
 
-func address(want string, _ bool) (test, bool) {
+func ipAddressTest(want string, _ bool) (valueTest, bool) {
 	w, ok := parsePrefix(want)
 	return func(_ *Request, have string) bool {
 		if len(have) > 64 {
@@ -192,8 +192,8 @@ func parsePrefix(s string) (netip.Prefix, bool) {
 	return netip.PrefixFrom(a, a.BitLen()), true
 }
 
-// arn compares by segments: no wildcard matches past a colon, but in the last one.
-func arn(want string, variables bool) (test, bool) {
+// arnTest compares by segments: no wildcard matches past a colon, but in the last one.
+func arnTest(want string, variables bool) (valueTest, bool) {
 	parts := strings.SplitN(want, ":", 6)
 	if len(parts) != 6 {
 		return nil, false
@@ -212,7 +212,7 @@ func arn(want string, variables bool) (test, bool) {
 			return false
 		}
 		for i, p := range patterns {
-			if p, ok := p.filled(r); !ok || !p.match(parts[i], &r.steps) {
+			if p, ok := p.expand(r); !ok || !p.match(parts[i], &r.stepsLeft) {
 				return false
 			}
 		}
@@ -229,9 +229,9 @@ func parseConditions(n node, k kind, variables bool) ([]condition, error) {
 		name := m.name
 		var c condition
 		if rest, ok := strings.CutPrefix(name, "ForAllValues:"); ok {
-			name, c.every = rest, true
+			name, c.forAll = rest, true
 		} else if rest, ok := strings.CutPrefix(name, "ForAnyValue:"); ok {
-			name, c.some = rest, true
+			name, c.forAny = rest, true
 		}
 		if rest, ok := strings.CutSuffix(name, "IfExists"); ok && rest != "Null" {
 			name, c.ifExists = rest, true
@@ -244,7 +244,7 @@ func parseConditions(n node, k kind, variables bool) ([]condition, error) {
 		for _, x := range m.value.members {
 			c := c
 			c.name = x.name
-			if c.key = KeyName(x.name); !KnownKey(c.key) && (k == ofBucket || !strings.Contains(x.name, ":")) {
+			if c.key = KeyName(x.name); !KnownKey(c.key) && (k == bucketPolicy || !strings.Contains(x.name, ":")) {
 				return nil, malformed("Policy has an invalid condition key - %s", x.name)
 			}
 			values, ok := x.value.texts()
@@ -252,7 +252,7 @@ func parseConditions(n node, k kind, variables bool) ([]condition, error) {
 				return nil, malformed("Policy has an invalid value for the condition key %s", x.name)
 			}
 			for _, v := range values {
-				t, ok := op.make(v, variables)
+				t, ok := op.compile(v, variables)
 				if !ok {
 					return nil, malformed("Invalid value %q for the operator %s and the condition key %s", v, m.name, x.name)
 				}
@@ -266,7 +266,7 @@ func parseConditions(n node, k kind, variables bool) ([]condition, error) {
 					c.variables = p.variables(c.variables)
 				}
 			}
-			c.limits = limits(&c, name, values)
+			c.limitsCallers = limitsCallers(&c, name, values)
 			all = append(all, c)
 		}
 	}
@@ -275,25 +275,25 @@ func parseConditions(n node, k kind, variables bool) ([]condition, error) {
 
 func (c *condition) holds(r *Request, have []string) bool {
 	if c.null {
-		if len(have) == 0 || noUser(c.key, have) {
-			return c.any(r, "true")
+		if len(have) == 0 || isAnonymousUserID(c.key, have) {
+			return c.matchesAny(r, "true")
 		}
-		return c.any(r, "false")
+		return c.matchesAny(r, "false")
 	}
 	if len(have) == 0 {
-		return c.every || c.ifExists || c.negated && !c.some
+		return c.forAll || c.ifExists || c.negated && !c.forAny
 	}
 	switch {
-	case c.every:
-		return !slices.ContainsFunc(have, func(h string) bool { return c.any(r, h) == c.negated })
-	case c.some:
-		return slices.ContainsFunc(have, func(h string) bool { return c.any(r, h) != c.negated })
+	case c.forAll:
+		return !slices.ContainsFunc(have, func(h string) bool { return c.matchesAny(r, h) == c.negated })
+	case c.forAny:
+		return slices.ContainsFunc(have, func(h string) bool { return c.matchesAny(r, h) != c.negated })
 	}
-	return slices.ContainsFunc(have, func(h string) bool { return c.any(r, h) }) != c.negated
+	return slices.ContainsFunc(have, func(h string) bool { return c.matchesAny(r, h) }) != c.negated
 }
 
-// any says whether a value of the request matches any of the policy's.
-func (c *condition) any(r *Request, have string) bool {
+// matchesAny says whether a value of the request matches any of the policy's.
+func (c *condition) matchesAny(r *Request, have string) bool {
 	for _, t := range c.tests {
 		if t(r, have) {
 			return true

@@ -20,7 +20,7 @@ type Request struct {
 	// that match the request otherwise. It may be nil.
 	Missing func(key string)
 
-	steps int // that are left
+	stepsLeft int // that are left
 
 	denying int
 }
@@ -37,8 +37,8 @@ var Settled = []string{"settled"}
 // applies, and an Allow does not.
 var AnyValue = []string{"any"}
 
-// is reports whether values is Settled or AnyValue itself.
-func is(values, special []string) bool { return len(values) == 1 && &values[0] == &special[0] }
+// isSentinel reports whether values is Settled or AnyValue itself.
+func isSentinel(values, special []string) bool { return len(values) == 1 && &values[0] == &special[0] }
 
 func (r *Request) values(key string) []string {
 	if r.Values == nil {
@@ -67,31 +67,31 @@ const (
 // Decide says what the policy has about a request. A Deny counts more than any Allow, and so does a
 // policy that takes too long.
 func (p *Policy) Decide(r *Request) Verdict {
-	r.steps = stepsMax
+	r.stepsLeft = stepsMax
 	v := p.decide(r)
-	if r.steps >= 0 {
+	if r.stepsLeft >= 0 {
 		return v
 	}
 	return Verdict{Effect: Deny}
 }
 
 func (p *Policy) decide(r *Request) (v Verdict) {
-	action, known := numbers[r.Action]
+	action, known := actionNumbers[r.Action]
 	first, arn := firstBytes(r.Resource), strings.HasPrefix(r.Resource, "arn:")
-	most := Itself // closer no Allow names the caller, and further ones change nothing
-	if r.Who.Role != "" && len(p.statements) > 0 && p.statements[0].who != everyone {
-		most = Session
+	strongest := Itself // closer no Allow names the caller, and further ones change nothing
+	if r.Who.Role != "" && len(p.statements) > 0 && p.statements[0].principals != everyone {
+		strongest = Session
 	}
 	for i, h := range p.heads {
-		if !h.passes(first, arn) && !r.Prefix {
+		if !h.mayMatch(first, arn) && !r.Prefix {
 			continue
 		}
 		s := &p.statements[i]
-		if v.Effect == Allow && v.Named >= most && !s.deny || !s.about(r, action, known) {
+		if v.Effect == Allow && v.Named >= strongest && !s.deny || !s.matchesAction(r, action, known) {
 			continue
 		}
-		switch named := s.who.match(r.Who); {
-		case named == NotNamed || !s.deny && v.Effect == Allow && named <= v.Named || !s.covers(r) || !s.holds(r):
+		switch named := s.principals.match(r.Who); {
+		case named == NotNamed || !s.deny && v.Effect == Allow && named <= v.Named || !s.coversResource(r) || !s.conditionsHold(r):
 		case s.deny:
 			r.denying = i + 1
 			return Verdict{Effect: Deny, Sid: s.sid}
@@ -105,10 +105,10 @@ func (p *Policy) decide(r *Request) (v Verdict) {
 // Some says whether the policy may allow the action on one object or another: each is asked about
 // later. It never denies.
 func (p *Policy) Some(r *Request) (v Verdict) {
-	action, known := numbers[r.Action]
+	action, known := actionNumbers[r.Action]
 	for i := range p.statements {
 		if s := &p.statements[i]; !s.deny && known && s.actions.has(action) {
-			if named := s.who.match(r.Who); named > v.Named {
+			if named := s.principals.match(r.Who); named > v.Named {
 				v = Verdict{Allow, s.sid, named}
 			}
 		}
@@ -116,8 +116,8 @@ func (p *Policy) Some(r *Request) (v Verdict) {
 	return v
 }
 
-// about says whether the statement names the action.
-func (s *statement) about(r *Request, action int, known bool) bool {
+// matchesAction says whether the statement names the action.
+func (s *statement) matchesAction(r *Request, action int, known bool) bool {
 	switch {
 	case known:
 		return s.actions.has(action)
@@ -129,9 +129,9 @@ func (s *statement) about(r *Request, action int, known bool) bool {
 	return s.others.match(r)
 }
 
-// covers says whether the statement is about the request's resource. One that names a variable
-// without value covers nothing that it allows, and all that it may deny.
-func (s *statement) covers(r *Request) bool {
+// coversResource says whether the statement is about the request's resource. One that names a
+// variable without value covers nothing that it allows, and all that it may deny.
+func (s *statement) coversResource(r *Request) bool {
 	resource, onBucket := strings.CutPrefix(r.Resource, resourcePrefix)
 	admin := strings.HasPrefix(r.Action, minioPrefix)
 	if admin && (!onBucket || len(s.resources)+len(s.arns) == 0) && s.minio.match(r) {
@@ -139,10 +139,10 @@ func (s *statement) covers(r *Request) bool {
 	}
 	var named, unknown bool
 	if strings.HasPrefix(resource, "arn:") || admin && !onBucket { // no bucket's name has a colon
-		named, unknown = s.names(r, s.arns, resource)
-	} else if named, unknown = s.namesInS3(r, resource); admin && !named && !strings.Contains(resource, "/") {
+		named, unknown = s.matchesAnyPattern(r, s.arns, resource)
+	} else if named, unknown = s.matchesS3Resource(r, resource); admin && !named && !strings.Contains(resource, "/") {
 		var too bool
-		named, too = s.namesInS3(r, resource+"/") // MinIO takes BUCKET/* for the bucket
+		named, too = s.matchesS3Resource(r, resource+"/") // MinIO takes BUCKET/* for the bucket
 		unknown = unknown || too
 	}
 	switch {
@@ -154,44 +154,45 @@ func (s *statement) covers(r *Request) bool {
 	return s.notResource
 }
 
-// namesInS3 is names for a bucket or an object.
-func (s *statement) namesInS3(r *Request, resource string) (named, unknown bool) {
-	if named, unknown = s.names(r, s.resources, resource); named || len(s.wide) == 0 {
+// matchesS3Resource is names for a bucket or an object.
+func (s *statement) matchesS3Resource(r *Request, resource string) (named, unknown bool) {
+	if named, unknown = s.matchesAnyPattern(r, s.resources, resource); named || len(s.wildcardARNs) == 0 {
 		return named, unknown
 	}
-	named, too := s.names(r, s.wide, resourcePrefix+resource)
+	named, too := s.matchesAnyPattern(r, s.wildcardARNs, resourcePrefix+resource)
 	return named, unknown || too
 }
 
-// names says whether one of the patterns is that of a resource. unknown: it may be, by a variable
-// without value.
-func (s *statement) names(r *Request, patterns []pattern, resource string) (named, unknown bool) {
+// matchesAnyPattern says whether one of the patterns is that of a resource. unknown: it may be, by
+// a variable without value.
+func (s *statement) matchesAnyPattern(r *Request, patterns []pattern, resource string) (named, unknown bool) {
 	for _, p := range patterns {
-		if !s.notResource && !r.Prefix && len(p) > 0 && p[0].kind == plain && !strings.HasPrefix(resource, p[0].text) {
+		if !s.notResource && !r.Prefix && len(p) > 0 && p[0].kind == literal && !strings.HasPrefix(resource, p[0].text) {
 			continue // whatever its variables hold
 		}
-		switch full, ok := p.filled(r); {
+		switch full, ok := p.expand(r); {
 		case !ok:
-			unknown = unknown || s.notResource || s.matches(r, p.anyFilled(), resource)
-		case s.matches(r, full, resource):
+			unknown = unknown || s.notResource || s.matchesPattern(r, p.variablesAsWildcards(), resource)
+		case s.matchesPattern(r, full, resource):
 			return true, false
 		}
 	}
 	return false, unknown
 }
 
-// matches compares one of the statement's patterns with a resource, or with all that begin with it.
-func (s *statement) matches(r *Request, p pattern, resource string) bool {
+// matchesPattern compares one of the statement's patterns with a resource, or with all that begin
+// with it.
+func (s *statement) matchesPattern(r *Request, p pattern, resource string) bool {
 	switch {
 	case !r.Prefix:
-		return p.match(resource, &r.steps)
+		return p.match(resource, &r.stepsLeft)
 	case s.deny != s.notResource: // one match takes a right away
-		return p.matchesSome(resource, &r.steps)
+		return p.canStartWithLimited(resource, &r.stepsLeft)
 	}
-	return len(p) > 0 && p[len(p)-1].kind == many && p.match(resource, &r.steps)
+	return len(p) > 0 && p[len(p)-1].kind == anyText && p.match(resource, &r.stepsLeft)
 }
 
-func (s *statement) holds(r *Request) bool {
+func (s *statement) conditionsHold(r *Request) bool {
 	all := true
 	for i := 0; i < len(s.conditions) && (all || r.Missing != nil); i++ {
 		c := &s.conditions[i]
@@ -200,11 +201,11 @@ func (s *statement) holds(r *Request) bool {
 			r.Missing(c.name)
 		}
 		switch {
-		case is(have, Settled):
+		case isSentinel(have, Settled):
 			all = all && !s.deny
-		case is(have, AnyValue):
+		case isSentinel(have, AnyValue):
 			all = all && s.deny
-		case len(have) > 1 && !c.every && !c.some && namesTag(c.key):
+		case len(have) > 1 && !c.forAll && !c.forAny && namesTag(c.key):
 			all = c.holdsForTag(r, have, s.deny) && all
 		default:
 			all = c.holds(r, have) && all

@@ -9,17 +9,17 @@ import (
 // Span is a part of a policy's text, in bytes. To is exclusive.
 type Span struct{ From, To int }
 
-// blame gives an *Error this position, unless it has one.
-func (s Span) blame(err error) error {
+// attachTo gives an *Error this position, unless it has one.
+func (s Span) attachTo(err error) error {
 	if e, ok := err.(*Error); ok && e.Span == (Span{}) {
 		e.Span = s
 	}
 	return err
 }
 
-// quoted finds the longest name or string in the member that a message contains. Without one, it is
-// the member's name.
-func (m member) quoted(message string) Span {
+// spanQuotedIn finds the longest name or string in the member that a message contains. Without one,
+// it is the member's name.
+func (m member) spanQuotedIn(message string) Span {
 	best, longest := m.span, 0
 	consider := func(text string, at Span) {
 		if len(text) > longest && strings.Contains(message, text) {
@@ -47,7 +47,7 @@ func (m member) quoted(message string) Span {
 // -1 if the policy is silent, or takes too long.
 func (p *Policy) Deciding(r *Request) (index int, at Span) {
 	whole := p.Decide(r)
-	if whole.Effect == Silent || r.steps < 0 {
+	if whole.Effect == Silent || r.stepsLeft < 0 {
 		return -1, Span{}
 	}
 	for i := range p.statements {
@@ -63,7 +63,7 @@ func (p *Policy) Deciding(r *Request) (index int, at Span) {
 // can use. A key that ends with a slash needs the name of a tag.
 func Vocabulary() (actions, keys, conditionOperators []string) {
 	withValues := keyNames[:slices.Index(keyNames, firstKeyWithoutValue)]
-	return prefixed("s3:", names), slices.Concat(withValues, tagKeyNames, foreignKeys), slices.Sorted(maps.Keys(operators))
+	return prefixed("s3:", actionNames), slices.Concat(withValues, tagKeyNames, foreignKeys), slices.Sorted(maps.Keys(operators))
 }
 
 // firstKeyWithoutValue begins the keyNames that never have a value here.
@@ -81,11 +81,11 @@ type Place struct {
 func (p *Policy) Places(r *Request, bucket string) (all []Place) {
 	for i := range p.statements {
 		s := &p.statements[i]
-		if s.deny || s.notResource || s.who.match(r.Who) == NotNamed {
+		if s.deny || s.notResource || s.principals.match(r.Who) == NotNamed {
 			continue
 		}
 		for _, resource := range s.resources {
-			resource, ok := resource.filled(r)
+			resource, ok := resource.expand(r)
 			name, key, onKeys := resource.cutAtSlash()
 			if steps := stepsMax; !ok || !name.match(bucket, &steps) {
 				continue
@@ -94,7 +94,7 @@ func (p *Policy) Places(r *Request, bucket string) (all []Place) {
 			all = append(all, Place{key.literalPrefix(), key.sample(), named})
 			for j := 0; j < len(s.conditions) && !onKeys; j++ {
 				for _, prefix := range s.conditions[j].prefixes {
-					if prefix, ok := prefix.filled(r); ok {
+					if prefix, ok := prefix.expand(r); ok {
 						all = append(all, Place{prefix.literalPrefix(), prefix.sample(), named})
 					}
 				}
@@ -116,10 +116,10 @@ func (p pattern) cutAtSlash() (bucket, key pattern, found bool) {
 
 // literalPrefix is the text in front of the first wildcard.
 func (p pattern) literalPrefix() string {
-	if i := slices.IndexFunc(p, func(x piece) bool { return x.kind != plain }); i >= 0 {
+	if i := slices.IndexFunc(p, func(x piece) bool { return x.kind != literal }); i >= 0 {
 		p = p[:i]
 	}
-	return p.plain()
+	return p.literalText()
 }
 
 // sample is a shortest text that a pattern without variables matches.
@@ -127,7 +127,7 @@ func (p pattern) sample() string {
 	var b strings.Builder
 	for _, x := range p {
 		b.WriteString(x.text)
-		if x.kind == one {
+		if x.kind == anyChar {
 			b.WriteByte('_')
 		}
 	}

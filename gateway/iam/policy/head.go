@@ -11,12 +11,12 @@ import (
 type head uint64
 
 func headOf(s *statement) head {
-	if s.notResource || len(s.resources) == 0 || len(s.wide)+len(s.minio.patterns) > 0 {
+	if s.notResource || len(s.resources) == 0 || len(s.wildcardARNs)+len(s.minio.patterns) > 0 {
 		return 0
 	}
 	common := ""
 	for i, p := range s.resources {
-		if len(p) == 0 || p[0].kind != plain {
+		if len(p) == 0 || p[0].kind != literal {
 			return 0
 		}
 		if i == 0 {
@@ -37,8 +37,8 @@ func firstBytes(s string) (first uint64) {
 	return first
 }
 
-// passes is false only for statements that do not cover the resource.
-func (h head) passes(first uint64, arn bool) bool {
+// mayMatch is false only for statements that do not cover the resource.
+func (h head) mayMatch(first uint64, arn bool) bool {
 	rest := bits.TrailingZeros64(uint64(h)) &^ 7 // of eight bytes, those that the head does not have
 	return arn || first>>rest == uint64(h)>>rest
 }

@@ -36,7 +36,7 @@ func parseJSON(text []byte) (node, error) {
 			end = min(int(at.Offset), len(text))
 		}
 		line := 1 + bytes.Count(text[:end], []byte("\n"))
-		return node{}, Span{max(end-1, 0), end}.blame(malformed("Policies must be valid JSON; line %d: %s", line, err))
+		return node{}, Span{max(end-1, 0), end}.attachTo(malformed("Policies must be valid JSON; line %d: %s", line, err))
 	}
 	d := decoder{json.NewDecoder(bytes.NewReader(text)), text}
 	d.UseNumber()
@@ -48,8 +48,8 @@ type decoder struct {
 	text []byte
 }
 
-// since is the span of what was read after an offset, without the separators in front of it.
-func (d decoder) since(offset int64) Span {
+// spanSince is the span of what was read after an offset, without the separators in front of it.
+func (d decoder) spanSince(offset int64) Span {
 	end := int(d.InputOffset())
 	return Span{end - len(bytes.TrimLeft(d.text[offset:end], " \t\r\n,:")), end}
 }
@@ -57,7 +57,7 @@ func (d decoder) since(offset int64) Span {
 func readNode(d decoder, depth int) (node, error) {
 	offset := d.InputOffset()
 	n, err := readValue(d, depth)
-	n.span = d.since(offset)
+	n.span = d.spanSince(offset)
 	return n, err
 }
 
@@ -93,8 +93,8 @@ func readValue(d decoder, depth int) (node, error) {
 			if err != nil {
 				return node{}, err
 			}
-			if name, span = t.(string), d.since(offset); seen[name] {
-				return node{}, span.blame(malformed("Duplicate element %q in policy", name))
+			if name, span = t.(string), d.spanSince(offset); seen[name] {
+				return node{}, span.attachTo(malformed("Duplicate element %q in policy", name))
 			}
 			seen[name] = true
 		}

@@ -43,13 +43,13 @@ var tagKeyNames = strings.Fields(`aws:PrincipalTag/ aws:RequestTag/ aws:Resource
 
 // The same in lower case.
 var (
-	keys    = setOf(strings.ToLower(strings.Join(keyNames, " ")))
-	tagKeys = strings.Fields(strings.ToLower(strings.Join(tagKeyNames, " ")))
+	knownKeys = setOf(strings.ToLower(strings.Join(keyNames, " ")))
+	tagKeys   = strings.Fields(strings.ToLower(strings.Join(tagKeyNames, " ")))
 )
 
-// unanswered are keys whose values are not known when a request for a bucket is decided: its tags.
-// Those of identities are.
-var unanswered = []string{"s3:buckettag/", "aws:resourcetag/"}
+// unsupportedKeys are keys whose values are not known when a request for a bucket is decided: its
+// tags. Those of identities are.
+var unsupportedKeys = []string{"s3:buckettag/", "aws:resourcetag/"}
 
 // Unanswered is such a key that the policy asks for about buckets: the policy would not mean what
 // it says. "": there is none.
@@ -60,7 +60,7 @@ func (p *Policy) Unanswered() string {
 			continue
 		}
 		for _, key := range s.keys(nil) {
-			if slices.ContainsFunc(unanswered, func(u string) bool { return strings.HasPrefix(key, u) }) {
+			if slices.ContainsFunc(unsupportedKeys, func(u string) bool { return strings.HasPrefix(key, u) }) {
 				return key
 			}
 		}
@@ -68,8 +68,8 @@ func (p *Policy) Unanswered() string {
 	return ""
 }
 
-// claims of web identities are keys, too: issuer.example/path:sub.
-var claims = setOf("sub aud oaud azp amr")
+// webIdentityClaims of web identities are keys, too: issuer.example/path:sub.
+var webIdentityClaims = setOf("sub aud oaud azp amr")
 
 func cutLast(s, sep string) (before, after string, ok bool) {
 	if i := strings.LastIndex(s, sep); i >= 0 {
@@ -100,10 +100,10 @@ func KeyName(s string) string {
 
 // KnownKey says whether policies can ask for a key, by its KeyName.
 func KnownKey(name string) bool {
-	if keys[name] {
+	if knownKeys[name] {
 		return true
 	}
-	if issuer, claim, ok := cutLast(name, ":"); ok && claims[claim] && strings.Contains(issuer, ".") {
+	if issuer, claim, ok := cutLast(name, ":"); ok && webIdentityClaims[claim] && strings.Contains(issuer, ".") {
 		return true
 	}
 	for _, t := range tagKeys {

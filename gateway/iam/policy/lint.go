@@ -23,7 +23,7 @@ func Lint(text []byte, others []string) []Problem {
 	if err != nil {
 		return nil
 	}
-	l := linter{actions: slices.Concat(prefixed("s3:", names), foreignActions, undoActions, others)}
+	l := linter{actions: slices.Concat(prefixed("s3:", actionNames), foreignActions, undoActions, others)}
 	statements := root.field("Statement")
 	if statements.kind == '{' {
 		statements.list = []node{statements}
@@ -62,7 +62,7 @@ const problemsMax = 20
 // report adds a problem. The first argument is the action or condition key that has it.
 func (l *linter) report(unsupported bool, format, subject string, a ...any) {
 	message := l.where + ": " + fmt.Sprintf(format, append([]any{subject}, a...)...)
-	l.found = append(l.found, Problem{message, unsupported, member{value: l.current}.quoted(subject)})
+	l.found = append(l.found, Problem{message, unsupported, member{value: l.current}.spanQuotedIn(subject)})
 }
 
 func (l *linter) statement(n node) {
@@ -91,14 +91,14 @@ func (l *linter) statement(n node) {
 			continue
 		}
 		switch {
-		case set.meets(&applies):
-		case set.meets(&objectActs):
+		case set.intersects(&applies):
+		case set.intersects(&objectActions):
 			l.report(false, "%s applies to objects, but no resource names any: add arn:aws:s3:::BUCKET/*", action)
-		case set.meets(&bucketActs):
+		case set.intersects(&bucketActions):
 			l.report(false, "%s applies to buckets, but no resource names one: add arn:aws:s3:::BUCKET", action)
 		}
 		for _, key := range keys {
-			if scope := scopeOf(KeyName(key)); scope != nil && !scope.meets(&set) {
+			if scope := scopeOf(KeyName(key)); scope != nil && !scope.intersects(&set) {
 				l.report(*scope == *scopes["s3:prefix"], "the condition key %s never has a value for %s", key, action)
 			}
 		}
@@ -154,19 +154,19 @@ func (l *linter) key(key string) {
 func resourceActions(resource node) (set actionSet) {
 	values, ok := resource.texts()
 	if !ok { // NotResource, or a trust policy
-		return allActs
+		return allActions
 	}
 	for _, v := range values {
 		name, ok := strings.CutPrefix(v, resourcePrefix)
 		if !ok && strings.ContainsAny(v, "*?") && !strings.HasPrefix(v, "arn:aws:iam:") {
-			return allActs
+			return allActions
 		}
 		for i := range set {
 			if ok && !strings.Contains(name, "/") {
-				set[i] |= bucketActs[i]
+				set[i] |= bucketActions[i]
 			}
 			if ok && strings.ContainsAny(name, "/*$") {
-				set[i] |= objectActs[i]
+				set[i] |= objectActions[i]
 			}
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// naive decides again, from the text of the policy and by the words of the documentation: slowly,
-// with none of this package's code. It knows the operators that randomPolicy uses.
-type naive struct {
+// naivePolicy decides again, from the text of the policy and by the words of the documentation:
+// slowly, with none of this package's code. It knows the operators that randomPolicy uses.
+type naivePolicy struct {
 	Statement []struct {
 		Effect                  string
 		Principal, NotPrincipal any
@@ -39,15 +39,15 @@ func texts(v any) []string {
 	return nil
 }
 
-// expression compiles once what is asked for often.
-func expression(text string) *regexp.Regexp {
-	if expressions[text] == nil {
-		expressions[text] = regexp.MustCompile(text)
+// cachedRegexp compiles once what is asked for often.
+func cachedRegexp(text string) *regexp.Regexp {
+	if regexpCache[text] == nil {
+		regexpCache[text] = regexp.MustCompile(text)
 	}
-	return expressions[text]
+	return regexpCache[text]
 }
 
-var expressions = map[string]*regexp.Regexp{}
+var regexpCache = map[string]*regexp.Regexp{}
 
 func glob(p, s string, fold bool) bool {
 	p = regexp.QuoteMeta(p)
@@ -55,7 +55,7 @@ func glob(p, s string, fold bool) bool {
 	if fold {
 		p = "(?i)" + p
 	}
-	return expression(`(?s)^(?:` + p + `)$`).MatchString(s)
+	return cachedRegexp(`(?s)^(?:` + p + `)$`).MatchString(s)
 }
 
 func anyOf(list []string, ok func(string) bool) bool {
@@ -67,7 +67,7 @@ func anyOf(list []string, ok func(string) bool) bool {
 	return false
 }
 
-func (n *naive) decide(r *Request) Effect {
+func (n *naivePolicy) decide(r *Request) Effect {
 	effect, on := Silent, r.Resource
 	if !strings.HasPrefix(on, "arn:") {
 		on = "arn:aws:s3:::" + on
@@ -89,7 +89,7 @@ func (n *naive) decide(r *Request) Effect {
 				value = regexp.QuoteMeta(user[0])
 			}
 			re = strings.ReplaceAll(re, "\x00", value)
-			return expression(`(?s)^(?:` + re + `)$`).MatchString(on)
+			return cachedRegexp(`(?s)^(?:` + re + `)$`).MatchString(on)
 		}
 		others := func() bool {
 			for _, p := range texts(s.NotResource) {
@@ -105,7 +105,7 @@ func (n *naive) decide(r *Request) Effect {
 			(s.Resource == nil && s.NotResource == nil || s.Resource != nil && anyOf(texts(s.Resource), res) || s.NotResource != nil && others())
 		for name, keys := range s.Condition {
 			for key, wants := range keys {
-				applies = applies && holds(r, name, key, texts(wants))
+				applies = applies && naiveConditionHolds(r, name, key, texts(wants))
 			}
 		}
 		if applies && s.Effect == "Deny" {
@@ -118,7 +118,7 @@ func (n *naive) decide(r *Request) Effect {
 	return effect
 }
 
-func holds(r *Request, name, key string, wants []string) bool {
+func naiveConditionHolds(r *Request, name, key string, wants []string) bool {
 	have := r.values(strings.ToLower(key))
 	every, some := strings.HasPrefix(name, "ForAllValues:"), strings.HasPrefix(name, "ForAnyValue:")
 	name = name[strings.Index(name, ":")+1:]
@@ -160,7 +160,7 @@ func holds(r *Request, name, key string, wants []string) bool {
 
 func pick[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 
-func some(r *rand.Rand, list ...string) any {
+func pickOneOrTwo(r *rand.Rand, list ...string) any {
 	if r.IntN(2) == 0 {
 		return pick(r, list...)
 	}
@@ -171,33 +171,33 @@ func randomPolicy(r *rand.Rand, k kind) []byte {
 	actions := []string{"s3:*", "s3:GetObject", "s3:Get*", "s3:?utObject", "s3:DELETEobject", "s3:ListBucket"}
 	resources := []string{"arn:aws:s3:::b", "arn:aws:s3:::b/*", "arn:aws:s3:::b/a*a", "arn:aws:s3:::b/?a*", "arn:aws:s3:::*", "arn:aws:s3:::b/*a*b*a"}
 	switch k {
-	case ofBucket:
+	case bucketPolicy:
 		resources = append(resources, "arn:aws:s3:::b/${aws:username}*")
-	case ofIdentity:
+	case identityPolicy:
 		actions = append(actions, "*", "iam:*", "iam:GetUser")
 		resources = append(resources, "*", "arn:aws:*", "arn:*:s3:::b/a*", "arn:aws:iam::111111111111:user/*", "arn:aws:iam::*:user/a*")
-	case ofTrust:
+	case trustPolicy:
 		actions = []string{"sts:*", "sts:AssumeRole", "sts:Tag*"}
 	}
 	var all []map[string]any
 	for range 1 + r.IntN(4) {
 		s := map[string]any{"Effect": pick(r, "Allow", "Allow", "Deny")}
-		who := map[string]any{"AWS": some(r, "*", "111111111111", "222222222222")}
-		if k == ofIdentity {
+		who := map[string]any{"AWS": pickOneOrTwo(r, "*", "111111111111", "222222222222")}
+		if k == identityPolicy {
 			// whoever has it
 		} else if s["Effect"] == "Deny" && r.IntN(4) == 0 {
 			s["NotPrincipal"] = who
 		} else {
 			s["Principal"] = who
 		}
-		s[pick(r, "Action", "Action", "NotAction")] = some(r, actions...)
-		if k != ofTrust {
-			s[pick(r, "Resource", "Resource", "NotResource")] = some(r, resources...)
+		s[pick(r, "Action", "Action", "NotAction")] = pickOneOrTwo(r, actions...)
+		if k != trustPolicy {
+			s[pick(r, "Resource", "Resource", "NotResource")] = pickOneOrTwo(r, resources...)
 		}
 		if r.IntN(2) == 0 {
 			op := pick(r, "StringEquals", "StringNotEquals", "StringLike", "StringNotLike")
 			op = pick(r, "", "", "ForAllValues:", "ForAnyValue:") + op + pick(r, "", "", "IfExists")
-			s["Condition"] = map[string]any{op: map[string]any{pick(r, "aws:TagKeys", "s3:prefix"): some(r, "a", "b", "a*", "*b", "?")}}
+			s["Condition"] = map[string]any{op: map[string]any{pick(r, "aws:TagKeys", "s3:prefix"): pickOneOrTwo(r, "a", "b", "a*", "*b", "?")}}
 			if r.IntN(4) == 0 {
 				s["Condition"] = map[string]any{"Null": map[string]any{pick(r, "aws:TagKeys", "s3:prefix"): pick(r, "true", "false")}}
 			}
@@ -229,29 +229,30 @@ func randomRequest(r *rand.Rand, k kind) *Request {
 		Values:   func(k string) []string { return values[k] },
 	}
 	switch {
-	case k == ofTrust:
+	case k == trustPolicy:
 		q.Action, q.Resource = pick(r, "sts:AssumeRole", "sts:TagSession"), ""
-	case k == ofIdentity && r.IntN(3) == 0:
+	case k == identityPolicy && r.IntN(3) == 0:
 		q.Action, q.Resource = pick(r, "iam:GetUser", "iam:CreateUser"), "arn:aws:iam::"+pick(r, "111111111111", "222222222222")+":user/"+key
 	}
 	return q
 }
 
-// TestNaive: random policies say of random requests what a slow and simple second evaluator says.
-func TestNaive(t *testing.T) {
-	for _, k := range []kind{ofBucket, ofIdentity, ofTrust} {
-		testNaive(t, k)
+// TestDecideAgreesWithNaiveEvaluator: random policies say of random requests what a slow and simple
+// second evaluator says.
+func TestDecideAgreesWithNaiveEvaluator(t *testing.T) {
+	for _, k := range []kind{bucketPolicy, identityPolicy, trustPolicy} {
+		compareWithNaiveEvaluator(t, k)
 	}
 }
 
-func testNaive(t *testing.T, k kind) {
+func compareWithNaiveEvaluator(t *testing.T, k kind) {
 	effects := map[Effect]int{}
 	for seed := range uint64(500) {
 		r := rand.New(rand.NewPCG(seed, 12))
 		text := randomPolicy(r, k)
 		p, err := parse(text, k)
 		require.NoError(t, err, "%s", text)
-		var n naive
+		var n naivePolicy
 		require.NoError(t, json.Unmarshal(text, &n))
 		for range 5 {
 			q := randomRequest(r, k)
@@ -273,10 +274,10 @@ func FuzzParse(f *testing.F) {
 	for seed := range uint64(5) {
 		f.Add(randomPolicy(rand.New(rand.NewPCG(seed, 1)), kind(seed%3)))
 	}
-	f.Add([]byte(with(`"Condition":{"DateLessThan":{"aws:CurrentTime":"2020-01-01"},"NumericEquals":{"s3:max-keys":1}}`)))
-	q := randomRequest(rand.New(rand.NewPCG(1, 1)), ofBucket)
+	f.Add([]byte(policyWith(`"Condition":{"DateLessThan":{"aws:CurrentTime":"2020-01-01"},"NumericEquals":{"s3:max-keys":1}}`)))
+	q := randomRequest(rand.New(rand.NewPCG(1, 1)), bucketPolicy)
 	f.Fuzz(func(t *testing.T, text []byte) {
-		for _, k := range []kind{ofBucket, ofIdentity, ofTrust} {
+		for _, k := range []kind{bucketPolicy, identityPolicy, trustPolicy} {
 			p, err := parse(text, k)
 			if err != nil {
 				if _, ok := err.(*Error); !ok {
@@ -291,7 +292,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-func TestPatternsMatchAsExpressionsDo(t *testing.T) {
+func TestPatternsMatchLikeRegexps(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	text := func(letters ...string) string {
 		s := ""
@@ -310,7 +311,7 @@ func TestPatternsMatchAsExpressionsDo(t *testing.T) {
 }
 
 // A pattern can be made to take long, for a text that is made for it.
-func TestADecisionEnds(t *testing.T) {
+func TestSlowPatternIsDeniedAtStepLimit(t *testing.T) {
 	slow := strings.Repeat(`"arn:aws:s3:::b/*`+strings.Repeat("?a", 250)+`b*",`, 36)
 	p := mustParse(t, `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":[`+slow+`"arn:aws:s3:::b/*"]}}`)
 	ask := func(key string) Effect {

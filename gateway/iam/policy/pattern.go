@@ -13,16 +13,16 @@ type pattern []piece
 type piece struct {
 	kind pieceKind
 	text string // the text, or the variable's name
-	// otherwise is what a variable without a value stands for; nil: nothing.
-	otherwise *string
+	// defaultValue is what a variable without a value stands for; nil: nothing.
+	defaultValue *string
 }
 
 type pieceKind uint8
 
 const (
-	plain    pieceKind = iota
-	many               // *
-	one                // ?
+	literal  pieceKind = iota
+	anyText            // *
+	anyChar            // ?
 	variable           // ${name} or ${name, 'otherwise'}
 )
 
@@ -30,21 +30,21 @@ const (
 func parsePattern(s string, wild, variables bool) (pattern, error) {
 	var p pattern
 	text := func(s string) {
-		if n := len(p); n > 0 && p[n-1].kind == plain {
+		if n := len(p); n > 0 && p[n-1].kind == literal {
 			p[n-1].text += s
 		} else if s != "" {
-			p = append(p, piece{kind: plain, text: s})
+			p = append(p, piece{kind: literal, text: s})
 		}
 	}
 	for i := 0; i < len(s); {
 		switch {
 		case wild && s[i] == '*':
-			if n := len(p); n == 0 || p[n-1].kind != many {
-				p = append(p, piece{kind: many})
+			if n := len(p); n == 0 || p[n-1].kind != anyText {
+				p = append(p, piece{kind: anyText})
 			}
 			i++
 		case wild && s[i] == '?':
-			p = append(p, piece{kind: one})
+			p = append(p, piece{kind: anyChar})
 			i++
 		case variables && strings.HasPrefix(s[i:], "${"):
 			end := strings.IndexByte(s[i:], '}')
@@ -65,7 +65,7 @@ func parsePattern(s string, wild, variables bool) (pattern, error) {
 					return nil, malformed("Policy has an invalid variable: ${%s}", inside)
 				}
 				otherwise = otherwise[1 : len(otherwise)-1]
-				v.otherwise = &otherwise
+				v.defaultValue = &otherwise
 			}
 			if v.text = KeyName(strings.TrimSpace(name)); !KnownKey(v.text) {
 				return nil, malformed("Policy has an invalid variable: ${%s}", inside)
@@ -93,28 +93,28 @@ func (p pattern) variables(to []string) []string {
 	return to
 }
 
-// filled is the pattern with the values of its variables, which are plain text whatever they hold.
+// expand is the pattern with the values of its variables, which are plain text whatever they hold.
 // false: one of them has no value.
-func (p pattern) filled(r *Request) (pattern, bool) {
+func (p pattern) expand(r *Request) (pattern, bool) {
 	for i := range p {
 		if p[i].kind == variable {
-			return p.fill(r)
+			return p.substitute(r)
 		}
 	}
 	return p, true
 }
 
-func (p pattern) fill(r *Request) (pattern, bool) {
+func (p pattern) substitute(r *Request) (pattern, bool) {
 	full := make(pattern, len(p))
 	for i, x := range p {
 		if x.kind == variable {
 			switch have := r.values(x.text); {
-			case is(have, AnyValue):
+			case isSentinel(have, AnyValue):
 				return nil, false
-			case len(have) == 1 && !noUser(x.text, have):
-				x = piece{kind: plain, text: have[0]}
-			case x.otherwise != nil:
-				x = piece{kind: plain, text: *x.otherwise}
+			case len(have) == 1 && !isAnonymousUserID(x.text, have):
+				x = piece{kind: literal, text: have[0]}
+			case x.defaultValue != nil:
+				x = piece{kind: literal, text: *x.defaultValue}
 			default:
 				if r.Missing != nil {
 					r.Missing(x.text)
@@ -134,22 +134,22 @@ const stepsMax = 1 << 16
 // match says whether s is of the pattern, which has no variables. It counts steps down,
 // and gives up below 0.
 func (p pattern) match(s string, steps *int) bool {
-	first := p.until(0)
-	n, ok := p[:first].begins(s, steps)
+	first := p.nextStar(0)
+	n, ok := p[:first].matchPrefix(s, steps)
 	if !ok || first == len(p) {
 		return ok && n == len(s)
 	}
 	s = s[n:]
 	last := len(p)
-	for p[last-1].kind != many {
+	for p[last-1].kind != anyText {
 		last--
 	}
-	if n, ok = p[last:].ends(s, steps); !ok {
+	if n, ok = p[last:].matchSuffix(s, steps); !ok {
 		return false
 	}
 	s = s[:len(s)-n]
 	for i := first + 1; i < last; { // what stands between two * is looked for from the left
-		end := p.until(i)
+		end := p.nextStar(i)
 		if n, ok = p[i:end].find(s, steps); !ok {
 			return false
 		}
@@ -158,24 +158,24 @@ func (p pattern) match(s string, steps *int) bool {
 	return true
 }
 
-// until is where the next * stands, from i on.
-func (p pattern) until(i int) int {
-	for i < len(p) && p[i].kind != many {
+// nextStar is where the next * stands, from i on.
+func (p pattern) nextStar(i int) int {
+	for i < len(p) && p[i].kind != anyText {
 		i++
 	}
 	return i
 }
 
-// begins says how many bytes at the beginning of s the pattern matches, which has no *.
-func (p pattern) begins(s string, steps *int) (n int, ok bool) {
+// matchPrefix says how many bytes at the beginning of s the pattern matches, which has no *.
+func (p pattern) matchPrefix(s string, steps *int) (n int, ok bool) {
 	for i := range p {
 		if *steps--; *steps < 0 {
 			return 0, false
 		}
 		switch {
-		case p[i].kind == plain && strings.HasPrefix(s[n:], p[i].text):
+		case p[i].kind == literal && strings.HasPrefix(s[n:], p[i].text):
 			n += len(p[i].text)
-		case p[i].kind == one && n < len(s):
+		case p[i].kind == anyChar && n < len(s):
 			_, size := utf8.DecodeRuneInString(s[n:])
 			n += size
 		default:
@@ -185,17 +185,17 @@ func (p pattern) begins(s string, steps *int) (n int, ok bool) {
 	return n, true
 }
 
-// ends is begins for the end of s.
-func (p pattern) ends(s string, steps *int) (n int, ok bool) {
+// matchSuffix is begins for the end of s.
+func (p pattern) matchSuffix(s string, steps *int) (n int, ok bool) {
 	for i := len(p) - 1; i >= 0; i-- {
 		if *steps--; *steps < 0 {
 			return 0, false
 		}
 		rest := s[:len(s)-n]
 		switch {
-		case p[i].kind == plain && strings.HasSuffix(rest, p[i].text):
+		case p[i].kind == literal && strings.HasSuffix(rest, p[i].text):
 			n += len(p[i].text)
-		case p[i].kind == one && rest != "":
+		case p[i].kind == anyChar && rest != "":
 			_, size := utf8.DecodeLastRuneInString(rest)
 			n += size
 		default:
@@ -208,14 +208,14 @@ func (p pattern) ends(s string, steps *int) (n int, ok bool) {
 // find is where the first match in s ends.
 func (p pattern) find(s string, steps *int) (end int, ok bool) {
 	for at := 0; *steps >= 0; {
-		if len(p) > 0 && p[0].kind == plain {
+		if len(p) > 0 && p[0].kind == literal {
 			i := strings.Index(s[at:], p[0].text)
 			if i < 0 {
 				return 0, false
 			}
 			at += i
 		}
-		if n, ok := p.begins(s[at:], steps); ok {
+		if n, ok := p.matchPrefix(s[at:], steps); ok {
 			return at + n, true
 		}
 		if at == len(s) {
@@ -227,27 +227,27 @@ func (p pattern) find(s string, steps *int) (end int, ok bool) {
 	return 0, false
 }
 
-// matchesBelow says whether the pattern can match a text that begins with s. Variables
+// canStartWith says whether the pattern can match a text that begins with s. Variables
 // may stand for anything.
-func (p pattern) matchesBelow(s string) bool {
+func (p pattern) canStartWith(s string) bool {
 	steps := math.MaxInt
-	return p.matchesSome(s, &steps)
+	return p.canStartWithLimited(s, &steps)
 }
 
-// matchesSome is matchesBelow for a request. It counts steps down, and gives up below 0.
-func (p pattern) matchesSome(s string, steps *int) bool {
+// canStartWithLimited is canStartWith for a request. It counts steps down, and gives up below 0.
+func (p pattern) canStartWithLimited(s string, steps *int) bool {
 	type state struct{ piece, at int } // at: bytes of a plain piece that are used up
 	now := map[state]bool{}
 	var add func(state)
 	add = func(x state) {
-		for x.piece < len(p) && p[x.piece].kind == plain && x.at == len(p[x.piece].text) {
+		for x.piece < len(p) && p[x.piece].kind == literal && x.at == len(p[x.piece].text) {
 			x = state{x.piece + 1, 0}
 		}
 		if now[x] {
 			return
 		}
 		now[x] = true
-		if x.piece < len(p) && (p[x.piece].kind == many || p[x.piece].kind == variable) {
+		if x.piece < len(p) && (p[x.piece].kind == anyText || p[x.piece].kind == variable) {
 			add(state{x.piece + 1, 0})
 		}
 	}
@@ -263,9 +263,9 @@ func (p pattern) matchesSome(s string, steps *int) bool {
 				continue
 			}
 			switch y := p[x.piece]; {
-			case y.kind == many || y.kind == variable, y.kind == one && i+1 < len(s) && !utf8.RuneStart(s[i+1]):
+			case y.kind == anyText || y.kind == variable, y.kind == anyChar && i+1 < len(s) && !utf8.RuneStart(s[i+1]):
 				add(x)
-			case y.kind == one:
+			case y.kind == anyChar:
 				add(state{x.piece + 1, 0})
 			case y.text[x.at] == s[i]:
 				add(state{x.piece, x.at + 1})

@@ -29,39 +29,39 @@ type statement struct {
 	// Nearly every decision looks at these and no others: they share a line of the processor's cache.
 	deny        bool
 	notResource bool
-	who         *principals
+	principals  *principals
 	actions     actionSet
 	resources   []pattern // behind arn:aws:s3:::
 
-	conditions []condition
-	sid        string
-	wide       []pattern    // of arns, those that may mean buckets, too: arn:*:s3:::b/*
-	arns       []pattern    // whole ones, that may mean other services
-	others     otherActions // of other services
-	minio      otherActions // of MinIO's admin API, which have no resources
-	span       Span
+	conditions   []condition
+	sid          string
+	wildcardARNs []pattern    // of arns, those that may mean buckets, too: arn:*:s3:::b/*
+	arns         []pattern    // whole ones, that may mean other services
+	others       otherActions // of other services
+	minio        otherActions // of MinIO's admin API, which have no resources
+	span         Span
 }
 
 // kind of a policy: to whom or what it belongs.
 type kind uint8
 
 const (
-	ofBucket   kind = iota
-	ofIdentity      // of a user, group, role, key or session: it names no principals
-	ofTrust         // of a role: who may become it. It names no resources
+	bucketPolicy   kind = iota
+	identityPolicy      // of a user, group, role, key or session: it names no principals
+	trustPolicy         // of a role: who may become it. It names no resources
 )
 
 const resourcePrefix = "arn:aws:s3:::"
 
 // Parse reads the policy of a bucket. An *Error tells what is wrong with it.
-func Parse(text []byte) (*Policy, error) { return parse(text, ofBucket) }
+func Parse(text []byte) (*Policy, error) { return parse(text, bucketPolicy) }
 
 // ParseIdentity reads a policy that belongs to who it is about. What it says of other services
 // matches nothing here.
-func ParseIdentity(text []byte) (*Policy, error) { return parse(text, ofIdentity) }
+func ParseIdentity(text []byte) (*Policy, error) { return parse(text, identityPolicy) }
 
 // ParseTrust reads the policy of a role that says who may become it.
-func ParseTrust(text []byte) (*Policy, error) { return parse(text, ofTrust) }
+func ParseTrust(text []byte) (*Policy, error) { return parse(text, trustPolicy) }
 
 func parse(text []byte, k kind) (*Policy, error) {
 	root, err := parseJSON(text)
@@ -75,17 +75,17 @@ func parse(text []byte, k kind) (*Policy, error) {
 		switch m := &root.members[i]; m.name {
 		case "Version":
 			if m.value.kind != '"' || m.value.text != "2012-10-17" && m.value.text != "2008-10-17" {
-				return nil, m.value.span.blame(malformed("The policy must contain a valid version string"))
+				return nil, m.value.span.attachTo(malformed("The policy must contain a valid version string"))
 			}
 			variables = m.value.text == "2012-10-17"
 		case "Id":
 			if m.value.kind != '"' {
-				return nil, m.value.span.blame(malformed("Id must be a string"))
+				return nil, m.value.span.attachTo(malformed("Id must be a string"))
 			}
 		case "Statement":
 			statements = &m.value
 		default:
-			return nil, m.span.blame(malformed("Unknown field %s", m.name))
+			return nil, m.span.attachTo(malformed("Unknown field %s", m.name))
 		}
 	}
 	if statements == nil {
@@ -96,17 +96,17 @@ func parse(text []byte, k kind) (*Policy, error) {
 		list = []node{*statements}
 	}
 	if len(list) == 0 {
-		return nil, statements.span.blame(malformed("Could not parse the policy: Statement is empty!"))
+		return nil, statements.span.attachTo(malformed("Could not parse the policy: Statement is empty!"))
 	}
 	sids := map[string]bool{}
 	p.statements, p.heads = make([]statement, 0, len(list)), make([]head, 0, len(list))
 	for _, n := range list {
 		s, err := parseStatement(n, k, variables)
 		if err != nil {
-			return nil, n.span.blame(err)
+			return nil, n.span.attachTo(err)
 		}
 		if s.sid != "" && sids[s.sid] {
-			return nil, n.field("Sid").span.blame(malformed("Statement IDs (SID) in a single policy must be unique: %s", s.sid))
+			return nil, n.field("Sid").span.attachTo(malformed("Statement IDs (SID) in a single policy must be unique: %s", s.sid))
 		}
 		sids[s.sid] = true
 		p.statements, p.heads = append(p.statements, s), append(p.heads, headOf(&s))
@@ -126,41 +126,41 @@ func parseStatement(n node, k kind, variables bool) (s statement, err error) {
 		switch m.name {
 		case "Sid":
 			if m.value.kind != '"' {
-				return s, m.value.span.blame(malformed("Sid must be a string"))
+				return s, m.value.span.attachTo(malformed("Sid must be a string"))
 			}
 			s.sid = m.value.text
 		case "Effect":
 			if m.value.text != "Allow" && m.value.text != "Deny" {
-				return s, m.value.span.blame(malformed("Invalid effect: %s", m.value.text))
+				return s, m.value.span.attachTo(malformed("Invalid effect: %s", m.value.text))
 			}
 			s.deny = m.value.text == "Deny"
 		case "Principal", "NotPrincipal":
-			s.who, err = parsePrincipals(m.value)
-			s.who.not = m.name == "NotPrincipal"
+			s.principals, err = parsePrincipals(m.value)
+			s.principals.not = m.name == "NotPrincipal"
 		case "Action", "NotAction":
 			values, ok := m.value.texts()
 			if !ok || len(values) == 0 {
-				return s, m.value.span.blame(malformed("Policy has invalid action"))
+				return s, m.value.span.attachTo(malformed("Policy has invalid action"))
 			}
 			actions = len(values)
-			s.actions, err = parseActions(values, k != ofBucket)
+			s.actions, err = parseActions(values, k != bucketPolicy)
 			if m.name == "NotAction" {
 				for i := range s.actions {
-					s.actions[i] = allActs[i] &^ s.actions[i]
+					s.actions[i] = allActions[i] &^ s.actions[i]
 				}
 			}
 			if err == nil {
-				s.others, err = parseOthers(values, m.name == "NotAction")
+				s.others, err = parseOtherActions(values, m.name == "NotAction")
 			}
-			if err == nil && k == ofIdentity && m.name == "Action" {
-				s.minio, err = parseOthers(minioActions(values), false)
+			if err == nil && k == identityPolicy && m.name == "Action" {
+				s.minio, err = parseOtherActions(filterMinIOActions(values), false)
 			}
 		case "Resource", "NotResource":
 			s.notResource = m.name == "NotResource"
 			s.resources, s.arns, err = parseResources(m.value, k, variables)
 			for _, p := range s.arns {
-				if len(p) > 0 && p[0].kind == plain && !strings.HasPrefix(p[0].text, resourcePrefix) && p.matchesBelow(resourcePrefix) {
-					s.wide = append(s.wide, p)
+				if len(p) > 0 && p[0].kind == literal && !strings.HasPrefix(p[0].text, resourcePrefix) && p.canStartWith(resourcePrefix) {
+					s.wildcardARNs = append(s.wildcardARNs, p)
 				}
 			}
 		case "Condition":
@@ -169,19 +169,19 @@ func parseStatement(n node, k kind, variables bool) (s statement, err error) {
 			err = malformed("Unknown field %s", m.name)
 		}
 		if err != nil {
-			return s, m.quoted(err.Error()).blame(err)
+			return s, m.spanQuotedIn(err.Error()).attachTo(err)
 		}
 	}
 	switch k {
-	case ofIdentity:
+	case identityPolicy:
 		if has["Principal"] || has["NotPrincipal"] {
 			return s, malformed("Policy document should not specify a principal.")
 		}
-		has["Principal"], s.who = true, everyone
+		has["Principal"], s.principals = true, everyone
 		if n := len(s.minio.patterns); n > 0 && n == actions && !has["NotResource"] {
 			has["Resource"] = true
 		}
-	case ofTrust:
+	case trustPolicy:
 		if has["Resource"] || has["NotResource"] {
 			return s, malformed("Has prohibited field Resource")
 		}
@@ -195,7 +195,7 @@ func parseStatement(n node, k kind, variables bool) (s statement, err error) {
 			return s, malformed("A statement has %s or %s, not both", pair[0], pair[1])
 		}
 	}
-	if s.who != nil && s.who.not && !s.deny {
+	if s.principals != nil && s.principals.not && !s.deny {
 		return s, malformed("Allow with NotPrincipal is not supported")
 	}
 	return s, nil
@@ -208,7 +208,7 @@ func parseResources(n node, k kind, variables bool) (s3, arns []pattern, err err
 	}
 	for _, v := range values {
 		rest, ok := strings.CutPrefix(v, resourcePrefix)
-		whole := k == ofIdentity && (v == "*" || strings.HasPrefix(v, "arn:"))
+		whole := k == identityPolicy && (v == "*" || strings.HasPrefix(v, "arn:"))
 		if (!ok || rest == "") && !whole {
 			return nil, nil, malformed("Policy has invalid resource: %s", v)
 		}
@@ -241,32 +241,32 @@ func (p *Policy) Check(bucket string) error {
 		var apply actionSet
 		for _, r := range s.resources {
 			steps := stepsMax
-			itself, objects := r.anyFilled().match(bucket, &steps), r.matchesBelow(bucket+"/")
+			itself, objects := r.variablesAsWildcards().match(bucket, &steps), r.canStartWith(bucket+"/")
 			if !itself && !objects {
-				return s.span.blame(malformed("Policy has invalid resource"))
+				return s.span.attachTo(malformed("Policy has invalid resource"))
 			}
 			for i := range apply {
 				if itself {
-					apply[i] |= bucketActs[i]
+					apply[i] |= bucketActions[i]
 				}
 				if objects {
-					apply[i] |= objectActs[i]
+					apply[i] |= objectActions[i]
 				}
 			}
 		}
-		if !s.notResource && !s.actions.meets(&apply) {
-			return s.span.blame(malformed("Action does not apply to any resource(s) in statement"))
+		if !s.notResource && !s.actions.intersects(&apply) {
+			return s.span.attachTo(malformed("Action does not apply to any resource(s) in statement"))
 		}
 	}
 	return nil
 }
 
-// anyFilled is the pattern with variables that may stand for anything.
-func (p pattern) anyFilled() pattern {
+// variablesAsWildcards is the pattern with variables that may stand for anything.
+func (p pattern) variablesAsWildcards() pattern {
 	q := make(pattern, len(p))
 	for i, x := range p {
 		if x.kind == variable {
-			x = piece{kind: many}
+			x = piece{kind: anyText}
 		}
 		q[i] = x
 	}

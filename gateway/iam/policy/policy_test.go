@@ -14,8 +14,8 @@ func mustParse(t *testing.T, text string) *Policy {
 	return p
 }
 
-// with is a policy of one statement, with what a test is not about filled in.
-func with(rest string) string {
+// policyWith is a policy of one statement, with what a test is not about filled in.
+func policyWith(rest string) string {
 	s := `{"Version":"2012-10-17","Statement":[{"Sid":"s",` + rest
 	for _, d := range [][2]string{{`"Effect"`, `"Allow"`}, {`Principal"`, `"*"`}, {`Action"`, `"s3:GetObject"`}, {`Resource"`, `"arn:aws:s3:::b/*"`}} {
 		if !strings.Contains(rest, d[0]+":") {
@@ -128,7 +128,7 @@ func TestDecide(t *testing.T) {
 			if c.on == "" {
 				c.on = "b/k"
 			}
-			got := mustParse(t, with(c.rest)).Decide(&Request{Who: c.who, Action: c.action, Resource: c.on, Values: c.values})
+			got := mustParse(t, policyWith(c.rest)).Decide(&Request{Who: c.who, Action: c.action, Resource: c.on, Values: c.values})
 			require.Equal(t, c.want, got.Effect)
 			if c.want != Silent {
 				require.Equal(t, "s", got.Sid)
@@ -137,7 +137,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-func TestDenyCountsMore(t *testing.T) {
+func TestDenyOverridesAllow(t *testing.T) {
 	p := mustParse(t, `{"Version":"2012-10-17","Statement":[
 		{"Sid":"a","Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::b/*"},
 		{"Sid":"d","Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/secret"},
@@ -146,7 +146,7 @@ func TestDenyCountsMore(t *testing.T) {
 	require.Equal(t, Verdict{Allow, "a", Itself}, p.Decide(&Request{Who: alice, Action: "s3:PutObject", Resource: "b/secret"}))
 }
 
-func TestRefused(t *testing.T) {
+func TestParseRejectsInvalidPolicies(t *testing.T) {
 	for text, want := range map[string]string{
 		`no`:               "valid JSON",
 		` {}`:              "first byte must be '{'",
@@ -155,24 +155,24 @@ func TestRefused(t *testing.T) {
 		`{"Statement":[]}`: "empty",
 		`{"Version":"2012-10-18","Statement":[]}`:                                   "version",
 		`{"Id":"a","Id":"b","Statement":[]}`:                                        `Duplicate element "Id"`,
-		with(`"Effect":"allow"`):                                                    "Invalid effect",
-		with(`"Extra":1`):                                                           "Unknown field Extra",
-		with(`"Action":"s3:Nothing"`):                                               "Policy has invalid action",
-		with(`"Action":"ec2:*"`):                                                    "Policy has invalid action",
-		with(`"Action":[]`):                                                         "Policy has invalid action",
-		with(`"Resource":"b/*"`):                                                    "Policy has invalid resource",
-		with(`"Resource":"*"`):                                                      "Policy has invalid resource",
-		with(`"Principal":{"AWS":"nobody"}`):                                        "Invalid principal",
-		with(`"Principal":{"AWS":"arn:aws:iam::111111111111:user/*"}`):              "Invalid principal",
-		with(`"Principal":"111111111111"`):                                          "Invalid principal",
-		with(`"Principal":{}`):                                                      "Invalid principal",
-		with(`"NotPrincipal":{"AWS":"111111111111"}`):                               "Allow with NotPrincipal",
-		with(`"Condition":{"StringIs":{"s3:prefix":"a"}}`):                          "Invalid Condition type : StringIs",
-		with(`"Condition":{"StringEquals":{"s3:suffix":"a"}}`):                      "invalid condition key - s3:suffix",
-		with(`"Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.0/33"}}`):            "Invalid value",
-		with(`"Condition":{"NumericEquals":{"s3:max-keys":"1e999999999"}}`):         "Invalid value",
-		with(`"Condition":{"StringEquals":{"s3:prefix":{}}}`):                       "invalid value for the condition key",
-		with(`"Resource":"arn:aws:s3:::b/${aws:nothing}"`):                          "invalid variable",
+		policyWith(`"Effect":"allow"`):                                              "Invalid effect",
+		policyWith(`"Extra":1`):                                                     "Unknown field Extra",
+		policyWith(`"Action":"s3:Nothing"`):                                         "Policy has invalid action",
+		policyWith(`"Action":"ec2:*"`):                                              "Policy has invalid action",
+		policyWith(`"Action":[]`):                                                   "Policy has invalid action",
+		policyWith(`"Resource":"b/*"`):                                              "Policy has invalid resource",
+		policyWith(`"Resource":"*"`):                                                "Policy has invalid resource",
+		policyWith(`"Principal":{"AWS":"nobody"}`):                                  "Invalid principal",
+		policyWith(`"Principal":{"AWS":"arn:aws:iam::111111111111:user/*"}`):        "Invalid principal",
+		policyWith(`"Principal":"111111111111"`):                                    "Invalid principal",
+		policyWith(`"Principal":{}`):                                                "Invalid principal",
+		policyWith(`"NotPrincipal":{"AWS":"111111111111"}`):                         "Allow with NotPrincipal",
+		policyWith(`"Condition":{"StringIs":{"s3:prefix":"a"}}`):                    "Invalid Condition type : StringIs",
+		policyWith(`"Condition":{"StringEquals":{"s3:suffix":"a"}}`):                "invalid condition key - s3:suffix",
+		policyWith(`"Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.0/33"}}`):      "Invalid value",
+		policyWith(`"Condition":{"NumericEquals":{"s3:max-keys":"1e999999999"}}`):   "Invalid value",
+		policyWith(`"Condition":{"StringEquals":{"s3:prefix":{}}}`):                 "invalid value for the condition key",
+		policyWith(`"Resource":"arn:aws:s3:::b/${aws:nothing}"`):                    "invalid variable",
 		`{"Statement":{"Effect":"Allow","Action":"*","Resource":"arn:aws:s3:::b"}}`: "Missing required field Principal",
 		`{"Statement":` + strings.Repeat("[", 200) + strings.Repeat("]", 200) + `}`: "valid JSON",
 	} {
@@ -197,7 +197,7 @@ func TestCheck(t *testing.T) {
 		{"s3:GetObject", "bb/*", "invalid resource"},
 		{"s3:GetObject", "c", "invalid resource"},
 	} {
-		err := mustParse(t, with(`"Action":"`+c.action+`","Resource":"arn:aws:s3:::`+c.resource+`"`)).Check("b")
+		err := mustParse(t, policyWith(`"Action":"`+c.action+`","Resource":"arn:aws:s3:::`+c.resource+`"`)).Check("b")
 		if c.want == "" {
 			require.NoError(t, err, c)
 		} else {
@@ -222,13 +222,13 @@ func TestPublic(t *testing.T) {
 		`"Condition":{"ArnLike":{"s3:DataAccessPointArn":"arn:aws:s3:r:*:accesspoint/*"}}`:    true,
 		`"Condition":{"StringEquals":{"aws:Referer":"x"},"IpAddress":{"aws:SourceIp":"::1"}}`: false,
 	} {
-		require.Equal(t, want, mustParse(t, with(rest)).Public(), rest)
+		require.Equal(t, want, mustParse(t, policyWith(rest)).Public(), rest)
 	}
 }
 
-// TestWideResources: wildcards before the name of a bucket or an action count in the policies of
-// users.
-func TestWideResources(t *testing.T) {
+// TestWildcardsInARNAndServiceMatchS3: wildcards before the name of a bucket or an action count in
+// the policies of users.
+func TestWildcardsInARNAndServiceMatchS3(t *testing.T) {
 	for resource, want := range map[string]Effect{
 		"arn:*:s3:::b/*": Deny, "arn:aws:s3:*:*:b/*": Deny, "arn:*": Deny, "arn:aws:s3*": Deny, "arn:aws:s3:::b*": Deny, "*": Deny,
 		"arn:*:s3:::c/*": Allow, "arn:aws:iam::*": Allow, "arn:aws:sqs:*:*:b/*": Allow,
@@ -247,9 +247,9 @@ func TestWideResources(t *testing.T) {
 	}
 }
 
-// TestClosestName: an Allow that names the very session counts beside one that names
-// its role, in any order.
-func TestClosestName(t *testing.T) {
+// TestVerdictReportsMostSpecificPrincipal: an Allow that names the very session counts beside one
+// that names its role, in any order.
+func TestVerdictReportsMostSpecificPrincipal(t *testing.T) {
 	const role, session = "arn:aws:iam::111111111111:role/r", "arn:aws:sts::111111111111:assumed-role/r/s"
 	for _, who := range [][2]string{{role, session}, {session, role}, {"*", session}} {
 		text := `{"Statement":[`

@@ -10,7 +10,7 @@ import (
 )
 
 // A request for a prefix is allowed only if that for each of its keys is.
-func TestAPrefixIsNeverAllowedMoreThanItsKeys(t *testing.T) {
+func TestPrefixIsAllowedOnlyIfAllItsKeysAre(t *testing.T) {
 	text := func(letters string) *rapid.Generator[string] {
 		return rapid.StringOfN(rapid.RuneFrom([]rune(letters)), 0, 3, -1)
 	}

@@ -20,10 +20,10 @@ type Principal struct {
 // AnonymousID is the value of aws:PrincipalAccount and aws:userid in an unsigned request.
 const AnonymousID = "anonymous"
 
-// noUser reports whether the values are the aws:userid of an unsigned request. Null and policy
-// variables treat it as no value: stored policies use them to tell signed requests from others,
-// and "home/${aws:userid}/*" must not open a folder to everybody.
-func noUser(key string, values []string) bool {
+// isAnonymousUserID reports whether the values are the aws:userid of an unsigned request. Null and
+// policy variables treat it as no value: stored policies use them to tell signed requests from
+// others, and "home/${aws:userid}/*" must not open a folder to everybody.
+func isAnonymousUserID(key string, values []string) bool {
 	return key == "aws:userid" && len(values) == 1 && values[0] == AnonymousID
 }
 
@@ -40,14 +40,14 @@ const (
 
 // principals is who a statement is about.
 type principals struct {
-	not      bool // NotPrincipal
-	everyone bool
-	accounts []string
-	ids      []string // canonical
-	arns     []string
-	bound    []string // ids that stand for ARNs: see Policy.Bind
-	vouched  []string // by providers
-	services []string
+	not          bool // NotPrincipal
+	everyone     bool
+	accounts     []string
+	canonicalIDs []string // canonical
+	arns         []string
+	boundIDs     []string // ids that stand for ARNs: see Policy.Bind
+	providers    []string // by providers
+	services     []string
 }
 
 var (
@@ -100,13 +100,13 @@ func (p *principals) add(kind, v string) bool {
 		}
 		return true
 	case "CanonicalUser":
-		p.ids = append(p.ids, v)
+		p.canonicalIDs = append(p.canonicalIDs, v)
 		return canonicalID.MatchString(v)
 	case "Service":
 		p.services = append(p.services, v)
 		return strings.HasSuffix(v, ".amazonaws.com") && !strings.ContainsAny(v, "*?")
 	case "Federated": // such callers come as roles
-		p.vouched = append(p.vouched, v)
+		p.providers = append(p.providers, v)
 		return v != "" && !strings.ContainsAny(v, "*?")
 	}
 	return false
@@ -134,14 +134,14 @@ func (p *principals) namesSessionOfRole(who *Principal) bool {
 	anyWith := func(names []string, prefix string) bool {
 		return prefix != "" && slices.ContainsFunc(names, func(s string) bool { return strings.HasPrefix(s, prefix) })
 	}
-	return anyWith(p.arns, who.ARN[:strings.LastIndexByte(who.ARN, '/')+1]) || anyWith(p.bound, who.ID[:strings.IndexByte(who.ID, ':')+1])
+	return anyWith(p.arns, who.ARN[:strings.LastIndexByte(who.ARN, '/')+1]) || anyWith(p.boundIDs, who.ID[:strings.IndexByte(who.ID, ':')+1])
 }
 
 func (p *principals) named(who *Principal) Named {
 	switch {
 	case who.Provider != "":
 		switch {
-		case slices.Contains(p.vouched, who.Provider):
+		case slices.Contains(p.providers, who.Provider):
 			return Itself
 		case p.everyone:
 			return Account // enough to be denied
@@ -149,7 +149,7 @@ func (p *principals) named(who *Principal) Named {
 		return NotNamed
 	case who.Service != "" && slices.Contains(p.services, who.Service):
 		return Itself
-	case who.Account != "" && who.Role != "" && (slices.Contains(p.arns, who.ARN) || slices.Contains(p.bound, who.ID)):
+	case who.Account != "" && who.Role != "" && (slices.Contains(p.arns, who.ARN) || slices.Contains(p.boundIDs, who.ID)):
 		return Session
 	case p.everyone:
 		return Itself
@@ -157,7 +157,7 @@ func (p *principals) named(who *Principal) Named {
 		return NotNamed
 	case slices.Contains(p.arns, who.ARN), who.Role != "" && slices.Contains(p.arns, who.Role), p.isBound(who):
 		return Itself
-	case slices.Contains(p.accounts, who.Account), slices.Contains(p.ids, who.Canonical):
+	case slices.Contains(p.accounts, who.Account), slices.Contains(p.canonicalIDs, who.Canonical):
 		return Account
 	}
 	return NotNamed
@@ -165,9 +165,9 @@ func (p *principals) named(who *Principal) Named {
 
 // isBound says whether the policy names the caller by its id, or that of its role.
 func (p *principals) isBound(who *Principal) bool {
-	if len(p.bound) == 0 || who.ID == "" {
+	if len(p.boundIDs) == 0 || who.ID == "" {
 		return false
 	}
 	id, _, _ := strings.Cut(who.ID, ":")
-	return slices.Contains(p.bound, id)
+	return slices.Contains(p.boundIDs, id)
 }

@@ -2,11 +2,11 @@ package policy
 
 import "strings"
 
-// limiting are the condition keys that keep a statement from being public, if their values are
+// limitingKeys are the condition keys that keep a statement from being public, if their values are
 // fixed.
 // Source: "The meaning of public" in
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-public-access.html
-var limiting = setOf(`aws:sourceip aws:sourcearn aws:sourceaccount aws:sourcevpc aws:sourcevpce
+var limitingKeys = setOf(`aws:sourceip aws:sourcearn aws:sourceaccount aws:sourcevpc aws:sourcevpce
 	aws:sourceowner aws:userid aws:principalorgid aws:principalaccount aws:principalarn
 	s3:x-amz-server-side-encryption-aws-kms-key-id s3:dataaccesspointarn s3:dataaccesspointaccount`)
 
@@ -14,7 +14,7 @@ var limiting = setOf(`aws:sourceip aws:sourcearn aws:sourceaccount aws:sourcevpc
 // with a fixed value limits.
 func (p *Policy) Public() bool {
 	for i := range p.statements {
-		if s := &p.statements[i]; !s.deny && s.who.everyone && !s.limited() {
+		if s := &p.statements[i]; !s.deny && s.principals.everyone && !s.limited() {
 			return true
 		}
 	}
@@ -23,17 +23,17 @@ func (p *Policy) Public() bool {
 
 func (s *statement) limited() bool {
 	for i := range s.conditions {
-		if s.conditions[i].limits {
+		if s.conditions[i].limitsCallers {
 			return true
 		}
 	}
 	return false
 }
 
-// limits says whether the condition holds for few callers only. The widest network that counts as
-// few is a /8, or a /32 of IPv6.
-func limits(c *condition, operator string, wants []string) bool {
-	if !limiting[c.key] || c.negated || c.ifExists || c.every || c.null {
+// limitsCallers says whether the condition holds for few callers only. The widest network that
+// counts as few is a /8, or a /32 of IPv6.
+func limitsCallers(c *condition, operator string, wants []string) bool {
+	if !limitingKeys[c.key] || c.negated || c.ifExists || c.forAll || c.null {
 		return false
 	}
 	for _, w := range wants {

@@ -92,7 +92,7 @@ func scopeOf(key string) *actionSet {
 // Defines reports whether a condition key, given by its KeyName, can have a value when an action is
 // authorized. Actions of other services have no key of S3.
 func Defines(action, key string) bool {
-	i, ofS3 := numbers[action]
+	i, ofS3 := actionNumbers[action]
 	if !ofS3 {
 		return !strings.HasPrefix(key, "s3:")
 	}

@@ -23,14 +23,14 @@ func TestEveryKeyHasAScope(t *testing.T) {
 	}
 }
 
-func TestNotPrincipalSparesOnlyWhomItNames(t *testing.T) {
+func TestNotPrincipalExemptsOnlyListedPrincipals(t *testing.T) {
 	const account = "arn:aws:iam::222222222222:"
 	of := func(arn, role string) *Principal {
 		return &Principal{Account: "222222222222", Canonical: "bob-id", ARN: arn, Role: role}
 	}
 	session := "arn:aws:sts::222222222222:assumed-role/"
 	for _, whole := range []string{`"AWS":["` + account + `root",`, `"AWS":["222222222222",`, `"CanonicalUser":"bob-id","AWS":[`} {
-		p := mustParse(t, with(`"Effect":"Deny","NotPrincipal":{`+whole+`"`+account+`user/bob","`+account+`role/named"]}`))
+		p := mustParse(t, policyWith(`"Effect":"Deny","NotPrincipal":{`+whole+`"`+account+`user/bob","`+account+`role/named"]}`))
 		for who, want := range map[*Principal]Effect{
 			bob: Silent, of(account+"root", ""): Silent, of(session+"named/s", account+"role/named"): Silent,
 			of(account+"user/eve", ""): Deny, of(session+"other/s", account+"role/other"): Deny, alice: Deny, anonymous: Deny,
@@ -41,10 +41,10 @@ func TestNotPrincipalSparesOnlyWhomItNames(t *testing.T) {
 }
 
 // AWS's example lists a session, its role and its account, and spares only that session.
-func TestNotPrincipalSparesOnlyTheListedSessions(t *testing.T) {
+func TestNotPrincipalExemptsOnlyListedSessions(t *testing.T) {
 	const role, session = "arn:aws:iam::222222222222:role/r", "arn:aws:sts::222222222222:assumed-role/r/"
 	for _, ids := range []map[string]string{nil, {role: "AROA1", session + "one": "AROA1:one"}} {
-		p := mustParse(t, with(`"Effect":"Deny","NotPrincipal":{"AWS":["222222222222","`+role+`","`+session+`one"]}`))
+		p := mustParse(t, policyWith(`"Effect":"Deny","NotPrincipal":{"AWS":["222222222222","`+role+`","`+session+`one"]}`))
 		p.Bind(ids)
 		for name, want := range map[string]Effect{"one": Silent, "two": Deny} {
 			who := &Principal{Account: "222222222222", ARN: session + name, Role: role, ID: "AROA1:" + name}
@@ -55,6 +55,6 @@ func TestNotPrincipalSparesOnlyTheListedSessions(t *testing.T) {
 
 func TestAllowingAnonymousIsPublic(t *testing.T) {
 	for _, key := range []string{"aws:PrincipalAccount", "aws:userid"} {
-		require.True(t, mustParse(t, with(`"Condition":{"StringEqualsIgnoreCase":{"`+key+`":"Anonymous"}}`)).Public(), key)
+		require.True(t, mustParse(t, policyWith(`"Condition":{"StringEqualsIgnoreCase":{"`+key+`":"Anonymous"}}`)).Public(), key)
 	}
 }
