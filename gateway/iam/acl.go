@@ -54,9 +54,9 @@ func (a *ACL) Shared() bool {
 	return a != nil && slices.ContainsFunc(a.Grants, func(g Grant) bool { return g.ID != "" || g.Group != 0 })
 }
 
-// gives says whether somebody who does not own it has all of a permission, perhaps by several
+// grantsTo says whether somebody who does not own it has all of a permission, perhaps by several
 // grants: as one of a group, or only because it names the account.
-func (a *ACL) gives(who *Account, p Permission) policy.Named {
+func (a *ACL) grantsTo(who *Account, p Permission) policy.Named {
 	var group, account Permission
 	for i := 0; a != nil && i < len(a.Grants); i++ {
 		switch g := &a.Grants[i]; {
@@ -79,35 +79,35 @@ func (a *ACL) gives(who *Account, p Permission) policy.Named {
 // nothing on an object.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#permissions
 var (
-	ofObjects = map[Action]Permission{
+	objectACLPermissions = map[Action]Permission{
 		GetObject: Read, GetObject.OnVersion(): Read, GetObjectACL: ReadACP, GetObjectACL.OnVersion(): ReadACP,
 		PutObjectACL: WriteACP, PutObjectACL.OnVersion(): WriteACP,
 	}
-	ofBuckets = map[Action]Permission{
+	bucketACLPermissions = map[Action]Permission{
 		ListBucket: Read, ListBucketVersions: Read, ListUploads: Read,
 		PutObject: Write, DeleteObject: Write, AbortMultipartUpload: Write, ListUploadParts: Write,
 		GetBucketACL: ReadACP, PutBucketACL: WriteACP,
 	}
 )
 
-// ofOwners is what the owner of an object may do with it in a bucket of another account. What ACLs
-// open, too, is closed there to the bucket's owner, and to whom its policy allows it.
+// objectOwnerActions is what the owner of an object may do with it in a bucket of another account.
+// What ACLs open, too, is closed there to the bucket's owner, and to whom its policy allows it.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/about-object-ownership.html
-var ofOwners = map[Action]bool{
+var objectOwnerActions = map[Action]bool{
 	GetObject: true, GetObject.OnVersion(): true, GetObjectACL: true, GetObjectACL.OnVersion(): true,
 	PutObjectACL: true, PutObjectACL.OnVersion(): true, GetObjectAttributes: true, GetObjectAttributes.OnVersion(): true,
 	GetObjectTagging: true, GetObjectTagging.OnVersion(): true,
 }
 
-// ofInitiators is what who began an upload may do with it.
-var ofInitiators = map[Action]bool{AbortMultipartUpload: true, ListUploadParts: true}
+// initiatorActions is what who began an upload may do with it.
+var initiatorActions = map[Action]bool{AbortMultipartUpload: true, ListUploadParts: true}
 
 // OfOwner says whether it counts for the action who owns the object.
-func OfOwner(a Action) bool { return ofOwners[a] }
+func OfOwner(a Action) bool { return objectOwnerActions[a] }
 
 // ByObject says whether the ACL of an object may allow the action: then it is no refusal yet that
 // the bucket does not.
-func ByObject(a Action) bool { return ofObjects[a] != 0 }
+func ByObject(a Action) bool { return objectACLPermissions[a] != 0 }
 
 // Counting is the ACL if it counts in the bucket, else nil.
 func (r *Rules) Counting(a *ACL) *ACL {

@@ -70,7 +70,7 @@ type Layer string
 const (
 	ByNobody   Layer = ""        // nothing allows it
 	ByAccount  Layer = "account" // each account may list and make its own buckets
-	ByOwner    Layer = "owner"   // the owner of a bucket may do everything with it; see ofOwners
+	ByOwner    Layer = "owner"   // the owner of a bucket may do everything with it; see objectOwnerActions
 	ByService  Layer = "service"
 	ByPolicy   Layer = "policy"   // the bucket's policy
 	ByACL      Layer = "acl"      // of the bucket, or of the object
@@ -85,95 +85,95 @@ const (
 // https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html
 func Decide(r *Request) Decision {
 	if r.Who == Service {
-		return Decision{Allowed: serviceMay[r.Action], By: byService(r.Action)}
+		return Decision{Allowed: serviceActions[r.Action], By: serviceLayer(r.Action)}
 	}
 	if r.Who == ReplicationService {
 		return Decision{Allowed: r.Action == ListBucket || r.Action == GetObject || r.Action == GetObject.OnVersion() || r.Action == GetObjectTagging, By: ByService}
 	}
 	if r.Who == OriginService {
-		return Decision{Allowed: originMay[r.Action], By: ByService}
+		return Decision{Allowed: originActions[r.Action], By: ByService}
 	}
-	if r.Action == "" || r.Bucket == nil && !withoutBucket[r.Action] {
+	if r.Action == "" || r.Bucket == nil && !bucketlessActions[r.Action] {
 		return Decision{}
 	}
-	own := r.Who.Rights().ask(r, r.wide())
+	own := r.Who.Rights().evaluate(r, r.anyObject())
 	switch {
 	case own.Effect == policy.Deny:
 		return Decision{Denied: true, By: own.layer, Policy: own.name, Sid: own.Sid, Denying: own.denying}
 	case r.Bucket != nil:
-		return r.onBucket(&own)
+		return r.decideOnBucket(&own)
 	case own.Effect != policy.Allow || own.limited:
-		return own.silent()
+		return own.implicitDeny()
 	case own.layer == ByOwner:
 		return Decision{Allowed: true, By: ByAccount}
 	}
 	return Decision{Allowed: true, By: own.layer, Policy: own.name, Sid: own.Sid}
 }
 
-// silent is the refusal of what nothing allows: that of the key's or session's policy, if the
+// implicitDeny is the refusal of what nothing allows: that of the key's or session's policy, if the
 // caller may do it by any other key.
-func (o *own) silent() Decision {
+func (o *identityVerdict) implicitDeny() Decision {
 	if o.limited && o.Effect == policy.Allow {
 		return Decision{By: BySession}
 	}
 	return Decision{}
 }
 
-// withoutBucket are the actions on no bucket, or on one that there is not yet.
-var withoutBucket = map[Action]bool{
+// bucketlessActions are the actions on no bucket, or on one that there is not yet.
+var bucketlessActions = map[Action]bool{
 	ListAllMyBuckets: true, CreateBucket: true, TagResource: true, PutBucketOwnershipControls: true, PutBucketACL: true,
 	PutBucketVersioning: true, PutBucketObjectLock: true,
 }
 
-// onBucket asks the bucket's policy, who owns it, and the ACLs. Who has an account decides besides
-// by own, what its own policies say: they count for its account's buckets, and without them a rule
-// that names another account, or the whole of its own, gives it nothing.
+// decideOnBucket asks the bucket's policy, who owns it, and the ACLs. Who has an account decides
+// besides by own, what its own policies say: they count for its account's buckets, and without them
+// a rule that names another account, or the whole of its own, gives it nothing.
 //
 // The policy itself is the owner's account's alone, and cannot be closed to that account's root:
 // else a mistake in it would lock everybody out for good.
-func (r *Request) onBucket(own *own) Decision {
+func (r *Request) decideOnBucket(own *identityVerdict) Decision {
 	owner := r.Who != Anonymous && r.Bucket.Owner != "" && r.Bucket.Owner == r.Who.CanonicalID
-	may := own.Effect == policy.Allow && !own.limited
+	identityAllows := own.Effect == policy.Allow && !own.limited
 	onPolicy := r.Action == GetBucketPolicy || r.Action == PutBucketPolicy || r.Action == DeleteBucketPolicy
 	if onPolicy && !owner {
 		return Decision{}
 	}
 	rules := r.Bucket.Rules
-	others := owner || r.Who == LogService || rules == nil || !rules.Restricted || !rules.Public() // what lets others in counts
-	theirs := r.Owner != "" && r.Owner != r.Bucket.Owner
-	closed := theirs && ofObjects[r.Action] != 0 // to who has the bucket, and to whom its policy lets in
-	writer := theirs && others && r.Who != Anonymous && r.Owner == r.Who.CanonicalID && (ofOwners[r.Action] || ofInitiators[r.Action])
+	grantsApply := owner || r.Who == LogService || rules == nil || !rules.Restricted || !rules.Public() // what lets others in counts
+	foreignObject := r.Owner != "" && r.Owner != r.Bucket.Owner
+	closedToBucketOwner := foreignObject && objectACLPermissions[r.Action] != 0 // to who has the bucket, and to whom its policy lets in
+	objectOwner := foreignObject && grantsApply && r.Who != Anonymous && r.Owner == r.Who.CanonicalID && (objectOwnerActions[r.Action] || initiatorActions[r.Action])
 	// counts says whether the caller gains by a rule of the bucket that names it so.
-	counts := func(named policy.Named) bool {
+	suffices := func(named policy.Named) bool {
 		switch {
-		case !others || named == policy.NotNamed:
+		case !grantsApply || named == policy.NotNamed:
 			return false
-		case r.Who == Anonymous || r.Who == LogService || may:
+		case r.Who == Anonymous || r.Who == LogService || identityAllows:
 			return true
-		case !owner || closed:
+		case !owner || closedToBucketOwner:
 			return false
 		}
 		return named == policy.Session || named == policy.Itself && !own.limited
 	}
 	if rules != nil && rules.Policy != nil {
-		q := r.query()
-		switch v := r.ask(rules.Policy, q); {
+		q := r.policyRequest()
+		switch v := r.evaluate(rules.Policy, q); {
 		case v.Effect == policy.Deny && onPolicy && own.layer == ByOwner:
 		case v.Effect == policy.Deny:
 			return Decision{Denied: true, By: ByPolicy, Sid: v.Sid, Denying: q.Denying()}
-		case v.Effect == policy.Allow && !closed && counts(v.Named):
+		case v.Effect == policy.Allow && !closedToBucketOwner && suffices(v.Named):
 			return Decision{Allowed: true, By: ByPolicy, Sid: v.Sid}
 		}
 	}
 	switch {
-	case (owner && !closed || writer) && may:
+	case (owner && !closedToBucketOwner || objectOwner) && identityAllows:
 		return Decision{Allowed: true, By: own.layer, Policy: own.name, Sid: own.Sid}
-	case counts(r.byACL()):
+	case suffices(r.byACL()):
 		return Decision{Allowed: true, By: ByACL}
-	case owner && may: // but the object is another's
+	case owner && identityAllows: // but the object is another's
 		return Decision{By: ByOwner}
 	case owner:
-		return own.silent()
+		return own.implicitDeny()
 	}
 	return Decision{}
 }
@@ -181,10 +181,10 @@ func (r *Request) onBucket(own *own) Decision {
 // DecideIdentity says who may do what with identities, whose name is an ARN: an account's root, and
 // whom its policies allow it.
 func DecideIdentity(r *Request) Decision {
-	own := r.Who.Rights().ask(r, false)
+	own := r.Who.Rights().evaluate(r, false)
 	allowed := own.Effect == policy.Allow && !own.limited
 	if !allowed && own.Effect != policy.Deny {
-		d := own.silent()
+		d := own.implicitDeny()
 		d.Limited = own.limited
 		return d
 	}
@@ -193,20 +193,20 @@ func DecideIdentity(r *Request) Decision {
 
 func (r *Request) byACL() policy.Named {
 	rules := r.Bucket.Rules
-	named := rules.Counting(r.ACL).gives(r.Who, ofObjects[r.Action])
+	named := rules.Counting(r.ACL).grantsTo(r.Who, objectACLPermissions[r.Action])
 	if rules != nil {
-		named = max(named, rules.Counting(rules.ACL).gives(r.Who, ofBuckets[r.Action]))
+		named = max(named, rules.Counting(rules.ACL).grantsTo(r.Who, bucketACLPermissions[r.Action]))
 	}
 	return named
 }
 
-// wide says that the request is about objects that it names later.
-func (r *Request) wide() bool {
+// anyObject says that the request is about objects that it names later.
+func (r *Request) anyObject() bool {
 	return r.Key == "" && !r.KeyIsPrefix && policy.OnObjects(string(r.Action))
 }
 
-// query is the request as policies are asked.
-func (r *Request) query() *policy.Request {
+// policyRequest is the request as policies are asked.
+func (r *Request) policyRequest() *policy.Request {
 	x := &struct { // one allocation
 		policy.Request
 		who policy.Principal
@@ -230,8 +230,8 @@ func (r *Request) query() *policy.Request {
 	return q
 }
 
-func (r *Request) ask(p *policy.Policy, q *policy.Request) policy.Verdict {
-	if r.wide() {
+func (r *Request) evaluate(p *policy.Policy, q *policy.Request) policy.Verdict {
+	if r.anyObject() {
 		return p.Some(q)
 	}
 	return p.Decide(q)
@@ -247,7 +247,7 @@ var LogService = &Account{CanonicalID: "3272ee65a908a7677109fedda345db8d9554ba26
 // those who write there.
 var OriginService = &Account{DisplayName: "minikv-origin"}
 
-var originMay = map[Action]bool{
+var originActions = map[Action]bool{
 	PutObject: true, PutObjectTagging: true, PutObjectRetention: true, PutObjectLegalHold: true, AbortMultipartUpload: true,
 }
 
@@ -258,11 +258,11 @@ var ReplicationService = &Account{DisplayName: "minikv-replication"}
 // and asks which pages may use one.
 var Service = &Account{DisplayName: "minikv"}
 
-func byService(a Action) Layer {
-	if serviceMay[a] {
+func serviceLayer(a Action) Layer {
+	if serviceActions[a] {
 		return ByService
 	}
 	return ByNobody
 }
 
-var serviceMay = map[Action]bool{ListAllMyBuckets: true, CreateBucket: true, ListBucket: true, GetBucketCORS: true, GetBucketWebsite: true}
+var serviceActions = map[Action]bool{ListAllMyBuckets: true, CreateBucket: true, ListBucket: true, GetBucketCORS: true, GetBucketWebsite: true}

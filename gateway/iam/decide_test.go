@@ -39,7 +39,7 @@ func TestDecide(t *testing.T) {
 
 // What another account owns in a bucket is its own to read and to open; the bucket's
 // owner may delete it.
-func TestDecideForOwners(t *testing.T) {
+func TestDecideOnObjectOfAnotherAccount(t *testing.T) {
 	alice, bob, carol := &Account{CanonicalID: "alice"}, &Account{CanonicalID: "bob"}, &Account{CanonicalID: "carol"}
 	toAlice := &ACL{Grants: []Grant{{Permission: FullControl}, {ID: "alice", Permission: Read}}}
 	for _, c := range []struct {
@@ -61,7 +61,7 @@ func TestDecideForOwners(t *testing.T) {
 }
 
 // A key that was removed while its request ran lets nobody do anything more, whoever had it.
-func TestGone(t *testing.T) {
+func TestRemovedCallerIsDenied(t *testing.T) {
 	gone := &Account{CanonicalID: "alice", Root: true, Stored: NewStored(&Rights{Root: true, Gone: true})}
 	if d := Decide(&Request{Who: gone, Action: GetObject, Bucket: &Bucket{Name: "b", Owner: "alice"}, Key: "k"}); d.Allowed || gone.Operator() {
 		t.Fatalf("got %+v", d)

@@ -22,7 +22,7 @@ func (r *Request) Statement(d Decision) (p *policy.Policy, index int, at policy.
 		}
 	}
 	for _, p := range candidates {
-		if index, at = p.Deciding(r.query()); index >= 0 {
+		if index, at = p.Deciding(r.policyRequest()); index >= 0 {
 			return p, index, at
 		}
 	}
@@ -32,7 +32,7 @@ func (r *Request) Statement(d Decision) (p *policy.Policy, index int, at policy.
 // Places lists the parts of the request's bucket that the caller's own policies mention, and those
 // that the bucket's policy mentions for the caller.
 func (r *Request) Places() (own, granted []policy.Place) {
-	q := r.query()
+	q := r.policyRequest()
 	if x := r.Who.Rights(); x != nil {
 		for _, p := range x.Policies {
 			own = append(own, p.Places(q, r.Bucket.Name)...)

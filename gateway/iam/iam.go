@@ -38,7 +38,7 @@ type User struct {
 }
 
 // Directory finds accounts. Safe for concurrent use.
-type Directory struct{ now atomic.Pointer[index] }
+type Directory struct{ current atomic.Pointer[index] }
 
 type index struct {
 	byKey map[string]User
@@ -66,18 +66,18 @@ func (d *Directory) Replace(users []User) {
 			}
 		}
 	}
-	d.now.Store(x)
+	d.current.Store(x)
 }
 
 // Secret gives the secret of an access key.
 func (d *Directory) Secret(accessKey string) (string, bool) {
-	u, ok := d.now.Load().byKey[accessKey]
+	u, ok := d.current.Load().byKey[accessKey]
 	return u.SecretKey, ok
 }
 
 // ByKey gives the account of an access key, nil if there is none.
 func (d *Directory) ByKey(accessKey string) *Account {
-	x := d.now.Load()
+	x := d.current.Load()
 	u, ok := x.byKey[accessKey]
 	if !ok {
 		return nil
@@ -87,19 +87,21 @@ func (d *Directory) ByKey(accessKey string) *Account {
 
 // ByID gives the account with a canonical id, nil if there is none.
 func (d *Directory) ByID(canonicalID string) *Account {
-	if a := d.now.Load().byID[canonicalID]; a != nil {
+	if a := d.current.Load().byID[canonicalID]; a != nil {
 		return a
 	}
 	return storedAccount(canonicalID)
 }
 
 // Configured gives the account of the settings with a canonical id, nil if there is none.
-func (d *Directory) Configured(canonicalID string) *Account { return d.now.Load().byID[canonicalID] }
+func (d *Directory) Configured(canonicalID string) *Account {
+	return d.current.Load().byID[canonicalID]
+}
 
 // ByDigits gives the account with an id of 12 digits: one of the settings, or as the metadata would
 // have it.
 func (d *Directory) ByDigits(accountID string) *Account {
-	for _, a := range d.now.Load().byID {
+	for _, a := range d.current.Load().byID {
 		if a.AccountID == accountID {
 			return a
 		}
@@ -109,5 +111,5 @@ func (d *Directory) ByDigits(accountID string) *Account {
 
 // ByEmail gives the account with an address, nil if there is none.
 func (d *Directory) ByEmail(address string) *Account {
-	return d.now.Load().email[strings.ToLower(address)]
+	return d.current.Load().email[strings.ToLower(address)]
 }

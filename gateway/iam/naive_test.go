@@ -21,9 +21,9 @@ type statement struct {
 	Action, Resource []string
 }
 
-// world is all that decides: who asks, with its own policies and limits, and the rules of the
+// scenario is all that decides: who asks, with its own policies and limits, and the rules of the
 // bucket b, which belongs to the account 1.
-type world struct {
+type scenario struct {
 	account, arn, role string // account "": anonymous
 	root               bool
 	own, limits        [][]statement
@@ -37,7 +37,7 @@ const first, second = "111111111111", "222222222222"
 
 func pick[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 
-func some(r *rand.Rand, list ...string) []string {
+func pickOneOrTwo(r *rand.Rand, list ...string) []string {
 	return []string{pick(r, list...), pick(r, list...)}[:1+r.IntN(2)]
 }
 
@@ -45,11 +45,11 @@ func randomStatements(r *rand.Rand, principals ...string) (all []statement) {
 	for range 1 + r.IntN(3) {
 		s := statement{
 			Effect:   pick(r, "Allow", "Allow", "Allow", "Deny"),
-			Action:   some(r, "s3:*", "s3:GetObject", "s3:PutObject", "s3:Get*", "s3:ListBucket", "s3:*Policy", "s3:DeleteObject"),
-			Resource: some(r, "arn:aws:s3:::b", "arn:aws:s3:::b/*", "arn:aws:s3:::b/a*", "arn:aws:s3:::b*"),
+			Action:   pickOneOrTwo(r, "s3:*", "s3:GetObject", "s3:PutObject", "s3:Get*", "s3:ListBucket", "s3:*Policy", "s3:DeleteObject"),
+			Resource: pickOneOrTwo(r, "arn:aws:s3:::b", "arn:aws:s3:::b/*", "arn:aws:s3:::b/a*", "arn:aws:s3:::b*"),
 		}
 		if len(principals) > 0 {
-			s.Principal = map[string][]string{"AWS": some(r, principals...)}
+			s.Principal = map[string][]string{"AWS": pickOneOrTwo(r, principals...)}
 		}
 		all = append(all, s)
 	}
@@ -72,8 +72,8 @@ func randomACL(r *rand.Rand) *ACL {
 	return &ACL{Grants: []Grant{{Permission: FullControl}, g}}
 }
 
-func randomWorld(r *rand.Rand) *world {
-	w := &world{account: pick(r, "", first, first, second), acl: randomACL(r), objects: randomACL(r)}
+func randomScenario(r *rand.Rand) *scenario {
+	w := &scenario{account: pick(r, "", first, first, second), acl: randomACL(r), objects: randomACL(r)}
 	w.rules = Rules{Enforced: r.IntN(6) == 0, IgnorePublic: r.IntN(6) == 0, Restricted: r.IntN(4) == 0}
 	if !w.rules.Enforced {
 		w.writer = pick(r, "", "", first, second)
@@ -104,24 +104,24 @@ func randomWorld(r *rand.Rand) *world {
 	return w
 }
 
-// expression compiles once what is asked for often.
-func expression(text string) *regexp.Regexp {
-	if expressions[text] == nil {
-		expressions[text] = regexp.MustCompile(text)
+// cachedRegexp compiles once what is asked for often.
+func cachedRegexp(text string) *regexp.Regexp {
+	if regexpCache[text] == nil {
+		regexpCache[text] = regexp.MustCompile(text)
 	}
-	return expressions[text]
+	return regexpCache[text]
 }
 
-var expressions = map[string]*regexp.Regexp{}
+var regexpCache = map[string]*regexp.Regexp{}
 
 func anyMatches(patterns []string, s string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
-		return expression("^" + strings.ReplaceAll(regexp.QuoteMeta(p), `\*`, ".*") + "$").MatchString(s)
+		return cachedRegexp("^" + strings.ReplaceAll(regexp.QuoteMeta(p), `\*`, ".*") + "$").MatchString(s)
 	})
 }
 
 // naive decides by the words of AWS's documentation, with none of this package's code.
-func (w *world) naive(action, resource string) bool {
+func (w *scenario) naive(action, resource string) bool {
 	says := func(all []statement, effect string) bool {
 		return slices.ContainsFunc(all, func(s statement) bool {
 			return s.Effect == effect && anyMatches(s.Action, action) && anyMatches(s.Resource, resource)
@@ -199,7 +199,7 @@ func (w *world) naive(action, resource string) bool {
 }
 
 // decide asks the package.
-func (w *world) decide(t *testing.T, action, key string) Decision {
+func (w *scenario) decide(t *testing.T, action, key string) Decision {
 	parse := func(all []statement, by func([]byte) (*policy.Policy, error)) *policy.Policy {
 		text, err := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": all})
 		require.NoError(t, err)
@@ -226,14 +226,14 @@ func (w *world) decide(t *testing.T, action, key string) Decision {
 	return Decide(&Request{Who: who, Action: Action(action), Key: key, ACL: w.objects, Owner: w.writer, Bucket: &Bucket{Name: "b", Owner: first, Rules: &rules}})
 }
 
-// TestNaive: a second and simple evaluator says the same of users, sessions and accounts, by
-// policies, limits, ACLs and blocks of public access.
-func TestNaive(t *testing.T) {
+// TestDecideAgreesWithNaiveEvaluator: a second and simple evaluator says the same of users,
+// sessions and accounts, by policies, limits, ACLs and blocks of public access.
+func TestDecideAgreesWithNaiveEvaluator(t *testing.T) {
 	allowed := 0
 	const worlds = 1500
 	for seed := range uint64(worlds) {
 		r := rand.New(rand.NewPCG(seed, 17))
-		w := randomWorld(r)
+		w := randomScenario(r)
 		action, key, resource := pick(r, "s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:GetObjectAcl"), pick(r, "a", "b"), "arn:aws:s3:::b"
 		if r.IntN(3) == 0 {
 			action, key = pick(r, "s3:ListBucket", "s3:GetBucketPolicy", "s3:PutBucketPolicy"), ""

@@ -58,17 +58,17 @@ func (x *Rights) Subject() string {
 }
 
 // Stored is the copy of a caller's rights by which one request is decided.
-type Stored struct{ now atomic.Pointer[Rights] }
+type Stored struct{ current atomic.Pointer[Rights] }
 
 // NewStored begins with a copy.
 func NewStored(r *Rights) *Stored {
 	s := new(Stored)
-	s.now.Store(r)
+	s.current.Store(r)
 	return s
 }
 
 // Replace puts a newer copy in the place of the last.
-func (s *Stored) Replace(r *Rights) { s.now.Store(r) }
+func (s *Stored) Replace(r *Rights) { s.current.Store(r) }
 
 // Rights is what the metadata says of the caller; nil: it is one of the settings, which is the root
 // of its account, or nobody.
@@ -76,7 +76,7 @@ func (a *Account) Rights() *Rights {
 	if a == nil || a.Stored == nil {
 		return nil
 	}
-	return a.Stored.now.Load()
+	return a.Stored.current.Load()
 }
 
 // Operator says whether the caller is the store's root, by a key that nothing limits.
@@ -109,8 +109,8 @@ func (a *Account) UserID() string {
 	return a.AccountID
 }
 
-// own is what the caller's own side says to a request.
-type own struct {
+// identityVerdict is what the caller's own side says to a request.
+type identityVerdict struct {
 	policy.Verdict
 	layer   Layer
 	name    string // of the policy
@@ -118,20 +118,20 @@ type own struct {
 	denying int    // position of the statement that denies
 }
 
-// ask asks the caller's own policies. Who has no rows is the root of its account.
-func (x *Rights) ask(r *Request, some bool) (o own) {
+// evaluate asks the caller's own policies. Who has no rows is the root of its account.
+func (x *Rights) evaluate(r *Request, anyObject bool) (o identityVerdict) {
 	if x != nil && x.Gone {
-		return own{Verdict: policy.Verdict{Effect: policy.Deny}, layer: ByNobody}
+		return identityVerdict{Verdict: policy.Verdict{Effect: policy.Deny}, layer: ByNobody}
 	}
 	if x == nil || x.Root && len(x.Limits) == 0 {
 		if r.Who == Anonymous || r.Who == LogService {
-			return own{}
+			return identityVerdict{}
 		}
-		return own{Verdict: policy.Verdict{Effect: policy.Allow}, layer: ByOwner}
+		return identityVerdict{Verdict: policy.Verdict{Effect: policy.Allow}, layer: ByOwner}
 	}
-	q := r.query()
+	q := r.policyRequest()
 	verdict := func(p *policy.Policy) policy.Verdict {
-		if some {
+		if anyObject {
 			return p.Some(q)
 		}
 		return p.Decide(q)
@@ -144,7 +144,7 @@ func (x *Rights) ask(r *Request, some bool) (o own) {
 		p := &x.Policies[i]
 		switch v := verdict(p.Policy); v.Effect {
 		case policy.Deny:
-			return own{Verdict: v, layer: ByIdentity, name: p.Name, denying: q.Denying()}
+			return identityVerdict{Verdict: v, layer: ByIdentity, name: p.Name, denying: q.Denying()}
 		case policy.Allow:
 			o.Verdict, o.name = v, p.Name
 		}
@@ -152,7 +152,7 @@ func (x *Rights) ask(r *Request, some bool) (o own) {
 	for _, p := range x.Limits {
 		switch v := verdict(p); v.Effect {
 		case policy.Deny:
-			return own{Verdict: v, layer: BySession, denying: q.Denying()}
+			return identityVerdict{Verdict: v, layer: BySession, denying: q.Denying()}
 		case policy.Silent:
 			o.limited = true
 		}
