@@ -30,39 +30,39 @@ type Request struct {
 func (r *Request) Value(key string) []string {
 	switch key {
 	case "aws:sourceip":
-		if address, known := r.client(); known {
-			return one(address)
+		if address, known := r.clientAddress(); known {
+			return singleValue(address)
 		}
 		return nil
 	case "aws:securetransport":
-		return one(strconv.FormatBool(r.Secure()))
+		return singleValue(strconv.FormatBool(r.Secure()))
 	case "aws:currenttime":
-		return one(r.At.UTC().Format(time.RFC3339))
+		return singleValue(r.At.UTC().Format(time.RFC3339))
 	case "aws:epochtime":
-		return one(strconv.FormatInt(r.At.Unix(), 10))
+		return singleValue(strconv.FormatInt(r.At.Unix(), 10))
 	case "aws:referer":
 		return r.Header["Referer"]
 	case "aws:useragent":
 		return r.Header["User-Agent"]
 	case "aws:viaawsservice", "aws:principalisawsservice":
-		return one("false")
+		return singleValue("false")
 	case "aws:principalarn":
 		if x := r.Who.Rights(); x != nil && x.Role != "" { // the same for all sessions of the role
-			return one(x.Role)
+			return singleValue(x.Role)
 		}
 	case "aws:tokenissuetime":
 		if x := r.Who.Rights(); x != nil && x.Session {
-			return one(x.Issued.UTC().Format(time.RFC3339))
+			return singleValue(x.Issued.UTC().Format(time.RFC3339))
 		}
 		return nil
 	case "aws:multifactorauthpresent": // keys that last do not have it, as on AWS
 		if x := r.Who.Rights(); x != nil && x.Session {
-			return one("false")
+			return singleValue("false")
 		}
 		return nil
 	case "s3:tlsversion":
 		if r.TLS != nil {
-			return one(strings.TrimPrefix(tls.VersionName(r.TLS.Version), "TLS "))
+			return singleValue(strings.TrimPrefix(tls.VersionName(r.TLS.Version), "TLS "))
 		}
 		return nil
 	}
@@ -70,46 +70,46 @@ func (r *Request) Value(key string) []string {
 		return x.Said[key]
 	}
 	if name, ok := strings.CutPrefix(key, "s3:"); ok {
-		return r.s3(name)
+		return r.s3Value(name)
 	}
-	return r.caller(key)
+	return r.callerValue(key)
 }
 
-func (r *Request) s3(name string) []string {
+func (r *Request) s3Value(name string) []string {
 	signed := r.Auth != nil && r.Auth.AccessKey != ""
 	switch name {
 	case "authtype":
 		if signed {
-			return one(authTypes[r.Auth.Type])
+			return singleValue(authTypes[r.Auth.Type])
 		}
 	case "signatureversion":
 		switch {
 		case signed && r.Auth.Scope == (sigv4.Scope{}):
-			return one("AWS")
+			return singleValue("AWS")
 		case signed:
-			return one("AWS4-HMAC-SHA256")
+			return singleValue("AWS4-HMAC-SHA256")
 		}
 	case "signatureage": // in milliseconds
 		if signed {
-			return one(strconv.FormatInt(max(0, r.At.Sub(r.Auth.Time).Milliseconds()), 10))
+			return singleValue(strconv.FormatInt(max(0, r.At.Sub(r.Auth.Time).Milliseconds()), 10))
 		}
 	case "if-none-match": // a write with any other value may replace an object
-		if slices.Contains(r.said(name), "*") {
-			return one("*")
+		if slices.Contains(r.headerValue(name), "*") {
+			return singleValue("*")
 		}
 	case "if-match":
-		return r.said(name)
+		return r.headerValue(name)
 	case "x-amz-content-sha256":
 		switch {
 		case r.Auth != nil && r.Auth.Type == sigv4.AuthPostForm: // a form ignores such a field
 		case signed && r.Auth.Payload.Line != "": // a presigned URL has a value without the header
-			return one(r.Auth.Payload.Line)
+			return singleValue(r.Auth.Payload.Line)
 		default:
-			return r.said(name)
+			return r.headerValue(name)
 		}
 	default:
 		if strings.HasPrefix(name, "x-amz-") {
-			return r.said(name)
+			return r.headerValue(name)
 		}
 	}
 	return nil
@@ -120,24 +120,25 @@ var authTypes = map[sigv4.AuthType]string{
 	sigv4.AuthHeaderV2: "REST-HEADER", sigv4.AuthPostForm: "POST",
 }
 
-// said gives the value of a header, by its name in lower case, as the handlers read it: all lines
-// of a list of grantees, and the first line of any other header. An empty value counts as none.
-func (r *Request) said(name string) []string {
+// headerValue gives the value of a header, by its name in lower case, as the handlers read it: all
+// lines of a list of grantees, and the first line of any other header. An empty value counts as
+// none.
+func (r *Request) headerValue(name string) []string {
 	lines := r.Said.Values(name)
 	if !strings.HasPrefix(name, "x-amz-grant-") {
 		lines = lines[:min(len(lines), 1)]
 	}
-	return one(strings.Trim(strings.Join(lines, ","), ", \t"))
+	return singleValue(strings.Trim(strings.Join(lines, ","), ", \t"))
 }
 
-// caller: each configured user is the root of an account of its own, but with a name.
-func (r *Request) caller(key string) []string {
+// callerValue: each configured user is the root of an account of its own, but with a name.
+func (r *Request) callerValue(key string) []string {
 	if r.Who == nil || r.Who == iam.Anonymous {
 		switch key {
 		case "aws:principaltype":
-			return one("Anonymous")
+			return singleValue("Anonymous")
 		case "aws:principalaccount", "aws:userid":
-			return one(policy.AnonymousID)
+			return singleValue(policy.AnonymousID)
 		}
 		return nil
 	}
@@ -146,22 +147,22 @@ func (r *Request) caller(key string) []string {
 	case "aws:principaltype":
 		switch {
 		case x == nil || x.Root:
-			return one("Account")
+			return singleValue("Account")
 		case x.Role != "":
-			return one("AssumedRole")
+			return singleValue("AssumedRole")
 		}
-		return one("User")
+		return singleValue("User")
 	case "aws:principalaccount":
-		return one(r.Who.AccountID)
+		return singleValue(r.Who.AccountID)
 	case "aws:userid":
-		return one(r.Who.UserID())
+		return singleValue(r.Who.UserID())
 	case "aws:principalarn":
-		return one(r.Who.ARN())
+		return singleValue(r.Who.ARN())
 	case "aws:username":
 		if x != nil {
-			return one(x.Name)
+			return singleValue(x.Name)
 		}
-		return one(r.Who.AccessKey)
+		return singleValue(r.Who.AccessKey)
 	}
 	var values []string
 	if asked, ok := strings.CutPrefix(key, "aws:principaltag/"); ok && x != nil {
@@ -172,7 +173,7 @@ func (r *Request) caller(key string) []string {
 	return values
 }
 
-func one(s string) []string {
+func singleValue(s string) []string {
 	if s == "" {
 		return nil
 	}
@@ -182,20 +183,20 @@ func one(s string) []string {
 // Address is the client's address for logs and rate limits. If a trusted proxy sent a malformed
 // X-Forwarded-For, it is the address of that proxy.
 func (r *Request) Address() string {
-	address, _ := r.client()
+	address, _ := r.clientAddress()
 	return address
 }
 
-// client finds the client's address: behind trusted proxies, it is the last entry of
+// clientAddress finds the client's address: behind trusted proxies, it is the last entry of
 // X-Forwarded-For that is not such a proxy. known is false if that entry is malformed, since the
 // proxy's own address would let the client into the proxy's network.
-func (r *Request) client() (address string, known bool) {
+func (r *Request) clientAddress() (address string, known bool) {
 	address = r.RemoteAddr
 	if host, _, err := net.SplitHostPort(address); err == nil {
 		address = host
 	}
 	lines := r.Header["X-Forwarded-For"]
-	if len(lines) == 0 || !r.trusted(address) {
+	if len(lines) == 0 || !r.isTrustedProxy(address) {
 		return address, true
 	}
 	for _, entry := range slices.Backward(strings.Split(strings.Join(lines, ","), ",")) {
@@ -203,7 +204,7 @@ func (r *Request) client() (address string, known bool) {
 		if !ok {
 			return address, false
 		}
-		if address = hop.Unmap().String(); !r.trusted(address) {
+		if address = hop.Unmap().String(); !r.isTrustedProxy(address) {
 			break
 		}
 	}
@@ -222,7 +223,7 @@ func parseHop(entry string) (netip.Addr, bool) {
 	return a, err == nil
 }
 
-func (r *Request) trusted(host string) bool {
+func (r *Request) isTrustedProxy(host string) bool {
 	a, err := netip.ParseAddr(host)
 	if err != nil {
 		return false
@@ -242,5 +243,5 @@ func (r *Request) Secure() bool {
 	}
 	peer, _, err := net.SplitHostPort(r.RemoteAddr)
 	proto := r.Header["X-Forwarded-Proto"]
-	return err == nil && r.trusted(peer) && len(proto) == 1 && strings.EqualFold(proto[0], "https")
+	return err == nil && r.isTrustedProxy(peer) && len(proto) == 1 && strings.EqualFold(proto[0], "https")
 }

@@ -41,7 +41,7 @@ func TestSourceIp(t *testing.T) {
 		if c.forwarded != "" {
 			r.Header["X-Forwarded-For"] = strings.Split(c.forwarded, "\n")
 		}
-		require.Equal(t, one(c.want), r.Value("aws:sourceip"), c)
+		require.Equal(t, singleValue(c.want), r.Value("aws:sourceip"), c)
 		require.NotEmpty(t, r.Address(), "logs and rate limits always get one")
 	}
 }

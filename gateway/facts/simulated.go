@@ -35,7 +35,7 @@ func (s *Simulation) Value(key string) []string {
 	}
 	switch key {
 	case "aws:resourceaccount", "s3:resourceaccount":
-		return one(s.Owner)
+		return singleValue(s.Owner)
 	case "aws:currenttime", "aws:epochtime", "aws:userid", "aws:username", "aws:viaawsservice":
 	default:
 		if !strings.HasPrefix(key, "aws:principal") {
