@@ -30,8 +30,8 @@ import (
 // Bounds of the callers that are kept: how many, and the bytes of their rows, which take some times
 // as much when their policies are parsed.
 const (
-	keptMax      = 10000
-	keptBytesMax = 32 << 20
+	cacheEntriesMax = 10000
+	cacheBytesMax   = 32 << 20
 )
 
 // ErrGone is what a request is told whose key was removed, disabled or given another
@@ -44,10 +44,10 @@ type Callers struct {
 	now      func() time.Time
 	store    atomic.Pointer[store]
 
-	mu     sync.Mutex
-	kept   map[string]*kept // by access key
-	bytes  int              // that were kept since it was empty
-	parsed texts
+	mu       sync.Mutex
+	cache    map[string]*cacheEntry // by access key
+	bytes    int                    // that were kept since it was empty
+	policies policyCache
 }
 
 type store struct {
@@ -57,7 +57,7 @@ type store struct {
 
 // New finds configured users until Open.
 func New(settings *iam.Directory) *Callers {
-	return &Callers{settings: settings, now: time.Now, kept: make(map[string]*kept)}
+	return &Callers{settings: settings, now: time.Now, cache: make(map[string]*cacheEntry)}
 }
 
 // Open also finds those in the metadata from now on.
@@ -92,7 +92,7 @@ func (f *Found) Session() *Session {
 	if !f.Stored() {
 		return nil
 	}
-	return f.caller.kept.session
+	return f.caller.entry.session
 }
 
 // Renew reads anew what the caller may do, for what is decided without the metadata: nothing else
@@ -131,12 +131,12 @@ func (c *Callers) Find(ctx context.Context, accessKey string) (*Found, error) {
 		return &Found{AccessKey: accessKey, Account: c.settings.ByKey(accessKey), Secret: secret, fresh: true}, nil
 	}
 	c.mu.Lock()
-	k := c.kept[accessKey]
+	k := c.cache[accessKey]
 	c.mu.Unlock()
-	if c.good(k) {
-		return c.found(k, k.rights.Load(), false), nil
+	if c.usable(k) {
+		return c.newFound(k, k.rights.Load(), false), nil
 	}
-	return c.look(ctx, accessKey)
+	return c.loadAndCache(ctx, accessKey)
 }
 
 // Again looks for the key of a request whose signature was wrong, unless that was just done: its
@@ -145,10 +145,10 @@ func (c *Callers) Again(ctx context.Context, f *Found) (*Found, error) {
 	if f == nil || f.fresh {
 		return nil, nil
 	}
-	return c.look(ctx, f.AccessKey)
+	return c.loadAndCache(ctx, f.AccessKey)
 }
 
-func (c *Callers) look(ctx context.Context, accessKey string) (*Found, error) {
+func (c *Callers) loadAndCache(ctx context.Context, accessKey string) (*Found, error) {
 	s := c.store.Load()
 	if s == nil || accessKey == "" {
 		return nil, nil
@@ -157,29 +157,29 @@ func (c *Callers) look(ctx context.Context, accessKey string) (*Found, error) {
 	if err != nil || k == nil {
 		return nil, err
 	}
-	c.keep(k)
-	return c.found(k, k.rights.Load(), true), nil
+	c.addToCache(k)
+	return c.newFound(k, k.rights.Load(), true), nil
 }
 
-func (c *Callers) keep(k *kept) {
+func (c *Callers) addToCache(k *cacheEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.bytes += k.size; len(c.kept) >= keptMax || c.bytes > keptBytesMax {
-		clear(c.kept)
+	if c.bytes += k.size; len(c.cache) >= cacheEntriesMax || c.bytes > cacheBytesMax {
+		clear(c.cache)
 		c.bytes = k.size
 	}
-	c.kept[k.name] = k
+	c.cache[k.cacheKey] = k
 }
 
-func (c *Callers) forget(k *kept) {
+func (c *Callers) evict(k *cacheEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.kept[k.name] == k {
-		delete(c.kept, k.name)
+	if c.cache[k.cacheKey] == k {
+		delete(c.cache, k.cacheKey)
 	}
 }
 
-func (c *Callers) found(k *kept, r *iam.Rights, fresh bool) *Found {
+func (c *Callers) newFound(k *cacheEntry, r *iam.Rights, fresh bool) *Found {
 	x := &struct { // one allocation for a request
 		Found
 		account iam.Account
@@ -194,41 +194,41 @@ func (c *Callers) found(k *kept, r *iam.Rights, fresh bool) *Found {
 	return &x.Found
 }
 
-// kept is the holder of a key. Another secret makes another one.
-type kept struct {
-	account iam.Account // without rights
-	secret  string
-	since   uint64    // when the secret was set
-	expires time.Time // zero: never
-	size    int       // of the rows
-	derived sigv4.Derived
-	rights  atomic.Pointer[iam.Rights]
-	at      atomic.Uint64 // index of the state that the rights were read from
-	token   string        // of a session
-	session *Session      // what the token says
-	// name is by what it is kept: the access key, or what stands for the token.
-	name string
-	load func(context.Context) (*kept, error) // reads it anew
+// cacheEntry is the holder of a key. Another secret makes another one.
+type cacheEntry struct {
+	account     iam.Account // without rights
+	secret      string
+	secretIndex uint64    // when the secret was set
+	expires     time.Time // zero: never
+	size        int       // of the rows
+	derived     sigv4.Derived
+	rights      atomic.Pointer[iam.Rights]
+	rightsIndex atomic.Uint64 // index of the state that the rights were read from
+	token       string        // of a session
+	session     *Session      // what the token says
+	// cacheKey is by what it is kept: the access key, or what stands for the token.
+	cacheKey string
+	reload   func(context.Context) (*cacheEntry, error) // reads it anew
 	// configured is its account in the settings as it was then; nil: it was not in them.
-	configured *iam.Account
-	base       func() bool // of a session: the key of the settings behind it is still the same. nil: none is
+	configured    *iam.Account
+	baseUnchanged func() bool // of a session: the key of the settings behind it is still the same. nil: none is
 }
 
-func (k *kept) valid(now time.Time) bool {
+func (k *cacheEntry) valid(now time.Time) bool {
 	return !k.rights.Load().Gone && (k.expires.IsZero() || now.Before(k.expires))
 }
 
-// good says that what is kept may be used. It is read anew when the settings have changed: the
+// usable says that what is kept may be used. It is read anew when the settings have changed: the
 // account may be there no more.
-func (c *Callers) good(k *kept) bool {
+func (c *Callers) usable(k *cacheEntry) bool {
 	return k != nil && k.valid(c.now()) && c.settings.Configured(k.account.CanonicalID) == k.configured
 }
 
 // caller is who one request is made for. Implements object.Caller.
 type caller struct {
-	of   *Callers
-	kept *kept
-	who  *iam.Account
+	callers *Callers
+	entry   *cacheEntry
+	who     *iam.Account
 }
 
 // Rules implements object.Caller.
@@ -237,35 +237,35 @@ func (c *caller) Rules() *object.CallerRules { return c.who.Rules() }
 // Renew implements object.Caller. It reads always, since what others have read may be older than
 // the state that this request has seen.
 func (c *caller) Renew(ctx context.Context, _ *object.CallerRules) error {
-	k, err := c.kept.load(ctx)
+	k, err := c.entry.reload(ctx)
 	if err != nil {
 		return err
 	}
-	again := k != nil && k.since != c.kept.since && k.secret == c.kept.secret && k.account == c.kept.account
-	if k == nil || k.since != c.kept.since && !again || !k.valid(c.of.now()) {
-		c.of.forget(c.kept)
+	sameSecret := k != nil && k.secretIndex != c.entry.secretIndex && k.secret == c.entry.secret && k.account == c.entry.account
+	if k == nil || k.secretIndex != c.entry.secretIndex && !sameSecret || !k.valid(c.callers.now()) {
+		c.callers.evict(c.entry)
 		gone := *c.who.Rights()
 		gone.Gone = true
 		c.who.Stored.Replace(&gone)
 		return ErrGone
 	}
-	if again { // the key was given the same secret once more, or made anew with it: the signature holds
-		c.of.keep(k)
+	if sameSecret { // the key was given the same secret once more, or made anew with it: the signature holds
+		c.callers.addToCache(k)
 		c.who.Stored.Replace(k.rights.Load())
 		return nil
 	}
-	c.of.mu.Lock()
-	if k.at.Load() > c.kept.at.Load() {
-		c.kept.rights.Store(k.rights.Load())
-		c.kept.at.Store(k.at.Load())
+	c.callers.mu.Lock()
+	if k.rightsIndex.Load() > c.entry.rightsIndex.Load() {
+		c.entry.rights.Store(k.rights.Load())
+		c.entry.rightsIndex.Store(k.rightsIndex.Load())
 	}
-	c.of.mu.Unlock()
+	c.callers.mu.Unlock()
 	c.who.Stored.Replace(k.rights.Load())
 	return nil
 }
 
 // load reads the holder of a key. nil: there is none who may use it.
-func (c *Callers) load(ctx context.Context, s *store, accessKey string) (*kept, error) {
+func (c *Callers) load(ctx context.Context, s *store, accessKey string) (*cacheEntry, error) {
 	ctx = object.WithCaller(ctx, nil)
 	a, err := s.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Caller{Caller: &metapb.CallerQuery{AccessKey: accessKey}}})
 	if err != nil {
@@ -289,14 +289,14 @@ func (c *Callers) load(ctx context.Context, s *store, accessKey string) (*kept, 
 	if err != nil {
 		return nil, errs.Wrap("callers.Find", err)
 	}
-	k := &kept{account: *account, configured: configured, secret: string(secret), since: key.Since, name: accessKey, size: proto.Size(row),
-		load: func(ctx context.Context) (*kept, error) { return c.load(ctx, s, accessKey) }}
+	k := &cacheEntry{account: *account, configured: configured, secret: string(secret), secretIndex: key.Since, cacheKey: accessKey, size: proto.Size(row),
+		reload: func(ctx context.Context) (*cacheEntry, error) { return c.load(ctx, s, accessKey) }}
 	if key.ExpiresMs != 0 {
 		k.expires = time.UnixMilli(key.ExpiresMs)
 	}
 	k.account.AccessKey = accessKey
 	k.rights.Store(rights)
-	k.at.Store(a.Index)
+	k.rightsIndex.Store(a.Index)
 	return k, nil
 }
 

@@ -12,17 +12,17 @@ import (
 // here. Found is nil for an anonymous request only.
 func (c *Callers) Verify(ctx context.Context, r *sigv4.Request, verify func() (*sigv4.Result, error)) (*sigv4.Result, *Found, error) {
 	accessKey, token := r.Named()
-	found, err := c.named(ctx, accessKey, token)
+	found, err := c.findCredential(ctx, accessKey, token)
 	if err != nil {
 		return nil, nil, err
 	}
-	found.names(r)
+	found.setKey(r)
 	res, err := verify()
 	if err != nil && found != nil && !found.fresh && token == "" {
-		if found, err = c.look(ctx, accessKey); err != nil {
+		if found, err = c.loadAndCache(ctx, accessKey); err != nil {
 			return nil, nil, err
 		}
-		found.names(r)
+		found.setKey(r)
 		res, err = verify()
 	}
 	switch {
@@ -36,18 +36,18 @@ func (c *Callers) Verify(ctx context.Context, r *sigv4.Request, verify func() (*
 	return res, found, nil
 }
 
-func (c *Callers) named(ctx context.Context, accessKey, token string) (*Found, error) {
+func (c *Callers) findCredential(ctx context.Context, accessKey, token string) (*Found, error) {
 	switch {
 	case accessKey == "":
 		return nil, nil
 	case token != "":
-		return c.session(ctx, accessKey, token)
+		return c.findSession(ctx, accessKey, token)
 	}
 	return c.Find(ctx, accessKey)
 }
 
-// names gives the request what was found of its key.
-func (f *Found) names(r *sigv4.Request) {
+// setKey gives the request what was found of its key.
+func (f *Found) setKey(r *sigv4.Request) {
 	r.Key = nil
 	if f.Stored() {
 		r.Key = &f.key

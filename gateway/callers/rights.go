@@ -34,7 +34,7 @@ func (c *Callers) rightsOf(row *metapb.CallerAnswer, account *iam.Account, index
 	key, who := row.Key, row.Caller
 	r := &iam.Rights{CallerRules: object.NewCallerRules(key.GetOwner(), account.CanonicalID, index)}
 	if key.GetPolicy() != "" {
-		r.Limits = append(r.Limits, c.parsed.parse(key.Policy))
+		r.Limits = append(r.Limits, c.policies.parse(key.Policy))
 	}
 	if key.GetOwner() == account.CanonicalID {
 		r.Root, r.UserID = true, account.AccountID
@@ -56,19 +56,19 @@ func (c *Callers) policiesOf(row *metapb.CallerAnswer) (all []iam.Held) {
 			continue
 		}
 		for _, p := range who.Inline {
-			all = append(all, iam.Held{Name: who.Name + "/" + p.Name, Policy: c.parsed.parse(p.Value)})
+			all = append(all, iam.Held{Name: who.Name + "/" + p.Name, Policy: c.policies.parse(p.Value)})
 		}
 		for _, id := range who.Attached {
-			if text, name := managed(id, row.Policies); text != "" {
-				all = append(all, iam.Held{Name: name, Policy: c.parsed.parse(text)})
+			if text, name := managedPolicy(id, row.Policies); text != "" {
+				all = append(all, iam.Held{Name: name, Policy: c.policies.parse(text)})
 			}
 		}
 	}
 	return all
 }
 
-// managed finds a managed policy: one that all accounts have, or one of the rows.
-func managed(id string, rows []*metapb.IdentityRow) (text, name string) {
+// managedPolicy finds a managed policy: one that all accounts have, or one of the rows.
+func managedPolicy(id string, rows []*metapb.IdentityRow) (text, name string) {
 	if text, ok := iam.Managed[id]; ok {
 		return text, id[strings.LastIndexByte(id, '/')+1:]
 	}
@@ -105,18 +105,18 @@ func tagsOf(row *metapb.IdentityRow) map[string]string {
 	return m
 }
 
-// texts keeps policies parsed: many callers have the same.
-type texts struct {
+// policyCache keeps policies parsed: many callers have the same.
+type policyCache struct {
 	mu    sync.Mutex
 	all   map[string]*policy.Policy
 	bytes int
 }
 
-// textsBytesMax bounds the texts that are kept parsed, which take some times as much.
-const textsBytesMax = 8 << 20
+// policyCacheBytesMax bounds the texts that are kept parsed, which take some times as much.
+const policyCacheBytesMax = 8 << 20
 
 // parse reads a stored policy. One that can't be read denies all: it might have denied this.
-func (t *texts) parse(text string) *policy.Policy {
+func (t *policyCache) parse(text string) *policy.Policy {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p := t.all[text]; p != nil {
@@ -126,7 +126,7 @@ func (t *texts) parse(text string) *policy.Policy {
 	if err != nil {
 		p = denyAll
 	}
-	if t.bytes += len(text); t.all == nil || t.bytes > textsBytesMax {
+	if t.bytes += len(text); t.all == nil || t.bytes > policyCacheBytesMax {
 		t.all, t.bytes = make(map[string]*policy.Policy), len(text)
 	}
 	t.all[text] = p

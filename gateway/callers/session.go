@@ -71,21 +71,21 @@ func HashSecret(secret string) []byte {
 	return h[:16]
 }
 
-// session finds who holds a session token. nil: nobody.
-func (c *Callers) session(ctx context.Context, accessKey, token string) (*Found, error) {
+// findSession finds who holds a session token. nil: nobody.
+func (c *Callers) findSession(ctx context.Context, accessKey, token string) (*Found, error) {
 	if len(token) > TokenMax {
 		return nil, nil
 	}
 	h := sha256.Sum256([]byte(token))
 	name := string(h[:]) // no access key is so
 	c.mu.Lock()
-	k := c.kept[name]
+	k := c.cache[name]
 	c.mu.Unlock()
 	if k != nil && k.account.AccessKey != accessKey {
 		return nil, nil
 	}
-	if c.good(k) && (k.base == nil || k.base()) {
-		return c.found(k, k.rights.Load(), false), nil
+	if c.usable(k) && (k.baseUnchanged == nil || k.baseUnchanged()) {
+		return c.newFound(k, k.rights.Load(), false), nil
 	}
 	s := c.store.Load()
 	sealed, err := base64.RawURLEncoding.DecodeString(token)
@@ -109,13 +109,13 @@ func (c *Callers) session(ctx context.Context, accessKey, token string) (*Found,
 	if k, err = c.loadSession(ctx, s, x); err != nil || k == nil {
 		return nil, err
 	}
-	k.token, k.name, k.session = token, name, x
-	c.keep(k)
-	return c.found(k, k.rights.Load(), true), nil
+	k.token, k.cacheKey, k.session = token, name, x
+	c.addToCache(k)
+	return c.newFound(k, k.rights.Load(), true), nil
 }
 
 // loadSession reads what a session may do. nil: it has ended.
-func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*kept, error) {
+func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*cacheEntry, error) {
 	ctx = object.WithCaller(ctx, nil)
 	q := &metapb.CallerQuery{Id: x.Of}
 	_, settings := c.settings.Secret(x.Base)
@@ -127,16 +127,16 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*kept,
 		return nil, errs.Wrap("callers.Session", err)
 	}
 	row := a.GetCaller()
-	k := &kept{secret: x.Secret, size: proto.Size(row), since: x.Began, expires: time.Unix(x.Expires, 0),
-		load: func(ctx context.Context) (*kept, error) { return c.loadSession(ctx, s, x) }}
+	k := &cacheEntry{secret: x.Secret, size: proto.Size(row), secretIndex: x.Began, expires: time.Unix(x.Expires, 0),
+		reload: func(ctx context.Context) (*cacheEntry, error) { return c.loadSession(ctx, s, x) }}
 	switch {
 	case settings:
-		k.base = func() bool { // a key of the settings changes without the metadata
+		k.baseUnchanged = func() bool { // a key of the settings changes without the metadata
 			secret, ok := c.settings.Secret(x.Base)
 			of := c.settings.ByKey(x.Base)
 			return ok && of != nil && of.CanonicalID == x.Of && string(HashSecret(secret)) == string(x.BaseHash)
 		}
-		if !k.base() {
+		if !k.baseUnchanged() {
 			return nil, nil
 		}
 		row.Key = nil
@@ -172,7 +172,7 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*kept,
 	if len(x.Policies) > 0 { // what one of them allows, the session may
 		all := make([]*policy.Policy, len(x.Policies))
 		for i, p := range x.Policies {
-			all[i] = c.parsed.parse(p)
+			all[i] = c.policies.parse(p)
 		}
 		rights.Limits = append(rights.Limits, policy.Together(all...))
 		account.Root = false
@@ -180,7 +180,7 @@ func (c *Callers) loadSession(ctx context.Context, s *store, x *Session) (*kept,
 	k.account = *account
 	k.account.AccessKey = x.AccessKey
 	k.rights.Store(rights)
-	k.at.Store(a.Index)
+	k.rightsIndex.Store(a.Index)
 	return k, nil
 }
 
