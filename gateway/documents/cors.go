@@ -32,15 +32,15 @@ var corsMethods = []string{"GET", "PUT", "HEAD", "POST", "DELETE"}
 // Bounds of the rules, those of AWS; and of the headers that are compared with them, since anybody
 // may ask.
 const (
-	corsRulesMax = 100
-	corsIDMax    = 255      // characters
-	corsBytesMax = 64 << 10 // of all elements with a value
-	corsAskedMax = 256
+	corsRulesMax          = 100
+	corsIDMax             = 255      // characters
+	corsBytesMax          = 64 << 10 // of all elements with a value
+	corsRequestHeadersMax = 256
 )
 
-// readable is what pages may read of answers where a setting, not a rule, lets them in. '*' does
-// not count for requests with cookies, so what pages need most has its name.
-var readable = []string{
+// defaultExposeHeaders is what pages may read of answers where a setting, not a rule, lets them in.
+// '*' does not count for requests with cookies, so what pages need most has its name.
+var defaultExposeHeaders = []string{
 	"ETag", "Accept-Ranges", "Content-Disposition", "Content-Encoding", "Content-Range", "Date", "Retry-After",
 	"x-amz-bucket-region", "x-amz-request-id", "x-amz-version-id", "*",
 }
@@ -50,7 +50,7 @@ func OpenTo(origins []string) CORS {
 	if len(origins) == 0 {
 		return nil
 	}
-	return CORS{{Methods: corsMethods, Origins: origins, Headers: []string{"*"}, Expose: readable}}
+	return CORS{{Methods: corsMethods, Origins: origins, Headers: []string{"*"}, Expose: defaultExposeHeaders}}
 }
 
 // CORSMethod says whether a rule may name the method.
@@ -59,12 +59,12 @@ func CORSMethod(method string) bool { return slices.Contains(corsMethods, method
 // For finds the rule for a page that wants to use a method and to send headers, whose names are in
 // lower case; nil: none.
 func (c CORS) For(origin, method string, headers []string) *CORSRule {
-	if len(headers) > corsAskedMax {
+	if len(headers) > corsRequestHeadersMax {
 		return nil
 	}
 	for i := range c {
 		r := &c[i]
-		if r.Origin(origin) != "" && slices.Contains(r.Methods, method) && r.takes(headers) {
+		if r.Origin(origin) != "" && slices.Contains(r.Methods, method) && r.allowsHeaders(headers) {
 			return r
 		}
 	}
@@ -83,7 +83,7 @@ func (r *CORSRule) Origin(origin string) string {
 	return ""
 }
 
-func (r *CORSRule) takes(headers []string) bool {
+func (r *CORSRule) allowsHeaders(headers []string) bool {
 	for _, h := range headers {
 		if !slices.ContainsFunc(r.Headers, func(pattern string) bool { return matches(strings.ToLower(pattern), h) }) {
 			return false
@@ -107,12 +107,12 @@ func (c CORS) AppendXML(dst []byte) []byte {
 	for i := range c {
 		r := &c[i]
 		dst = s3.AppendOpen(dst, "CORSRule")
-		dst = appendAll(dst, "ID", r.ID)
+		dst = appendNonEmpty(dst, "ID", r.ID)
 		dst = appendList(dst, "AllowedHeader", r.Headers)
 		dst = appendList(dst, "AllowedMethod", r.Methods)
 		dst = appendList(dst, "AllowedOrigin", r.Origins)
 		dst = appendList(dst, "ExposeHeader", r.Expose)
-		dst = appendAll(dst, "MaxAgeSeconds", r.MaxAge)
+		dst = appendNonEmpty(dst, "MaxAgeSeconds", r.MaxAge)
 		dst = s3.AppendClose(dst, "CORSRule")
 	}
 	return s3.AppendClose(dst, "CORSConfiguration")
@@ -134,8 +134,8 @@ func (c CORS) HasEmptyValue() bool {
 	})
 }
 
-// appendAll appends an element for each value that is not empty.
-func appendAll(dst []byte, name string, values ...string) []byte {
+// appendNonEmpty appends an element for each value that is not empty.
+func appendNonEmpty(dst []byte, name string, values ...string) []byte {
 	for _, v := range values {
 		if v != "" {
 			dst = s3.AppendElement(dst, name, v)

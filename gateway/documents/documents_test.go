@@ -52,7 +52,7 @@ func FuzzDocuments(f *testing.F) {
 	})
 }
 
-func TestDocumentsOfNewerVersionsAreLeftOut(t *testing.T) {
+func TestStoredSkipsUnknownDocumentTypes(t *testing.T) {
 	kept := Set{}
 	if err := kept.Stored("of tomorrow", []byte("?")); err != nil || len(kept) > 0 {
 		t.Fatal(kept, err)
@@ -62,8 +62,8 @@ func TestDocumentsOfNewerVersionsAreLeftOut(t *testing.T) {
 	}
 }
 
-// TestRefusalsSayWhere: AWS only says that something is wrong in the XML.
-func TestRefusalsSayWhere(t *testing.T) {
+// TestMalformedXMLErrorNamesElement: AWS only says that something is wrong in the XML.
+func TestMalformedXMLErrorNamesElement(t *testing.T) {
 	for body, where := range map[string]string{
 		"<Tagging/>": ": see Tagging",
 		"<LifecycleConfiguration><Rule><Statuss>Enabled</Statuss></Rule></LifecycleConfiguration>":         ": see LifecycleConfiguration/Rule/Statuss",

@@ -14,9 +14,9 @@ type Lifecycle struct{ *lifecycle.Rules }
 // The smallest objects that move to other classes unless a rule names a size. The two values
 // differ only for archives, but clients wait until they read what they have written.
 const (
-	smallestHeader  = "x-amz-transition-default-minimum-object-size"
-	smallestDefault = "all_storage_classes_128K"
-	smallestVaries  = "varies_by_storage_class"
+	minimumSizeHeader  = "x-amz-transition-default-minimum-object-size"
+	minimumSizeDefault = "all_storage_classes_128K"
+	minimumSizeVaries  = "varies_by_storage_class"
 )
 
 // Headed is a Document of which a part is a header.
@@ -28,20 +28,22 @@ type Headed interface {
 // WithHeader implements Headed.
 func (l Lifecycle) WithHeader(get func(string) string) (Document, error) {
 	rules := *l.Rules
-	if rules.Smallest = get(smallestHeader); !smallestKnown(rules.Smallest) {
-		return nil, s3.Errorf(s3.CodeInvalidRequest, "%s is %q; allowed are %s and %s.", smallestHeader, rules.Smallest, smallestDefault, smallestVaries)
+	if rules.Smallest = get(minimumSizeHeader); !validMinimumSize(rules.Smallest) {
+		return nil, s3.Errorf(s3.CodeInvalidRequest, "%s is %q; allowed are %s and %s.", minimumSizeHeader, rules.Smallest, minimumSizeDefault, minimumSizeVaries)
 	}
 	return Lifecycle{&rules}, nil
 }
 
-func smallestKnown(s string) bool { return s == "" || s == smallestDefault || s == smallestVaries }
+func validMinimumSize(s string) bool {
+	return s == "" || s == minimumSizeDefault || s == minimumSizeVaries
+}
 
 // Header implements Headed.
 func (l Lifecycle) Header() (name, value string) {
 	if l.Smallest == "" {
-		return smallestHeader, smallestDefault
+		return minimumSizeHeader, minimumSizeDefault
 	}
-	return smallestHeader, l.Smallest
+	return minimumSizeHeader, l.Smallest
 }
 
 // AppendXML implements Document.
@@ -50,13 +52,13 @@ func (l Lifecycle) AppendXML(dst []byte) []byte {
 	for i := range l.Rules.Rules {
 		dst = appendRule(dst, &l.Rules.Rules[i])
 	}
-	dst = appendAll(dst, "TransitionDefaultMinimumObjectSize", l.Smallest)
+	dst = appendNonEmpty(dst, "TransitionDefaultMinimumObjectSize", l.Smallest)
 	return s3.AppendClose(dst, "LifecycleConfiguration")
 }
 
 func appendRule(dst []byte, r *lifecycle.Rule) []byte {
 	dst = s3.AppendOpen(dst, "Rule")
-	dst = appendAll(dst, "ID", r.ID)
+	dst = appendNonEmpty(dst, "ID", r.ID)
 	dst = appendPrefix(dst, r.Prefix)
 	if r.Filter != nil {
 		dst = appendFilter(dst, "Filter", r.Filter)
@@ -65,7 +67,7 @@ func appendRule(dst []byte, r *lifecycle.Rule) []byte {
 	if e := r.Expiration; e != nil {
 		dst = s3.AppendOpen(dst, "Expiration")
 		dst = appendCount(dst, "Days", e.Days)
-		dst = appendAll(dst, "Date", e.Date)
+		dst = appendNonEmpty(dst, "Date", e.Date)
 		if e.Marker != nil {
 			dst = s3.AppendElement(dst, "ExpiredObjectDeleteMarker", strconv.FormatBool(*e.Marker))
 		}
@@ -73,7 +75,7 @@ func appendRule(dst []byte, r *lifecycle.Rule) []byte {
 	}
 	for _, t := range r.Transitions {
 		dst = s3.AppendOpen(dst, "Transition")
-		dst = appendAll(dst, "Date", t.Date)
+		dst = appendNonEmpty(dst, "Date", t.Date)
 		if t.Date == "" {
 			dst = s3.AppendElement(dst, "Days", strconv.Itoa(t.Days))
 		}

@@ -65,9 +65,9 @@ func (p *ruleParser) size(name string) (*int64, error) {
 	return &n, err
 }
 
-// archives are the storage classes whose objects must be restored before they are read. Rules that
-// name them are refused, like uploads: the objects would stay readable.
-var archives = []string{"GLACIER", "DEEP_ARCHIVE"}
+// archiveClasses are the storage classes whose objects must be restored before they are read. Rules
+// that name them are refused, like uploads: the objects would stay readable.
+var archiveClasses = []string{"GLACIER", "DEEP_ARCHIVE"}
 
 // transition reads a Transition or a NoncurrentVersionTransition.
 func (p *ruleParser) transition(element string) error {
@@ -88,7 +88,7 @@ func (p *ruleParser) transition(element string) error {
 			when++
 			t.Date, err = p.date()
 		case name == "NewerNoncurrentVersions" && noncurrent && newer == 0:
-			err = p.newer(&newer)
+			err = p.newerVersions(&newer)
 		default:
 			err = s3.MalformedXML()
 		}
@@ -97,11 +97,11 @@ func (p *ruleParser) transition(element string) error {
 	switch {
 	case err != nil:
 		return err
-	case when != 1 || !slices.Contains(lifecycle.Classes, t.StorageClass) && !slices.Contains(archives, t.StorageClass):
+	case when != 1 || !slices.Contains(lifecycle.Classes, t.StorageClass) && !slices.Contains(archiveClasses, t.StorageClass):
 		return s3.MalformedXML()
-	case !p.once(element + " " + t.StorageClass):
+	case !p.firstOccurrence(element + " " + t.StorageClass):
 		return s3.Errorf(s3.CodeInvalidRequest, "'StorageClass' must be different for '%s' actions in the same 'Rule'.", element)
-	case slices.Contains(archives, t.StorageClass):
+	case slices.Contains(archiveClasses, t.StorageClass):
 		p.unsupported = s3.Errorf(s3.CodeNotImplemented, "%s to %s is not implemented: there is no archive. Use GLACIER_IR.", element, t.StorageClass)
 	}
 	if noncurrent {

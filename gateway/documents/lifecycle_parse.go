@@ -23,7 +23,7 @@ const (
 
 func parseLifecycle(body []byte) (Document, error) {
 	rules := new(lifecycle.Rules)
-	var missing error // what is asked for and not there; what is wrong comes first
+	var unsupported error // what is asked for and not there; what is wrong comes first
 	err := s3.ParseXML(body, "LifecycleConfiguration", func(x *s3.XMLReader) error {
 		return x.Children(func(name string) (err error) {
 			if name == "TransitionDefaultMinimumObjectSize" && rules.Smallest == "" {
@@ -39,18 +39,18 @@ func parseLifecycle(body []byte) (Document, error) {
 			p := ruleParser{x: x}
 			err = p.rule()
 			rules.Rules = append(rules.Rules, p.Rule)
-			missing = cmp.Or(missing, p.unsupported)
+			unsupported = cmp.Or(unsupported, p.unsupported)
 			return err
 		})
 	})
-	if err == nil && (len(rules.Rules) == 0 || !smallestKnown(rules.Smallest)) {
+	if err == nil && (len(rules.Rules) == 0 || !validMinimumSize(rules.Smallest)) {
 		err = s3.MalformedXML()
 	}
 	if err == nil {
-		err = nameRules(rules.Rules)
+		err = assignRuleIDs(rules.Rules)
 	}
 	if err == nil {
-		err = missing
+		err = unsupported
 	}
 	if err != nil {
 		return nil, err
@@ -58,8 +58,8 @@ func parseLifecycle(body []byte) (Document, error) {
 	return Lifecycle{rules}, nil
 }
 
-// nameRules gives those without an ID one that is the same whenever the same rules come again.
-func nameRules(rules []lifecycle.Rule) error {
+// assignRuleIDs gives those without an ID one that is the same whenever the same rules come again.
+func assignRuleIDs(rules []lifecycle.Rule) error {
 	used := make(map[string]bool, len(rules))
 	for _, r := range rules {
 		if r.ID != "" && used[r.ID] {
@@ -87,8 +87,8 @@ type ruleParser struct {
 	unsupported error // a transition to an archive
 }
 
-// once says that an element comes for the first time.
-func (p *ruleParser) once(name string) bool {
+// firstOccurrence says that an element comes for the first time.
+func (p *ruleParser) firstOccurrence(name string) bool {
 	if slices.Contains(p.seen, name) {
 		return false
 	}
@@ -99,7 +99,7 @@ func (p *ruleParser) once(name string) bool {
 func (p *ruleParser) rule() error {
 	err := p.x.Children(func(name string) (err error) {
 		transition := name == "Transition" || name == "NoncurrentVersionTransition"
-		if !transition && !p.once(name) {
+		if !transition && !p.firstOccurrence(name) {
 			return s3.MalformedXML()
 		}
 		switch name {
@@ -236,7 +236,7 @@ func (p *ruleParser) noncurrent() (*lifecycle.Noncurrent, error) {
 		case name == "NoncurrentDays" && n.Days == 0:
 			return p.days(&n.Days, name)
 		case name == "NewerNoncurrentVersions" && n.Newer == 0:
-			return p.newer(&n.Newer)
+			return p.newerVersions(&n.Newer)
 		}
 		return s3.MalformedXML()
 	})
@@ -246,7 +246,7 @@ func (p *ruleParser) noncurrent() (*lifecycle.Noncurrent, error) {
 	return n, err
 }
 
-func (p *ruleParser) newer(to *int) error {
+func (p *ruleParser) newerVersions(to *int) error {
 	n, err := p.number()
 	if err == nil && (n < 1 || n > lifecycleKeepMax) {
 		err = s3.Errorf(s3.CodeInvalidArgument, "'NewerNoncurrentVersions' must be from 1 to %d", lifecycleKeepMax)

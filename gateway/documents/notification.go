@@ -104,7 +104,7 @@ func (n *Notification) AppendXML(dst []byte) []byte {
 
 func (r *NotificationRule) appendXML(dst []byte) []byte {
 	dst = s3.AppendOpen(dst, r.Element+"Configuration")
-	dst = appendAll(dst, "Id", r.ID)
+	dst = appendNonEmpty(dst, "Id", r.ID)
 	dst = s3.AppendElement(dst, r.Element, r.ARN)
 	dst = appendList(dst, "Event", r.Events)
 	if len(r.Filters) > 0 {

@@ -82,7 +82,7 @@ func (r *ReplicationRule) Deletes() bool {
 func ParseReplication(body []byte) (*Replication, error) {
 	r := new(Replication)
 	err := s3.ParseXML(body, "ReplicationConfiguration", func(x *s3.XMLReader) error {
-		return children(x, "Rule", func(name string) (err error) {
+		return uniqueChildren(x, "Rule", func(name string) (err error) {
 			switch {
 			case name == "Role":
 				r.Role, err = x.Trimmed()
@@ -136,8 +136,8 @@ func (r *Replication) check() error {
 	return nil
 }
 
-// children is XMLReader.Children for an element in which only one name may repeat.
-func children(x *s3.XMLReader, repeats string, f func(name string) error) error {
+// uniqueChildren is XMLReader.Children for an element in which only one name may repeat.
+func uniqueChildren(x *s3.XMLReader, repeats string, f func(name string) error) error {
 	var seen []string
 	return x.Children(func(name string) error {
 		if slices.Contains(seen, name) {
@@ -152,7 +152,7 @@ func children(x *s3.XMLReader, repeats string, f func(name string) error) error 
 
 func (r *ReplicationRule) parse(x *s3.XMLReader) error {
 	filtered := false
-	err := children(x, "", func(name string) (err error) {
+	err := uniqueChildren(x, "", func(name string) (err error) {
 		switch name {
 		case "ID":
 			r.ID, err = x.Text()
@@ -212,7 +212,7 @@ func (r *ReplicationRule) parsePriority(x *s3.XMLReader) error {
 // parseFilter reads Filter or, within it, And. MinIO's clients send all three children of a Filter,
 // and leave the unused ones empty.
 func (r *ReplicationRule) parseFilter(x *s3.XMLReader, outer bool) error {
-	return children(x, "Tag", func(name string) error {
+	return uniqueChildren(x, "Tag", func(name string) error {
 		switch {
 		case name == "And" && outer:
 			return r.parseFilter(x, false)
@@ -237,7 +237,7 @@ const replicationTagsMax = 10
 
 func (r *ReplicationRule) parseTag(x *s3.XMLReader) error {
 	var t s3.Tag
-	err := children(x, "", func(name string) (err error) {
+	err := uniqueChildren(x, "", func(name string) (err error) {
 		switch name {
 		case "Key":
 			t.Key, err = x.Text()
@@ -263,7 +263,7 @@ func (r *ReplicationRule) parseTag(x *s3.XMLReader) error {
 }
 
 func (r *ReplicationRule) parseCriteria(x *s3.XMLReader) error {
-	return children(x, "", func(name string) error {
+	return uniqueChildren(x, "", func(name string) error {
 		switch name {
 		case "SseKmsEncryptedObjects":
 			return r.KMS.parse(x)
@@ -275,7 +275,7 @@ func (r *ReplicationRule) parseCriteria(x *s3.XMLReader) error {
 }
 
 func (r *ReplicationRule) parseDestination(x *s3.XMLReader) error {
-	return children(x, "", func(name string) (err error) {
+	return uniqueChildren(x, "", func(name string) (err error) {
 		switch name {
 		case "Bucket":
 			r.Destination, err = x.Trimmed()
@@ -284,7 +284,7 @@ func (r *ReplicationRule) parseDestination(x *s3.XMLReader) error {
 				err = s3.Errorf(s3.CodeInvalidStorageClass, "The StorageClass of a Destination is one of %s.", strings.Join(replicaClasses, ", "))
 			}
 		case "EncryptionConfiguration":
-			err = children(x, "", func(name string) (err error) {
+			err = uniqueChildren(x, "", func(name string) (err error) {
 				if name != "ReplicaKmsKeyID" {
 					return s3.MalformedXML()
 				}
@@ -292,7 +292,7 @@ func (r *ReplicationRule) parseDestination(x *s3.XMLReader) error {
 				return err
 			})
 		case "Metrics":
-			err = children(x, "", func(name string) error {
+			err = uniqueChildren(x, "", func(name string) error {
 				if name == "EventThreshold" {
 					return s3.NewError(s3.CodeNotImplemented, "Metrics with an EventThreshold is not implemented. Alert on minikv_worker_lag_seconds instead.")
 				}
@@ -316,7 +316,7 @@ var replicaClasses = []string{
 
 // parse reads an element that has only a Status.
 func (s *Switch) parse(x *s3.XMLReader) error {
-	return children(x, "", func(name string) error { return s.parseChild(x, name) })
+	return uniqueChildren(x, "", func(name string) error { return s.parseChild(x, name) })
 }
 
 func (s *Switch) parseChild(x *s3.XMLReader, name string) error {
