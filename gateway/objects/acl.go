@@ -36,7 +36,7 @@ func protoACL(a *iam.ACL) *metapb.Acl {
 // TakesNoACL says whether the bucket's ownership is BucketOwnerEnforced.
 func (p *Permit) TakesNoACL() bool { return p.bucket.takesNoACL() }
 
-func (b ruled) takesNoACL() bool { return b.rules != nil && b.rules.Enforced }
+func (b bucketAccess) takesNoACL() bool { return b.rules != nil && b.rules.Enforced }
 
 // ACL is the bucket's; nil: it is private, or what it has does not count.
 func (p *Permit) ACL() *iam.ACL {
@@ -46,10 +46,10 @@ func (p *Permit) ACL() *iam.ACL {
 	return p.bucket.rules.Counting(p.bucket.rules.ACL)
 }
 
-// storesACL makes sure that the cluster takes the ACL of what the permit's write makes.
+// raiseLevelForACL makes sure that the cluster takes the ACL of what the permit's write makes.
 // errs.Outdated names a node that must be updated first.
-func (o *Objects) storesACL(ctx context.Context, p *Permit, a *iam.ACL) error {
-	if _, a = p.ask.makes(p.bucket, a); a == nil {
+func (o *Objects) raiseLevelForACL(ctx context.Context, p *Permit, a *iam.ACL) error {
+	if _, a = p.ask.ownerAndACL(p.bucket, a); a == nil {
 		return nil
 	}
 	return o.raiseLevel(ctx, object.LevelACL)
@@ -60,7 +60,7 @@ func (o *Objects) storesACL(ctx context.Context, p *Permit, a *iam.ACL) error {
 // errs.Unavailable: an object of another owner came meanwhile.
 func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*iam.ACL, error)) (*metapb.PutResult, error) {
 	const op = "objects.PutACL"
-	if err := ask.must(iam.PutObjectACL); err != nil {
+	if err := ask.requireAction(iam.PutObjectACL); err != nil {
 		return nil, err
 	}
 	var to *iam.ACL
@@ -72,7 +72,7 @@ func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*ia
 		case try == 1:
 			owner = obj.Owner
 			to, err = choose(obj)
-			to = ownedACL(to, owner, obj.Bucket.Owner)
+			to = normalizeACL(to, owner, obj.Bucket.Owner)
 		case obj.Owner != owner:
 			err = errs.E(op, errs.Unavailable, "the object's owner has changed")
 		}
@@ -83,14 +83,14 @@ func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*ia
 		if ask.Who.CanonicalID != obj.Bucket.Owner { // perhaps the object's ACL allows it, and is changed meanwhile
 			cmd.By = obj.Row.GetAcl()
 		}
-		p := Permit{ask: ask, rules: ask.Who.Rules()}
-		p.ask.object = lookedAt(obj.Row)
-		if p.bucket, err = o.ruled(ctx, obj.Bucket); err != nil {
+		p := Permit{ask: ask, callerRules: ask.Who.Rules()}
+		p.ask.object = objectAccessOf(obj.Row)
+		if p.bucket, err = o.loadAccess(ctx, obj.Bucket); err != nil {
 			return nil, err
 		}
 		ask := p.ask
-		err = o.needs(ctx, &p, func(b ruled) error {
-			if err := ask.on(b); err != nil {
+		err = o.authorizeWith(ctx, &p, func(b bucketAccess) error {
+			if err := ask.authorize(b); err != nil {
 				return err
 			}
 			return documents.AllowedACL(to, b.rules)
@@ -104,8 +104,8 @@ func (o *Objects) PutACL(ctx context.Context, ask Ask, choose func(*Object) (*ia
 		if to == nil && obj.Row.GetAcl() == nil {
 			return &metapb.PutResult{Versioning: obj.Bucket.Versioning, Version: obj.Row.GetVersion(), NullVersion: obj.Row.GetNullVersion()}, nil
 		}
-		res, _, err := o.decide(ctx, op, func() *metapb.Command {
-			cmd.Bucket, cmd.Seen = p.ref(), p.seen(ctx, o)
+		res, _, err := o.propose(ctx, op, func() *metapb.Command {
+			cmd.Bucket, cmd.Seen = p.ref(), p.objectDigest(ctx, o)
 			return &metapb.Command{Op: &metapb.Command_PutAcl{PutAcl: cmd}}
 		}, &p)
 		if !errs.Is(err, errs.SourceChanged) || try == openTriesMax {
@@ -127,21 +127,21 @@ func (o *Objects) AllowSource(ctx context.Context, ask Ask) (Permit, error) {
 	if obj.Row == nil || obj.Row.DeleteMarker {
 		return Permit{}, errs.E("objects.AllowSource", errs.NoSuchKey, "the copy source does not exist")
 	}
-	b, err := o.ruled(ctx, obj.Bucket)
+	b, err := o.loadAccess(ctx, obj.Bucket)
 	if err != nil {
 		return Permit{}, err
 	}
-	ask.object = lookedAt(obj.Row)
+	ask.object = objectAccessOf(obj.Row)
 	p, err = grant(b, ask)
 	p.byObject = true
 	return p, err
 }
 
-// completesPublic refuses to complete an upload to a public object if the bucket takes none since.
-func (o *Objects) completesPublic(ctx context.Context, t *UploadTarget) error {
+// checkUploadACL refuses to complete an upload to a public object if the bucket takes none since.
+func (o *Objects) checkUploadACL(ctx context.Context, t *UploadTarget) error {
 	as := *t
-	return o.needs(ctx, &t.Permit, func(b ruled) error {
-		if err := as.still(b); err != nil || b.rules == nil || !b.rules.NotPublicACL {
+	return o.authorizeWith(ctx, &t.Permit, func(b bucketAccess) error {
+		if err := as.recheck(b); err != nil || b.rules == nil || !b.rules.NotPublicACL {
 			return err
 		}
 		up, err := o.openUpload(ctx, &as)

@@ -16,18 +16,18 @@ import (
 var public = &iam.ACL{Grants: []iam.Grant{{Group: iam.AllUsers, Permission: iam.Read | iam.WriteACP}}}
 
 // An ACL that an old coordinator does not know is refused before the client sends its body.
-func TestACLsWaitForTheCluster(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestObjectACLsRequireFormatLevel(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))
 	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
 		require.EqualValues(t, object.LevelACL, cmd.GetRaiseLevel().GetLevel())
 		return nil, errs.E("fake", errs.NotProposed, "c1 is old")
 	}
-	write := may(iam.PutObject, "k")
+	write := ownerPermit(iam.PutObject, "k")
 	_, put := w.Put(t.Context(), PutRequest{Permit: write, ACL: public, Body: Body{Reader: iotest.ErrReader(errors.New("read")), Size: 10}})
 	_, created := w.CreateUpload(t.Context(), CreateUploadRequest{Permit: write, ACL: public})
-	_, copied := w.Copy(t.Context(), CopyRequest{Permit: write, Source: CopySource{Permit: may(iam.GetObject, "k")}, ACL: public})
-	_, changed := w.PutACL(t.Context(), ask(iam.PutObjectACL, "k"), func(*Object) (*iam.ACL, error) { return public, nil })
+	_, copied := w.Copy(t.Context(), CopyRequest{Permit: write, Source: CopySource{Permit: ownerPermit(iam.GetObject, "k")}, ACL: public})
+	_, changed := w.PutACL(t.Context(), ownerAsk(iam.PutObjectACL, "k"), func(*Object) (*iam.ACL, error) { return public, nil })
 	for _, err := range []error{put, created, copied, changed} {
 		require.Equal(t, errs.Outdated, errs.KindOf(err))
 		require.Equal(t, "c1 is old", errs.Message(err))
@@ -35,10 +35,10 @@ func TestACLsWaitForTheCluster(t *testing.T) {
 }
 
 // Who may do something only by an object's ACL may not do it any more if that changes on the way.
-func TestAnACLIsTakenBackOnTheWay(t *testing.T) {
+func TestACLRevokedDuringWriteDeniesIt(t *testing.T) {
 	other := &iam.Account{CanonicalID: "other"}
-	for name, do := range map[string]func(w *world) error{
-		"copy": func(w *world) error {
+	for name, do := range map[string]func(w *fixture) error{
+		"copy": func(w *fixture) error {
 			mine := &metapb.BucketRow{Id: []byte("87654321"), Name: "mine", Owner: "other"}
 			to, err := Grant(mine, Ask{Who: other, Action: iam.PutObject, Bucket: "mine", Key: "k"})
 			require.NoError(t, err)
@@ -47,13 +47,13 @@ func TestAnACLIsTakenBackOnTheWay(t *testing.T) {
 			_, err = w.Copy(t.Context(), CopyRequest{Permit: to, Source: CopySource{Permit: from}, ReplaceAttributes: true, ReplaceTags: true})
 			return err
 		},
-		"ACL": func(w *world) error {
+		"ACL": func(w *fixture) error {
 			_, err := w.PutACL(t.Context(), Ask{Who: other, Action: iam.PutObjectACL, Bucket: "b", Key: "k"}, func(*Object) (*iam.ACL, error) { return nil, nil })
 			return err
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, 1000, Options{})
+			w := newFixture(t, 1000, Options{})
 			w.mustPut(t, "k", pattern(10, 1))
 			w.meta.rows["k"].Acl = protoACL(public)
 			var sent *metapb.Command

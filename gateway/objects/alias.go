@@ -62,7 +62,7 @@ func (a *Ask) mayReadPast(row *metapb.BucketRow, r iam.Request) error {
 		return nil
 	}
 	if !aliasActions[a.Action] {
-		return &Denied{Bucket: row, final: true, cause: refused("the alias " + row.Alias + " is read-only")}
+		return &Denied{Bucket: row, final: true, cause: accessDenied("the alias " + row.Alias + " is read-only")}
 	}
 	r.Action = iam.ReadPast
 	if d := iam.DecideIdentity(&r); !d.Allowed || a.Who.CanonicalID != row.Owner {
@@ -72,7 +72,7 @@ func (a *Ask) mayReadPast(row *metapb.BucketRow, r iam.Request) error {
 			a.Heard(past, d)
 		}
 		return &Denied{Bucket: row, Decision: d, Action: r.Action, Resource: a.resource(), final: true,
-			cause: refused("reading a past moment needs a policy of the bucket's account that allows " + string(r.Action))}
+			cause: accessDenied("reading a past moment needs a policy of the bucket's account that allows " + string(r.Action))}
 	}
 	if row.NotKept != "" {
 		return errs.E("objects.Ask", errs.NoSuchBucket, "%s", row.NotKept)

@@ -80,13 +80,13 @@ func (o *Objects) batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResu
 	const op = "objects.Batch"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
 	defer cancel()
-	bucket, err := o.bucketRuled(ctx, ask.Bucket)
+	bucket, err := o.readAccess(ctx, ask.Bucket)
 	if err != nil {
 		return nil, err
 	}
-	p := Permit{ask: ask, bucket: bucket, rules: ask.Who.Rules()}
-	read := sources{}
-	if err := o.needs(ctx, &p, func(b ruled) error { return mayBatch(&ask, read.record(b), ops) }); err != nil {
+	p := Permit{ask: ask, bucket: bucket, callerRules: ask.Who.Rules()}
+	read := sourceRows{}
+	if err := o.authorizeWith(ctx, &p, func(b bucketAccess) error { return mayBatch(&ask, read.attach(b), ops) }); err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(ops, func(op BatchOp) bool { return op.Version != "" }) {
@@ -95,16 +95,16 @@ func (o *Objects) batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResu
 		}
 	}
 	var puts []int
-	owner, _ := ask.makes(bucket, nil)
+	owner, _ := ask.ownerAndACL(bucket, nil)
 	for i := range ops {
 		if ops[i].Put != nil {
 			ops[i].Put.Owner = owner
 			puts = append(puts, i)
 		}
 	}
-	var s *sealing
+	var s *writeCipher
 	if len(puts) > 0 {
-		if s, err = o.sealed(ctx, &p, Encryption{}); err != nil {
+		if s, err = o.cipherForWrite(ctx, &p, Encryption{}); err != nil {
 			return nil, err
 		}
 	}
@@ -122,7 +122,7 @@ func (o *Objects) batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResu
 			case ops[i].From != "":
 				move := &metapb.Move{Source: string(ops[i].From)}
 				if !changed[ops[i].From] {
-					move.Seen = o.pin(read, ops[i].From)
+					move.Seen = o.sourceDigest(read, ops[i].From)
 				}
 				cmd.Ops[i].Op, changed[ops[i].From] = &metapb.BatchOp_Move{Move: move}, true
 			case ops[i].Delete:
@@ -134,14 +134,14 @@ func (o *Objects) batch(ctx context.Context, ask Ask, ops []BatchOp) (*BatchResu
 				changed[ops[i].Key] = true
 			}
 		}
-		owner, _ := p.made(nil)
+		owner, _ := p.ownerAndACL(nil)
 		for n, i := range puts {
 			ops[i].Put.Owner = owner
 			cmd.Ops[i].Op = &metapb.BatchOp_Put{Put: batchPut(ops[i].Put, writes[n], written[n], s.row())}
 		}
 		return &metapb.Command{Op: &metapb.Command_Batch{Batch: cmd}}
 	}, &p)
-	if errors.Is(err, errDefault) {
+	if errors.Is(err, errDefaultEncryptionChanged) {
 		abort(writes)
 		return o.batch(ctx, ask, ops)
 	}
@@ -162,16 +162,16 @@ type BatchResult struct {
 }
 
 // mayBatch asks for each operation on its key.
-func mayBatch(ask *Ask, b ruled, ops []BatchOp) error {
+func mayBatch(ask *Ask, b bucketAccess, ops []BatchOp) error {
 	moved := map[object.Key]object.Key{} // to the key that the object had before the batch
 	for i := range ops {
-		ask := ask.of(&ops[i])
+		ask := ask.forBatchOp(&ops[i])
 		if from := ops[i].From; from != "" {
-			m := move{from: from, to: ops[i].Key, stored: cmp.Or(moved[from], from), conditions: ops[i].Conditions}
-			if err := m.allowed(ask, b); err != nil {
+			m := move{from: from, to: ops[i].Key, originalKey: cmp.Or(moved[from], from), conditions: ops[i].Conditions}
+			if err := m.authorize(ask, b); err != nil {
 				return err
 			}
-			moved[m.to] = m.stored
+			moved[m.to] = m.originalKey
 			continue
 		}
 		action := iam.GetObject
@@ -181,9 +181,9 @@ func mayBatch(ask *Ask, b ruled, ops []BatchOp) error {
 		case ops[i].Delete:
 			action = iam.DeleteObject
 		}
-		err := ask.may(action, ops[i].Key, b)
-		if err == nil && compares(ops[i].Conditions) {
-			err = ask.may(iam.GetObject, ops[i].Key, b)
+		err := ask.authorizeAction(action, ops[i].Key, b)
+		if err == nil && comparesObject(ops[i].Conditions) {
+			err = ask.authorizeAction(iam.GetObject, ops[i].Key, b)
 		}
 		if err != nil {
 			return err
@@ -192,10 +192,10 @@ func mayBatch(ask *Ask, b ruled, ops []BatchOp) error {
 	return nil
 }
 
-// of is the ask for an operation of a batch, which has its own conditions.
-func (a Ask) of(op *BatchOp) Ask {
+// forBatchOp is the ask for an operation of a batch, which has its own conditions.
+func (a Ask) forBatchOp(op *BatchOp) Ask {
 	a.Version = op.Version
-	return a.under(op.Conditions).with(func(key string) ([]string, bool) {
+	return a.withPreconditions(op.Conditions).withConditionKeys(func(key string) ([]string, bool) {
 		if key != "s3:objectcreationoperation" {
 			return nil, false
 		}
@@ -206,12 +206,12 @@ func (a Ask) of(op *BatchOp) Ask {
 // writeAll prepares the values of the puts. The smallest stay inline, small ones share one call to
 // each volume, and large ones are written side by side. None is staged: a batch shares its calls
 // already, and would only pay for a second write. Writes are returned with an error too.
-func (o *Objects) writeAll(ctx context.Context, bucket *metapb.BucketRow, account string, ops []BatchOp, puts []int, s *sealing) ([]*payload.Write, error) {
+func (o *Objects) writeAll(ctx context.Context, bucket *metapb.BucketRow, account string, ops []BatchOp, puts []int, s *writeCipher) ([]*payload.Write, error) {
 	writes := make([]*payload.Write, len(puts))
 	if len(puts) == 0 {
 		return writes, nil
 	}
-	keep, _ := o.limits()
+	keep, _ := o.inlineLimits()
 	keep = min(keep, inlineShare(ops))
 	smallMax := o.store.SmallMax()
 	var small []*payload.Write
@@ -223,9 +223,9 @@ func (o *Objects) writeAll(ctx context.Context, bucket *metapb.BucketRow, accoun
 			continue
 		}
 		set := digest.SetOf(orDefault(p.Checksum))
-		err := o.storesChecksums(ctx, set)
+		err := o.raiseLevelForChecksums(ctx, set)
 		if err == nil {
-			writes[n], err = o.store.Small(p.Value, payload.WriteOptions{Digests: digest.Options{MD5: true, Checksums: set}, Key: s.with()})
+			writes[n], err = o.store.Small(p.Value, payload.WriteOptions{Digests: digest.Options{MD5: true, Checksums: set}, Key: s.encryptionKey()})
 		}
 		if err != nil {
 			return writes, err
@@ -241,7 +241,7 @@ func (o *Objects) writeAll(ctx context.Context, bucket *metapb.BucketRow, accoun
 		all.Go(func() (err error) {
 			p := ops[puts[n]].Put
 			body := Body{Reader: bytes.NewReader(p.Value), Size: int64(len(p.Value)), Account: account, to: destination{bucket, p.Attributes}}
-			writes[n], err = o.write(ctx, body, digest.SetOf(orDefault(p.Checksum)), 0, s.with())
+			writes[n], err = o.write(ctx, body, digest.SetOf(orDefault(p.Checksum)), 0, s.encryptionKey())
 			return err
 		})
 	}

@@ -30,7 +30,7 @@ func (o *Objects) batchOfGets(ctx context.Context, ask Ask, ops []BatchOp) (*Bat
 	case err != nil:
 		return nil, errs.Wrap("objects.Batch", err)
 	}
-	bucket, err := o.ruled(ctx, a.GetBucket())
+	bucket, err := o.loadAccess(ctx, a.GetBucket())
 	if err == nil {
 		err = mayBatch(&ask, bucket, ops)
 	}

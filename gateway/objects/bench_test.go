@@ -56,7 +56,7 @@ func BenchmarkPut(b *testing.B) {
 			b.SetBytes(int64(n))
 			b.ReportAllocs()
 			for b.Loop() {
-				req := PutRequest{Permit: may(iam.PutObject, "k"), Body: Body{Reader: bytes.NewReader(data), Size: int64(n)}}
+				req := PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: Body{Reader: bytes.NewReader(data), Size: int64(n)}}
 				if _, err := o.Put(context.Background(), req); err != nil {
 					b.Fatal(err)
 				}
@@ -70,13 +70,13 @@ func BenchmarkGet(b *testing.B) {
 		b.Run(fmt.Sprintf("bytes=%d", n), func(b *testing.B) {
 			o := New(&nullMeta{layout: newFakeMeta(4 << 20).layout}, nullVolume{}, Options{})
 			defer o.Close()
-			if _, err := o.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: bodyOf(make([]byte, n))}); err != nil {
+			if _, err := o.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(make([]byte, n))}); err != nil {
 				b.Fatal(err)
 			}
 			b.SetBytes(int64(n))
 			b.ReportAllocs()
 			for b.Loop() {
-				_, r, err := o.Open(context.Background(), ask(iam.GetObject, "k"), GetRequest{WantBody: true}, func(obj *Object) (uint64, uint64, error) {
+				_, r, err := o.Open(context.Background(), ownerAsk(iam.GetObject, "k"), GetRequest{WantBody: true}, func(obj *Object) (uint64, uint64, error) {
 					return 0, obj.Size, nil
 				})
 				if err != nil {

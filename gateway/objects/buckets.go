@@ -22,7 +22,7 @@ func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateB
 		if cmd.ObjectLock {
 			for _, action := range []iam.Action{iam.PutBucketVersioning, iam.PutBucketObjectLock} {
 				if err == nil {
-					err = ask.may(action, "", ruled{})
+					err = ask.authorizeAction(action, "", bucketAccess{})
 				}
 			}
 			if err == nil {
@@ -53,10 +53,10 @@ func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateB
 		for _, name := range slices.Sorted(maps.Keys(with)) {
 			cmd.Documents = append(cmd.Documents, &metapb.Document{Name: name, Document: with[name].AppendXML(nil)})
 		}
-		res, _, err := o.decide(ctx, "objects.CreateBucket", func() *metapb.Command {
+		res, _, err := o.propose(ctx, "objects.CreateBucket", func() *metapb.Command {
 			return &metapb.Command{Caller: rules.Ref(), Op: &metapb.Command_CreateBucket{CreateBucket: cmd}}
 		})
-		if !errs.Is(err, errs.StaleIAM) || try == againMax {
+		if !errs.Is(err, errs.StaleIAM) || try == reauthorizeMax {
 			return res.GetBucket(), err
 		}
 	}
@@ -64,7 +64,7 @@ func (o *Objects) CreateBucket(ctx context.Context, ask Ask, cmd *metapb.CreateB
 
 // mayCreate asks for a new bucket with documents.
 func (a Ask) mayCreate(with documents.Set) error {
-	err := a.must(iam.CreateBucket)
+	err := a.requireAction(iam.CreateBucket)
 	if err == nil {
 		err = a.On(nil)
 	}
@@ -73,7 +73,7 @@ func (a Ask) mayCreate(with documents.Set) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(with)) {
 		if err == nil {
-			err = a.may(documents.TypeOf(name).Create, "", ruled{})
+			err = a.authorizeAction(documents.TypeOf(name).Create, "", bucketAccess{})
 		}
 	}
 	return err
@@ -82,10 +82,10 @@ func (a Ask) mayCreate(with documents.Set) error {
 // DeleteBucket removes an empty bucket. errs.BucketNotEmpty, errs.InvalidRequest: the REST API's.
 func (o *Objects) DeleteBucket(ctx context.Context, p Permit) error {
 	const op = "objects.DeleteBucket"
-	if err := p.must(iam.DeleteBucket); err != nil {
+	if err := p.requireAction(iam.DeleteBucket); err != nil {
 		return errs.Wrap(op, err)
 	}
-	_, _, err := o.decide(ctx, op, func() *metapb.Command {
+	_, _, err := o.propose(ctx, op, func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_DeleteBucket{DeleteBucket: &metapb.DeleteBucket{Bucket: p.ref()}}}
 	}, &p)
 	return err
@@ -95,7 +95,7 @@ func (o *Objects) DeleteBucket(ctx context.Context, p Permit) error {
 func (o *Objects) Bucket(ctx context.Context, ask Ask) (*metapb.BucketRow, error) {
 	row, err := o.bucket(ctx, ask.Bucket)
 	if err == nil {
-		err = o.judge(ctx, &ask, row)
+		err = o.authorizeOnRow(ctx, &ask, row)
 	}
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (o *Objects) bucket(ctx context.Context, name object.Bucket) (*metapb.Bucke
 		return nil, errs.E(op, errs.NoSuchBucket, "%s", name)
 	}
 	if a.GetBucket().Alias == "" {
-		o.recent.note(name, a.GetBucket(), asked)
+		o.buckets.put(name, a.GetBucket(), asked)
 	}
 	return a.GetBucket(), nil
 }
@@ -128,7 +128,7 @@ func (o *Objects) ListBuckets(ctx context.Context, who *iam.Account, q *metapb.L
 // ListBucketsFor is a page of buckets by name: of the asker's account, or of any owner for
 // iam.Service.
 func (o *Objects) ListBucketsFor(ctx context.Context, ask Ask, q *metapb.ListBucketsQuery) (*metapb.ListBucketsAnswer, error) {
-	if err := ask.must(iam.ListAllMyBuckets); err != nil {
+	if err := ask.requireAction(iam.ListAllMyBuckets); err != nil {
 		return nil, err
 	}
 	if ask.Who != iam.Service {

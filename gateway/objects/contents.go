@@ -48,41 +48,41 @@ type Contents struct {
 // buffers at a time. found and progress are called as it goes; an error of theirs ends it.
 func (o *Objects) VerifyContents(ctx context.Context, opt ContentsOptions, found func(WrongContent) error, progress func(Contents) error) (Contents, error) {
 	const op = "objects.VerifyContents"
-	v := &contents{o: o, opt: opt, found: found, progress: progress, buf: make([]byte, contentsBuffer)}
+	v := &contentsVerifier{o: o, opt: opt, found: found, progress: progress, buf: make([]byte, contentsBuffer)}
 	q := &metapb.ListBucketsQuery{Limit: contentsPage}
 	if opt.Bucket != "" {
 		err := v.bucket(ctx, opt.Bucket)
-		return v.did, errs.Wrap(op, err)
+		return v.totals, errs.Wrap(op, err)
 	}
 	for {
 		page, err := o.ListBuckets(ctx, iam.Service, q)
 		if err != nil {
-			return v.did, errs.Wrap(op, err)
+			return v.totals, errs.Wrap(op, err)
 		}
 		for _, b := range page.Buckets {
 			if err := v.bucket(ctx, b.Name); err != nil && !errs.Is(err, errs.NoSuchBucket) {
-				return v.did, errs.Wrap(op, err)
+				return v.totals, errs.Wrap(op, err)
 			}
 			q.After = b.Name
 		}
 		if !page.Truncated || len(page.Buckets) == 0 {
-			return v.did, nil
+			return v.totals, nil
 		}
 	}
 }
 
-// contents is one run of VerifyContents.
-type contents struct {
+// contentsVerifier is one run of VerifyContents.
+type contentsVerifier struct {
 	o        *Objects
 	opt      ContentsOptions
 	found    func(WrongContent) error
 	progress func(Contents) error
 	buf      []byte
-	did      Contents
+	totals   Contents
 	bad      bool // something is wrong with the present object
 }
 
-func (v *contents) wrong(obj *Object, key, kind, text string) WrongContent {
+func (v *contentsVerifier) finding(obj *Object, key, kind, text string) WrongContent {
 	version := hex.EncodeToString(obj.Row.Version)
 	if obj.Row.NullVersion {
 		version = "null"
@@ -90,14 +90,14 @@ func (v *contents) wrong(obj *Object, key, kind, text string) WrongContent {
 	return WrongContent{Bucket: obj.Bucket.GetName(), Key: key, Version: version, Kind: kind, Text: text}
 }
 
-// differs reports one thing that is wrong.
-func (v *contents) differs(obj *Object, key, kind, format string, args ...any) error {
+// reportMismatch reports one thing that is wrong.
+func (v *contentsVerifier) reportMismatch(obj *Object, key, kind, format string, args ...any) error {
 	v.bad = true
-	return v.found(v.wrong(obj, key, kind, fmt.Sprintf(format, args...)))
+	return v.found(v.finding(obj, key, kind, fmt.Sprintf(format, args...)))
 }
 
 // body reads an object part by part, or as one, and compares.
-func (v *contents) body(ctx context.Context, obj *Object, key string, body *payload.Reader) error {
+func (v *contentsVerifier) body(ctx context.Context, obj *Object, key string, body *payload.Reader) error {
 	want := DigestChecksum(obj.Row.Checksum)
 	need := digest.Options{MD5: obj.Row.EtagParts == 0}
 	composite := want.Type == digest.Composite
@@ -127,7 +127,7 @@ func (v *contents) body(ctx context.Context, obj *Object, key string, body *payl
 		got = etag.ETag()
 	}
 	if got != is && !object.HidesMD5(obj.Row.Seal) {
-		if err := v.differs(obj, key, "etag", "its data has the ETag %s, not %s", got, is); err != nil {
+		if err := v.reportMismatch(obj, key, "etag", "its data has the ETag %s, not %s", got, is); err != nil {
 			return err
 		}
 	}
@@ -139,14 +139,14 @@ func (v *contents) body(ctx context.Context, obj *Object, key string, body *payl
 		sum = join.Checksum()
 	}
 	if sum != want {
-		return v.differs(obj, key, "checksum", "its data has %s %s, not %s", want.Algorithm, sum, want)
+		return v.reportMismatch(obj, key, "checksum", "its data has %s %s, not %s", want.Algorithm, sum, want)
 	}
 	return nil
 }
 
 // parts reads the parts of an object in their order. An object of parts whose body is one whole run
 // has one part, and no row of it.
-func (v *contents) parts(ctx context.Context, obj *Object, key string, body *payload.Reader, a digest.Algorithm, whole *digest.Hasher,
+func (v *contentsVerifier) parts(ctx context.Context, obj *Object, key string, body *payload.Reader, a digest.Algorithm, whole *digest.Hasher,
 	etag *digest.ETagJoiner, join *digest.Joiner) error {
 	if len(obj.Row.GetBodyId()) == 0 {
 		return v.part(ctx, obj, key, body, &metapb.PartRow{Number: 1, Size: obj.Size}, a, whole, etag, join)
@@ -159,7 +159,7 @@ func (v *contents) parts(ctx context.Context, obj *Object, key string, body *pay
 		}
 		for _, p := range page.Parts {
 			if p.Offset != read || p.Size > obj.Size-read {
-				return v.differs(obj, key, "size", "part %d lies at %d, %d bytes long, and %d bytes are before it", p.Number, p.Offset, p.Size, read)
+				return v.reportMismatch(obj, key, "size", "part %d lies at %d, %d bytes long, and %d bytes are before it", p.Number, p.Offset, p.Size, read)
 			}
 			if err := v.part(ctx, obj, key, body, p, a, whole, etag, join); err != nil {
 				return err
@@ -171,13 +171,13 @@ func (v *contents) parts(ctx context.Context, obj *Object, key string, body *pay
 		}
 	}
 	if read != obj.Size {
-		return v.differs(obj, key, "size", "its parts have %d bytes, not %d", read, obj.Size)
+		return v.reportMismatch(obj, key, "size", "its parts have %d bytes, not %d", read, obj.Size)
 	}
 	return nil
 }
 
 // part reads one part and compares it with its row.
-func (v *contents) part(ctx context.Context, obj *Object, key string, body *payload.Reader, p *metapb.PartRow, a digest.Algorithm,
+func (v *contentsVerifier) part(ctx context.Context, obj *Object, key string, body *payload.Reader, p *metapb.PartRow, a digest.Algorithm,
 	whole *digest.Hasher, etag *digest.ETagJoiner, join *digest.Joiner) error {
 	need := digest.Options{MD5: true}
 	if join != nil {
@@ -196,14 +196,14 @@ func (v *contents) part(ctx context.Context, obj *Object, key string, body *payl
 	sums := h.Sums()
 	etag.Add(sums.MD5)
 	if len(p.Etag) > 0 && !object.HidesMD5(obj.Row.Seal) && string(p.Etag) != string(sums.MD5[:]) {
-		if err := v.differs(obj, key, "part etag", "part %d has the ETag %x, not %x", p.Number, sums.MD5, p.Etag); err != nil {
+		if err := v.reportMismatch(obj, key, "part etag", "part %d has the ETag %x, not %x", p.Number, sums.MD5, p.Etag); err != nil {
 			return err
 		}
 	}
 	for _, c := range p.Checksums {
 		is := DigestChecksum(c)
 		if got := sums.Checksum(is.Algorithm); !is.IsZero() && got != is {
-			if err := v.differs(obj, key, "part checksum", "part %d has %s %s, not %s", p.Number, is.Algorithm, got, is); err != nil {
+			if err := v.reportMismatch(obj, key, "part checksum", "part %d has %s %s, not %s", p.Number, is.Algorithm, got, is); err != nil {
 				return err
 			}
 		}
@@ -215,7 +215,7 @@ func (v *contents) part(ctx context.Context, obj *Object, key string, body *payl
 }
 
 // read gives n bytes of a body to w, at the pace.
-func (v *contents) read(ctx context.Context, body *payload.Reader, n uint64, w io.Writer) error {
+func (v *contentsVerifier) read(ctx context.Context, body *payload.Reader, n uint64, w io.Writer) error {
 	for n > 0 {
 		p := v.buf[:min(n, uint64(len(v.buf)))]
 		if v.opt.Pace != nil {
@@ -227,7 +227,7 @@ func (v *contents) read(ctx context.Context, body *payload.Reader, n uint64, w i
 			return err
 		}
 		w.Write(p) // hashers do not fail
-		v.did.Bytes += int64(len(p))
+		v.totals.Bytes += int64(len(p))
 		n -= uint64(len(p))
 	}
 	return ctx.Err()

@@ -13,7 +13,7 @@ import (
 )
 
 // verifyAll verifies the bucket and gives what was found, as "key kind".
-func verifyAll(t *testing.T, w *world) (Contents, []string) {
+func verifyAll(t *testing.T, w *fixture) (Contents, []string) {
 	t.Helper()
 	var found []string
 	did, err := w.VerifyContents(t.Context(), ContentsOptions{Bucket: "b"}, func(x WrongContent) error {
@@ -27,8 +27,8 @@ func verifyAll(t *testing.T, w *world) (Contents, []string) {
 	return did, found
 }
 
-// composed makes the key an object of parts with right tags and a composite SHA-256.
-func composed(t *testing.T, w *world, key string, parts ...[]byte) {
+// putComposite makes the key an object of parts with right tags and a composite SHA-256.
+func putComposite(t *testing.T, w *fixture, key string, parts ...[]byte) {
 	t.Helper()
 	var etag digest.ETagJoiner
 	join, err := digest.NewJoiner(digest.SHA256, digest.Composite)
@@ -57,11 +57,11 @@ func composed(t *testing.T, w *world, key string, parts ...[]byte) {
 
 // TestVerifyContents: what is right is not complained of, and each thing that is wrong is named.
 func TestVerifyContents(t *testing.T) {
-	w := newWorld(t, 64<<10, Options{})
+	w := newFixture(t, 64<<10, Options{})
 	for i := range 3 {
 		w.mustPut(t, fmt.Sprint("plain", i), bytes.Repeat([]byte{byte(i)}, 1000*i))
 	}
-	composed(t, w, "parts", bytes.Repeat([]byte("a"), 300_000), []byte("b"), bytes.Repeat([]byte("c"), 5))
+	putComposite(t, w, "parts", bytes.Repeat([]byte("a"), 300_000), []byte("b"), bytes.Repeat([]byte("c"), 5))
 	did, found := verifyAll(t, w)
 	require.Empty(t, found)
 	require.EqualValues(t, 4, did.Objects)

@@ -9,7 +9,7 @@ import (
 )
 
 // bucket verifies all objects of a bucket.
-func (v *contents) bucket(ctx context.Context, name string) error {
+func (v *contentsVerifier) bucket(ctx context.Context, name string) error {
 	q := &metapb.ListObjectsQuery{Bucket: name, Limit: contentsPage}
 	for {
 		page, err := v.o.list(ctx, q, func(*metapb.BucketRow) error { return nil })
@@ -29,14 +29,14 @@ func (v *contents) bucket(ctx context.Context, name string) error {
 			q.After = e.Key
 		}
 		if !page.Truncated || len(page.Entries) == 0 {
-			v.did.Buckets++
+			v.totals.Buckets++
 			return nil
 		}
 	}
 }
 
 // versions verifies all objects of a bucket that has versions.
-func (v *contents) versions(ctx context.Context, name string) error {
+func (v *contentsVerifier) versions(ctx context.Context, name string) error {
 	q := &metapb.ListVersionsQuery{Bucket: name, Limit: contentsPage}
 	for {
 		page, err := v.o.versions(ctx, q)
@@ -55,32 +55,32 @@ func (v *contents) versions(ctx context.Context, name string) error {
 			q.After, q.AfterVersion = e.Key, e.Row.Version
 		}
 		if !page.Truncated || len(page.Entries) == 0 {
-			v.did.Buckets++
+			v.totals.Buckets++
 			return nil
 		}
 	}
 }
 
-func (v *contents) next(ctx context.Context, bucket, key, version string) error {
+func (v *contentsVerifier) next(ctx context.Context, bucket, key, version string) error {
 	if err := v.object(ctx, bucket, key, version); err != nil {
 		return err
 	}
-	return v.progress(v.did)
+	return v.progress(v.totals)
 }
 
 // object verifies what the key holds now, or one of its versions.
-func (v *contents) object(ctx context.Context, bucket, key, version string) error {
+func (v *contentsVerifier) object(ctx context.Context, bucket, key, version string) error {
 	v.bad = false
 	req := GetRequest{Bucket: object.Bucket(bucket), Key: object.Key(key), Version: version, WantBody: true}
 	obj, body, err := v.o.read(ctx, req, func(obj *Object) (uint64, uint64, error) { return 0, obj.Size, obj.Unlock(nil) })
 	if obj != nil && obj.Row.GetSeal().GetKind() == object.SealedByCustomer {
-		v.did.Sealed++
+		v.totals.Sealed++
 		return nil
 	}
 	if err == nil {
 		defer body.Close()
 		if obj.Row == nil || obj.Row.DeleteMarker {
-			v.did.Changed++
+			v.totals.Changed++
 			return nil
 		}
 		err = v.body(ctx, obj, key, body)
@@ -89,18 +89,18 @@ func (v *contents) object(ctx context.Context, bucket, key, version string) erro
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err == nil:
-		v.did.Objects++
+		v.totals.Objects++
 		if v.bad {
-			v.did.Wrong++
+			v.totals.Wrong++
 		}
 		return nil
 	case obj == nil || obj.Row == nil:
 		return err
 	}
-	if gone, gerr := obj.gone(ctx); gerr != nil || gone {
-		v.did.Changed++
+	if gone, gerr := obj.replaced(ctx); gerr != nil || gone {
+		v.totals.Changed++
 		return gerr
 	}
-	v.did.Unread++
-	return v.found(v.wrong(obj, key, "unread", errs.Message(err)))
+	v.totals.Unread++
+	return v.found(v.finding(obj, key, "unread", errs.Message(err)))
 }

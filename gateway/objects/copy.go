@@ -48,22 +48,22 @@ func (o *Objects) Copy(ctx context.Context, req CopyRequest) (*metapb.PutResult,
 	const op = "objects.Copy"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
 	defer cancel()
-	err := req.must(iam.PutObject)
+	err := req.requireAction(iam.PutObject)
 	if err == nil {
-		err = req.Source.must(iam.GetObject)
+		err = req.Source.requireAction(iam.GetObject)
 	}
 	if err == nil && !req.ReplaceTags {
-		err = o.takeTags(ctx, &req)
+		err = o.authorizeTagCopy(ctx, &req)
 	}
 	if err == nil {
-		too := append(writes(req.Conditions, req.Tags), locks(req.Lock)...)
+		extras := append(extraActions(req.Conditions, req.Tags), lockActions(req.Lock)...)
 		if !req.ReplaceTags {
-			too = append(too, iam.PutObjectTagging)
+			extras = append(extras, iam.PutObjectTagging)
 		}
-		err = o.needsToo(ctx, &req.Permit, req.ACL, too...)
+		err = o.authorizeExtras(ctx, &req.Permit, req.ACL, extras...)
 	}
 	if err == nil {
-		err = o.storesACL(ctx, &req.Permit, req.ACL)
+		err = o.raiseLevelForACL(ctx, &req.Permit, req.ACL)
 	}
 	if err != nil {
 		return nil, errs.Wrap(op, err)
@@ -74,25 +74,25 @@ func (o *Objects) Copy(ctx context.Context, req CopyRequest) (*metapb.PutResult,
 			return res, nil
 		}
 		switch {
-		case !errs.Is(err, errs.SourceChanged) && !errors.Is(err, errDefault):
+		case !errs.Is(err, errs.SourceChanged) && !errors.Is(err, errDefaultEncryptionChanged):
 			return nil, errs.Wrap(op, err)
 		case try == openTriesMax:
 			return nil, errs.WrapKind(op, errs.Unavailable, err)
-		case errors.Is(err, errDefault): // the next try needs the bucket's new default
-			if err := o.again(ctx, &req.Permit); err != nil {
+		case errors.Is(err, errDefaultEncryptionChanged): // the next try needs the bucket's new default
+			if err := o.reauthorize(ctx, &req.Permit); err != nil {
 				return nil, errs.Wrap(op, err)
 			}
 		}
 	}
 }
 
-// takeTags sees to it that tags come along only for who may read them there and write them here.
-// Others copy what has none.
-func (o *Objects) takeTags(ctx context.Context, req *CopyRequest) error {
-	err := o.needsToo(ctx, &req.Source.Permit, nil, iam.GetObjectTagging)
+// authorizeTagCopy sees to it that tags come along only for who may read them there and write them
+// here. Others copy what has none.
+func (o *Objects) authorizeTagCopy(ctx context.Context, req *CopyRequest) error {
+	err := o.authorizeExtras(ctx, &req.Source.Permit, nil, iam.GetObjectTagging)
 	if err == nil {
 		ask := req.ask
-		err = o.needs(ctx, &req.Permit, func(b ruled) error { return ask.may(iam.PutObjectTagging, ask.Key, b) })
+		err = o.authorizeWith(ctx, &req.Permit, func(b bucketAccess) error { return ask.authorizeAction(iam.PutObjectTagging, ask.Key, b) })
 	}
 	if err == nil {
 		return nil
@@ -119,7 +119,7 @@ func (o *Objects) copy(ctx context.Context, req CopyRequest) (*metapb.PutResult,
 		ReplaceAttributes: req.ReplaceAttributes, Attributes: req.Attributes, ReplaceTags: req.ReplaceTags, Tags: req.Tags,
 		Checksum: sum, Lock: req.Lock,
 	}
-	writes, err := o.sealCopy(ctx, &req, &expect, made)
+	writes, err := o.encryptCopy(ctx, &req, &expect, made)
 	if err != nil {
 		return nil, err
 	}
@@ -127,15 +127,15 @@ func (o *Objects) copy(ctx context.Context, req CopyRequest) (*metapb.PutResult,
 		if len(written) > 0 {
 			made.Written = written[0]
 		}
-		made.Owner, made.Acl = req.made(req.ACL)
-		made.Source, made.Bucket = req.Source.row(expect, req.Source.seen(ctx, o)), req.ref()
+		made.Owner, made.Acl = req.ownerAndACL(req.ACL)
+		made.Source, made.Bucket = req.Source.row(expect, req.Source.objectDigest(ctx, o)), req.ref()
 		return &metapb.Command{Op: &metapb.Command_CopyObject{CopyObject: made}}
 	}, &req.Source.Permit, &req.Permit)
-	if errors.Is(err, errDefault) {
+	if errors.Is(err, errDefaultEncryptionChanged) {
 		abort(writes)
 	}
 	if err != nil && !needsObject(req.Conditions) {
-		err = req.Source.absent(req.Source.Key(), err)
+		err = req.Source.hideMissingKey(req.Source.Key(), err)
 	}
 	if err != nil {
 		return nil, err
@@ -148,7 +148,7 @@ func (o *Objects) copy(ctx context.Context, req CopyRequest) (*metapb.PutResult,
 // expect is the version of which that is true; nil: any.
 func (o *Objects) readSource(ctx context.Context, req *CopyRequest) (expect []byte, sum *metapb.Checksum, err error) {
 	summed := req.Checksum != digest.None
-	if req.ReplaceAttributes && !summed && !req.Source.byRow() {
+	if req.ReplaceAttributes && !summed && !req.Source.dependsOnObject() {
 		return nil, nil, nil
 	}
 	if summed {
@@ -163,7 +163,7 @@ func (o *Objects) readSource(ctx context.Context, req *CopyRequest) (expect []by
 		proto.Merge(req.Attributes, a)
 		req.Attributes.StorageClass, req.Attributes.Redirect = req.StorageClass, req.Redirect
 	}
-	if req.Source.byRow() {
+	if req.Source.dependsOnObject() {
 		expect = src.Row.Version
 	}
 	if !summed {
@@ -173,7 +173,7 @@ func (o *Objects) readSource(ctx context.Context, req *CopyRequest) (expect []by
 		return nil, nil, err
 	}
 	if have := DigestChecksum(src.Row.Checksum); have.Algorithm != req.Checksum || have.Type != digest.FullObject {
-		sums, err := src.sums(ctx, 0, src.Size, req.Checksum)
+		sums, err := src.computeDigests(ctx, 0, src.Size, req.Checksum)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -194,17 +194,17 @@ func (o *Objects) sourceOf(ctx context.Context, s *CopySource, req GetRequest) (
 	req.Bucket, req.Key, req.Version, req.Customer = s.ask.Bucket, s.Key(), s.Version, s.Customer
 	src, err := o.stat(ctx, req)
 	if err == nil {
-		s.ask.looks(src.Row)
-		err = o.on(ctx, &s.Permit, src.Bucket)
+		s.ask.setObject(src.Row)
+		err = o.recheckOnRow(ctx, &s.Permit, src.Bucket)
 	}
-	if err == nil && s.byRow() { // whatever else was asked for
-		err = o.judge(ctx, &s.ask, src.Bucket)
+	if err == nil && s.dependsOnObject() { // whatever else was asked for
+		err = o.authorizeOnRow(ctx, &s.ask, src.Bucket)
 	}
 	switch {
 	case err != nil:
 		return nil, err
 	case src.Row == nil && s.Version == "", src.Row.GetDeleteMarker() && s.Version == "":
-		return nil, s.absent(s.Key(), errs.E(op, errs.NoSuchKey, "the copy source does not exist"))
+		return nil, s.hideMissingKey(s.Key(), errs.E(op, errs.NoSuchKey, "the copy source does not exist"))
 	case src.Row == nil:
 		return nil, errs.E(op, errs.NoSuchVersion, "the version of the copy source does not exist")
 	case src.Row.DeleteMarker:

@@ -32,9 +32,9 @@ func (o *Objects) CopyPart(ctx context.Context, req CopyPartRequest) (*PartResul
 	const op = "objects.CopyPart"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
 	defer cancel()
-	err := req.must(iam.PutObject)
+	err := req.requireAction(iam.PutObject)
 	if err == nil {
-		err = req.Source.must(iam.GetObject)
+		err = req.Source.requireAction(iam.GetObject)
 	}
 	if err != nil {
 		return nil, errs.Wrap(op, err)
@@ -43,14 +43,14 @@ func (o *Objects) CopyPart(ctx context.Context, req CopyPartRequest) (*PartResul
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	s, err := o.sealedLike(ctx, &req.ask, up.Seal, req.Customer)
+	s, err := o.cipherForPart(ctx, &req.ask, up.Seal, req.Customer)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	own := orDefault(digest.Algorithm(up.ChecksumAlgorithm))
+	algorithm := orDefault(digest.Algorithm(up.ChecksumAlgorithm))
 	req.to = destination{req.Bucket(), up.Attributes}
 	for try := 1; ; try++ {
-		made, err := o.copyPart(ctx, &req, own, s)
+		made, err := o.copyPart(ctx, &req, algorithm, s)
 		if err == nil {
 			made.Upload = up
 			return made, nil
@@ -66,7 +66,7 @@ func (o *Objects) CopyPart(ctx context.Context, req CopyPartRequest) (*PartResul
 
 // copyPart reads the digests of one version of the source and proposes the part;
 // errs.SourceChanged: that version is gone.
-func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, own digest.Algorithm, s *sealing) (*PartResult, error) {
+func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, algorithm digest.Algorithm, s *writeCipher) (*PartResult, error) {
 	defer o.readers.enter()()
 	var hint uint64
 	if req.Range != nil {
@@ -92,22 +92,22 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, own digest
 	if err := o.unlockSource(ctx, &req.Source, src); err != nil {
 		return nil, err
 	}
-	made, ok := src.recorded(off, n, own)
+	made, ok := src.recordedDigests(off, n, algorithm)
 	var writes []*payload.Write
 	switch {
-	case n > 0 && (src.Row.Inline || !sealedAlike(s.row(), src.Row.Seal, req.Customer, req.Source.Customer)):
-		w, err := o.writeRange(ctx, req.to, src, off, n, own, s.with())
+	case n > 0 && (src.Row.Inline || !sameEncryption(s.row(), src.Row.Seal, req.Customer, req.Source.Customer)):
+		w, err := o.writeRange(ctx, req.to, src, off, n, algorithm, s.encryptionKey())
 		if err != nil {
 			return nil, err
 		}
 		writes = []*payload.Write{w}
-		made = &PartResult{ETag: etagOf(s.row(), &w.Sums), Size: n, Checksums: recordedChecksums(&w.Sums, own, nil)}
+		made = &PartResult{ETag: etagOf(s.row(), &w.Sums), Size: n, Checksums: recordedChecksums(&w.Sums, algorithm, nil)}
 	case !ok:
-		sums, err := src.sums(ctx, off, n, own)
+		sums, err := src.computeDigests(ctx, off, n, algorithm)
 		if err != nil {
 			return nil, err
 		}
-		made = &PartResult{ETag: etagOf(s.row(), &sums), Size: n, Checksums: recordedChecksums(&sums, own, nil)}
+		made = &PartResult{ETag: etagOf(s.row(), &sums), Size: n, Checksums: recordedChecksums(&sums, algorithm, nil)}
 	}
 	made.Source = src.Row
 	res, err := o.publish(ctx, "", writes, func(written []*metapb.Written) *metapb.Command {
@@ -116,12 +116,12 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, own digest
 			bytes = written[0]
 		}
 		return &metapb.Command{Op: &metapb.Command_CopyPart{CopyPart: &metapb.CopyPart{
-			Upload: req.upload(), Number: req.Number, Source: req.Source.row(src.Row.Version, req.Source.seen(ctx, o)), Offset: off, Length: n,
+			Upload: req.upload(), Number: req.Number, Source: req.Source.row(src.Row.Version, req.Source.objectDigest(ctx, o)), Offset: off, Length: n,
 			Etag: made.ETag[:], Checksums: made.Checksums, Written: bytes,
 		}}}
 	}, &req.Source.Permit, &req.Permit)
 	if errs.Is(err, errs.LimitExceeded) && len(writes) == 0 {
-		return o.rewritePart(ctx, req, src, off, n, own, s)
+		return o.rewritePart(ctx, req, src, off, n, algorithm, s)
 	}
 	if err != nil {
 		return nil, err
@@ -132,8 +132,8 @@ func (o *Objects) copyPart(ctx context.Context, req *CopyPartRequest, own digest
 
 // rewritePart stores a range as a part with bytes of its own, after the coordinator has refused to
 // reference so many pieces. That refusal comes after it has checked the conditions on the source.
-func (o *Objects) rewritePart(ctx context.Context, req *CopyPartRequest, src *Object, off, n uint64, own digest.Algorithm, s *sealing) (*PartResult, error) {
-	w, err := o.writeRange(ctx, req.to, src, off, n, own, s.with())
+func (o *Objects) rewritePart(ctx context.Context, req *CopyPartRequest, src *Object, off, n uint64, own digest.Algorithm, s *writeCipher) (*PartResult, error) {
+	w, err := o.writeRange(ctx, req.to, src, off, n, own, s.encryptionKey())
 	if err != nil {
 		return nil, err
 	}
@@ -160,9 +160,9 @@ func (o *Objects) writeRange(ctx context.Context, to destination, src *Object, o
 	return o.write(ctx, Body{Reader: r, Size: int64(n), to: to}, digest.SetOf(own), 0, key)
 }
 
-// recorded gives the digests of a range if rows have them: of exactly one part, or of a whole
-// object that is not made of parts.
-func (obj *Object) recorded(off, n uint64, own digest.Algorithm) (*PartResult, bool) {
+// recordedDigests gives the digests of a range if rows have them: of exactly one part, or of a
+// whole object that is not made of parts.
+func (obj *Object) recordedDigests(off, n uint64, own digest.Algorithm) (*PartResult, bool) {
 	etag, sums := obj.Row.Etag, []*metapb.Checksum{obj.Row.Checksum}
 	if obj.Row.Parts > 0 {
 		p := obj.partAt(off, n)
@@ -196,14 +196,14 @@ func (obj *Object) partAt(off, n uint64) *metapb.PartRow {
 	return nil
 }
 
-// sums reads a range once for its MD5 and a checksum; at most as much as a part has,
+// computeDigests reads a range once for its MD5 and a checksum; at most as much as a part has,
 // since the client waits.
-func (obj *Object) sums(ctx context.Context, off, n uint64, own digest.Algorithm) (digest.Sums, error) {
+func (obj *Object) computeDigests(ctx context.Context, off, n uint64, own digest.Algorithm) (digest.Sums, error) {
 	if n > object.PartBytesMax {
 		return digest.Sums{}, errs.E("objects.sums", errs.InvalidRequest,
 			"The specified copy source is larger than the maximum allowable size for a copy source: %d", uint64(object.PartBytesMax))
 	}
-	if err := obj.objects.storesChecksums(ctx, digest.SetOf(own)); err != nil {
+	if err := obj.objects.raiseLevelForChecksums(ctx, digest.SetOf(own)); err != nil {
 		return digest.Sums{}, err
 	}
 	r, err := obj.openRange(ctx, off, n)

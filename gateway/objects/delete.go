@@ -15,29 +15,29 @@ import (
 // right.
 func (o *Objects) Delete(ctx context.Context, p Permit, keys []*metapb.DeleteKey) (*metapb.DeleteResults, error) {
 	const op = "objects.Delete"
-	if err := p.must(iam.DeleteObject); err != nil {
+	if err := p.requireAction(iam.DeleteObject); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	refused := make([]*metapb.DeleteResult, len(keys)) // nil: allowed
+	results := make([]*metapb.DeleteResult, len(keys)) // nil: allowed
 	bypass := make([]bool, len(keys))
 	for i, k := range keys {
 		bypass[i] = k.Bypass
 	}
 	ask := p.ask
-	err := o.needs(ctx, &p, func(b ruled) error {
+	err := o.authorizeWith(ctx, &p, func(b bucketAccess) error {
 		for i, k := range keys {
-			refused[i] = mayDelete(&ask, b, k)
-			k.Bypass = bypass[i] && b.GetObjectLock() && k.Version != "" && ask.onKey(k).bypasses(b)
+			results[i] = mayDelete(&ask, b, k)
+			k.Bypass = bypass[i] && b.GetObjectLock() && k.Version != "" && ask.forDeleteKey(k).mayBypassGovernance(b)
 		}
-		return ask.on(b)
+		return ask.authorize(b)
 	})
 	if err != nil {
 		return nil, err
 	}
-	res, _, err := o.decide(ctx, op, func() *metapb.Command {
+	res, _, err := o.propose(ctx, op, func() *metapb.Command {
 		allowed := make([]*metapb.DeleteKey, 0, len(keys))
 		for i, k := range keys {
-			if refused[i] == nil {
+			if results[i] == nil {
 				allowed = append(allowed, k)
 			}
 		}
@@ -50,19 +50,19 @@ func (o *Objects) Delete(ctx context.Context, p Permit, keys []*metapb.DeleteKey
 		return nil, err
 	}
 	done := res.GetDeletes().GetResults()
-	for i := range refused {
-		if refused[i] == nil {
+	for i := range results {
+		if results[i] == nil {
 			if len(done) == 0 {
 				return nil, errs.E(op, errs.Other, "fewer results than keys")
 			}
-			refused[i], done = done[0], done[1:]
+			results[i], done = done[0], done[1:]
 		}
 	}
-	return &metapb.DeleteResults{Results: refused}, nil
+	return &metapb.DeleteResults{Results: results}, nil
 }
 
-// onKey is the ask about one of several keys.
-func (a Ask) onKey(k *metapb.DeleteKey) Ask {
+// forDeleteKey is the ask about one of several keys.
+func (a Ask) forDeleteKey(k *metapb.DeleteKey) Ask {
 	if key := object.Key(k.Key); key != a.Key {
 		a.Key, a.object = key, nil
 	}
@@ -71,15 +71,15 @@ func (a Ask) onKey(k *metapb.DeleteKey) Ask {
 }
 
 // mayDelete is the refusal of one key; nil: it may be deleted.
-func mayDelete(ask *Ask, b ruled, k *metapb.DeleteKey) *metapb.DeleteResult {
+func mayDelete(ask *Ask, b bucketAccess, k *metapb.DeleteKey) *metapb.DeleteResult {
 	one := *ask
 	if ask.Key == "" { // each key of a bulk delete has its own conditions
-		one = ask.under(k.Conditions)
+		one = ask.withPreconditions(k.Conditions)
 	}
 	one.Version = k.Version
-	err := one.may(iam.DeleteObject, object.Key(k.Key), b)
-	if err == nil && compares(k.Conditions) {
-		err = one.may(iam.GetObject, object.Key(k.Key), b)
+	err := one.authorizeAction(iam.DeleteObject, object.Key(k.Key), b)
+	if err == nil && comparesObject(k.Conditions) {
+		err = one.authorizeAction(iam.GetObject, object.Key(k.Key), b)
 	}
 	if err == nil {
 		return nil
@@ -95,26 +95,26 @@ func (o *Objects) PutTags(ctx context.Context, p Permit, version string, tags []
 	if p.ask.Action == iam.DeleteObjectTagging && len(tags) == 0 {
 		action = iam.DeleteObjectTagging
 	}
-	if err := p.must(action); err != nil {
+	if err := p.requireAction(action); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
 	var res *metapb.Result
 	var err error
 	for try := 1; ; try++ {
-		res, _, err = o.decide(ctx, op, func() *metapb.Command {
+		res, _, err = o.propose(ctx, op, func() *metapb.Command {
 			return &metapb.Command{Op: &metapb.Command_PutTags{PutTags: &metapb.PutTags{
-				Bucket: p.ref(), Key: string(p.Key()), Version: version, Tags: tags, Seen: p.seen(ctx, o),
+				Bucket: p.ref(), Key: string(p.Key()), Version: version, Tags: tags, Seen: p.objectDigest(ctx, o),
 			}}}
 		}, &p)
 		if !errs.Is(err, errs.SourceChanged) || try == openTriesMax {
 			break
 		}
-		if err := o.again(ctx, &p); err != nil { // it has other tags since it was asked
+		if err := o.reauthorize(ctx, &p); err != nil { // it has other tags since it was asked
 			return nil, err
 		}
 	}
 	if err != nil {
-		return nil, p.absent(p.Key(), err)
+		return nil, p.hideMissingKey(p.Key(), err)
 	}
 	if res.GetPut() == nil {
 		return &metapb.PutResult{}, nil

@@ -41,8 +41,9 @@ func orDefault(a digest.Algorithm) digest.Algorithm {
 	return a
 }
 
-// wanted is the set of algorithms to compute: the recorded one and those the body asks for.
-func wanted(recorded digest.Algorithm, want []uint32) digest.Set {
+// checksumsToCompute is the set of algorithms to compute: the recorded one and those the body asks
+// for.
+func checksumsToCompute(recorded digest.Algorithm, want []uint32) digest.Set {
 	s := digest.SetOf(recorded)
 	for _, a := range want {
 		s = s.With(digest.Algorithm(a))
@@ -75,9 +76,9 @@ func recordedChecksums(sums *digest.Sums, own digest.Algorithm, want []uint32) [
 	return out
 }
 
-// storesChecksums makes sure that the cluster takes checksums of the algorithms. errs.Outdated
-// names a node that must be updated first.
-func (o *Objects) storesChecksums(ctx context.Context, set digest.Set) error {
+// raiseLevelForChecksums makes sure that the cluster takes checksums of the algorithms.
+// errs.Outdated names a node that must be updated first.
+func (o *Objects) raiseLevelForChecksums(ctx context.Context, set digest.Set) error {
 	if !set.Above(digest.SHA256) {
 		return nil
 	}

@@ -24,7 +24,7 @@ func (o *Objects) Documents(ctx context.Context, ask Ask) (documents.Set, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := ask.on(ruled{BucketRow: row, rules: documents.RulesOf(set), logging: loggingOf(set)}); err != nil {
+	if err := ask.authorize(bucketAccess{BucketRow: row, rules: documents.RulesOf(set), logging: loggingOf(set)}); err != nil {
 		return nil, err
 	}
 	return set, nil
@@ -58,7 +58,7 @@ func (o *Objects) documentsOf(ctx context.Context, row *metapb.BucketRow) (docum
 		}
 		size += parsedBytes(d.Document)
 	}
-	o.documents.keep(now, set, size)
+	o.documents.put(now, set, size)
 	return set, nil
 }
 
@@ -73,12 +73,12 @@ func (o *Objects) SetDocument(ctx context.Context, p Permit, t *documents.Type, 
 	if p, ok := d.(*documents.Policy); ok {
 		bound = object.Pairs(p.IDs)
 	}
-	if err := p.must(action); err != nil {
+	if err := p.requireAction(action); err != nil {
 		return errs.Wrap(op, err)
 	}
 	ask := p.ask
-	err := o.needs(ctx, &p, func(b ruled) error {
-		if err := ask.on(b); err != nil {
+	err := o.authorizeWith(ctx, &p, func(b bucketAccess) error {
+		if err := ask.authorize(b); err != nil {
 			return err
 		}
 		return documents.Allowed(d, b.rules)
@@ -105,7 +105,7 @@ func (o *Objects) SetDocument(ctx context.Context, p Permit, t *documents.Type, 
 		return err
 	}
 	asked := time.Now()
-	res, _, err := o.decide(ctx, op, func() *metapb.Command {
+	res, _, err := o.propose(ctx, op, func() *metapb.Command {
 		if d == nil && p.bucket.Revision == 0 {
 			return nil // it never had any
 		}
@@ -114,7 +114,7 @@ func (o *Objects) SetDocument(ctx context.Context, p Permit, t *documents.Type, 
 		}}}
 	}, &p)
 	if err == nil && res.GetBucket() != nil {
-		o.recent.note(object.Bucket(res.GetBucket().Name), res.GetBucket(), asked)
+		o.buckets.put(object.Bucket(res.GetBucket().Name), res.GetBucket(), asked)
 	}
 	return err
 }
@@ -144,15 +144,15 @@ func parsedBytes(text []byte) int {
 	return n
 }
 
-// documentsKeptBytes bounds the documents that are kept parsed, with a row for each bucket.
+// documentCacheBytesMax bounds the documents that are kept parsed, with a row for each bucket.
 const (
-	documentsKeptBytes = 16 << 20
-	documentsRowBytes  = 256
+	documentCacheBytesMax   = 16 << 20
+	documentCacheEntryBytes = 256
 )
 
-// parsed keeps the documents of buckets by revision: another revision has others, and none is
-// changed.
-type parsed struct {
+// documentCache keeps the documents of buckets by revision: another revision has others, and none
+// is changed.
+type documentCache struct {
 	mu    sync.Mutex
 	sets  map[revision]documents.Set
 	bytes int
@@ -165,18 +165,18 @@ type revision struct {
 
 func revisionOf(row *metapb.BucketRow) revision { return revision{string(row.Id), row.Revision} }
 
-func (p *parsed) get(row *metapb.BucketRow) (documents.Set, bool) {
+func (p *documentCache) get(row *metapb.BucketRow) (documents.Set, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	set, ok := p.sets[revisionOf(row)]
 	return set, ok
 }
 
-func (p *parsed) keep(row *metapb.BucketRow, set documents.Set, size int) {
+func (p *documentCache) put(row *metapb.BucketRow, set documents.Set, size int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bytes += size + documentsRowBytes; p.sets == nil || p.bytes > documentsKeptBytes {
-		p.sets, p.bytes = make(map[revision]documents.Set), size+documentsRowBytes
+	if p.bytes += size + documentCacheEntryBytes; p.sets == nil || p.bytes > documentCacheBytesMax {
+		p.sets, p.bytes = make(map[revision]documents.Set), size+documentCacheEntryBytes
 	}
 	p.sets[revisionOf(row)] = set
 }

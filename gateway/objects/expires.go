@@ -33,12 +33,12 @@ func (obj *Object) Expires(ctx context.Context, key object.Key) (due lifecycle.D
 }
 
 func (o *Objects) expires(ctx context.Context, b *metapb.BucketRow, key string, row *metapb.ObjectRow) lifecycle.Due {
-	return o.rulesOf(ctx, b).Object(o.day, lifecycle.Object{Key: key, Size: row.GetSize(), Tags: tagsOf(row)}, time.UnixMilli(row.GetModifiedMs()))
+	return o.lifecycleRules(ctx, b).Object(o.day, lifecycle.Object{Key: key, Size: row.GetSize(), Tags: tagsOf(row)}, time.UnixMilli(row.GetModifiedMs()))
 }
 
 // Wrote says it for the result of a write. Tags that the writer did not name are read.
 func (o *Objects) Wrote(ctx context.Context, p *Permit, res *metapb.PutResult, tags []*metapb.Pair, named bool) lifecycle.Due {
-	b := o.latest(p)
+	b := o.latestBucket(p)
 	if !b.GetExpires() {
 		return lifecycle.Due{}
 	}
@@ -55,19 +55,19 @@ func (o *Objects) Wrote(ctx context.Context, p *Permit, res *metapb.PutResult, t
 
 // Aborts says when an upload is given up.
 func (o *Objects) Aborts(ctx context.Context, b *metapb.BucketRow, up *metapb.UploadRow) lifecycle.Due {
-	return o.rulesOf(ctx, b).Upload(o.day, up.GetKey(), time.UnixMilli(up.GetInitiatedMs()))
+	return o.lifecycleRules(ctx, b).Upload(o.day, up.GetKey(), time.UnixMilli(up.GetInitiatedMs()))
 }
 
-// latest is the permit's bucket as it was when the write was decided, or after.
-func (o *Objects) latest(p *Permit) *metapb.BucketRow {
-	if row := o.recent.get(p.ask.Bucket); row.GetRevision() > p.bucket.GetRevision() {
+// latestBucket is the permit's bucket as it was when the write was decided, or after.
+func (o *Objects) latestBucket(p *Permit) *metapb.BucketRow {
+	if row := o.buckets.get(p.ask.Bucket); row.GetRevision() > p.bucket.GetRevision() {
 		return row
 	}
 	return p.bucket.BucketRow
 }
 
-// rulesOf is nil if there are none.
-func (o *Objects) rulesOf(ctx context.Context, b *metapb.BucketRow) *lifecycle.Rules {
+// lifecycleRules is nil if there are none.
+func (o *Objects) lifecycleRules(ctx context.Context, b *metapb.BucketRow) *lifecycle.Rules {
 	if !b.GetExpires() {
 		return nil
 	}

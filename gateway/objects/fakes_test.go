@@ -29,10 +29,10 @@ type fakeMeta struct {
 	version byte
 	config  []*metapb.Document
 
-	commands  []*metapb.Command
-	queries   []*metapb.Query
-	refreshes int
-	still     bool // no shard moves; else a refresh finds all of them moved
+	commands    []*metapb.Command
+	queries     []*metapb.Query
+	refreshes   int
+	fixedShards bool // no shard moves; else a refresh finds all of them moved
 	// before answers in place of the fake, if it gives a result or an error. It holds no lock: in a
 	// bubble, who waits for one keeps time from passing.
 	before func(n int, cmd *metapb.Command) (*metapb.Result, error)
@@ -64,7 +64,7 @@ func (m *fakeMeta) RefreshLayout(context.Context) error {
 	m.refreshes++
 	m.layout = proto.Clone(m.layout).(*metapb.Layout)
 	for _, s := range m.layout.Shards {
-		if !m.still {
+		if !m.fixedShards {
 			s.Epoch++
 		}
 	}
@@ -282,31 +282,31 @@ func (v *memVolume) ReadAt(_ context.Context, id object.BlobID, dst []byte, off 
 	return copy(dst, b[off:]), nil
 }
 
-// world is an Objects over fakes. finish closes it, which sends all hints, before the
+// fixture is an Objects over fakes. finish closes it, which sends all hints, before the
 // volume is looked at.
-type world struct {
+type fixture struct {
 	*Objects
 	meta *fakeMeta
 	vol  *memVolume
 	once sync.Once
 }
 
-func newWorld(t testing.TB, blobSize uint32, opt Options) *world {
-	w := &world{meta: newFakeMeta(blobSize), vol: newMemVolume()}
+func newFixture(t testing.TB, blobSize uint32, opt Options) *fixture {
+	w := &fixture{meta: newFakeMeta(blobSize), vol: newMemVolume()}
 	w.Objects = New(w.meta, w.vol, opt)
 	t.Cleanup(w.finish)
 	return w
 }
 
-func (w *world) finish() { w.once.Do(w.Objects.Close) }
+func (w *fixture) finish() { w.once.Do(w.Objects.Close) }
 
-// ask is the question of the owner of the bucket.
-func ask(action iam.Action, key object.Key) Ask {
+// ownerAsk is the question of the owner of the bucket.
+func ownerAsk(action iam.Action, key object.Key) Ask {
 	return Ask{Who: &iam.Account{CanonicalID: theBucket.Owner}, Action: action, Bucket: "b", Key: key}
 }
 
-func may(action iam.Action, key object.Key) Permit {
-	p, err := Grant(theBucket, ask(action, key))
+func ownerPermit(action iam.Action, key object.Key) Permit {
+	p, err := Grant(theBucket, ownerAsk(action, key))
 	if err != nil {
 		panic(err)
 	}
@@ -315,9 +315,9 @@ func may(action iam.Action, key object.Key) Permit {
 
 func bodyOf(b []byte) Body { return Body{Reader: bytes.NewReader(b), Size: int64(len(b))} }
 
-func (w *world) mustPut(t testing.TB, key string, b []byte) *metapb.PutResult {
+func (w *fixture) mustPut(t testing.TB, key string, b []byte) *metapb.PutResult {
 	t.Helper()
-	res, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, object.Key(key)), Body: bodyOf(b)})
+	res, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, object.Key(key)), Body: bodyOf(b)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -325,8 +325,8 @@ func (w *world) mustPut(t testing.TB, key string, b []byte) *metapb.PutResult {
 }
 
 // read gives n bytes from off of a key.
-func (w *world) read(key string, off, n uint64) ([]byte, error) {
-	_, r, err := w.Open(context.Background(), ask(iam.GetObject, object.Key(key)), GetRequest{WantBody: true, Offset: off},
+func (w *fixture) read(key string, off, n uint64) ([]byte, error) {
+	_, r, err := w.Open(context.Background(), ownerAsk(iam.GetObject, object.Key(key)), GetRequest{WantBody: true, Offset: off},
 		func(obj *Object) (uint64, uint64, error) {
 			if obj.Row == nil {
 				return 0, 0, errs.E("test", errs.NoSuchKey, "%s", key)
@@ -341,8 +341,8 @@ func (w *world) read(key string, off, n uint64) ([]byte, error) {
 }
 
 // upload opens an upload in the fake.
-func (w *world) upload(id byte, algorithm, typ uint32) UploadTarget {
-	t := UploadTarget{Permit: may(iam.PutObject, object.Key(fmt.Sprintf("upload-%d", id))), ID: UploadID{id}}
+func (w *fixture) upload(id byte, algorithm, typ uint32) UploadTarget {
+	t := UploadTarget{Permit: ownerPermit(iam.PutObject, object.Key(fmt.Sprintf("upload-%d", id))), ID: UploadID{id}}
 	w.meta.uploads[string(t.ID[:])] = &metapb.UploadRow{Id: t.ID[:], Key: string(t.Key()), ChecksumAlgorithm: algorithm, ChecksumType: typ}
 	return t
 }

@@ -67,7 +67,7 @@ func (o *Objects) Stat(ctx context.Context, ask Ask, req GetRequest) (*Object, e
 	req.Bucket, req.Key = ask.Bucket, ask.Key
 	obj, err := o.stat(ctx, req)
 	if err == nil {
-		err = o.mayKnow(ctx, &ask, obj)
+		err = o.authorizeRead(ctx, &ask, obj)
 	}
 	if err != nil {
 		return nil, err
@@ -105,15 +105,15 @@ func (o *Objects) stat(ctx context.Context, req GetRequest) (*Object, error) {
 // version vanish in between, it starts over, a few times; choose is then called again. choose's
 // error is returned as it is, with the object. n = 0 gives an empty Reader. Close the Reader.
 func (o *Objects) Open(ctx context.Context, ask Ask, req GetRequest, choose func(*Object) (off, n uint64, err error)) (*Object, *payload.Reader, error) {
-	if err := ask.must(iam.GetObject); err != nil {
+	if err := ask.requireAction(iam.GetObject); err != nil {
 		return nil, nil, err
 	}
 	req.Bucket, req.Key = ask.Bucket, ask.Key
 	return o.read(ctx, req, func(obj *Object) (off, n uint64, err error) {
-		if err := o.mayKnow(ctx, &ask, obj); err != nil {
+		if err := o.authorizeRead(ctx, &ask, obj); err != nil {
 			return 0, 0, err
 		}
-		if err := o.mayOpen(ctx, &ask, obj.Row); err != nil {
+		if err := o.mayDecrypt(ctx, &ask, obj.Row); err != nil {
 			return 0, 0, err
 		}
 		return choose(obj)
@@ -159,7 +159,7 @@ func (o *Objects) OpenRow(ctx context.Context, ask Ask, bucket *metapb.BucketRow
 	if err := o.MayRead(ctx, ask, bucket, e); err != nil {
 		return nil, err
 	}
-	obj := o.ofRow(bucket, e)
+	obj := o.objectFromEntry(bucket, e)
 	return obj.openRange(ctx, 0, obj.Size)
 }
 
@@ -169,24 +169,24 @@ func (o *Objects) MayRead(ctx context.Context, ask Ask, bucket *metapb.BucketRow
 		e.Row = proto.CloneOf(e.Row)
 		e.Row.Tags = *e.hiddenTags
 	}
-	ask.Action, ask.Key, ask.object = iam.GetObject, object.Key(e.Key), lookedAt(e.Row)
-	if err := o.judge(ctx, &ask, bucket); err != nil {
+	ask.Action, ask.Key, ask.object = iam.GetObject, object.Key(e.Key), objectAccessOf(e.Row)
+	if err := o.authorizeOnRow(ctx, &ask, bucket); err != nil {
 		return err
 	}
-	if err := o.mayOpen(ctx, &ask, e.Row); err != nil {
+	if err := o.mayDecrypt(ctx, &ask, e.Row); err != nil {
 		return err
 	}
-	return unlocks(e.Row.GetSeal(), nil, needsCustomerKey, errWrongKey)
+	return checkCustomerKey(e.Row.GetSeal(), nil, needsCustomerKey, errWrongKey)
 }
 
-func (o *Objects) ofRow(bucket *metapb.BucketRow, e ListEntry) *Object {
+func (o *Objects) objectFromEntry(bucket *metapb.BucketRow, e ListEntry) *Object {
 	return &Object{Bucket: bucket, Row: e.Row, Size: e.Row.GetSize(), key: e.Key, objects: o, inline: e.Inline, more: true}
 }
 
 // Allows answers a further ask about the object.
 func (obj *Object) Allows(ctx context.Context, ask Ask) bool {
-	ask.object = lookedAt(obj.Row)
-	return obj.objects.judge(ctx, &ask, obj.Bucket) == nil
+	ask.object = objectAccessOf(obj.Row)
+	return obj.objects.authorizeOnRow(ctx, &ask, obj.Bucket) == nil
 }
 
 // PartRange is where part number of the object lies. An object that is not made of parts is its own
@@ -224,7 +224,7 @@ func (obj *Object) openRange(ctx context.Context, off, n uint64) (*payload.Reade
 	if obj.request != nil {
 		opt, customer = obj.request.ReadOptions, obj.request.Customer
 	}
-	opt.Keys = obj.objects.opens(obj.Row.GetSeal(), customer)
+	opt.Keys = obj.objects.decryptionKeys(obj.Row.GetSeal(), customer)
 	var r *payload.Reader
 	var err error
 	if obj.Row.GetInline() {
@@ -238,7 +238,7 @@ func (obj *Object) openRange(ctx context.Context, off, n uint64) (*payload.Reade
 	if !errs.Is(err, errs.BlobMissing) {
 		return nil, errs.Wrap(op, err)
 	}
-	gone, serr := obj.gone(ctx)
+	gone, serr := obj.replaced(ctx)
 	switch {
 	case serr != nil:
 		return nil, errs.Wrap(op, serr)
@@ -248,8 +248,8 @@ func (obj *Object) openRange(ctx context.Context, off, n uint64) (*payload.Reade
 	return nil, errs.WrapKind(op, errs.Unavailable, err)
 }
 
-// gone says whether the key has another version now than this one.
-func (obj *Object) gone(ctx context.Context) (bool, error) {
+// replaced says whether the key has another version now than this one.
+func (obj *Object) replaced(ctx context.Context) (bool, error) {
 	if obj.request == nil {
 		return true, nil
 	}

@@ -16,11 +16,11 @@ import (
 )
 
 // A version that vanishes before its first byte is not an error: the new one is read.
-func TestOpenStartsOver(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestOpenRetriesWhenVersionIsReplaced(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(100, 1))
 	calls := 0
-	_, r, err := w.Open(context.Background(), ask(iam.GetObject, "k"), GetRequest{WantBody: true}, func(obj *Object) (uint64, uint64, error) {
+	_, r, err := w.Open(context.Background(), ownerAsk(iam.GetObject, "k"), GetRequest{WantBody: true}, func(obj *Object) (uint64, uint64, error) {
 		if calls++; calls == 1 { // overwritten and collected in this moment
 			w.vol.blobs = map[object.BlobID][]byte{}
 			w.mustPut(t, "k", pattern(200, 2))
@@ -37,11 +37,11 @@ func TestOpenStartsOver(t *testing.T) {
 	require.Equal(t, pattern(200, 2), got.Bytes())
 }
 
-func TestOpenGivesUp(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestOpenFailsIfVersionKeepsChanging(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	calls := 0
 	w.mustPut(t, "k", pattern(100, 1))
-	_, _, err := w.Open(context.Background(), ask(iam.GetObject, "k"), GetRequest{WantBody: true}, func(obj *Object) (uint64, uint64, error) {
+	_, _, err := w.Open(context.Background(), ownerAsk(iam.GetObject, "k"), GetRequest{WantBody: true}, func(obj *Object) (uint64, uint64, error) {
 		calls++
 		w.mustPut(t, "k", pattern(200, 2))
 		w.vol.blobs = map[object.BlobID][]byte{}
@@ -53,7 +53,7 @@ func TestOpenGivesUp(t *testing.T) {
 
 // Bytes that are missing while the version is still there are a failure, never "no such key" (I6).
 func TestLostBytesAreUnavailable(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(100, 1))
 	w.vol.blobs = map[object.BlobID][]byte{}
 	_, err := w.read("k", 0, 100)
@@ -64,7 +64,7 @@ func TestLostBytesAreUnavailable(t *testing.T) {
 }
 
 // multipart stores an object of parts of the given sizes and gives its bytes.
-func (w *world) multipart(t testing.TB, id byte, sizes ...int) (key string, want []byte) {
+func (w *fixture) multipart(t testing.TB, id byte, sizes ...int) (key string, want []byte) {
 	t.Helper()
 	up := w.upload(id, 0, 0)
 	for i, n := range sizes {
@@ -81,7 +81,7 @@ func (w *world) multipart(t testing.TB, id byte, sizes ...int) (key string, want
 }
 
 func TestRangesOfParts(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	var sizes []int
 	for i := range 300 {
 		sizes = append(sizes, i*37%2500)
@@ -95,7 +95,7 @@ func TestRangesOfParts(t *testing.T) {
 			rt.Fatalf("range differs: %v", err)
 		}
 		// A hint that was wrong costs a query and nothing else.
-		obj, err := w.Stat(context.Background(), ask(iam.GetObject, object.Key(key)), GetRequest{WantBody: true, Offset: uint64(len(want) - off)})
+		obj, err := w.Stat(context.Background(), ownerAsk(iam.GetObject, object.Key(key)), GetRequest{WantBody: true, Offset: uint64(len(want) - off)})
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -111,8 +111,8 @@ func TestRangesOfParts(t *testing.T) {
 	})
 }
 
-func TestManyPartsPage(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestManyPartsAreReadInPages(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	sizes := make([]int, 2500)
 	for i := range sizes {
 		sizes[i] = 3
@@ -123,7 +123,7 @@ func TestManyPartsPage(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(want, got))
 	require.Len(t, w.meta.queries, 4, "the row with 32 parts, and three pages of up to 1,000")
-	obj, err := w.Stat(context.Background(), ask(iam.GetObject, object.Key(key)), GetRequest{})
+	obj, err := w.Stat(context.Background(), ownerAsk(iam.GetObject, object.Key(key)), GetRequest{})
 	require.NoError(t, err)
 	page, err := obj.Parts(context.Background(), 1, 7)
 	require.NoError(t, err)
@@ -133,23 +133,23 @@ func TestManyPartsPage(t *testing.T) {
 }
 
 func TestPartNumbers(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	key, _ := w.multipart(t, 1, 10, 20, 30) // numbers 1, 4, 7
 	for number, want := range map[uint32][2]uint64{1: {0, 10}, 4: {10, 20}, 7: {30, 30}} {
-		obj, err := w.Stat(context.Background(), ask(iam.GetObject, object.Key(key)), GetRequest{PartNumber: number})
+		obj, err := w.Stat(context.Background(), ownerAsk(iam.GetObject, object.Key(key)), GetRequest{PartNumber: number})
 		require.NoError(t, err)
 		off, n, err := obj.PartRange(number)
 		require.NoError(t, err)
 		require.Equal(t, want, [2]uint64{off, n})
 	}
 	for _, number := range []uint32{2, 8} {
-		obj, err := w.Stat(context.Background(), ask(iam.GetObject, object.Key(key)), GetRequest{PartNumber: number})
+		obj, err := w.Stat(context.Background(), ownerAsk(iam.GetObject, object.Key(key)), GetRequest{PartNumber: number})
 		require.NoError(t, err)
 		_, _, err = obj.PartRange(number)
 		require.Equal(t, errs.InvalidPartNumber, errs.KindOf(err))
 	}
 	w.mustPut(t, "plain", pattern(5, 1))
-	obj, err := w.Stat(context.Background(), ask(iam.GetObject, "plain"), GetRequest{PartNumber: 1})
+	obj, err := w.Stat(context.Background(), ownerAsk(iam.GetObject, "plain"), GetRequest{PartNumber: 1})
 	require.NoError(t, err)
 	off, n, err := obj.PartRange(1)
 	require.NoError(t, err)
@@ -170,7 +170,7 @@ func TestDamagedPartRows(t *testing.T) {
 		"not completed": func(p []*metapb.PartRow) []*metapb.PartRow { p[0].Completed = false; return p },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, 1000, Options{})
+			w := newFixture(t, 1000, Options{})
 			key, want := w.multipart(t, 1, 10, 20, 30)
 			id := string(w.meta.rows[key].BodyId)
 			w.meta.parts[id] = damage(w.meta.parts[id])
@@ -184,7 +184,7 @@ func TestDamagedPartRows(t *testing.T) {
 // A slice that is too short would shift the rest of its part, even of a range that
 // ends within the part.
 func TestDamagedSlices(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	key, want := w.multipart(t, 1, 100)
 	p := w.meta.parts[string(w.meta.rows[key].BodyId)][0]
 	run := p.Slices[0].Run
@@ -197,10 +197,10 @@ func TestDamagedSlices(t *testing.T) {
 	require.Equal(t, errs.Corrupt, errs.KindOf(err))
 }
 
-func TestPartOfNoUpload(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestPutPartOfMissingUploadDoesNotReadBody(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	body := Body{Reader: neverRead{t}, Size: 10}
-	_, err := w.PutPart(context.Background(), PutPartRequest{UploadTarget: UploadTarget{Permit: may(iam.PutObject, "k")}, Number: 1, Body: body})
+	_, err := w.PutPart(context.Background(), PutPartRequest{UploadTarget: UploadTarget{Permit: ownerPermit(iam.PutObject, "k")}, Number: 1, Body: body})
 	require.Equal(t, errs.NoSuchUpload, errs.KindOf(err))
 }
 
@@ -212,7 +212,7 @@ func (n neverRead) Read([]byte) (int, error) {
 }
 
 func TestPartChecksums(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	b := pattern(3000, 1)
 	body := bodyOf(b)
 	body.Want = []uint32{uint32(digest.SHA256)}
@@ -236,7 +236,7 @@ func TestPartChecksums(t *testing.T) {
 }
 
 func TestCopyPart(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	plain := pattern(5000, 9)
 	w.mustPut(t, "plain", plain)
 	parts, want := w.multipart(t, 1, 1000, 2000, 3000)
@@ -258,7 +258,7 @@ func TestCopyPart(t *testing.T) {
 	} {
 		w.vol.reads = 0
 		res, err := w.CopyPart(context.Background(), CopyPartRequest{
-			UploadTarget: up, Number: 3, Source: CopySource{Permit: may(iam.GetObject, object.Key(c.key))}, Range: &[2]uint64{c.off, c.n},
+			UploadTarget: up, Number: 3, Source: CopySource{Permit: ownerPermit(iam.GetObject, object.Key(c.key))}, Range: &[2]uint64{c.off, c.n},
 		})
 		require.NoError(t, err)
 		require.Equal(t, c.reads, w.vol.reads > 0, "%+v", c)
@@ -274,7 +274,7 @@ func TestCopyPart(t *testing.T) {
 		require.Equal(t, uint32(3), cmd.Number)
 	}
 	copyOf := func(key object.Key, rng *[2]uint64) error {
-		_, err := w.CopyPart(context.Background(), CopyPartRequest{UploadTarget: up, Number: 1, Source: CopySource{Permit: may(iam.GetObject, key)}, Range: rng})
+		_, err := w.CopyPart(context.Background(), CopyPartRequest{UploadTarget: up, Number: 1, Source: CopySource{Permit: ownerPermit(iam.GetObject, key)}, Range: rng})
 		return err
 	}
 	require.Equal(t, errs.Invalid, errs.KindOf(copyOf("plain", &[2]uint64{1, 5000})))
@@ -284,7 +284,7 @@ func TestCopyPart(t *testing.T) {
 
 // A source that was replaced between reading and deciding is read again.
 func TestCopyPartOfAChangingSource(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(100, 1))
 	up := w.upload(2, 0, 0)
 	w.meta.before = func(n int, cmd *metapb.Command) (*metapb.Result, error) {
@@ -295,7 +295,7 @@ func TestCopyPartOfAChangingSource(t *testing.T) {
 		}
 		return nil, nil
 	}
-	_, err := w.CopyPart(context.Background(), CopyPartRequest{UploadTarget: up, Number: 1, Source: CopySource{Permit: may(iam.GetObject, "k")}})
+	_, err := w.CopyPart(context.Background(), CopyPartRequest{UploadTarget: up, Number: 1, Source: CopySource{Permit: ownerPermit(iam.GetObject, "k")}})
 	require.NoError(t, err)
 	require.Equal(t, "new", string(w.meta.commands[2].GetCopyPart().Source.Expect))
 }
@@ -303,47 +303,47 @@ func TestCopyPartOfAChangingSource(t *testing.T) {
 // A source that is overwritten again and again is no false condition of the client's: it may try
 // again.
 func TestCopiesOfASourceThatKeepsChanging(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(100, 1))
 	up := w.upload(2, 0, 0)
 	w.meta.before = func(int, *metapb.Command) (*metapb.Result, error) {
 		return nil, errs.E("fake", errs.SourceChanged, "")
 	}
-	src := CopySource{Permit: may(iam.GetObject, "k")}
+	src := CopySource{Permit: ownerPermit(iam.GetObject, "k")}
 	_, err := w.CopyPart(t.Context(), CopyPartRequest{UploadTarget: up, Number: 1, Source: src})
 	require.Equal(t, errs.Unavailable, errs.KindOf(err))
-	_, err = w.Copy(t.Context(), CopyRequest{Permit: may(iam.PutObject, "new"), Source: src, Checksum: digest.SHA1})
+	_, err = w.Copy(t.Context(), CopyRequest{Permit: ownerPermit(iam.PutObject, "new"), Source: src, Checksum: digest.SHA1})
 	require.Equal(t, errs.Unavailable, errs.KindOf(err))
 }
 
 func TestCopy(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	b := pattern(3000, 1)
 	w.mustPut(t, "k", b)
 	w.vol.reads = 0
 	w.meta.queries = nil
-	_, err := w.Copy(context.Background(), CopyRequest{Permit: may(iam.PutObject, "new"), Source: CopySource{Permit: may(iam.GetObject, "k")}})
+	_, err := w.Copy(context.Background(), CopyRequest{Permit: ownerPermit(iam.PutObject, "new"), Source: CopySource{Permit: ownerPermit(iam.GetObject, "k")}})
 	require.NoError(t, err)
 	require.Len(t, w.meta.queries, 1, "its row says the storage class, which is not copied")
 	last := func() *metapb.CopyObject { return w.meta.commands[len(w.meta.commands)-1].GetCopyObject() }
 	require.False(t, last().ReplaceAttributes)
 	require.Empty(t, last().Source.Expect)
-	_, err = w.Copy(t.Context(), CopyRequest{Permit: may(iam.PutObject, "new"), Source: CopySource{Permit: may(iam.GetObject, "k")}, StorageClass: "STANDARD_IA"})
+	_, err = w.Copy(t.Context(), CopyRequest{Permit: ownerPermit(iam.PutObject, "new"), Source: CopySource{Permit: ownerPermit(iam.GetObject, "k")}, StorageClass: "STANDARD_IA"})
 	require.NoError(t, err)
 	require.Equal(t, "STANDARD_IA", last().Attributes.StorageClass)
 	require.NotEmpty(t, last().Source.Expect, "its other attributes are those of one version")
-	_, err = w.Copy(context.Background(), CopyRequest{Permit: may(iam.PutObject, "new"), Source: CopySource{Permit: may(iam.GetObject, "k")}, Checksum: digest.CRC64NVME})
+	_, err = w.Copy(context.Background(), CopyRequest{Permit: ownerPermit(iam.PutObject, "new"), Source: CopySource{Permit: ownerPermit(iam.GetObject, "k")}, Checksum: digest.CRC64NVME})
 	require.NoError(t, err)
 	require.Zero(t, w.vol.reads, "the source has it")
-	res, err := w.Copy(context.Background(), CopyRequest{Permit: may(iam.PutObject, "new"), Source: CopySource{Permit: may(iam.GetObject, "k")}, Checksum: digest.SHA1})
+	res, err := w.Copy(context.Background(), CopyRequest{Permit: ownerPermit(iam.PutObject, "new"), Source: CopySource{Permit: ownerPermit(iam.GetObject, "k")}, Checksum: digest.SHA1})
 	require.NoError(t, err)
 	require.Equal(t, digest.Of(digest.SHA1, b), DigestChecksum(res.Checksum))
 	require.NotEmpty(t, last().Source.Expect)
 }
 
 // Both permits of a copy are asked for again.
-func TestACopyAsksAgainForBoth(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestCopyReauthorizesSourceAndDestination(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))
 	w.meta.before = func(n int, _ *metapb.Command) (*metapb.Result, error) {
 		if n == 2 || n == 3 {
@@ -351,7 +351,7 @@ func TestACopyAsksAgainForBoth(t *testing.T) {
 		}
 		return nil, nil
 	}
-	req := CopyRequest{Permit: may(iam.PutObject, "new"), Source: CopySource{Permit: may(iam.GetObject, "k")}}
+	req := CopyRequest{Permit: ownerPermit(iam.PutObject, "new"), Source: CopySource{Permit: ownerPermit(iam.GetObject, "k")}}
 	w.meta.bucket = &metapb.BucketRow{Id: theBucket.Id, Name: "b", Owner: "o", Revision: 2}
 	_, err := w.Copy(context.Background(), req)
 	require.NoError(t, err)

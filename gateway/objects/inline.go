@@ -16,31 +16,31 @@ import (
 
 // Bounds of small bodies that go into the metadata.
 const (
-	inlineBatchMax = 512 << 10        // of all bytes that one command may carry
-	inlineRestMax  = 1 << 20          // of the rest of a command that carries some: coordinators take 2 MiB
-	announceEvery  = 10 * time.Second // that a gateway asks the coordinators whether all of them know inline bytes
-	announceWait   = 5 * time.Second
+	inlineBatchMax    = 512 << 10        // of all bytes that one command may carry
+	inlineOverheadMax = 1 << 20          // of the rest of a command that carries some: coordinators take 2 MiB
+	raiseInterval     = 10 * time.Second // that a gateway asks the coordinators whether all of them know inline bytes
+	raiseTimeout      = 5 * time.Second
 )
 
-// inline says which bodies go into the metadata.
-type inline struct {
-	max      int
-	refused  func(error) // may be nil
-	begun    time.Time
-	announce atomic.Int64 // nanoseconds after begun, before which nobody asks again; a wall clock that is set back puts it off no further
-	asking   sync.WaitGroup
-	told     atomic.Pointer[string] // what was said last about why it is refused
+// inlinePolicy says which bodies go into the metadata.
+type inlinePolicy struct {
+	max         int
+	onRefused   func(error) // may be nil
+	begun       time.Time
+	nextRaise   atomic.Int64 // nanoseconds after begun, before which nobody asks again; a wall clock that is set back puts it off no further
+	raising     sync.WaitGroup
+	lastRefusal atomic.Pointer[string] // what was said last about why it is refused
 }
 
-// most is the size of the largest body that goes there now. Until every coordinator is known to
-// understand that, it is 0, and the first that would like to asks them.
-func (i *inline) most(m Metadata) int {
+// currentMax is the size of the largest body that goes there now. Until every coordinator is known
+// to understand that, it is 0, and the first that would like to asks them.
+func (i *inlinePolicy) currentMax(m Metadata) int {
 	if i.max == 0 || m.Layout().GetCluster().GetLevel() >= object.LevelInline {
 		return i.max
 	}
-	now, next := time.Since(i.begun), i.announce.Load()
-	if int64(now) >= next && i.announce.CompareAndSwap(next, int64(now+announceEvery)) {
-		i.asking.Go(func() { i.ask(m) })
+	now, next := time.Since(i.begun), i.nextRaise.Load()
+	if int64(now) >= next && i.nextRaise.CompareAndSwap(next, int64(now+raiseInterval)) {
+		i.raising.Go(func() { i.raiseLevel(m) })
 	}
 	return 0
 }
@@ -51,16 +51,16 @@ func inlineShare(ops []BatchOp) int {
 	rest, bodies := 0, 0
 	for n := range ops {
 		op := &ops[n]
-		rest += opRest + len(op.Key) + len(op.From) + proto.Size(op.Conditions)
+		rest += opOverhead + len(op.Key) + len(op.From) + proto.Size(op.Conditions)
 		if p := op.Put; p != nil {
 			bodies++
-			rest += putRest + len(p.Owner) + proto.Size(p.Attributes)
+			rest += putOverhead + len(p.Owner) + proto.Size(p.Attributes)
 			for _, tag := range p.Tags {
-				rest += tagRest + proto.Size(tag)
+				rest += tagOverhead + proto.Size(tag)
 			}
 		}
 	}
-	if rest > inlineRestMax {
+	if rest > inlineOverheadMax {
 		return 0
 	}
 	return inlineBatchMax / max(bodies, 1)
@@ -69,15 +69,15 @@ func inlineShare(ops []BatchOp) int {
 // Bytes of a command for an operation, a put and a tag beside what is of any length: digests,
 // numbers, and what frames them.
 const (
-	opRest  = 16
-	putRest = 128
-	tagRest = 8
+	opOverhead  = 16
+	putOverhead = 128
+	tagOverhead = 8
 )
 
-// ask raises the cluster's level. It fails as long as a coordinator is of an older program, or does
-// not answer; each reason is told once.
-func (i *inline) ask(m Metadata) {
-	ctx, cancel := context.WithTimeout(context.Background(), announceWait)
+// raiseLevel raises the cluster's level. It fails as long as a coordinator is of an older program,
+// or does not answer; each reason is told once.
+func (i *inlinePolicy) raiseLevel(m Metadata) {
+	ctx, cancel := context.WithTimeout(context.Background(), raiseTimeout)
 	defer cancel()
 	_, err := m.Do(ctx, &metapb.Command{Op: &metapb.Command_RaiseLevel{RaiseLevel: &metapb.RaiseLevel{Level: object.LevelInline}}})
 	if err == nil {
@@ -85,8 +85,8 @@ func (i *inline) ask(m Metadata) {
 		return
 	}
 	why := err.Error()
-	if last := i.told.Swap(&why); i.refused != nil && (last == nil || *last != why) {
-		i.refused(err)
+	if last := i.lastRefusal.Swap(&why); i.onRefused != nil && (last == nil || *last != why) {
+		i.onRefused(err)
 	}
 }
 

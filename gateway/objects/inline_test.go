@@ -20,16 +20,16 @@ import (
 	"minikv/proto/metapb"
 )
 
-// inlineWorld is a world whose coordinators know bodies in the metadata.
-func inlineWorld(t *testing.T, max uint32) *world {
-	w := newWorld(t, max*10, Options{InlineMax: int(max)})
+// newInlineFixture is a world whose coordinators know bodies in the metadata.
+func newInlineFixture(t *testing.T, max uint32) *fixture {
+	w := newFixture(t, max*10, Options{InlineMax: int(max)})
 	w.meta.layout.Cluster.Level = object.LevelInline
 	return w
 }
 
 // Bodies up to the bound go into no volume, larger ones do, and all read alike.
 func TestInlinePutAndGet(t *testing.T) {
-	w := inlineWorld(t, 100)
+	w := newInlineFixture(t, 100)
 	for _, n := range []int{0, 1, 99, 100, 101, 1000, 5000} {
 		b := pattern(n, n)
 		res := w.mustPut(t, "k", b)
@@ -42,7 +42,7 @@ func TestInlinePutAndGet(t *testing.T) {
 		}
 		body := bodyOf(b)
 		body.Size = -1
-		_, err := w.Put(t.Context(), PutRequest{Permit: may(iam.PutObject, "unknown size"), Body: body})
+		_, err := w.Put(t.Context(), PutRequest{Permit: ownerPermit(iam.PutObject, "unknown size"), Body: body})
 		require.NoError(t, err)
 		require.Equal(t, n > 0 && n <= 100, w.meta.rows["unknown size"].Inline, "%d bytes", n)
 	}
@@ -55,19 +55,19 @@ func TestInlinePutAndGet(t *testing.T) {
 
 // A body that is refused after it was read leaves nothing, wherever it would have gone.
 func TestInlineBodyIsChecked(t *testing.T) {
-	w := inlineWorld(t, 100)
+	w := newInlineFixture(t, 100)
 	bad := errors.New("the trailer says otherwise")
 	body := bodyOf(pattern(10, 1))
 	body.Check = func(Digests) error { return bad }
-	_, err := w.Put(t.Context(), PutRequest{Permit: may(iam.PutObject, "k"), Body: body})
+	_, err := w.Put(t.Context(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: body})
 	require.ErrorIs(t, err, bad)
 	require.Empty(t, w.meta.commands)
 	require.Zero(t, w.Memory().Writes)
 }
 
 // Damaged bytes are not given away (I10).
-func TestInlineDamageIsSeen(t *testing.T) {
-	w := inlineWorld(t, 100)
+func TestCorruptInlineDataIsDetected(t *testing.T) {
+	w := newInlineFixture(t, 100)
 	w.mustPut(t, "k", pattern(10, 1))
 	for _, row := range w.meta.inline {
 		row.Data = bytes.Clone(row.Data)
@@ -83,13 +83,13 @@ func TestInlineDamageIsSeen(t *testing.T) {
 }
 
 // Rows of listings and batches come without bytes; they are asked for by version.
-func TestInlineRowsAreReadLater(t *testing.T) {
-	w := inlineWorld(t, 100)
+func TestInlineDataIsFetchedByVersion(t *testing.T) {
+	w := newInlineFixture(t, 100)
 	b := pattern(10, 1)
 	w.mustPut(t, "k", b)
 	row := w.meta.rows["k"]
 	read := func() ([]byte, error) {
-		r, err := w.ofRow(theBucket, ListEntry{Row: row}).openRange(t.Context(), 2, 5)
+		r, err := w.objectFromEntry(theBucket, ListEntry{Row: row}).openRange(t.Context(), 2, 5)
 		if err != nil {
 			return nil, err
 		}
@@ -109,13 +109,13 @@ func TestInlineRowsAreReadLater(t *testing.T) {
 }
 
 func TestInlineBatchIsBounded(t *testing.T) {
-	w := inlineWorld(t, 4<<10)
+	w := newInlineFixture(t, 4<<10)
 	put := func(n, size int) {
 		ops := make([]BatchOp, n)
 		for i := range ops {
 			ops[i] = BatchOp{Key: object.Key(string(rune('a' + i%26))), Put: &BatchPut{Value: pattern(size, i)}}
 		}
-		_, err := w.Batch(t.Context(), ask("", ""), ops)
+		_, err := w.Batch(t.Context(), ownerAsk("", ""), ops)
 		require.NoError(t, err)
 	}
 	put(10, 4<<10)
@@ -133,32 +133,32 @@ func TestInlineBatchIsBounded(t *testing.T) {
 
 // A batch that fits without its values fits: they go to volumes when its keys and
 // conditions take the room.
-func TestInlineBatchLeavesRoom(t *testing.T) {
-	w := inlineWorld(t, 4<<10)
+func TestBatchWithLongKeysWritesValuesToVolumes(t *testing.T) {
+	w := newInlineFixture(t, 4<<10)
 	var ops []BatchOp
 	for i := range 120 {
 		ops = append(ops, BatchOp{Key: object.Key(fmt.Sprintf("k%d", i)), Put: &BatchPut{Value: pattern(4<<10, i)}})
 	}
-	_, err := w.Batch(t.Context(), ask("", ""), ops)
+	_, err := w.Batch(t.Context(), ownerAsk("", ""), ops)
 	require.NoError(t, err)
 	require.Zero(t, len(w.vol.blobs))
 	long := strings.Repeat("x", object.KeyBytesMax-4)
 	for i := range 1700 {
 		ops = append(ops, BatchOp{Key: object.Key(fmt.Sprintf("%s%d", long, i)), Delete: true})
 	}
-	_, err = w.Batch(t.Context(), ask("", ""), ops)
+	_, err = w.Batch(t.Context(), ownerAsk("", ""), ops)
 	require.NoError(t, err)
 	require.Less(t, proto.Size(w.meta.commands[len(w.meta.commands)-1]), 2<<20, "the most that coordinators take")
 	require.Len(t, w.vol.blobs, 120)
 }
 
 // Part copies of such a source bring the bytes as a run, on volumes.
-func TestInlineSourceOfAPart(t *testing.T) {
-	w := inlineWorld(t, 100)
+func TestCopyPartOfInlineSourceWritesRun(t *testing.T) {
+	w := newInlineFixture(t, 100)
 	b := pattern(50, 1)
 	w.mustPut(t, "src", b)
 	up := w.upload(1, uint32(digest.CRC32C), uint32(digest.FullObject))
-	made, err := w.CopyPart(t.Context(), CopyPartRequest{UploadTarget: up, Number: 1, Source: CopySource{Permit: may(iam.GetObject, "src")}, Range: &[2]uint64{10, 20}})
+	made, err := w.CopyPart(t.Context(), CopyPartRequest{UploadTarget: up, Number: 1, Source: CopySource{Permit: ownerPermit(iam.GetObject, "src")}, Range: &[2]uint64{10, 20}})
 	require.NoError(t, err)
 	require.EqualValues(t, 20, made.Size)
 	require.Equal(t, digest.Of(digest.CRC32C, b[10:30]), DigestChecksum(made.Checksums[0]))
@@ -171,10 +171,10 @@ func TestInlineSourceOfAPart(t *testing.T) {
 
 // As long as a coordinator does not know such commands, bodies go to volumes, and
 // nobody waits or fails.
-func TestInlineOnlyWhenAllKnowIt(t *testing.T) {
+func TestInlineRequiresFormatLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var told []error
-		w := newWorld(t, 1000, Options{InlineMax: 100, OnInlineRefused: func(err error) { told = append(told, err) }})
+		w := newFixture(t, 1000, Options{InlineMax: 100, OnInlineRefused: func(err error) { told = append(told, err) }})
 		old := true
 		w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
 			if cmd.GetRaiseLevel() != nil && old {
@@ -198,13 +198,13 @@ func TestInlineOnlyWhenAllKnowIt(t *testing.T) {
 		}
 		require.False(t, w.meta.rows["k"].Inline)
 		require.Equal(t, 1, asked())
-		time.Sleep(announceEvery)
+		time.Sleep(raiseInterval)
 		w.mustPut(t, "k", pattern(10, 2))
 		synctest.Wait()
 		require.Equal(t, 2, asked())
 		require.Len(t, told, 1) // the same reason, told once
 		require.ErrorContains(t, told[0], "update it first")
-		time.Sleep(announceEvery)
+		time.Sleep(raiseInterval)
 		old = false
 		w.mustPut(t, "k", pattern(10, 2))
 		synctest.Wait()
@@ -214,7 +214,7 @@ func TestInlineOnlyWhenAllKnowIt(t *testing.T) {
 		got, err := w.read("k", 0, 10)
 		require.NoError(t, err)
 		require.Equal(t, pattern(10, 3), got)
-		time.Sleep(announceEvery)
+		time.Sleep(raiseInterval)
 		w.mustPut(t, "k", pattern(10, 4))
 		synctest.Wait()
 		require.Equal(t, 3, asked())
@@ -224,9 +224,9 @@ func TestInlineOnlyWhenAllKnowIt(t *testing.T) {
 }
 
 // A closed Objects leaves nobody asking.
-func TestInlineCloseWaits(t *testing.T) {
+func TestCloseWaitsForInlineLevelRaise(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1000, Options{InlineMax: 100})
+		w := newFixture(t, 1000, Options{InlineMax: 100})
 		ended := false
 		w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
 			if cmd.GetRaiseLevel() != nil {
@@ -235,7 +235,7 @@ func TestInlineCloseWaits(t *testing.T) {
 			}
 			return nil, nil
 		}
-		_, _ = w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
+		_, _ = w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
 		w.finish()
 		require.True(t, ended)
 	})

@@ -32,23 +32,23 @@ type ListEntry struct {
 // List is a page of the current objects of the ask's bucket, with the attributes and tags of those
 // that the asker may read. errs.NoSuchBucket, *Denied.
 func (o *Objects) List(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery) (*ListPage, error) {
-	if err := ask.must(iam.ListBucket, iam.ListBucketVersions); err != nil {
+	if err := ask.requireAction(iam.ListBucket, iam.ListBucketVersions); err != nil {
 		return nil, err
 	}
 	q.Bucket = string(ask.Bucket)
-	var b ruled
+	var b bucketAccess
 	page, err := o.list(ctx, q, func(row *metapb.BucketRow) (err error) {
-		if b, err = o.ruled(ctx, row); err != nil {
+		if b, err = o.loadAccess(ctx, row); err != nil {
 			return err
 		}
-		return ask.on(b)
+		return ask.authorize(b)
 	})
 	if err != nil {
 		return nil, err
 	}
 	for i := range page.Entries {
 		if row := page.Entries[i].Row; row != nil {
-			b.shows(&row.Owner)
+			b.setEffectiveOwner(&row.Owner)
 		}
 	}
 	if b.rules == nil && !b.ownership.Writers() && ask.Who.Rights() == nil { // only its owner lists it, who owns all
@@ -60,12 +60,12 @@ func (o *Objects) List(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery)
 			continue
 		}
 		read := ask
-		read.Action, read.Key, read.object = iam.GetObject, object.Key(e.Key), lookedAt(e.Row)
-		if read.on(b) != nil {
+		read.Action, read.Key, read.object = iam.GetObject, object.Key(e.Key), objectAccessOf(e.Row)
+		if read.authorize(b) != nil {
 			e.Row.Attributes = &metapb.Attributes{StorageClass: e.Row.GetAttributes().GetStorageClass()}
 		}
 		read.Action = iam.GetObjectTagging
-		if len(e.Row.Tags) > 0 && read.on(b) != nil {
+		if len(e.Row.Tags) > 0 && read.authorize(b) != nil {
 			e.hiddenTags, e.Row.Tags = new(e.Row.Tags), nil
 		}
 	}
@@ -89,16 +89,16 @@ type Name struct {
 // ListNames is List without what S3's listings don't show.
 func (o *Objects) ListNames(ctx context.Context, ask Ask, q *metapb.ListObjectsQuery) (*Names, error) {
 	const op = "objects.ListNames"
-	if err := ask.must(iam.ListBucket, iam.ListBucketVersions); err != nil {
+	if err := ask.requireAction(iam.ListBucket, iam.ListBucketVersions); err != nil {
 		return nil, err
 	}
 	q.Bucket = string(ask.Bucket)
-	var b ruled
-	l, err := o.rows(ctx, op, q, func(row *metapb.BucketRow) (err error) {
-		if b, err = o.ruled(ctx, row); err != nil {
+	var b bucketAccess
+	l, err := o.listEncoded(ctx, op, q, func(row *metapb.BucketRow) (err error) {
+		if b, err = o.loadAccess(ctx, row); err != nil {
 			return err
 		}
-		return ask.on(b)
+		return ask.authorize(b)
 	})
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (o *Objects) ListNames(ctx context.Context, ask Ask, q *metapb.ListObjectsQ
 
 func (o *Objects) list(ctx context.Context, q *metapb.ListObjectsQuery, may func(*metapb.BucketRow) error) (*ListPage, error) {
 	const op = "objects.List"
-	l, err := o.rows(ctx, op, q, may)
+	l, err := o.listEncoded(ctx, op, q, may)
 	if err != nil {
 		return nil, err
 	}
@@ -143,8 +143,8 @@ func (o *Objects) list(ctx context.Context, q *metapb.ListObjectsQuery, may func
 	return page, nil
 }
 
-// rows is a page with encoded rows, of a bucket that may says yes to.
-func (o *Objects) rows(ctx context.Context, op string, q *metapb.ListObjectsQuery, may func(*metapb.BucketRow) error) (*metapb.ListObjectsAnswer, error) {
+// listEncoded is a page with encoded rows, of a bucket that may says yes to.
+func (o *Objects) listEncoded(ctx context.Context, op string, q *metapb.ListObjectsQuery, may func(*metapb.BucketRow) error) (*metapb.ListObjectsAnswer, error) {
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_ListObjects{ListObjects: q}})
 	if err != nil {
 		return nil, errs.Wrap(op, err)

@@ -14,13 +14,13 @@ import (
 // must be updated first.
 func (o *Objects) SetBucketLock(ctx context.Context, p Permit, d *metapb.LockDefault) error {
 	const op = "objects.SetBucketLock"
-	if err := p.must(iam.PutBucketObjectLock); err != nil {
+	if err := p.requireAction(iam.PutBucketObjectLock); err != nil {
 		return errs.Wrap(op, err)
 	}
 	if err := o.raiseLevel(ctx, object.LevelIdentity); err != nil {
 		return err
 	}
-	_, _, err := o.decide(ctx, op, func() *metapb.Command {
+	_, _, err := o.propose(ctx, op, func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_SetBucketLock{SetBucketLock: &metapb.SetBucketLock{Bucket: p.ref(), Default: d}}}
 	}, &p)
 	return err
@@ -35,48 +35,48 @@ func (o *Objects) SetLock(ctx context.Context, p Permit, version string, l *meta
 	if l.GetHold() != 0 {
 		action = iam.PutObjectLegalHold
 	}
-	if err := p.must(action); err != nil {
+	if err := p.requireAction(action); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	ask, opens := p.ask, false
-	err := o.needs(ctx, &p, func(b ruled) error {
-		opens = bypass && ask.bypasses(b)
-		if err := ask.on(b); err != nil {
+	ask, mayBypass := p.ask, false
+	err := o.authorizeWith(ctx, &p, func(b bucketAccess) error {
+		mayBypass = bypass && ask.mayBypassGovernance(b)
+		if err := ask.authorize(b); err != nil {
 			return err
 		}
-		return lockable(b)
+		return requireObjectLock(b)
 	})
 	if err != nil {
 		return nil, err
 	}
-	res, _, err := o.decide(ctx, op, func() *metapb.Command {
+	res, _, err := o.propose(ctx, op, func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_SetLock{SetLock: &metapb.SetLock{
-			Bucket: p.ref(), Key: string(p.Key()), Version: version, Lock: l, Bypass: opens,
+			Bucket: p.ref(), Key: string(p.Key()), Version: version, Lock: l, Bypass: mayBypass,
 		}}}
 	}, &p)
 	if err != nil {
-		return nil, p.absent(p.Key(), err)
+		return nil, p.hideMissingKey(p.Key(), err)
 	}
 	return res.GetPut(), nil
 }
 
-// lockable refuses locks in a bucket that has none.
-func lockable(b ruled) error {
+// requireObjectLock refuses locks in a bucket that has none.
+func requireObjectLock(b bucketAccess) error {
 	if b.GetObjectLock() {
 		return nil
 	}
 	return errs.E("", errs.InvalidRequest, "%s", object.NoLock)
 }
 
-// bypasses says whether the asker may remove what GOVERNANCE keeps. That he may not is no refusal
-// yet: it may not be kept.
-func (a Ask) bypasses(b ruled) bool {
+// mayBypassGovernance says whether the asker may remove what GOVERNANCE keeps. That he may not is
+// no refusal yet: it may not be kept.
+func (a Ask) mayBypassGovernance(b bucketAccess) bool {
 	a.Heard = nil
-	return a.may(iam.BypassGovernance, a.Key, b) == nil
+	return a.authorizeAction(iam.BypassGovernance, a.Key, b) == nil
 }
 
-// locks is what a write does besides that brings a lock.
-func locks(l *metapb.Lock) (too []iam.Action) {
+// lockActions is what a write does besides that brings a lock.
+func lockActions(l *metapb.Lock) (too []iam.Action) {
 	if l.GetMode() != 0 {
 		too = append(too, iam.PutObjectRetention)
 	}

@@ -25,7 +25,7 @@ func (o *Objects) Mover() worker.Task {
 
 // hasStaged also keeps a gateway that stages nothing informed of the backlog.
 func (o *Objects) hasStaged(row *metapb.WorkerRow, all *metapb.WorkersAnswer) bool {
-	o.staging.waiting.Store(all.StagedBytes)
+	o.staging.backlogBytes.Store(all.StagedBytes)
 	if all.StagedObjects > 0 && errs.Kind(row.ErrorKind) == errs.StorageFull {
 		o.staging.volumesFull.Store(true)
 	}
@@ -99,6 +99,6 @@ func (o *Objects) writeMany(ctx context.Context, writes []*payload.Write) error 
 		return nil
 	}
 	err := o.store.WriteMany(ctx, writes)
-	o.staging.wrote(err)
+	o.staging.recordVolumeWrite(err)
 	return err
 }

@@ -37,32 +37,32 @@ type CreateUploadRequest struct {
 // CreateUpload opens a multipart upload.
 func (o *Objects) CreateUpload(ctx context.Context, req CreateUploadRequest) (*metapb.UploadRow, error) {
 	const op = "objects.CreateUpload"
-	err := req.must(iam.PutObject)
+	err := req.requireAction(iam.PutObject)
 	if err == nil {
-		err = o.needsToo(ctx, &req.Permit, req.ACL, append(writes(nil, req.Tags), locks(req.Lock)...)...)
+		err = o.authorizeExtras(ctx, &req.Permit, req.ACL, append(extraActions(nil, req.Tags), lockActions(req.Lock)...)...)
 	}
 	if err == nil {
-		err = o.storesChecksums(ctx, digest.SetOf(req.Checksum))
+		err = o.raiseLevelForChecksums(ctx, digest.SetOf(req.Checksum))
 	}
 	if err == nil {
-		err = o.storesACL(ctx, &req.Permit, req.ACL)
+		err = o.raiseLevelForACL(ctx, &req.Permit, req.ACL)
 	}
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	s, err := o.sealed(ctx, &req.Permit, req.Encryption)
+	s, err := o.cipherForWrite(ctx, &req.Permit, req.Encryption)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	res, _, err := o.decide(ctx, op, func() *metapb.Command {
-		owner, acl := req.made(req.ACL)
+	res, _, err := o.propose(ctx, op, func() *metapb.Command {
+		owner, acl := req.ownerAndACL(req.ACL)
 		return &metapb.Command{Op: &metapb.Command_CreateUpload{CreateUpload: &metapb.CreateUpload{
-			Bucket: req.ref(), Key: string(req.Key()), Owner: owner, Initiator: req.begins(owner), Attributes: req.Attributes, Tags: req.Tags,
+			Bucket: req.ref(), Key: string(req.Key()), Owner: owner, Initiator: req.initiator(owner), Attributes: req.Attributes, Tags: req.Tags,
 			ChecksumAlgorithm: uint32(req.Checksum), ChecksumType: uint32(req.ChecksumType),
 			Acl: acl, Lock: req.Lock, Seal: s.row(), StartedBy: o.startedBy(req.ask.Who, owner),
 		}}}
 	}, &req.Permit)
-	if errors.Is(err, errDefault) {
+	if errors.Is(err, errDefaultEncryptionChanged) {
 		return o.CreateUpload(ctx, req)
 	}
 	if err != nil {
@@ -98,7 +98,7 @@ func (o *Objects) PutPart(ctx context.Context, req PutPartRequest) (*PartResult,
 	const op = "objects.PutPart"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
 	defer cancel()
-	if err := req.must(iam.PutObject); err != nil {
+	if err := req.requireAction(iam.PutObject); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
 	up, err := o.openUpload(ctx, &req.UploadTarget)
@@ -108,20 +108,20 @@ func (o *Objects) PutPart(ctx context.Context, req PutPartRequest) (*PartResult,
 	if err := sameAlgorithm(up, req.Body.Want); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	if err := o.fits(ctx, &req.Permit, req.Body.Size); err != nil {
+	if err := o.checkQuota(ctx, &req.Permit, req.Body.Size); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	s, err := o.sealedLike(ctx, &req.ask, up.Seal, req.Customer)
+	s, err := o.cipherForPart(ctx, &req.ask, up.Seal, req.Customer)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	own := orDefault(digest.Algorithm(up.ChecksumAlgorithm))
+	algorithm := orDefault(digest.Algorithm(up.ChecksumAlgorithm))
 	req.Body.to = destination{req.Bucket(), up.Attributes}
-	w, err := o.write(ctx, req.Body, wanted(own, req.Body.Want), 0, s.with())
+	w, err := o.write(ctx, req.Body, checksumsToCompute(algorithm, req.Body.Want), 0, s.encryptionKey())
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	made := &PartResult{ETag: etagOf(up.Seal, &w.Sums), Size: w.Size(), Checksums: recordedChecksums(&w.Sums, own, req.Body.Want), Upload: up}
+	made := &PartResult{ETag: etagOf(up.Seal, &w.Sums), Size: w.Size(), Checksums: recordedChecksums(&w.Sums, algorithm, req.Body.Want), Upload: up}
 	res, err := o.publish(ctx, op, []*payload.Write{w}, func(written []*metapb.Written) *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_PutPart{PutPart: &metapb.PutPart{
 			Upload: req.upload(), Number: req.Number, Size: made.Size, Etag: made.ETag[:], Checksums: made.Checksums, Written: written[0],
@@ -178,7 +178,7 @@ func (o *Objects) openUpload(ctx context.Context, t *UploadTarget) (*metapb.Uplo
 	if a.GetGetUpload().GetBucket() == nil {
 		return nil, errs.E("objects.openUpload", errs.NoSuchBucket, "%s", t.ask.Bucket)
 	}
-	if err := o.on(ctx, &t.Permit, a.GetGetUpload().Bucket); err != nil {
+	if err := o.recheckOnRow(ctx, &t.Permit, a.GetGetUpload().Bucket); err != nil {
 		return nil, err
 	}
 	if a.GetGetUpload().GetUpload() == nil {
@@ -201,17 +201,17 @@ type CompleteRequest struct {
 // CompleteUpload publishes the object. Repeating it gives the same answer.
 func (o *Objects) CompleteUpload(ctx context.Context, req CompleteRequest) (*metapb.PutResult, error) {
 	const op = "objects.CompleteUpload"
-	err := req.must(iam.PutObject)
+	err := req.requireAction(iam.PutObject)
 	if err == nil {
-		err = o.needsToo(ctx, &req.Permit, nil, writes(req.Conditions, nil)...)
+		err = o.authorizeExtras(ctx, &req.Permit, nil, extraActions(req.Conditions, nil)...)
 	}
 	if err == nil {
-		err = o.completesPublic(ctx, &req.UploadTarget)
+		err = o.checkUploadACL(ctx, &req.UploadTarget)
 	}
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	res, _, err := o.decide(ctx, op, func() *metapb.Command {
+	res, _, err := o.propose(ctx, op, func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_CompleteUpload{CompleteUpload: &metapb.CompleteUpload{
 			Upload: req.upload(), Parts: req.Parts, Conditions: req.Conditions, Checksum: req.Checksum,
 			ObjectSize: req.ObjectSize, ChecksumType: uint32(req.ChecksumType), Brought: req.Brought,
@@ -226,10 +226,10 @@ func (o *Objects) CompleteUpload(ctx context.Context, req CompleteRequest) (*met
 // AbortUpload drops an upload and its parts. errs.NoSuchUpload.
 func (o *Objects) AbortUpload(ctx context.Context, t UploadTarget) error {
 	const op = "objects.AbortUpload"
-	if err := t.must(iam.AbortMultipartUpload); err != nil {
+	if err := t.requireAction(iam.AbortMultipartUpload); err != nil {
 		return errs.Wrap(op, err)
 	}
-	_, _, err := o.decide(ctx, op, func() *metapb.Command {
+	_, _, err := o.propose(ctx, op, func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_AbortUpload{AbortUpload: &metapb.AbortUpload{Upload: t.upload()}}}
 	}, &t.Permit)
 	return err
@@ -239,7 +239,7 @@ func (o *Objects) AbortUpload(ctx context.Context, t UploadTarget) error {
 // errs.NoSuchUpload.
 func (o *Objects) ListParts(ctx context.Context, ask Ask, q *metapb.ListPartsQuery) (*metapb.ListPartsAnswer, error) {
 	const op = "objects.ListParts"
-	if err := ask.must(iam.ListUploadParts); err != nil {
+	if err := ask.requireAction(iam.ListUploadParts); err != nil {
 		return nil, err
 	}
 	q.Bucket, q.Key = string(ask.Bucket), string(ask.Key)
@@ -250,11 +250,11 @@ func (o *Objects) ListParts(ctx context.Context, ask Ask, q *metapb.ListPartsQue
 	if a.GetListParts().GetBucket() == nil {
 		return nil, errs.E(op, errs.NoSuchBucket, "%s", q.GetBucket())
 	}
-	b, err := o.ruled(ctx, a.GetListParts().Bucket)
+	b, err := o.loadAccess(ctx, a.GetListParts().Bucket)
 	up := a.GetListParts().Upload
 	if err == nil {
 		ask.owner = up.GetInitiator()
-		err = ask.on(b)
+		err = ask.authorize(b)
 	}
 	if err != nil {
 		return nil, err
@@ -262,14 +262,14 @@ func (o *Objects) ListParts(ctx context.Context, ask Ask, q *metapb.ListPartsQue
 	if up == nil {
 		return nil, errs.E(op, errs.NoSuchUpload, "")
 	}
-	b.shows(&up.Owner)
+	b.setEffectiveOwner(&up.Owner)
 	return a.GetListParts(), nil
 }
 
 // ListUploads is a page of the open uploads of the ask's bucket. errs.NoSuchBucket, *Denied.
 func (o *Objects) ListUploads(ctx context.Context, ask Ask, q *metapb.ListUploadsQuery) (*metapb.ListUploadsAnswer, error) {
 	const op = "objects.ListUploads"
-	if err := ask.must(iam.ListUploads); err != nil {
+	if err := ask.requireAction(iam.ListUploads); err != nil {
 		return nil, err
 	}
 	q.Bucket = string(ask.Bucket)
@@ -280,16 +280,16 @@ func (o *Objects) ListUploads(ctx context.Context, ask Ask, q *metapb.ListUpload
 	if a.GetListUploads().GetBucket() == nil {
 		return nil, errs.E(op, errs.NoSuchBucket, "%s", q.GetBucket())
 	}
-	b, err := o.ruled(ctx, a.GetListUploads().Bucket)
+	b, err := o.loadAccess(ctx, a.GetListUploads().Bucket)
 	if err == nil {
-		err = ask.on(b)
+		err = ask.authorize(b)
 	}
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range a.GetListUploads().Entries {
 		if e.Upload != nil {
-			b.shows(&e.Upload.Owner)
+			b.setEffectiveOwner(&e.Upload.Owner)
 		}
 	}
 	return a.GetListUploads(), nil

@@ -23,13 +23,13 @@ type OriginTags interface {
 
 // tagsOf returns the tags of an object that was read. If it is still at the origin, they are
 // fetched and put into its row.
-func (b ruled) tagsOf(l *looked, key object.Key) (_ []*metapb.Pair, err error) {
-	if l.fetched == l.row || len(l.row.GetTags()) > 0 || !object.AtOrigin(l.row) || b.objects == nil {
+func (b bucketAccess) tagsOf(l *objectAccess, key object.Key) (_ []*metapb.Pair, err error) {
+	if l.tagsFetchedFor == l.row || len(l.row.GetTags()) > 0 || !object.AtOrigin(l.row) || b.objects == nil {
 		return l.row.GetTags(), nil
 	}
 	if from, ok := b.objects.origin.(OriginTags); ok {
 		if l.row.Tags, err = from.Tags(b.ctx, b.BucketRow, string(key), l.row); err == nil {
-			l.fetched = l.row
+			l.tagsFetchedFor = l.row
 		}
 	}
 	return l.row.Tags, err

@@ -14,53 +14,53 @@ import (
 )
 
 // ownerOf is who owns an object or upload whose row names an owner.
-func (b ruled) ownerOf(named string) string {
+func (b bucketAccess) ownerOf(named string) string {
 	if named == "" || !b.ownership.Writers() {
 		return b.GetOwner()
 	}
 	return named
 }
 
-// shows puts the owner into a row that is to be shown.
-func (b ruled) shows(named *string) {
+// setEffectiveOwner puts the owner into a row that is to be shown.
+func (b bucketAccess) setEffectiveOwner(named *string) {
 	if owner := b.ownerOf(*named); owner != *named { // else readers may share it
 		*named = owner
 	}
 }
 
-// makes says who will own what the asker writes into the bucket, and which ACL it gets. Who has no
-// account owns nothing.
-func (a *Ask) makes(b ruled, acl *iam.ACL) (owner string, got *iam.ACL) {
+// ownerAndACL says who will own what the asker writes into the bucket, and which ACL it gets. Who
+// has no account owns nothing.
+func (a *Ask) ownerAndACL(b bucketAccess, acl *iam.ACL) (owner string, got *iam.ACL) {
 	owner = b.GetOwner()
-	if b.ownership.Writers() && a.Who.Owns() && !(b.ownership == documents.BucketOwnerPreferred && givesAll(acl)) {
+	if b.ownership.Writers() && a.Who.Owns() && !(b.ownership == documents.BucketOwnerPreferred && isBucketOwnerFullControl(acl)) {
 		owner = a.Who.CanonicalID
 	}
-	return owner, ownedACL(acl, owner, b.GetOwner())
+	return owner, normalizeACL(acl, owner, b.GetOwner())
 }
 
 // mayWriteWithACL authorizes the ACL of a new object that owner will own. An anonymous writer does
 // not own the object, so that the bucket's owner can read it, but may choose its ACL like any other
 // writer unless a policy denies that. Buckets from before format level 10 need an explicit Allow.
-func (a Ask) mayWriteWithACL(owner string, b ruled) error {
+func (a Ask) mayWriteWithACL(owner string, b bucketAccess) error {
 	a.owner = owner
 	if a.Who == iam.Anonymous && b.GetObjectWriter() && b.ownership.Writers() {
 		unlogged := a
 		unlogged.Heard, unlogged.Terms = nil, nil
 		var denied *Denied
-		if errors.As(unlogged.may(iam.PutObjectACL, a.Key, b), &denied) && !denied.final {
+		if errors.As(unlogged.authorizeAction(iam.PutObjectACL, a.Key, b), &denied) && !denied.final {
 			return nil
 		}
 	}
-	return a.may(iam.PutObjectACL, a.Key, b)
+	return a.authorizeAction(iam.PutObjectACL, a.Key, b)
 }
 
-// givesAll says whether the ACL is bucket-owner-full-control.
-func givesAll(a *iam.ACL) bool {
+// isBucketOwnerFullControl says whether the ACL is bucket-owner-full-control.
+func isBucketOwnerFullControl(a *iam.ACL) bool {
 	return a != nil && len(a.Grants) == 2 && a.Grants[1] == iam.Grant{Group: iam.BucketOwner, Permission: iam.FullControl}
 }
 
-// ownedACL is an ACL as the row of an object has it that owner owns.
-func ownedACL(a *iam.ACL, owner, bucketOwner string) *iam.ACL {
+// normalizeACL is an ACL as the row of an object has it that owner owns.
+func normalizeACL(a *iam.ACL, owner, bucketOwner string) *iam.ACL {
 	if a == nil {
 		return nil
 	}
@@ -83,14 +83,14 @@ func ownedACL(a *iam.ACL, owner, bucketOwner string) *iam.ACL {
 	return own
 }
 
-// made is makes for the permit of a write, as its command says it.
-func (p *Permit) made(acl *iam.ACL) (owner string, got *metapb.Acl) {
-	owner, acl = p.ask.makes(p.bucket, acl)
+// ownerAndACL is makes for the permit of a write, as its command says it.
+func (p *Permit) ownerAndACL(acl *iam.ACL) (owner string, got *metapb.Acl) {
+	owner, acl = p.ask.ownerAndACL(p.bucket, acl)
 	return owner, protoACL(acl)
 }
 
-// begins names who begins an upload that will be owner's; "": owner does, or nobody keeps it.
-func (p *Permit) begins(owner string) string {
+// initiator names who begins an upload that will be owner's; "": owner does, or nobody keeps it.
+func (p *Permit) initiator(owner string) string {
 	if who := p.ask.Who; p.bucket.ownership.Writers() && who.Owns() && who.CanonicalID != owner {
 		return who.CanonicalID
 	}
@@ -119,9 +119,9 @@ func (o *Objects) startedBy(who *iam.Account, owner string) *metapb.Principal {
 	return &metapb.Principal{Id: who.CanonicalID, Name: who.DisplayName}
 }
 
-// owns finds who owns what an ask is about, where that may be another account than the bucket's:
-// then the object is read, unless it was. "": the bucket's owner does.
-func (a *Ask) owns(b ruled, action iam.Action) (string, error) {
+// objectOwner finds who owns what an ask is about, where that may be another account than the
+// bucket's: then the object is read, unless it was. "": the bucket's owner does.
+func (a *Ask) objectOwner(b bucketAccess, action iam.Action) (string, error) {
 	switch {
 	case !b.ownership.Writers():
 		return "", nil
@@ -131,14 +131,14 @@ func (a *Ask) owns(b ruled, action iam.Action) (string, error) {
 		return "", nil
 	}
 	if a.object == nil {
-		a.object = new(looked)
+		a.object = new(objectAccess)
 	}
 	if !a.object.read {
-		if err := b.look(a.object, a.Key, a.Version); err != nil {
+		if err := b.readObject(a.object, a.Key, a.Version); err != nil {
 			return "", err
 		}
 	}
-	a.object.decides = true
+	a.object.usedInDecision = true
 	return a.object.row.GetOwner(), nil
 }
 
@@ -158,7 +158,7 @@ func (o *Objects) AllowAbort(ctx context.Context, ask Ask, id UploadID) (Permit,
 	if up.GetUpload() == nil {
 		return Permit{}, err
 	}
-	b, failed := o.ruled(ctx, up.Bucket)
+	b, failed := o.loadAccess(ctx, up.Bucket)
 	if failed != nil {
 		return Permit{}, failed
 	}

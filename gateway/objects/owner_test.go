@@ -13,18 +13,18 @@ import (
 )
 
 var (
-	shared = &metapb.Document{Name: "policy", Document: []byte(
+	publicWritePolicy = &metapb.Document{Name: "policy", Document: []byte(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::b/*"}]}`)}
-	writersOwn = &metapb.Document{Name: "ownershipControls", Document: []byte(
+	objectWriterControls = &metapb.Document{Name: "ownershipControls", Document: []byte(
 		`<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>`)}
 )
 
 // Who owns an object is decided by the bucket as it is when the object is there, not
 // when its write began.
-func TestOwnershipChangesOnTheWay(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestOwnershipChangeDuringPutSetsOwner(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.meta.bucket = &metapb.BucketRow{Id: theBucket.Id, Name: "b", Owner: "o", Revision: 1}
-	w.meta.config = []*metapb.Document{shared}
+	w.meta.config = []*metapb.Document{publicWritePolicy}
 	p, err := w.Allow(t.Context(), Ask{Who: &iam.Account{CanonicalID: "other"}, Action: iam.PutObject, Bucket: "b", Key: "k"})
 	require.NoError(t, err)
 	w.meta.before = func(n int, _ *metapb.Command) (*metapb.Result, error) {
@@ -32,7 +32,7 @@ func TestOwnershipChangesOnTheWay(t *testing.T) {
 			return nil, nil
 		}
 		w.meta.bucket = &metapb.BucketRow{Id: theBucket.Id, Name: "b", Owner: "o", Revision: 2}
-		w.meta.config = append(w.meta.config, writersOwn)
+		w.meta.config = append(w.meta.config, objectWriterControls)
 		return nil, errs.E("fake", errs.StaleIAM, "")
 	}
 	_, err = w.Put(t.Context(), PutRequest{Permit: p, Body: bodyOf(pattern(10, 1))})
@@ -42,14 +42,14 @@ func TestOwnershipChangesOnTheWay(t *testing.T) {
 }
 
 // The bucket's owner may copy his object, but not the one of another account that took its place.
-func TestAnObjectGetsAnotherOwnerOnTheWay(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestCopyIsDeniedWhenSourceChangesOwner(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))
 	w.meta.bucket = &metapb.BucketRow{Id: theBucket.Id, Name: "b", Owner: "o", Revision: 1}
-	w.meta.config = []*metapb.Document{writersOwn}
-	from, err := w.AllowSource(t.Context(), ask(iam.GetObject, "k"))
+	w.meta.config = []*metapb.Document{objectWriterControls}
+	from, err := w.AllowSource(t.Context(), ownerAsk(iam.GetObject, "k"))
 	require.NoError(t, err)
-	to, err := w.Allow(t.Context(), ask(iam.PutObject, "new"))
+	to, err := w.Allow(t.Context(), ownerAsk(iam.PutObject, "new"))
 	require.NoError(t, err)
 	var sent *metapb.Command
 	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
@@ -66,8 +66,8 @@ func TestAnObjectGetsAnotherOwnerOnTheWay(t *testing.T) {
 }
 
 // Writers own nothing before every node knows that they may.
-func TestOwnershipWaitsForTheCluster(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestWriterOwnershipRequiresFormatLevel(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
 		if cmd.GetRaiseLevel() == nil {
 			return nil, nil
@@ -75,9 +75,9 @@ func TestOwnershipWaitsForTheCluster(t *testing.T) {
 		require.EqualValues(t, object.LevelOwner, cmd.GetRaiseLevel().Level)
 		return nil, errs.E("fake", errs.Outdated, "c1 is old")
 	}
-	set := w.SetDocument(t.Context(), may(iam.PutBucketOwnershipControls, ""), documents.TypeOf(documents.OwnershipName), documents.ObjectWriter)
+	set := w.SetDocument(t.Context(), ownerPermit(iam.PutBucketOwnershipControls, ""), documents.TypeOf(documents.OwnershipName), documents.ObjectWriter)
 	create := func(o documents.Ownership) error {
-		_, err := w.CreateBucket(t.Context(), ask(iam.CreateBucket, ""), &metapb.CreateBucket{Owner: "o"}, documents.Set{documents.OwnershipName: o})
+		_, err := w.CreateBucket(t.Context(), ownerAsk(iam.CreateBucket, ""), &metapb.CreateBucket{Owner: "o"}, documents.Set{documents.OwnershipName: o})
 		return err
 	}
 	require.Equal(t, errs.Outdated, errs.KindOf(set))
@@ -88,9 +88,9 @@ func TestOwnershipWaitsForTheCluster(t *testing.T) {
 
 // What comes without an account, such as access logs, belongs to the bucket's owner.
 func TestServicesOwnNothing(t *testing.T) {
-	b := ruled{BucketRow: theBucket, ownership: documents.ObjectWriter}
+	b := bucketAccess{BucketRow: theBucket, ownership: documents.ObjectWriter}
 	for _, who := range []*iam.Account{iam.Anonymous, iam.LogService, iam.OriginService} {
-		owner, _ := (&Ask{Who: who}).makes(b, nil)
+		owner, _ := (&Ask{Who: who}).ownerAndACL(b, nil)
 		require.Equal(t, "o", owner)
 	}
 }

@@ -110,7 +110,7 @@ func (w *partWalk) part(ctx context.Context) (bool, error) {
 	if sum != p.Size {
 		return false, errs.E(op, errs.Corrupt, "the slices of part %d have %d bytes, not %d", p.Number, sum, p.Size)
 	}
-	w.slices = trimmed(p.Slices, w.at-p.Offset)
+	w.slices = skipBytes(p.Slices, w.at-p.Offset)
 	return true, nil
 }
 
@@ -130,8 +130,8 @@ func (w *partWalk) page(ctx context.Context) error {
 	return nil
 }
 
-// trimmed is slices without their first skip bytes. The rows are shared, so it changes none.
-func trimmed(slices []*metapb.Slice, skip uint64) []*metapb.Slice {
+// skipBytes is slices without their first skip bytes. The rows are shared, so it changes none.
+func skipBytes(slices []*metapb.Slice, skip uint64) []*metapb.Slice {
 	for len(slices) > 0 && skip >= slices[0].Length {
 		skip -= slices[0].Length
 		slices = slices[1:]

@@ -36,8 +36,8 @@ type Ask struct {
 	// Terms are of the request and its bucket. nil: nobody asks for them.
 	Terms *Terms
 
-	object *looked // at the key; nil: it was not read
-	owner  string  // of the object that a write makes, or of the upload; "": the object's own
+	object *objectAccess // at the key; nil: it was not read
+	owner  string        // of the object that a write makes, or of the upload; "": the object's own
 
 	partOf iam.Action // see iam.Request
 }
@@ -62,17 +62,17 @@ func (a *Ask) On(row *metapb.BucketRow) error {
 	if row.GetRevision() != 0 {
 		return errs.E("objects.Ask", errs.AccessDenied, "the access rules of the bucket %s are not loaded", a.Bucket)
 	}
-	return a.on(ruled{BucketRow: row})
+	return a.authorize(bucketAccess{BucketRow: row})
 }
 
-// on answers the ask for a bucket and its rules.
-func (a *Ask) on(b ruled) error {
+// authorize answers the ask for a bucket and its rules.
+func (a *Ask) authorize(b bucketAccess) error {
 	row := b.BucketRow
 	action := a.Action
 	if a.Version != "" {
 		action = action.OnVersion()
 	}
-	owner, err := a.owns(b, action)
+	owner, err := a.objectOwner(b, action)
 	if err != nil {
 		return err
 	}
@@ -80,9 +80,9 @@ func (a *Ask) on(b ruled) error {
 	if row != nil {
 		r.Bucket = &iam.Bucket{Name: row.Name, Owner: row.Owner, Rules: b.rules}
 	}
-	var facts *asked
+	var facts *conditionKeys
 	if b.rules != nil && b.rules.Policy != nil || a.Who.Rights() != nil {
-		facts = &asked{Ask: *a, bucket: b}
+		facts = &conditionKeys{Ask: *a, bucket: b}
 		r.Facts = facts.value
 	}
 	if row.GetAlias() != "" {
@@ -91,13 +91,13 @@ func (a *Ask) on(b ruled) error {
 		}
 	}
 	d := iam.Decide(&r)
-	if facts != nil && facts.failed != nil {
-		return facts.failed
+	if facts != nil && facts.err != nil {
+		return facts.err
 	}
 	if a.Heard != nil {
 		a.Heard(*a, d)
 	}
-	terms := a.agree(b, d.Allowed, d.By)
+	terms := a.applyTerms(b, d.Allowed, d.By)
 	if !d.Allowed {
 		return &Denied{Bucket: row, Decision: d, Action: action, Resource: a.resource(), final: d.Denied, cause: errs.E("", errs.AccessDenied, "%s is not allowed on the bucket %s", a.Action, a.Bucket)}
 	}
@@ -119,27 +119,27 @@ func (a *Ask) resource() string {
 	return string(a.Bucket) + "/" + string(a.Key)
 }
 
-// must refuses an ask for another action than those that it is for.
-func (a *Ask) must(actions ...iam.Action) error {
+// requireAction refuses an ask for another action than those that it is for.
+func (a *Ask) requireAction(actions ...iam.Action) error {
 	if slices.Contains(actions, a.Action) {
 		return nil
 	}
 	return errs.E("objects.Ask", errs.AccessDenied, "%q is no question for this", a.Action)
 }
 
-// may is on for another action, or on another key of the bucket.
-func (a Ask) may(action iam.Action, key object.Key, b ruled) error {
+// authorizeAction is on for another action, or on another key of the bucket.
+func (a Ask) authorizeAction(action iam.Action, key object.Key, b bucketAccess) error {
 	if key != a.Key {
 		a.object, a.owner = nil, ""
-	} else if creates := a.Action == iam.PutObject || a.Action == iam.CreateBucket; creates && configures(action) {
+	} else if creates := a.Action == iam.PutObject || a.Action == iam.CreateBucket; creates && setsProperty(action) {
 		a.partOf = a.Action
 	}
 	a.Action, a.Key = action, key
-	return a.on(b)
+	return a.authorize(b)
 }
 
-// configures reports whether an action sets a property of an object or a bucket.
-func configures(action iam.Action) bool {
+// setsProperty reports whether an action sets a property of an object or a bucket.
+func setsProperty(action iam.Action) bool {
 	return strings.HasPrefix(string(action), "s3:Put") || action == iam.TagResource
 }
 
@@ -148,18 +148,19 @@ func configures(action iam.Action) bool {
 // zero Permit permits nothing.
 type Permit struct {
 	ask    Ask
-	bucket ruled
+	bucket bucketAccess
 	// rule decides in place of the ask what the write needs. nil: what was asked for.
-	rule func(ruled) error
-	// sealed says whether bytes that were written already are still sealed as the bucket has
+	rule func(bucketAccess) error
+	// checkEncryption says whether bytes that were written already are still sealed as the bucket has
 	// it. nil: any will do.
-	sealed func(ruled) error
-	// remembered: the row was not read for it.
-	remembered bool
+	checkEncryption func(bucketAccess) error
+	// cached: the row was not read for it.
+	cached bool
 	// byObject: the ACL of the object allowed it, so it must be the version that was read.
 	byObject bool
-	// rules is the copy of what the asker may do by which it was decided. nil: the settings have it.
-	rules *object.CallerRules
+	// callerRules is the copy of what the asker may do by which it was decided. nil: the settings have
+	// it.
+	callerRules *object.CallerRules
 }
 
 // Grant gives the permit for an ask, if a bucket without documents allows it.
@@ -167,21 +168,21 @@ func Grant(row *metapb.BucketRow, ask Ask) (Permit, error) {
 	if row.GetRevision() != 0 {
 		return Permit{}, ask.On(row)
 	}
-	return grant(ruled{BucketRow: row}, ask)
+	return grant(bucketAccess{BucketRow: row}, ask)
 }
 
-func grant(b ruled, ask Ask) (Permit, error) {
+func grant(b bucketAccess, ask Ask) (Permit, error) {
 	if nameOf(b.BucketRow) != string(ask.Bucket) {
 		return Permit{}, errs.E("objects.Grant", errs.AccessDenied, "a row of the bucket %q", b.GetName())
 	}
 	rules := ask.Who.Rules()
 	if ask.object == nil && policy.Defines(string(ask.Action), existingTag) {
-		ask.object = new(looked)
+		ask.object = new(objectAccess)
 	}
-	if err := ask.on(b); err != nil {
+	if err := ask.authorize(b); err != nil {
 		return Permit{}, err
 	}
-	return Permit{ask: ask, bucket: b, rules: rules}, nil
+	return Permit{ask: ask, bucket: b, callerRules: rules}, nil
 }
 
 // Allow asks for a write, before its body is read. errs.NoSuchBucket, *Denied.
@@ -189,16 +190,16 @@ func (o *Objects) Allow(ctx context.Context, ask Ask) (_ Permit, err error) {
 	ctx, span := tracing.Start(ctx, "authorize")
 	defer func() { span.Text("minikv.action", string(ask.Action)).End(err) }()
 	if ask.Action == iam.PutObject || ask.Action == iam.ReplicateObject { // spares the most frequent write its metadata read
-		if row := o.recent.get(ask.Bucket); row != nil {
-			if b, err := o.ruled(ctx, row); err == nil {
+		if row := o.buckets.get(ask.Bucket); row != nil {
+			if b, err := o.loadAccess(ctx, row); err == nil {
 				if p, err := grant(b, ask); err == nil { // a refusal may be as old as the row
-					p.remembered = true
+					p.cached = true
 					return p, nil
 				}
 			}
 		}
 	}
-	b, err := o.bucketRuled(ctx, ask.Bucket)
+	b, err := o.readAccess(ctx, ask.Bucket)
 	if err != nil {
 		return Permit{}, err
 	}
@@ -211,19 +212,19 @@ func (p *Permit) Key() object.Key { return p.ask.Key }
 // Bucket is the bucket as it was when the permit was given. Callers do not change it.
 func (p *Permit) Bucket() *metapb.BucketRow { return p.bucket.BucketRow }
 
-// must refuses a permit for another action.
-func (p *Permit) must(action iam.Action) error {
+// requireAction refuses a permit for another action.
+func (p *Permit) requireAction(action iam.Action) error {
 	if p.bucket.BucketRow == nil || p.ask.Action != action {
 		return errs.E("", errs.AccessDenied, "a permit for %q is none for %s", p.ask.Action, action)
 	}
 	return nil
 }
 
-// needs says what the write needs, now and whenever it asks again.
-func (o *Objects) needs(ctx context.Context, p *Permit, rule func(ruled) error) error {
+// authorizeWith says what the write needs, now and whenever it asks again.
+func (o *Objects) authorizeWith(ctx context.Context, p *Permit, rule func(bucketAccess) error) error {
 	p.rule = rule
 	err := rule(p.bucket)
-	if err != nil && p.remembered {
+	if err != nil && p.cached {
 		return o.Renew(ctx, p)
 	}
 	return err
@@ -232,36 +233,37 @@ func (o *Objects) needs(ctx context.Context, p *Permit, rule func(ruled) error) 
 // Renew asks anew if the bucket's row was not read for the permit: what it refuses may be as old as
 // that.
 func (o *Objects) Renew(ctx context.Context, p *Permit) error {
-	if !p.remembered {
+	if !p.cached {
 		return nil
 	}
-	p.remembered = false
-	return o.again(ctx, p)
+	p.cached = false
+	return o.reauthorize(ctx, p)
 }
 
-// absent is what a write is told that found no object at a key of the bucket: err, which says so,
-// if the asker may list the bucket. Other errors stay.
-func (p *Permit) absent(key object.Key, err error) error {
+// hideMissingKey is what a write is told that found no object at a key of the bucket: err, which
+// says so, if the asker may list the bucket. Other errors stay.
+func (p *Permit) hideMissingKey(key object.Key, err error) error {
 	if !errs.Is(err, errs.NoSuchKey) {
 		return err
 	}
 	ask := p.ask
 	ask.Key = key
-	if denied := ask.exists(p.bucket); denied != nil {
+	if denied := ask.mayLearnExistence(p.bucket); denied != nil {
 		return denied
 	}
 	return err
 }
 
-// needsToo: the write also does other things with the key, and gives its object an ACL. nil: none.
-func (o *Objects) needsToo(ctx context.Context, p *Permit, acl *iam.ACL, actions ...iam.Action) error {
+// authorizeExtras: the write also does other things with the key, and gives its object an ACL. nil:
+// none.
+func (o *Objects) authorizeExtras(ctx context.Context, p *Permit, acl *iam.ACL, actions ...iam.Action) error {
 	if acl == nil && len(actions) == 0 {
 		return nil
 	}
 	ask := p.ask
-	return o.needs(ctx, p, func(b ruled) error {
-		err := ask.on(b)
-		owner, gets := ask.makes(b, acl)
+	return o.authorizeWith(ctx, p, func(b bucketAccess) error {
+		err := ask.authorize(b)
+		owner, gets := ask.ownerAndACL(b, acl)
 		if err == nil {
 			err = documents.AllowedACL(gets, b.rules)
 		}
@@ -269,19 +271,19 @@ func (o *Objects) needsToo(ctx context.Context, p *Permit, acl *iam.ACL, actions
 			err = ask.mayWriteWithACL(owner, b)
 		}
 		if err == nil && (slices.Contains(actions, iam.PutObjectRetention) || slices.Contains(actions, iam.PutObjectLegalHold)) {
-			err = lockable(b)
+			err = requireObjectLock(b)
 		}
 		for i := 0; i < len(actions) && err == nil; i++ {
-			err = ask.may(actions[i], ask.Key, b)
+			err = ask.authorizeAction(actions[i], ask.Key, b)
 		}
 		return err
 	})
 }
 
-// writes is what a write does besides: to learn whether an ETag, a size or a time is that of an
-// object takes the right to read it.
-func writes(c *metapb.Conditions, tags []*metapb.Pair) (too []iam.Action) {
-	if compares(c) {
+// extraActions is what a write does besides: to learn whether an ETag, a size or a time is that of
+// an object takes the right to read it.
+func extraActions(c *metapb.Conditions, tags []*metapb.Pair) (too []iam.Action) {
+	if comparesObject(c) {
 		too = append(too, iam.GetObject)
 	}
 	if len(tags) > 0 {
@@ -290,7 +292,7 @@ func writes(c *metapb.Conditions, tags []*metapb.Pair) (too []iam.Action) {
 	return too
 }
 
-func compares(c *metapb.Conditions) bool {
+func comparesObject(c *metapb.Conditions) bool {
 	return c != nil && (len(c.IfMatch)+len(c.IfNoneMatch) > 0 || c.IfMatchSize != nil || c.IfMatchModifiedS != nil ||
 		c.IfModifiedSinceS != nil || c.IfUnmodifiedSinceS != nil)
 }
@@ -303,38 +305,38 @@ func (p *Permit) ref() *metapb.BucketRef {
 	return &metapb.BucketRef{Name: p.bucket.Name, Id: p.bucket.Id, Revision: p.bucket.Revision, Alias: p.bucket.Alias}
 }
 
-// again asks anew.
-func (o *Objects) again(ctx context.Context, p *Permit) error {
-	b, err := o.bucketRuled(ctx, p.ask.Bucket)
+// reauthorize asks anew.
+func (o *Objects) reauthorize(ctx context.Context, p *Permit) error {
+	b, err := o.readAccess(ctx, p.ask.Bucket)
 	if err != nil {
 		return err
 	}
-	p.bucket, p.rules = b, p.ask.Who.Rules()
+	p.bucket, p.callerRules = b, p.ask.Who.Rules()
 	if l := p.ask.object; l != nil && l.read {
-		if err := b.look(l, p.ask.Key, p.ask.Version); err != nil {
+		if err := b.readObject(l, p.ask.Key, p.ask.Version); err != nil {
 			return err
 		}
 	}
-	return p.still(b)
+	return p.recheck(b)
 }
 
-// on asks anew for the bucket as a read on the way has found it: the name may be another's since
-// the permit was given, and nothing of that bucket may be told.
-func (o *Objects) on(ctx context.Context, p *Permit, row *metapb.BucketRow) error {
-	b, err := o.ruled(ctx, row)
+// recheckOnRow asks anew for the bucket as a read on the way has found it: the name may be
+// another's since the permit was given, and nothing of that bucket may be told.
+func (o *Objects) recheckOnRow(ctx context.Context, p *Permit, row *metapb.BucketRow) error {
+	b, err := o.loadAccess(ctx, row)
 	if err != nil {
 		return err
 	}
-	return p.still(b)
+	return p.recheck(b)
 }
 
-func (p *Permit) still(b ruled) error {
+func (p *Permit) recheck(b bucketAccess) error {
 	rule := p.rule
 	if rule == nil {
-		rule = p.ask.on
+		rule = p.ask.authorize
 	}
-	if err := rule(b); err != nil || p.sealed == nil {
+	if err := rule(b); err != nil || p.checkEncryption == nil {
 		return err
 	}
-	return p.sealed(b)
+	return p.checkEncryption(b)
 }

@@ -14,16 +14,16 @@ import (
 )
 
 // A bucket that was made anew, or has other rules: asked again, and the same blobs proposed again.
-func TestAWriteAsksAgain(t *testing.T) {
+func TestStaleWriteIsReauthorizedAndRetried(t *testing.T) {
 	for _, kind := range []errs.Kind{errs.StaleBucket, errs.StaleIAM} {
-		w := newWorld(t, 1000, Options{})
+		w := newFixture(t, 1000, Options{})
 		w.meta.before = func(n int, _ *metapb.Command) (*metapb.Result, error) {
 			if n == 1 {
 				return nil, errs.E("fake.Do", kind, "")
 			}
 			return nil, nil
 		}
-		req := PutRequest{Permit: may(iam.PutObject, "k"), Body: bodyOf(pattern(2500, 1))}
+		req := PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(pattern(2500, 1))}
 		w.meta.bucket = &metapb.BucketRow{Id: []byte("new"), Name: "b", Owner: "o", Revision: 4}
 		_, err := w.Put(context.Background(), req)
 		require.NoError(t, err)
@@ -39,24 +39,24 @@ func TestAWriteAsksAgain(t *testing.T) {
 	}
 }
 
-func TestAWriteAsksAgainAndIsDenied(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestReauthorizationIsBoundedAndCanDeny(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(int, *metapb.Command) (*metapb.Result, error) { return nil, errs.E("fake.Do", errs.StaleIAM, "") }
-	_, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
+	_, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
 	require.Equal(t, errs.StaleIAM, errs.KindOf(err), "stale for ever")
-	require.Len(t, w.meta.commands, 1+againMax)
+	require.Len(t, w.meta.commands, 1+reauthorizeMax)
 	w.meta.bucket = &metapb.BucketRow{Id: []byte("new"), Name: "b", Owner: "another"}
-	_, err = w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
+	_, err = w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
 	require.Equal(t, errs.AccessDenied, errs.KindOf(err))
-	require.Len(t, w.meta.commands, 1+againMax+1)
+	require.Len(t, w.meta.commands, 1+reauthorizeMax+1)
 	w.finish()
 	require.Len(t, w.vol.aborted, 2)
 }
 
 // A permit is good for one action, and says by itself which bucket and key.
 func TestPermitsAreForOneAction(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
-	read, write := may(iam.GetObject, "k"), may(iam.PutObject, "k")
+	w := newFixture(t, 1000, Options{})
+	read, write := ownerPermit(iam.GetObject, "k"), ownerPermit(iam.PutObject, "k")
 	for name, do := range map[string]func(p Permit) error{
 		"put": func(p Permit) error {
 			_, err := w.Put(t.Context(), PutRequest{Permit: p, Body: bodyOf(nil)})
@@ -94,7 +94,7 @@ func TestPermitsAreForOneAction(t *testing.T) {
 		},
 		"abort": func(p Permit) error { return w.AbortUpload(t.Context(), UploadTarget{Permit: p}) },
 	} {
-		for _, p := range []Permit{{}, may("s3:GetObjectAcl", "k")} {
+		for _, p := range []Permit{{}, ownerPermit("s3:GetObjectAcl", "k")} {
 			require.Equal(t, errs.AccessDenied, errs.KindOf(do(p)), name)
 		}
 	}
@@ -103,8 +103,8 @@ func TestPermitsAreForOneAction(t *testing.T) {
 }
 
 // Who may not delete some of the keys has the others deleted, and each result stands at its key.
-func TestDeleteAsksForEachKey(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestDeleteAuthorizesEachKey(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
 		res := &metapb.DeleteResults{}
 		for _, k := range cmd.GetDeleteObjects().Keys {
@@ -112,7 +112,7 @@ func TestDeleteAsksForEachKey(t *testing.T) {
 		}
 		return &metapb.Result{Value: &metapb.Result_Deletes{Deletes: res}}, nil
 	}
-	question, asked := ask(iam.DeleteObject, ""), 0
+	question, asked := ownerAsk(iam.DeleteObject, ""), 0
 	question.Expect = func(string) error { // stands for a rule about keys
 		if asked++; asked == 3 {
 			return errs.E("test", errs.AccessDenied, "not b")
@@ -133,11 +133,11 @@ func TestDeleteAsksForEachKey(t *testing.T) {
 
 // Between the permit and the write the bucket's name went to another account: nothing of what is in
 // its bucket is told.
-func TestWritesTellNothingOfAnothersBucket(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestWritesRevealNothingAboutRecreatedBucket(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))
-	write, read := may(iam.PutObject, "k"), CopySource{Permit: may(iam.GetObject, "k")}
-	gone := CopySource{Permit: may(iam.GetObject, "gone")}
+	write, read := ownerPermit(iam.PutObject, "k"), CopySource{Permit: ownerPermit(iam.GetObject, "k")}
+	gone := CopySource{Permit: ownerPermit(iam.GetObject, "gone")}
 	up := UploadTarget{Permit: write}
 	w.meta.bucket = &metapb.BucketRow{Id: []byte("new"), Name: "b", Owner: "another"}
 	decided := len(w.meta.commands)

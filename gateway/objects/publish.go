@@ -20,7 +20,7 @@ const staleShardTriesMax = 3
 // write prepares a body's blobs, if it has more than inlineMax bytes, sealed by the key (nil: as
 // they are), and lets the body be checked; an error leaves nothing behind.
 func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMax int, key *seal.Key) (*payload.Write, error) {
-	if err := o.storesChecksums(ctx, set); err != nil {
+	if err := o.raiseLevelForChecksums(ctx, set); err != nil {
 		return nil, err // before its client sends the body
 	}
 	r := body.Reader
@@ -37,7 +37,7 @@ func (o *Objects) write(ctx context.Context, body Body, set digest.Set, inlineMa
 		InlineMax: inlineMax, Key: key, Code: code, Compress: compress, Account: body.Account, Interrupt: body.Interrupt,
 	})
 	if err != nil || w.OnVolumes() {
-		o.staging.wrote(err)
+		o.staging.recordVolumeWrite(err)
 	}
 	if err != nil {
 		return nil, err
@@ -64,10 +64,10 @@ func (o *Objects) publish(ctx context.Context, op string, writes []*payload.Writ
 				return nil, errs.Wrap(op, err)
 			}
 		}
-		if at := epochs(written); at != last {
+		if at := shardEpochSum(written); at != last {
 			stale, last = 0, at
 		}
-		res, refused, err := o.decide(ctx, op, func() *metapb.Command { return build(written) }, permits...)
+		res, refused, err := o.propose(ctx, op, func() *metapb.Command { return build(written) }, permits...)
 		if err == nil {
 			for _, i := range res.GetMoved().GetSkipped() {
 				writes[i].Abort()
@@ -86,15 +86,15 @@ func (o *Objects) publish(ctx context.Context, op string, writes []*payload.Writ
 			_ = o.meta.RefreshLayout(ctx) // for the client's retry
 			o.keysOrNone().Forget()
 		}
-		if refused && !errors.Is(err, errDefault) {
+		if refused && !errors.Is(err, errDefaultEncryptionChanged) {
 			abort(writes)
 		}
 		return res, err
 	}
 }
 
-// epochs is a number that differs when a shard of the writes has moved.
-func epochs(written []*metapb.Written) (sum uint64) {
+// shardEpochSum is a number that differs when a shard of the writes has moved.
+func shardEpochSum(written []*metapb.Written) (sum uint64) {
 	for _, w := range written {
 		for _, s := range w.GetShards() {
 			sum += s.Epoch

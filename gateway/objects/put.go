@@ -44,44 +44,44 @@ func (o *Objects) Put(ctx context.Context, req PutRequest) (*metapb.PutResult, e
 	const op = "objects.Put"
 	ctx, cancel := context.WithTimeout(ctx, o.writeLimit)
 	defer cancel()
-	err := req.must(iam.PutObject)
+	err := req.requireAction(iam.PutObject)
 	if err == nil {
-		err = o.needsToo(ctx, &req.Permit, req.ACL, append(writes(req.Conditions, req.Tags), locks(req.Lock)...)...)
+		err = o.authorizeExtras(ctx, &req.Permit, req.ACL, append(extraActions(req.Conditions, req.Tags), lockActions(req.Lock)...)...)
 	}
 	if err == nil {
-		err = o.storesACL(ctx, &req.Permit, req.ACL)
+		err = o.raiseLevelForACL(ctx, &req.Permit, req.ACL)
 	}
 	if err == nil {
-		err = o.foreseeable(ctx, &req)
+		err = o.checkConditionsEarly(ctx, &req)
 	}
 	if err == nil {
-		err = o.fits(ctx, &req.Permit, req.Body.Size)
+		err = o.checkQuota(ctx, &req.Permit, req.Body.Size)
 	}
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	s, err := o.sealed(ctx, &req.Permit, req.Encryption)
+	s, err := o.cipherForWrite(ctx, &req.Permit, req.Encryption)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	own := orDefault(req.Checksum)
-	keep, most := o.limits()
+	algorithm := orDefault(req.Checksum)
+	keep, inlineMax := o.inlineLimits()
 	req.Body.to = destination{req.Bucket(), req.Attributes}
-	w, err := o.writePut(ctx, &req, wanted(own, req.Body.Want), most, s.with())
+	w, err := o.writePut(ctx, &req, checksumsToCompute(algorithm, req.Body.Want), inlineMax, s.encryptionKey())
 	for {
 		if err != nil {
 			return nil, errs.Wrap(op, err)
 		}
 		var res *metapb.PutResult
-		if res, err = o.publishPut(ctx, &req, w, own, s.row(), keep); !errors.Is(err, errDefault) {
+		if res, err = o.publishPut(ctx, &req, w, algorithm, s.row(), keep); !errors.Is(err, errDefaultEncryptionChanged) {
 			return res, err
 		}
-		was := s
-		if s, err = o.sealed(ctx, &req.Permit, req.Encryption); err != nil {
+		previous := s
+		if s, err = o.cipherForWrite(ctx, &req.Permit, req.Encryption); err != nil {
 			w.Abort()
 			continue
 		}
-		w, err = o.anew(ctx, w, destination{req.Bucket(), req.Attributes}, was, s, wanted(own, nil), most)
+		w, err = o.reencrypt(ctx, w, destination{req.Bucket(), req.Attributes}, previous, s, checksumsToCompute(algorithm, nil), inlineMax)
 	}
 }
 
@@ -94,7 +94,7 @@ func (o *Objects) publishPut(ctx context.Context, req *PutRequest, w *payload.Wr
 		TtlMs: req.TTL.Milliseconds(), Seal: sealed,
 	}
 	res, err := o.publish(ctx, "objects.Put", []*payload.Write{w}, func(written []*metapb.Written) *metapb.Command {
-		made.Owner, made.Acl = req.made(req.ACL)
+		made.Owner, made.Acl = req.ownerAndACL(req.ACL)
 		if written[0].GetInline() != nil && made.Size > uint64(keep) {
 			written[0].Staged = true
 		}
@@ -109,24 +109,24 @@ func (o *Objects) publishPut(ctx context.Context, req *PutRequest, w *payload.Wr
 }
 
 func (o *Objects) writePut(ctx context.Context, req *PutRequest, set digest.Set, inlineMax int, key *seal.Key) (*payload.Write, error) {
-	if !req.remembered || req.Body.Size >= 0 && req.Body.Size <= int64(inlineMax) { // then no volume is waited for
+	if !req.cached || req.Body.Size >= 0 && req.Body.Size <= int64(inlineMax) { // then no volume is waited for
 		return o.write(ctx, req.Body, set, inlineMax, key)
 	}
-	s := o.spare(ctx, req.ask.Bucket)
+	s := o.watchCachedPermit(ctx, req.ask.Bucket)
 	w, err := o.write(s.Context, req.Body, set, inlineMax, key)
-	return w, s.written(err)
+	return w, s.finish(err)
 }
 
-// foreseeable refuses a large body whose conditions are false already, before it is read. The
-// decision itself is Apply's.
-func (o *Objects) foreseeable(ctx context.Context, req *PutRequest) error {
+// checkConditionsEarly refuses a large body whose conditions are false already, before it is read.
+// The decision itself is Apply's.
+func (o *Objects) checkConditionsEarly(ctx context.Context, req *PutRequest) error {
 	c := req.Conditions
 	if c == nil || req.Body.Size >= 0 && req.Body.Size < earlyCheckBytes || !c.IfNoneMatchAny && len(c.IfMatch) == 0 {
 		return nil
 	}
 	obj, err := o.stat(ctx, GetRequest{Bucket: req.ask.Bucket, Key: req.Key()})
 	if err == nil {
-		err = o.on(ctx, &req.Permit, obj.Bucket)
+		err = o.recheckOnRow(ctx, &req.Permit, obj.Bucket)
 	}
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ import (
 )
 
 func TestPutAndGet(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	for _, n := range []int{0, 1, 999, 1000, 1001, 123456} {
 		b := pattern(n, n)
 		res := w.mustPut(t, "k", b)
@@ -36,7 +36,7 @@ func TestPutAndGet(t *testing.T) {
 	require.Equal(t, errs.NoSuchKey, errs.KindOf(err))
 	_, err = w.Stat(context.Background(), Ask{Who: iam.Anonymous, Action: iam.GetObject, Bucket: "other", Key: "k"}, GetRequest{})
 	require.Equal(t, errs.NoSuchBucket, errs.KindOf(err))
-	obj, err := w.Stat(context.Background(), ask(iam.GetObject, "k"), GetRequest{})
+	obj, err := w.Stat(context.Background(), ownerAsk(iam.GetObject, "k"), GetRequest{})
 	require.NoError(t, err)
 	for _, r := range [][2]uint64{{123457, 0}, {0, 123457}, {123456, 1}, {1, 1<<64 - 1}} {
 		_, err = obj.openRange(context.Background(), r[0], r[1])
@@ -49,8 +49,8 @@ func TestPutAndGet(t *testing.T) {
 
 // The body is checked with what was computed before anything is proposed; a failing
 // check stores nothing.
-func TestCheckComesBeforeTheDecision(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestBodyIsCheckedBeforeProposal(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	b := pattern(5000, 1)
 	bad := errors.New("the trailer says otherwise")
 	body := bodyOf(b)
@@ -64,7 +64,7 @@ func TestCheckComesBeforeTheDecision(t *testing.T) {
 		require.Equal(t, digest.Of(digest.CRC32C, b), DigestChecksum(d.Checksums[1]))
 		return bad
 	}
-	_, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: body, Checksum: digest.SHA256})
+	_, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: body, Checksum: digest.SHA256})
 	require.ErrorIs(t, err, bad)
 	require.Empty(t, w.meta.commands)
 	w.finish()
@@ -72,24 +72,24 @@ func TestCheckComesBeforeTheDecision(t *testing.T) {
 }
 
 func TestBodyThatFailsStoresNothing(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	bad := errors.New("bad chunk signature")
-	_, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: Body{
+	_, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: Body{
 		Reader: io.MultiReader(bytes.NewReader(pattern(2500, 1)), iotest.ErrReader(bad)), Size: -1,
 	}})
 	require.ErrorIs(t, err, bad)
 	require.Empty(t, w.meta.commands)
 	w.finish()
 	require.Len(t, w.vol.aborted, len(w.vol.blobs))
-	_, err = w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: Body{Reader: bytes.NewReader(nil), Size: object.PartBytesMax + 1}})
+	_, err = w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: Body{Reader: bytes.NewReader(nil), Size: object.PartBytesMax + 1}})
 	require.Equal(t, errs.EntityTooLarge, errs.KindOf(err))
 }
 
 func TestRecordedChecksum(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	for _, a := range digest.All() {
 		b := pattern(3000, int(a))
-		res, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: bodyOf(b), Checksum: a})
+		res, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(b), Checksum: a})
 		require.NoError(t, err)
 		require.Equal(t, digest.Of(a, b), DigestChecksum(res.Checksum))
 	}
@@ -115,10 +115,10 @@ func TestAbortRules(t *testing.T) {
 
 func testAbort(t *testing.T, kind errs.Kind, want bool) {
 	t.Run(kind.String(), func(t *testing.T) {
-		w := newWorld(t, 1000, Options{})
-		w.meta.still = true
+		w := newFixture(t, 1000, Options{})
+		w.meta.fixedShards = true
 		w.meta.before = func(int, *metapb.Command) (*metapb.Result, error) { return nil, errs.E("fake.Do", kind, "injected") }
-		_, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: bodyOf(pattern(2500, 1))})
+		_, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(pattern(2500, 1))})
 		require.Equal(t, kind, errs.KindOf(err))
 		w.finish()
 		require.Empty(t, w.vol.committed)
@@ -131,31 +131,31 @@ func testAbort(t *testing.T, kind errs.Kind, want bool) {
 }
 
 // A refusal in the result's own words counts as well.
-func TestFailedResult(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestFailedResultAbortsBlobs(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(int, *metapb.Command) (*metapb.Result, error) {
 		return &metapb.Result{Failed: true, Kind: uint32(errs.Precondition), Message: "no"}, nil
 	}
-	_, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
+	_, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
 	require.Equal(t, errs.Precondition, errs.KindOf(err))
 	w.finish()
 	require.Len(t, w.vol.aborted, 1)
 }
 
 // In doubt after a refusal: send nothing, since the last attempt may still take effect (I7).
-func TestRefusedThenInDoubt(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestUnknownOutcomeAfterRefusalAbortsNothing(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(n int, _ *metapb.Command) (*metapb.Result, error) {
 		return nil, errs.E("fake.Do", []errs.Kind{errs.StaleShardEpoch, errs.IndeterminateResult}[n-1], "")
 	}
-	_, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
+	_, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(pattern(10, 1))})
 	require.Equal(t, errs.IndeterminateResult, errs.KindOf(err))
 	w.finish()
 	require.Empty(t, w.vol.aborted)
 }
 
 func TestStaleShardEpochProposesAgain(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(n int, _ *metapb.Command) (*metapb.Result, error) {
 		if n == 1 {
 			return nil, errs.E("fake.Do", errs.StaleShardEpoch, "")
@@ -172,8 +172,8 @@ func TestStaleShardEpochProposesAgain(t *testing.T) {
 }
 
 // A large body whose condition is false already is not read; a small one is left to the decision.
-func TestForeseeableRefusal(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestFailedConditionIsRefusedBeforeLargeBodyIsRead(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))
 	decided := len(w.meta.commands)
 	for _, c := range []struct {
@@ -186,47 +186,47 @@ func TestForeseeableRefusal(t *testing.T) {
 		{"absent", &metapb.Conditions{IfMatch: []string{"0123"}}, errs.NoSuchKey},
 	} {
 		for _, size := range []int64{earlyCheckBytes, -1} {
-			_, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, object.Key(c.key)), Conditions: c.cond,
+			_, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, object.Key(c.key)), Conditions: c.cond,
 				Body: Body{Reader: iotest.ErrReader(errors.New("was read")), Size: size}})
 			require.Equal(t, c.want, errs.KindOf(err), "%v", err)
 		}
 	}
 	require.Len(t, w.meta.commands, decided)
 	etag := digest.ETag{Sum: md5.Sum(pattern(10, 1))}.String()
-	_, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Conditions: &metapb.Conditions{IfMatch: []string{etag}},
+	_, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Conditions: &metapb.Conditions{IfMatch: []string{etag}},
 		Body: bodyOf(pattern(earlyCheckBytes, 1))})
 	require.NoError(t, err)
-	_, err = w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Conditions: &metapb.Conditions{IfNoneMatchAny: true}, Body: bodyOf(nil)})
+	_, err = w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Conditions: &metapb.Conditions{IfNoneMatchAny: true}, Body: bodyOf(nil)})
 	require.NoError(t, err, "the fake decides nothing")
 }
 
 // A write ends after its limit, before anything is proposed.
 func TestWriteLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1000, Options{WriteLimit: time.Hour})
-		_, err := w.Put(context.Background(), PutRequest{Permit: may(iam.PutObject, "k"), Body: Body{Reader: slow{}, Size: -1}})
+		w := newFixture(t, 1000, Options{WriteLimit: time.Hour})
+		_, err := w.Put(context.Background(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: Body{Reader: slowReader{}, Size: -1}})
 		require.Equal(t, errs.Timeout, errs.KindOf(err))
 		require.Empty(t, w.meta.commands)
 		w.finish()
 	})
 }
 
-// slow gives a byte every minute of fake time.
-type slow struct{}
+// slowReader gives a byte every minute of fake time.
+type slowReader struct{}
 
-func (slow) Read(p []byte) (int, error) {
+func (slowReader) Read(p []byte) (int, error) {
 	time.Sleep(time.Minute)
 	return 1, nil
 }
 
 func TestBatch(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	ops := []BatchOp{{Key: "x", Get: true}}
 	for i := range 50 {
 		ops = append(ops, BatchOp{Key: object.Key(rune('a' + i)), Put: &BatchPut{Value: pattern(i*100, i)}})
 	}
 	ops = append(ops, BatchOp{Key: "y", Delete: true})
-	res, err := w.Batch(context.Background(), ask("", ""), ops)
+	res, err := w.Batch(context.Background(), ownerAsk("", ""), ops)
 	require.NoError(t, err)
 	require.Len(t, res.Results, 52)
 	cmd := w.meta.commands[0].GetBatch()
@@ -245,11 +245,11 @@ func TestBatch(t *testing.T) {
 }
 
 func TestBatchThatIsRefused(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(int, *metapb.Command) (*metapb.Result, error) {
 		return &metapb.Result{Failed: true, Kind: uint32(errs.Precondition), FailedOp: 1}, errs.E("fake", errs.Precondition, "")
 	}
-	_, err := w.Batch(context.Background(), ask("", ""), []BatchOp{{Key: "a", Put: &BatchPut{Value: []byte("x")}}, {Key: "b", Put: &BatchPut{Value: []byte("y")}}})
+	_, err := w.Batch(context.Background(), ownerAsk("", ""), []BatchOp{{Key: "a", Put: &BatchPut{Value: []byte("x")}}, {Key: "b", Put: &BatchPut{Value: []byte("y")}}})
 	var be *BatchError
 	require.ErrorAs(t, err, &be)
 	require.Equal(t, 1, be.Op)
@@ -260,7 +260,7 @@ func TestBatchThatIsRefused(t *testing.T) {
 
 // One value that cannot be stored aborts the others, and nothing is proposed.
 func TestBatchThatCannotBeWritten(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	n := 0
 	w.vol.onPrepare = func(object.BlobID) error {
 		if n++; n > 5 {
@@ -272,7 +272,7 @@ func TestBatchThatCannotBeWritten(t *testing.T) {
 	for range 40 {
 		ops = append(ops, BatchOp{Key: "a", Put: &BatchPut{Value: []byte("x")}})
 	}
-	_, err := w.Batch(context.Background(), ask("", ""), ops)
+	_, err := w.Batch(context.Background(), ownerAsk("", ""), ops)
 	require.Equal(t, errs.StorageFull, errs.KindOf(err))
 	require.Empty(t, w.meta.commands)
 	w.finish()
@@ -280,14 +280,14 @@ func TestBatchThatCannotBeWritten(t *testing.T) {
 }
 
 func TestList(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(10, 1))
-	page, err := w.List(context.Background(), ask(iam.ListBucket, ""), &metapb.ListObjectsQuery{})
+	page, err := w.List(context.Background(), ownerAsk(iam.ListBucket, ""), &metapb.ListObjectsQuery{})
 	require.NoError(t, err)
 	require.Len(t, page.Entries, 2)
 	require.Equal(t, uint64(10), page.Entries[0].Row.Size)
 	require.Nil(t, page.Entries[1].Row)
-	r, err := w.ofRow(page.Bucket, page.Entries[0]).openRange(context.Background(), 2, 3)
+	r, err := w.objectFromEntry(page.Bucket, page.Entries[0]).openRange(context.Background(), 2, 3)
 	require.NoError(t, err)
 	defer r.Close()
 	got, err := io.ReadAll(r)
@@ -296,16 +296,16 @@ func TestList(t *testing.T) {
 }
 
 // A checksum that an old coordinator does not know is refused before the client sends its body.
-func TestNewChecksumsWaitForTheCluster(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+func TestNewChecksumsRequireFormatLevel(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.meta.before = func(_ int, cmd *metapb.Command) (*metapb.Result, error) {
 		require.EqualValues(t, object.LevelChecksums, cmd.GetRaiseLevel().GetLevel())
 		return nil, errs.E("fake", errs.NotProposed, "c1 is old") // as the first release says it
 	}
-	_, err := w.Put(t.Context(), PutRequest{Permit: may(iam.PutObject, "k"), Checksum: digest.XXHASH3,
+	_, err := w.Put(t.Context(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Checksum: digest.XXHASH3,
 		Body: Body{Reader: iotest.ErrReader(errors.New("read")), Size: 10}})
 	require.Equal(t, errs.Outdated, errs.KindOf(err))
 	require.Equal(t, "c1 is old", errs.Message(err))
-	_, err = w.CreateUpload(t.Context(), CreateUploadRequest{Permit: may(iam.PutObject, "k"), Checksum: digest.XXHASH3})
+	_, err = w.CreateUpload(t.Context(), CreateUploadRequest{Permit: ownerPermit(iam.PutObject, "k"), Checksum: digest.XXHASH3})
 	require.Equal(t, errs.Outdated, errs.KindOf(err), "the last release must not open a store that has one")
 }

@@ -8,13 +8,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// quotaAskedBytes is the size of a body from which its quotas are asked before it is read.
-const quotaAskedBytes = 8 << 20
+// quotaCheckBytes is the size of a body from which its quotas are asked before it is read.
+const quotaCheckBytes = 8 << 20
 
-// fits refuses a body that is larger than all that its bucket or account may hold, before it is
-// read. What they hold already is counted by Apply: the object may take the place of another.
-func (o *Objects) fits(ctx context.Context, p *Permit, size int64) error {
-	if size < quotaAskedBytes || o.meta.Layout().GetCluster().GetLevel() < object.LevelIdentity {
+// checkQuota refuses a body that is larger than all that its bucket or account may hold, before it
+// is read. What they hold already is counted by Apply: the object may take the place of another.
+func (o *Objects) checkQuota(ctx context.Context, p *Permit, size int64) error {
+	if size < quotaCheckBytes || o.meta.Layout().GetCluster().GetLevel() < object.LevelIdentity {
 		return nil
 	}
 	a, err := o.meta.Read(ctx, &metapb.Query{Q: &metapb.Query_Usage{Usage: &metapb.UsageQuery{

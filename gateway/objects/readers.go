@@ -39,10 +39,10 @@ func (r *readers) enter() (leave func()) {
 	}
 }
 
-// unread hears of a decided entry and gives one up to which nobody here, now or later,
+// safeIndex hears of a decided entry and gives one up to which nobody here, now or later,
 // reads what was deleted. Reads are linearizable: whoever enters from now on finds the
 // metadata at decided or later.
-func (r *readers) unread(decided uint64) uint64 {
+func (r *readers) safeIndex(decided uint64) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := len(r.groups); n == 0 || r.groups[n-1].from < decided {
@@ -55,7 +55,7 @@ func (r *readers) unread(decided uint64) uint64 {
 
 // Unread hears of an entry that the coordinators have decided and gives one up to which nobody
 // reads through this gateway, now or later, what was deleted. 0: none is known.
-func (o *Objects) Unread(decided uint64) uint64 { return o.readers.unread(decided) }
+func (o *Objects) Unread(decided uint64) uint64 { return o.readers.safeIndex(decided) }
 
 // Reading keeps what is deleted from now on readable until leave is called. Open does it by itself.
 func (o *Objects) Reading() (leave func()) { return o.readers.enter() }

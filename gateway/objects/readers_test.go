@@ -10,30 +10,30 @@ import (
 	"minikv/internal/object"
 )
 
-// TestReadersHoldWhatIsDeletedAfterTheyBegan, and nothing longer than they read.
-func TestReadersHoldWhatIsDeletedAfterTheyBegan(t *testing.T) {
+// TestOpenReadersDelayDeletion, and nothing longer than they read.
+func TestOpenReadersDelayDeletion(t *testing.T) {
 	var r readers
 	first := r.enter() // before anything was heard
-	require.Zero(t, r.unread(10))
+	require.Zero(t, r.safeIndex(10))
 	second := r.enter()
-	require.Zero(t, r.unread(20))
+	require.Zero(t, r.safeIndex(20))
 	first()
 	first()
-	require.Equal(t, uint64(10), r.unread(20))
+	require.Equal(t, uint64(10), r.safeIndex(20))
 	third := r.enter()
-	require.Equal(t, uint64(10), r.unread(15), "an older answer changes nothing")
+	require.Equal(t, uint64(10), r.safeIndex(15), "an older answer changes nothing")
 	second()
-	require.Equal(t, uint64(20), r.unread(30))
+	require.Equal(t, uint64(20), r.safeIndex(30))
 	third()
-	require.Equal(t, uint64(30), r.unread(30))
+	require.Equal(t, uint64(30), r.safeIndex(30))
 	require.Len(t, r.groups, 1)
 }
 
-// TestCopiesReadTheirSource, which must stay until they have its digests.
-func TestCopiesReadTheirSource(t *testing.T) {
-	w := newWorld(t, 1000, Options{})
+// TestCopiesRegisterAsReadersOfSource, which must stay until they have its digests.
+func TestCopiesRegisterAsReadersOfSource(t *testing.T) {
+	w := newFixture(t, 1000, Options{})
 	w.mustPut(t, "k", pattern(3000, 1))
-	up, src := w.upload(2, 0, 0), CopySource{Permit: may(iam.GetObject, "k")}
+	up, src := w.upload(2, 0, 0), CopySource{Permit: ownerPermit(iam.GetObject, "k")}
 	var heard uint64
 	w.vol.onRead = func(object.BlobID) error {
 		began := heard
@@ -43,7 +43,7 @@ func TestCopiesReadTheirSource(t *testing.T) {
 	}
 	for _, read := range []func() error{
 		func() error {
-			_, err := w.Copy(t.Context(), CopyRequest{Permit: may(iam.PutObject, "new"), Source: src, Checksum: digest.SHA1})
+			_, err := w.Copy(t.Context(), CopyRequest{Permit: ownerPermit(iam.PutObject, "new"), Source: src, Checksum: digest.SHA1})
 			return err
 		},
 		func() error {

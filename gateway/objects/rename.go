@@ -30,21 +30,21 @@ type RenameRequest struct {
 // errs.Outdated: a node must be updated first.
 func (o *Objects) Rename(ctx context.Context, req RenameRequest) error {
 	const op = "objects.Rename"
-	if err := req.must(iam.PutObject); err != nil {
+	if err := req.requireAction(iam.PutObject); err != nil {
 		return errs.Wrap(op, err)
 	}
 	ask := req.ask
-	m := move{from: req.Source, to: req.Key(), stored: req.Source, conditions: req.Conditions, sourceConditions: req.SourceConditions}
-	read := sources{}
-	err := o.needs(ctx, &req.Permit, func(b ruled) error { return m.allowed(ask, read.record(b)) })
+	m := move{from: req.Source, to: req.Key(), originalKey: req.Source, conditions: req.Conditions, sourceConditions: req.SourceConditions}
+	read := sourceRows{}
+	err := o.authorizeWith(ctx, &req.Permit, func(b bucketAccess) error { return m.authorize(ask, read.attach(b)) })
 	if err != nil {
 		return err
 	}
 	for try := 1; ; try++ {
-		_, _, err = o.decide(ctx, op, func() *metapb.Command {
+		_, _, err = o.propose(ctx, op, func() *metapb.Command {
 			return &metapb.Command{Op: &metapb.Command_RenameObject{RenameObject: &metapb.RenameObject{
 				Bucket: req.ref(), Key: string(req.Key()), Conditions: req.Conditions,
-				Move:  &metapb.Move{Source: string(req.Source), Conditions: req.SourceConditions, Seen: o.pin(read, req.Source)},
+				Move:  &metapb.Move{Source: string(req.Source), Conditions: req.SourceConditions, Seen: o.sourceDigest(read, req.Source)},
 				Token: req.Token, Request: req.Request,
 			}}}
 		}, &req.Permit)
@@ -54,30 +54,31 @@ func (o *Objects) Rename(ctx context.Context, req RenameRequest) error {
 		if try == openTriesMax {
 			return errs.WrapKind(op, errs.Unavailable, err)
 		}
-		if err := o.again(ctx, &req.Permit); err != nil {
+		if err := o.reauthorize(ctx, &req.Permit); err != nil {
 			return err
 		}
 	}
 	if err != nil && !needsObject(req.Conditions) {
-		err = req.absent(req.Source, err)
+		err = req.hideMissingKey(req.Source, err)
 	}
 	return err
 }
 
-// sources are the objects that one authorization of moves has read, by key. A nil row: the key had
-// no object.
-type sources map[object.Key]*metapb.ObjectRow
+// sourceRows are the objects that one authorization of moves has read, by key. A nil row: the key
+// had no object.
+type sourceRows map[object.Key]*metapb.ObjectRow
 
-// record starts an authorization, in which the bucket reads each object at most once.
-func (s sources) record(b ruled) ruled {
+// attach starts an authorization, in which the bucket reads each object at most once.
+func (s sourceRows) attach(b bucketAccess) bucketAccess {
 	clear(s)
 	b.sources = s
 	return b
 }
 
-// pin returns the digest with which the coordinator refuses a move whose source has changed since
-// it was authorized. nil: the authorization did not read it, or the format level has no such check.
-func (o *Objects) pin(read sources, key object.Key) []byte {
+// sourceDigest returns the digest with which the coordinator refuses a move whose source has
+// changed since it was authorized. nil: the authorization did not read it, or the format level has
+// no such check.
+func (o *Objects) sourceDigest(read sourceRows, key object.Key) []byte {
 	if row, ok := read[key]; ok && o.HasLevel(object.LevelLimits) {
 		return object.Seen(row)
 	}
@@ -87,41 +88,41 @@ func (o *Objects) pin(read sources, key object.Key) []byte {
 // move is a rename, or a move in a batch.
 type move struct {
 	from, to                     object.Key
-	stored                       object.Key // where the object is before the request
+	originalKey                  object.Key // where the object is before the request
 	conditions, sourceConditions *metapb.Conditions
 }
 
-// allowed authorizes all that a move does. It takes the right to read, too: else a caller who may
+// authorize authorizes all that a move does. It takes the right to read, too: else a caller who may
 // only write and delete could move an object to a key that it may read.
-func (m move) allowed(ask Ask, b ruled) error {
-	err := ask.may(iam.PutObject, m.to, b)
+func (m move) authorize(ask Ask, b bucketAccess) error {
+	err := ask.authorizeAction(iam.PutObject, m.to, b)
 	for _, action := range []iam.Action{iam.GetObject, iam.DeleteObject} {
 		if err == nil {
-			err = ask.under(m.sourceConditions).may(action, m.from, b)
+			err = ask.withPreconditions(m.sourceConditions).authorizeAction(action, m.from, b)
 		}
 	}
-	if err == nil && compares(m.conditions) {
-		err = ask.may(iam.GetObject, m.to, b)
+	if err == nil && comparesObject(m.conditions) {
+		err = ask.authorizeAction(iam.GetObject, m.to, b)
 	}
 	if err != nil {
 		return err
 	}
-	return m.carries(ask, b)
+	return m.authorizeTagsAndACL(ask, b)
 }
 
-// carries authorizes the tags and the ACL that an object takes along, as if a PUT to the new key
-// had them in its headers. The object is read only if the answer depends on it.
-func (m move) carries(ask Ask, b ruled) (failed error) {
-	var source looked
+// authorizeTagsAndACL authorizes the tags and the ACL that an object takes along, as if a PUT to
+// the new key had them in its headers. The object is read only if the answer depends on it.
+func (m move) authorizeTagsAndACL(ask Ask, b bucketAccess) (failed error) {
+	var source objectAccess
 	row := func() *metapb.ObjectRow {
 		if !source.read && failed == nil {
-			if failed = b.look(&source, m.stored, ""); failed == nil {
-				_, failed = b.tagsOf(&source, m.stored)
+			if failed = b.readObject(&source, m.originalKey, ""); failed == nil {
+				_, failed = b.tagsOf(&source, m.originalKey)
 			}
 		}
 		return source.row
 	}
-	ask = ask.with(func(key string) ([]string, bool) { return carried(key, row) })
+	ask = ask.withConditionKeys(func(key string) ([]string, bool) { return movedConditionKey(key, row) })
 	ask.Action, ask.Key, ask.owner = iam.PutObject, m.to, b.GetOwner()
 	if b.ownership.Writers() && ask.Who.CanonicalID != b.GetOwner() {
 		ask.owner = b.ownerOf(row().GetOwner())
@@ -139,8 +140,8 @@ func (m move) carries(ask Ask, b ruled) (failed error) {
 	} {
 		trial := ask
 		trial.Heard = nil
-		if trial.may(need.action, need.key, b) != nil && need.applies() && failed == nil {
-			if err := ask.may(need.action, need.key, b); err != nil {
+		if trial.authorizeAction(need.action, need.key, b) != nil && need.applies() && failed == nil {
+			if err := ask.authorizeAction(need.action, need.key, b); err != nil {
 				return err
 			}
 		}
@@ -151,9 +152,9 @@ func (m move) carries(ask Ask, b ruled) (failed error) {
 	return failed
 }
 
-// carried gives the condition keys that describe the tags, the ACL and the attributes of a moved
-// object. It reports false for other keys.
-func carried(key string, row func() *metapb.ObjectRow) (values []string, found bool) {
+// movedConditionKey gives the condition keys that describe the tags, the ACL and the attributes of
+// a moved object. It reports false for other keys.
+func movedConditionKey(key string, row func() *metapb.ObjectRow) (values []string, found bool) {
 	if name, ok := strings.CutPrefix(key, "s3:requestobjecttag/"); ok {
 		return tagValues(row().GetTags(), name), true
 	}

@@ -48,7 +48,7 @@ func refuseWrite(action iam.Action, b *metapb.BucketRow) error {
 	case iam.PutObject, iam.DeleteObject, iam.PutObjectTagging, iam.DeleteObjectTagging, iam.PutObjectACL,
 		iam.PutObjectRetention, iam.PutObjectLegalHold:
 		if why := object.ReadOnly(b); why != "" {
-			return refused(why)
+			return accessDenied(why)
 		}
 	}
 	return nil
@@ -57,20 +57,21 @@ func refuseWrite(action iam.Action, b *metapb.BucketRow) error {
 // mayReplicate checks the permit of a write. Tags and replacing a version need rights of their
 // own.
 func (o *Objects) mayReplicate(ctx context.Context, r *ReplicaRequest) error {
-	err := r.must(iam.ReplicateObject)
+	err := r.requireAction(iam.ReplicateObject)
 	if err == nil && r.Replica.GetReplace() {
-		err = o.needsToo(ctx, &r.Permit, nil, iam.ReplicateDelete)
+		err = o.authorizeExtras(ctx, &r.Permit, nil, iam.ReplicateDelete)
 	}
 	if err != nil || len(r.Replica.GetVersion().GetTags()) == 0 {
 		return err
 	}
-	return o.needsToo(ctx, &r.Permit, nil, iam.ReplicateTags)
+	return o.authorizeExtras(ctx, &r.Permit, nil, iam.ReplicateTags)
 }
 
-// sealReplica encrypts as the primary does, with the keys of this store. For SSE-KMS it uses the
-// key with the name of the primary's key, so that the same policies protect the object, and without
-// one the bucket's default key. What the primary has not encrypted follows the bucket's default.
-func (o *Objects) sealReplica(ctx context.Context, r *ReplicaRequest) (*sealing, error) {
+// cipherForReplica encrypts as the primary does, with the keys of this store. For SSE-KMS it uses
+// the key with the name of the primary's key, so that the same policies protect the object, and
+// without one the bucket's default key. What the primary has not encrypted follows the bucket's
+// default.
+func (o *Objects) cipherForReplica(ctx context.Context, r *ReplicaRequest) (*writeCipher, error) {
 	want := Encryption{Kind: r.Seal.GetKind()}
 	switch want.Kind {
 	case 0, object.SealedByStore:
@@ -78,7 +79,7 @@ func (o *Objects) sealReplica(ctx context.Context, r *ReplicaRequest) (*sealing,
 		want.Context, want.BucketKey = r.Seal.Context, r.Seal.BucketKey
 		if r.KMSKey != "" {
 			want.Master = "alias/" + r.KMSKey // of the bucket's account, also if the name looks like an ARN
-			s, err := o.seal(ctx, r.asService(), r.bucket.GetOwner(), o.withDefault(want, r.bucket))
+			s, err := o.newCipher(ctx, r.asService(), r.bucket.GetOwner(), o.withDefault(want, r.bucket))
 			if r.SameKey != nil {
 				*r.SameKey = err == nil
 			}
@@ -86,11 +87,11 @@ func (o *Objects) sealReplica(ctx context.Context, r *ReplicaRequest) (*sealing,
 				return s, err
 			}
 		}
-		want.Master = o.defaultOf(r.bucket).Master
+		want.Master = o.defaultEncryption(r.bucket).Master
 	default:
 		return nil, errs.E("objects.sealReplica", errs.InvalidRequest, "objects with this kind of encryption cannot be replicated")
 	}
-	return o.seal(ctx, &r.ask, r.bucket.GetOwner(), o.withDefault(want, r.bucket))
+	return o.newCipher(ctx, &r.ask, r.bucket.GetOwner(), o.withDefault(want, r.bucket))
 }
 
 // asService returns the request of the sender as one of the store itself. The sender needs no
@@ -102,7 +103,7 @@ func (r *ReplicaRequest) asService() *Ask {
 }
 
 // writeReplica writes the body, and verifies the primary's checksums.
-func (o *Objects) writeReplica(ctx context.Context, r *ReplicaRequest, inlineMax int, s *sealing) (*payload.Write, error) {
+func (o *Objects) writeReplica(ctx context.Context, r *ReplicaRequest, inlineMax int, s *writeCipher) (*payload.Write, error) {
 	const op = "objects.writeReplica"
 	var set digest.Set
 	for _, c := range r.Checksums {
@@ -111,7 +112,7 @@ func (o *Objects) writeReplica(ctx context.Context, r *ReplicaRequest, inlineMax
 		}
 		set = set.With(digest.Algorithm(c.Algorithm))
 	}
-	w, err := o.write(ctx, r.Body, set, inlineMax, s.with())
+	w, err := o.write(ctx, r.Body, set, inlineMax, s.encryptionKey())
 	if err != nil {
 		return nil, err
 	}
@@ -133,11 +134,11 @@ func (o *Objects) PutReplica(ctx context.Context, r ReplicaRequest) error {
 	if err := o.mayReplicate(ctx, &r); err != nil {
 		return err
 	}
-	s, err := o.sealReplica(ctx, &r)
+	s, err := o.cipherForReplica(ctx, &r)
 	if err != nil {
 		return err
 	}
-	keep, most := o.limits()
+	keep, most := o.inlineLimits()
 	r.Body.to = destination{r.Bucket(), r.Attributes}
 	w, err := o.writeReplica(ctx, &r, most, s)
 	if err != nil {
@@ -161,7 +162,7 @@ func (o *Objects) PutReplica(ctx context.Context, r ReplicaRequest) error {
 // AmendReplica gives a version the primary's tags, lock and storage class, or adds a delete marker.
 // errs.NoSuchKey: the standby lacks the object.
 func (o *Objects) AmendReplica(ctx context.Context, r ReplicaRequest) error {
-	err := r.must(iam.ReplicateDelete)
+	err := r.requireAction(iam.ReplicateDelete)
 	if !r.Replica.GetVersion().GetDeleteMarker() {
 		err = o.mayReplicate(ctx, &r)
 	}
@@ -174,15 +175,15 @@ func (o *Objects) AmendReplica(ctx context.Context, r ReplicaRequest) error {
 // RemoveReplica removes a version. A lock that keeps it is errs.AccessDenied. With keepLocked, a
 // legal hold and GOVERNANCE keep it whatever rights the sender has.
 func (o *Objects) RemoveReplica(ctx context.Context, r ReplicaRequest, keepLocked bool) error {
-	if err := r.must(iam.ReplicateDelete); err != nil {
+	if err := r.requireAction(iam.ReplicateDelete); err != nil {
 		return err
 	}
 	return o.amendReplica(ctx, &r, &metapb.AmendReplica{Remove: true, KeepLocked: keepLocked})
 }
 
 func (o *Objects) amendReplica(ctx context.Context, r *ReplicaRequest, op *metapb.AmendReplica) error {
-	_, _, err := o.decide(ctx, "objects.AmendReplica", func() *metapb.Command {
-		op.Bucket, op.Key, op.Bypass = r.ref(), string(r.Key()), r.bucket.ObjectLock && r.ask.bypasses(r.bucket)
+	_, _, err := o.propose(ctx, "objects.AmendReplica", func() *metapb.Command {
+		op.Bucket, op.Key, op.Bypass = r.ref(), string(r.Key()), r.bucket.ObjectLock && r.ask.mayBypassGovernance(r.bucket)
 		return &metapb.Command{Replica: r.Replica, Op: &metapb.Command_AmendReplica{AmendReplica: op}}
 	}, &r.Permit)
 	return err
@@ -194,11 +195,11 @@ func (o *Objects) BeginReplica(ctx context.Context, r ReplicaRequest) ([]byte, e
 	if err := o.mayReplicate(ctx, &r); err != nil {
 		return nil, err
 	}
-	s, err := o.sealReplica(ctx, &r)
+	s, err := o.cipherForReplica(ctx, &r)
 	if err != nil {
 		return nil, err
 	}
-	res, _, err := o.decide(ctx, "objects.BeginReplica", func() *metapb.Command {
+	res, _, err := o.propose(ctx, "objects.BeginReplica", func() *metapb.Command {
 		return &metapb.Command{Replica: r.Replica, Op: &metapb.Command_CreateUpload{CreateUpload: &metapb.CreateUpload{
 			Bucket: r.ref(), Key: string(r.Key()), Owner: r.bucket.Owner, Attributes: r.Attributes, Seal: s.row(), StartedBy: replicator,
 		}}}
@@ -233,7 +234,7 @@ func (o *Objects) PutReplicaPart(ctx context.Context, r ReplicaRequest, number u
 	if err != nil {
 		return err
 	}
-	s, err := o.sealedLike(ctx, r.asService(), up.Seal, nil)
+	s, err := o.cipherForPart(ctx, r.asService(), up.Seal, nil)
 	if err != nil {
 		return err
 	}
@@ -255,7 +256,7 @@ func (o *Objects) CompleteReplica(ctx context.Context, r ReplicaRequest, parts [
 	if err := o.mayReplicate(ctx, &r); err != nil {
 		return err
 	}
-	_, _, err := o.decide(ctx, "objects.CompleteReplica", func() *metapb.Command {
+	_, _, err := o.propose(ctx, "objects.CompleteReplica", func() *metapb.Command {
 		return &metapb.Command{Replica: r.Replica, Op: &metapb.Command_CompleteUpload{CompleteUpload: &metapb.CompleteUpload{
 			Upload: r.upload(), Parts: parts,
 		}}}
@@ -269,10 +270,10 @@ func (o *Objects) CompleteReplica(ctx context.Context, r ReplicaRequest, parts [
 
 // AbortReplica drops an upload and its parts.
 func (o *Objects) AbortReplica(ctx context.Context, r ReplicaRequest) error {
-	if err := r.must(iam.ReplicateObject); err != nil {
+	if err := r.requireAction(iam.ReplicateObject); err != nil {
 		return err
 	}
-	_, _, err := o.decide(ctx, "objects.AbortReplica", func() *metapb.Command {
+	_, _, err := o.propose(ctx, "objects.AbortReplica", func() *metapb.Command {
 		return &metapb.Command{Replica: r.Replica, Op: &metapb.Command_AbortUpload{AbortUpload: &metapb.AbortUpload{Upload: r.upload()}}}
 	}, &r.Permit)
 	return err

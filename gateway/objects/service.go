@@ -60,11 +60,11 @@ type Objects struct {
 	meta       Metadata
 	store      *payload.Store
 	writeLimit time.Duration
-	recent     recent
-	documents  parsed
+	buckets    bucketCache
+	documents  documentCache
 	day        lifecycle.Day
 	readers    readers
-	inline     inline
+	inline     inlinePolicy
 	staging    staging
 	keys       Keys // nil: there are none
 	encrypt    Encryption
@@ -89,7 +89,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 		compression: opt.Compression,
 		meta:        meta,
 		writeLimit:  opt.WriteLimit,
-		inline:      inline{max: min(opt.InlineMax, object.InlineMax), refused: opt.OnInlineRefused, begun: time.Now()},
+		inline:      inlinePolicy{max: min(opt.InlineMax, object.InlineMax), onRefused: opt.OnInlineRefused, begun: time.Now()},
 		staging:     staging{Staging: opt.Staging},
 		store: payload.NewStore(placement{meta, volumes}, payload.Options{
 			BudgetBytes:   opt.BudgetBytes,
@@ -109,7 +109,7 @@ func New(meta Metadata, volumes Volumes, opt Options) *Objects {
 // Close sends the hints that wait and ends the goroutines. Calls must have ended, Readers be
 // closed, and volumes still be open.
 func (o *Objects) Close() {
-	o.inline.asking.Wait()
+	o.inline.raising.Wait()
 	o.store.Close()
 }
 
@@ -133,18 +133,18 @@ func (p placement) Volume(number uint32) (payload.Volume, bool) {
 	return p.volumes.Volume(number)
 }
 
-// againMax bounds how often one write asks again: tools set a bucket's documents one after the
-// other.
-const againMax = 10
+// reauthorizeMax bounds how often one write asks again: tools set a bucket's documents one after
+// the other.
+const reauthorizeMax = 10
 
-// decide proposes a command, and asks again for its permits when a bucket was made anew or has
+// propose proposes a command, and asks again for its permits when a bucket was made anew or has
 // other rules. build may give nil: there is nothing to decide. refused says that no attempt took
 // or will take effect.
-func (o *Objects) decide(ctx context.Context, op string, build func() *metapb.Command, permits ...*Permit) (res *metapb.Result, refused bool, err error) {
+func (o *Objects) propose(ctx context.Context, op string, build func() *metapb.Command, permits ...*Permit) (res *metapb.Result, refused bool, err error) {
 	for try := 0; ; try++ {
 		for _, p := range permits {
-			if p.rules != p.ask.Who.Rules() { // an answer has shown since that he may do other things
-				if err := o.again(ctx, p); err != nil {
+			if p.callerRules != p.ask.Who.Rules() { // an answer has shown since that he may do other things
+				if err := o.reauthorize(ctx, p); err != nil {
 					return res, true, errs.Wrap(op, err)
 				}
 			}
@@ -157,7 +157,7 @@ func (o *Objects) decide(ctx context.Context, op string, build func() *metapb.Co
 			cmd.By = object.ActorOf(ctx)
 		}
 		if len(permits) > 0 {
-			cmd.Caller = permits[0].rules.Ref()
+			cmd.Caller = permits[0].callerRules.Ref()
 			cmd.Client = clientOf(ctx, permits)
 		}
 		res, err = o.meta.Do(ctx, cmd)
@@ -165,15 +165,15 @@ func (o *Objects) decide(ctx context.Context, op string, build func() *metapb.Co
 			err = errs.E("", errs.Kind(res.Kind), "%s", res.Message)
 		}
 		if err == nil {
-			o.staging.decided(res)
+			o.staging.recordResult(res)
 			return res, false, nil
 		}
 		stale := errs.Is(err, errs.StaleBucket) || errs.Is(err, errs.StaleIAM)
-		if !stale || len(permits) == 0 || try == againMax {
+		if !stale || len(permits) == 0 || try == reauthorizeMax {
 			return res, Refused(err), errs.Wrap(op, err)
 		}
 		for _, p := range permits {
-			if err := o.again(ctx, p); err != nil {
+			if err := o.reauthorize(ctx, p); err != nil {
 				return res, true, errs.Wrap(op, err)
 			}
 		}

@@ -30,20 +30,20 @@ func (s Staging) On(c *metapb.ClusterRow) bool {
 // staging decides where the bytes of small objects go.
 type staging struct {
 	Staging
-	// waiting is the staged bytes of the whole store, as of the last answer that had them. Each
+	// backlogBytes is the staged bytes of the whole store, as of the last answer that had them. Each
 	// write that stages an object gets one, so the backlog exceeds its limit only by the requests
 	// that are running.
-	waiting atomic.Uint64
+	backlogBytes atomic.Uint64
 	// volumesFull is set from a write that the volumes have refused for lack of space until one
 	// that they take. Meanwhile small objects go to volumes, too, and get the same answer (I11).
 	volumesFull atomic.Bool
 }
 
-// limits returns the size of the largest body that stays in the metadata for good, and of the
+// inlineLimits returns the size of the largest body that stays in the metadata for good, and of the
 // largest that goes there at all.
-func (o *Objects) limits() (keep, most int) {
+func (o *Objects) inlineLimits() (keep, most int) {
 	s := &o.staging
-	keep = o.inline.most(o.meta)
+	keep = o.inline.currentMax(o.meta)
 	if !s.On(o.meta.Layout().GetCluster()) || s.volumesFull.Load() {
 		return keep, keep
 	}
@@ -54,17 +54,19 @@ func (o *Objects) limits() (keep, most int) {
 	return keep, max(keep, min(s.Max, object.InlineMax))
 }
 
-func (s *staging) backlogged() bool { return s.BacklogBytes > 0 && s.waiting.Load() >= s.BacklogBytes }
+func (s *staging) backlogged() bool {
+	return s.BacklogBytes > 0 && s.backlogBytes.Load() >= s.BacklogBytes
+}
 
-// decided takes the result of a command.
-func (s *staging) decided(res *metapb.Result) {
+// recordResult takes the result of a command.
+func (s *staging) recordResult(res *metapb.Result) {
 	if n := res.GetStagedBytes(); n > 0 {
-		s.waiting.Store(n)
+		s.backlogBytes.Store(n)
 	}
 }
 
-// wrote takes the outcome of a write to volumes.
-func (s *staging) wrote(err error) {
+// recordVolumeWrite takes the outcome of a write to volumes.
+func (s *staging) recordVolumeWrite(err error) {
 	if full := errs.Is(err, errs.StorageFull); (full || err == nil) && s.volumesFull.Load() != full {
 		s.volumesFull.Store(full)
 	}

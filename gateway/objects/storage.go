@@ -37,7 +37,7 @@ func (o *Objects) storage(to destination, encrypted bool) (code object.Code, com
 // SetStorage changes a storage rule. It applies to this gateway's next write, and within seconds to
 // those of the others.
 func (o *Objects) SetStorage(ctx context.Context, op *metapb.SetStorage) error {
-	_, _, err := o.decide(ctx, "objects.SetStorage", func() *metapb.Command {
+	_, _, err := o.propose(ctx, "objects.SetStorage", func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_SetStorage{SetStorage: op}}
 	})
 	if err == nil && op.Bucket != "" {

@@ -7,8 +7,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// refused is an errs.AccessDenied whose reason the client may know.
-func refused(why string) error {
+// accessDenied is an errs.AccessDenied whose reason the client may know.
+func accessDenied(why string) error {
 	return &errs.Error{Op: "objects.Ask", Kind: errs.AccessDenied, Msg: why, Cause: s3.NewError(s3.CodeAccessDenied, "Access Denied: "+why+".")}
 }
 
@@ -25,8 +25,8 @@ type Terms struct {
 	ByACL         bool // an ACL allowed it
 }
 
-// agree notes the bucket's terms, and refuses a request that does not agree to them.
-func (a *Ask) agree(b ruled, allowed bool, by iam.Layer) error {
+// applyTerms notes the bucket's terms, and refuses a request that does not agree to them.
+func (a *Ask) applyTerms(b bucketAccess, allowed bool, by iam.Layer) error {
 	pays := b.rules != nil && b.rules.RequesterPays
 	if t := a.Terms; t != nil && b.BucketRow != nil {
 		t.Owner, t.Logging, t.RequesterPays, t.ByACL = b.Owner, b.logging, pays, by == iam.ByACL
@@ -35,7 +35,7 @@ func (a *Ask) agree(b ruled, allowed bool, by iam.Layer) error {
 	case !allowed, !pays, a.Who == iam.Service, a.Who == iam.OriginService, a.Who == iam.ReplicationService, a.Who == iam.LogService, a.Who.CanonicalID == b.Owner:
 		return nil
 	case a.Who == iam.Anonymous || a.Terms == nil || !a.Terms.Pays:
-		return refused("requests of other accounts to " + b.Name + " must be signed and include x-amz-request-payer")
+		return accessDenied("requests of other accounts to " + b.Name + " must be signed and include x-amz-request-payer")
 	}
 	a.Terms.Charged = true
 	return nil

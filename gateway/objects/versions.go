@@ -14,13 +14,13 @@ import (
 // must be updated first.
 func (o *Objects) SetVersioning(ctx context.Context, p Permit, to metapb.Versioning) error {
 	const op = "objects.SetVersioning"
-	if err := p.must(iam.PutBucketVersioning); err != nil {
+	if err := p.requireAction(iam.PutBucketVersioning); err != nil {
 		return errs.Wrap(op, err)
 	}
 	if err := o.raiseLevel(ctx, object.LevelIdentity); err != nil {
 		return err
 	}
-	_, _, err := o.decide(ctx, op, func() *metapb.Command {
+	_, _, err := o.propose(ctx, op, func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_SetVersioning{SetVersioning: &metapb.SetVersioning{Bucket: p.ref(), To: to}}}
 	}, &p)
 	return err
@@ -30,9 +30,9 @@ func (o *Objects) SetVersioning(ctx context.Context, p Permit, to metapb.Version
 // ours, but clients take the last id that they were shown.
 var AfterNull = []byte("null")
 
-// nullPlace is where the null version of a key stands among its versions; before all of them, if
-// it has none any more.
-func (o *Objects) nullPlace(ctx context.Context, bucket object.Bucket, key object.Key) ([]byte, error) {
+// nullVersionPosition is where the null version of a key stands among its versions; before all of
+// them, if it has none any more.
+func (o *Objects) nullVersionPosition(ctx context.Context, bucket object.Bucket, key object.Key) ([]byte, error) {
 	obj, err := o.stat(ctx, GetRequest{Bucket: bucket, Key: key, Version: object.NullVersion})
 	if err != nil {
 		return nil, err
@@ -45,17 +45,17 @@ func (o *Objects) nullPlace(ctx context.Context, bucket object.Bucket, key objec
 
 // ListVersions is a page of versions and delete markers of the ask's bucket.
 func (o *Objects) ListVersions(ctx context.Context, ask Ask, q *metapb.ListVersionsQuery) (*metapb.ListVersionsAnswer, error) {
-	if err := ask.must(iam.ListBucketVersions); err != nil {
+	if err := ask.requireAction(iam.ListBucketVersions); err != nil {
 		return nil, err
 	}
 	q.Bucket = string(ask.Bucket)
 	if bytes.Equal(q.AfterVersion, AfterNull) {
-		b, err := o.bucketRuled(ctx, ask.Bucket)
+		b, err := o.readAccess(ctx, ask.Bucket)
 		if err == nil {
-			err = ask.on(b)
+			err = ask.authorize(b)
 		}
 		if err == nil {
-			q.AfterVersion, err = o.nullPlace(ctx, ask.Bucket, object.Key(q.After))
+			q.AfterVersion, err = o.nullVersionPosition(ctx, ask.Bucket, object.Key(q.After))
 		}
 		if err != nil {
 			return nil, err
@@ -65,16 +65,16 @@ func (o *Objects) ListVersions(ctx context.Context, ask Ask, q *metapb.ListVersi
 	if err != nil {
 		return nil, err
 	}
-	b, err := o.ruled(ctx, l.Bucket)
+	b, err := o.loadAccess(ctx, l.Bucket)
 	if err == nil {
-		err = ask.on(b)
+		err = ask.authorize(b)
 	}
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range l.Entries {
 		if e.Row != nil {
-			b.shows(&e.Row.Owner)
+			b.setEffectiveOwner(&e.Row.Owner)
 		}
 	}
 	return l, nil

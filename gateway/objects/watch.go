@@ -15,16 +15,16 @@ type WatchRights struct {
 	Callers  bool // who made a change, and from where
 
 	ask    Ask
-	bucket ruled
+	bucket bucketAccess
 }
 
 // AllowWatch answers an ask for s3:ListBucket by the bucket as a read of its feed has found it.
 // *Denied; errs.NoSuchBucket if it is deleted and its rules are no longer known.
 func (o *Objects) AllowWatch(ctx context.Context, ask Ask, row *metapb.BucketRow) (*WatchRights, error) {
-	if err := ask.must(iam.ListBucket); err != nil {
+	if err := ask.requireAction(iam.ListBucket); err != nil {
 		return nil, err
 	}
-	b, err := o.ruled(ctx, row)
+	b, err := o.loadAccess(ctx, row)
 	if err != nil {
 		return nil, err
 	}
@@ -35,9 +35,9 @@ func (o *Objects) AllowWatch(ctx context.Context, ask Ask, row *metapb.BucketRow
 	if ask.Terms != nil { // the further questions are not what the request is logged for
 		ask.Terms = &Terms{Pays: ask.Terms.Pays}
 	}
-	versions := ask.may(iam.ListBucketVersions, "", b) == nil
-	ask = ask.with(func(key string) ([]string, bool) { return nil, key == "s3:prefix" || key == "s3:max-keys" })
-	return &WatchRights{Versions: versions, Callers: ask.may("s3:GetBucketNotification", "", b) == nil, ask: ask, bucket: b}, nil
+	versions := ask.authorizeAction(iam.ListBucketVersions, "", b) == nil
+	ask = ask.withConditionKeys(func(key string) ([]string, bool) { return nil, key == "s3:prefix" || key == "s3:max-keys" })
+	return &WatchRights{Versions: versions, Callers: ask.authorizeAction("s3:GetBucketNotification", "", b) == nil, ask: ask, bucket: b}, nil
 }
 
 // MayRead reports whether the caller may read the version that a change concerns, whatever its tags
@@ -45,11 +45,11 @@ func (o *Objects) AllowWatch(ctx context.Context, ask Ask, row *metapb.BucketRow
 func (w *WatchRights) MayRead(c *metapb.ChangeRow) bool {
 	ask := w.ask
 	ask.Action, ask.Key = iam.GetObject, object.Key(c.Key)
-	ask.object = &looked{read: true, row: &metapb.ObjectRow{Owner: c.Owner}, tagsUnknown: true}
+	ask.object = &objectAccess{read: true, row: &metapb.ObjectRow{Owner: c.Owner}, tagsUnknown: true}
 	if !c.Latest {
 		ask.Version = object.VersionText(c.Version, c.NullVersion)
 	}
-	return ask.on(w.bucket) == nil
+	return ask.authorize(w.bucket) == nil
 }
 
 // MayDecrypt reports whether the caller may use the KMS key of the version that a change concerns,
@@ -64,14 +64,14 @@ func (o *Objects) OpenFeed(ctx context.Context, ask Ask) (*metapb.BucketRow, err
 	const op = "objects.OpenFeed"
 	p, err := o.Allow(ctx, ask)
 	if err == nil {
-		err = p.must(iam.ListBucket)
+		err = p.requireAction(iam.ListBucket)
 	}
 	if err == nil {
-		err = o.needs(ctx, &p, func(b ruled) error {
-			if err := ask.on(b); err != nil || ask.Who.CanonicalID == b.Owner {
+		err = o.authorizeWith(ctx, &p, func(b bucketAccess) error {
+			if err := ask.authorize(b); err != nil || ask.Who.CanonicalID == b.Owner {
 				return err
 			}
-			return refused("the change feed of " + b.Name + " is off, and only a watcher of the bucket's own account can turn it on")
+			return accessDenied("the change feed of " + b.Name + " is off, and only a watcher of the bucket's own account can turn it on")
 		})
 	}
 	if err == nil && !o.HasLevel(object.LevelChanges) && !ask.Who.Operator() {
@@ -84,7 +84,7 @@ func (o *Objects) OpenFeed(ctx context.Context, ask Ask) (*metapb.BucketRow, err
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	res, _, err := o.decide(ctx, op, func() *metapb.Command {
+	res, _, err := o.propose(ctx, op, func() *metapb.Command {
 		return &metapb.Command{Op: &metapb.Command_OpenFeed{OpenFeed: &metapb.OpenFeed{Bucket: p.ref()}}}
 	}, &p)
 	return res.GetBucket(), err

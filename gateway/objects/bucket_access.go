@@ -13,8 +13,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// ruled is a bucket with what its documents say about who may do what. The zero value is none.
-type ruled struct {
+// bucketAccess is a bucket with what its documents say about who may do what. The zero value is
+// none.
+type bucketAccess struct {
 	*metapb.BucketRow
 	rules     *iam.Rules // nil: none
 	logging   documents.Logging
@@ -24,19 +25,19 @@ type ruled struct {
 
 	objects *Objects        // reads what conditions ask of its objects; nil: that is not known
 	ctx     context.Context // of the request
-	sources sources         // nil: every look reads the object again
+	sources sourceRows      // nil: every look reads the object again
 }
 
-// ruled finds the rules of a bucket as a read has found it: of its revision, or a newer one.
-func (o *Objects) ruled(ctx context.Context, row *metapb.BucketRow) (ruled, error) {
+// loadAccess finds the rules of a bucket as a read has found it: of its revision, or a newer one.
+func (o *Objects) loadAccess(ctx context.Context, row *metapb.BucketRow) (bucketAccess, error) {
 	if row.GetRevision() == 0 {
-		return ruled{BucketRow: row, objects: o, ctx: ctx}, nil
+		return bucketAccess{BucketRow: row, objects: o, ctx: ctx}, nil
 	}
 	set, err := o.documentsOf(ctx, row)
 	if err != nil {
-		return ruled{}, err
+		return bucketAccess{}, err
 	}
-	return ruled{row, documents.RulesOf(set), loggingOf(set), ownershipOf(row, set), encryptionOf(set), o, ctx, nil}, nil
+	return bucketAccess{row, documents.RulesOf(set), loggingOf(set), ownershipOf(row, set), encryptionOf(set), o, ctx, nil}, nil
 }
 
 // ownershipOf is the ownership in effect. Without ownership controls, a bucket that was created at
@@ -55,41 +56,41 @@ func loggingOf(set documents.Set) documents.Logging {
 	return l
 }
 
-func (o *Objects) bucketRuled(ctx context.Context, name object.Bucket) (ruled, error) {
+func (o *Objects) readAccess(ctx context.Context, name object.Bucket) (bucketAccess, error) {
 	row, err := o.bucket(ctx, name)
 	if err != nil {
-		return ruled{}, err
+		return bucketAccess{}, err
 	}
-	return o.ruled(ctx, row)
+	return o.loadAccess(ctx, row)
 }
 
-// judge answers an ask for its bucket as a read has found it.
-func (o *Objects) judge(ctx context.Context, ask *Ask, row *metapb.BucketRow) error {
+// authorizeOnRow answers an ask for its bucket as a read has found it.
+func (o *Objects) authorizeOnRow(ctx context.Context, ask *Ask, row *metapb.BucketRow) error {
 	if nameOf(row) != string(ask.Bucket) {
 		return errs.E("objects.judge", errs.AccessDenied, "a row of the bucket %q", row.GetName())
 	}
-	b, err := o.ruled(ctx, row)
+	b, err := o.loadAccess(ctx, row)
 	if err != nil {
 		return err
 	}
-	return ask.on(b)
+	return ask.authorize(b)
 }
 
-// mayKnow answers an ask for an object that was looked for. Who may not list the bucket is not told
-// that there is none; who may is, unless he is denied to look.
-func (o *Objects) mayKnow(ctx context.Context, ask *Ask, obj *Object) (err error) {
+// authorizeRead answers an ask for an object that was looked for. Who may not list the bucket is
+// not told that there is none; who may is, unless he is denied to look.
+func (o *Objects) authorizeRead(ctx context.Context, ask *Ask, obj *Object) (err error) {
 	ctx, span := tracing.Start(ctx, "authorize")
 	defer func() { span.Text("minikv.action", string(ask.Action)).End(err) }()
-	b, err := o.ruled(ctx, obj.Bucket)
+	b, err := o.loadAccess(ctx, obj.Bucket)
 	if err != nil {
 		return err
 	}
-	ask.object = lookedAt(obj.Row)
+	ask.object = objectAccessOf(obj.Row)
 	obj.Owner = b.ownerOf(obj.Row.GetOwner())
 	obj.TakesNoACL, obj.ACL = b.takesNoACL(), b.rules.Counting(ask.object.acl)
-	err = ask.on(b)
+	err = ask.authorize(b)
 	if err == nil && ask.Action == iam.GetObjectAttributes { // which are those that a GET tells
-		err = ask.may(iam.GetObject, ask.Key, b)
+		err = ask.authorizeAction(iam.GetObject, ask.Key, b)
 	}
 	if err == nil && ask.Action == iam.GetObjectTagging {
 		_, err = b.tagsOf(ask.object, ask.Key)
@@ -100,24 +101,24 @@ func (o *Objects) mayKnow(ctx context.Context, ask *Ask, obj *Object) (err error
 	if no := (*Denied)(nil); err != nil && (!errors.As(err, &no) || no.final) {
 		return err
 	}
-	return ask.exists(b)
+	return ask.mayLearnExistence(b)
 }
 
-// exists asks for the right to learn whether the ask's key is in the bucket.
-func (a Ask) exists(b ruled) error {
+// mayLearnExistence asks for the right to learn whether the ask's key is in the bucket.
+func (a Ask) mayLearnExistence(b bucketAccess) error {
 	prefix := []string{string(a.Key)}
-	return a.with(func(key string) ([]string, bool) {
+	return a.withConditionKeys(func(key string) ([]string, bool) {
 		if key != "s3:prefix" {
 			return nil, false
 		}
 		return prefix, true
-	}).may(iam.ListBucket, "", b)
+	}).authorizeAction(iam.ListBucket, "", b)
 }
 
 // Ruled is a bucket as decisions know it, for questions about what somebody may do.
 // errs.NoSuchBucket.
 func (o *Objects) Ruled(ctx context.Context, name string) (*iam.Bucket, error) {
-	b, err := o.bucketRuled(object.WithCaller(ctx, nil), object.Bucket(name))
+	b, err := o.readAccess(object.WithCaller(ctx, nil), object.Bucket(name))
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +133,7 @@ type Settings struct {
 
 // SettingsOf reads the settings of a listed bucket. It authorizes nothing. errs.NoSuchBucket.
 func (o *Objects) SettingsOf(ctx context.Context, row *metapb.BucketRow) (Settings, error) {
-	b, err := o.ruled(ctx, row)
+	b, err := o.loadAccess(ctx, row)
 	if err != nil {
 		return Settings{}, err
 	}

@@ -43,32 +43,32 @@ type Keys interface {
 	Forget()
 }
 
-// sealing is how one write is sealed. nil: it is not.
-type sealing struct {
+// writeCipher is how one write is sealed. nil: it is not.
+type writeCipher struct {
 	seal *metapb.Seal
 	key  seal.Key
 }
 
-func (s *sealing) row() *metapb.Seal {
+func (s *writeCipher) row() *metapb.Seal {
 	if s == nil {
 		return nil
 	}
 	return s.seal
 }
 
-func (s *sealing) with() *seal.Key {
+func (s *writeCipher) encryptionKey() *seal.Key {
 	if s == nil {
 		return nil
 	}
 	return &s.key
 }
 
-// errDefault says that a bucket got another default encryption since the bytes of a write were
-// sealed.
-var errDefault = errors.New("the default encryption of the bucket has changed")
+// errDefaultEncryptionChanged says that a bucket got another default encryption since the bytes of
+// a write were sealed.
+var errDefaultEncryptionChanged = errors.New("the default encryption of the bucket has changed")
 
-// defaultOf is how a bucket has objects sealed of which their writers say nothing.
-func (o *Objects) defaultOf(b ruled) Encryption {
+// defaultEncryption is how a bucket has objects sealed of which their writers say nothing.
+func (o *Objects) defaultEncryption(b bucketAccess) Encryption {
 	switch e := b.encryption; {
 	case e == nil:
 		return o.encrypt
@@ -78,29 +78,29 @@ func (o *Objects) defaultOf(b ruled) Encryption {
 	return Encryption{Kind: object.SealedByStore}
 }
 
-// sealed finds the key for a write to the permit's bucket. If that gets another default meanwhile,
-// the decision of the write fails with errDefault.
-func (o *Objects) sealed(ctx context.Context, p *Permit, want Encryption) (*sealing, error) {
+// cipherForWrite finds the key for a write to the permit's bucket. If that gets another default
+// meanwhile, the decision of the write fails with errDefaultEncryptionChanged.
+func (o *Objects) cipherForWrite(ctx context.Context, p *Permit, want Encryption) (*writeCipher, error) {
 	if want.Kind == object.SealedByCustomer && p.bucket.encryption != nil && p.bucket.encryption.Blocked {
-		return nil, refused("the bucket does not accept objects encrypted with customer-provided keys (SSE-C)")
+		return nil, accessDenied("the bucket does not accept objects encrypted with customer-provided keys (SSE-C)")
 	}
 	used := o.withDefault(want, p.bucket)
 	if want.Kind == 0 || want.Kind == object.SealedByMaster {
-		p.sealed = func(b ruled) error {
+		p.checkEncryption = func(b bucketAccess) error {
 			if now := o.withDefault(want, b); now.Kind != used.Kind || now.Master != used.Master || now.BucketKey != used.BucketKey {
-				return errDefault
+				return errDefaultEncryptionChanged
 			}
 			return nil
 		}
 	}
-	return o.seal(ctx, &p.ask, p.bucket.GetOwner(), used)
+	return o.newCipher(ctx, &p.ask, p.bucket.GetOwner(), used)
 }
 
 // withDefault fills in what a request leaves open from the default encryption of its bucket.
-func (o *Objects) withDefault(want Encryption, b ruled) Encryption {
+func (o *Objects) withDefault(want Encryption, b bucketAccess) Encryption {
 	e := want
 	if e.Kind == 0 {
-		e = o.defaultOf(b)
+		e = o.defaultEncryption(b)
 	}
 	if e.Kind == 0 {
 		e.Kind = want.WithoutDefault
@@ -110,14 +110,14 @@ func (o *Objects) withDefault(want Encryption, b ruled) Encryption {
 	return e
 }
 
-func (o *Objects) seal(ctx context.Context, ask *Ask, owner string, want Encryption) (*sealing, error) {
+func (o *Objects) newCipher(ctx context.Context, ask *Ask, owner string, want Encryption) (*writeCipher, error) {
 	if want.Kind == 0 {
 		return nil, nil
 	}
 	if err := o.raiseLevel(ctx, object.LevelSealed); err != nil {
 		return nil, err
 	}
-	s := &sealing{seal: &metapb.Seal{Kind: want.Kind, Context: want.Context, BucketKey: want.BucketKey}}
+	s := &writeCipher{seal: &metapb.Seal{Kind: want.Kind, Context: want.Context, BucketKey: want.BucketKey}}
 	if want.Kind == object.SealedByCustomer {
 		s.seal.Customer, s.key = seal.Mark(want.Customer), seal.Key{Secret: want.Customer}
 		return s, nil
@@ -138,12 +138,12 @@ func (o *Objects) seal(ctx context.Context, ask *Ask, owner string, want Encrypt
 	return s, nil
 }
 
-// sealedLike is how a part is sealed: like its upload. customer is the key that came with it.
-func (o *Objects) sealedLike(ctx context.Context, ask *Ask, up *metapb.Seal, customer []byte) (*sealing, error) {
-	if err := unlocks(up, customer, partNeedsCustomerKey, errWrongPartKey); err != nil || up == nil {
+// cipherForPart is how a part is sealed: like its upload. customer is the key that came with it.
+func (o *Objects) cipherForPart(ctx context.Context, ask *Ask, up *metapb.Seal, customer []byte) (*writeCipher, error) {
+	if err := checkCustomerKey(up, customer, partNeedsCustomerKey, errWrongPartKey); err != nil || up == nil {
 		return nil, err
 	}
-	s := &sealing{seal: up, key: seal.Key{Secret: customer}}
+	s := &writeCipher{seal: up, key: seal.Key{Secret: customer}}
 	if up.Kind != object.SealedByCustomer {
 		var err error
 		if up.Master != "" {
@@ -180,10 +180,10 @@ func errWrongPartKey() error {
 
 // Unlock checks the key that came with a request to read the object; nil: none did.
 func (obj *Object) Unlock(customer []byte) error {
-	return unlocks(obj.Row.GetSeal(), customer, needsCustomerKey, errWrongKey)
+	return checkCustomerKey(obj.Row.GetSeal(), customer, needsCustomerKey, errWrongKey)
 }
 
-func unlocks(s *metapb.Seal, customer []byte, missing string, wrong func() error) error {
+func checkCustomerKey(s *metapb.Seal, customer []byte, missing string, wrong func() error) error {
 	const op = "objects.Unlock"
 	switch sealed := s.GetKind() == object.SealedByCustomer; {
 	case sealed && len(customer) == 0:
@@ -196,8 +196,8 @@ func unlocks(s *metapb.Seal, customer []byte, missing string, wrong func() error
 	return nil
 }
 
-// mayOpen asks for the right to decrypt by the key that has a name and sealed the object.
-func (o *Objects) mayOpen(ctx context.Context, ask *Ask, row *metapb.ObjectRow) error {
+// mayDecrypt asks for the right to decrypt by the key that has a name and sealed the object.
+func (o *Objects) mayDecrypt(ctx context.Context, ask *Ask, row *metapb.ObjectRow) error {
 	if row.GetSeal().GetMaster() == "" {
 		return nil
 	}
@@ -205,8 +205,8 @@ func (o *Objects) mayOpen(ctx context.Context, ask *Ask, row *metapb.ObjectRow) 
 	return err
 }
 
-// opens finds the ciphers of what was sealed; nil: the seal is none.
-func (o *Objects) opens(s *metapb.Seal, customer []byte) payload.Keys {
+// decryptionKeys finds the ciphers of what was sealed; nil: the seal is none.
+func (o *Objects) decryptionKeys(s *metapb.Seal, customer []byte) payload.Keys {
 	if s == nil {
 		return nil
 	}
@@ -253,8 +253,8 @@ func etagOf(s *metapb.Seal, sums *digest.Sums) (etag [16]byte) {
 	return sums.MD5
 }
 
-// anew writes a body once more that was written, but otherwise sealed.
-func (o *Objects) anew(ctx context.Context, w *payload.Write, to destination, was, now *sealing, want digest.Set, inlineMax int) (*payload.Write, error) {
+// reencrypt writes a body once more that was written, but otherwise sealed.
+func (o *Objects) reencrypt(ctx context.Context, w *payload.Write, to destination, was, now *writeCipher, want digest.Set, inlineMax int) (*payload.Write, error) {
 	defer w.Abort()
 	written, err := w.Written(ctx)
 	if err != nil {
@@ -275,7 +275,7 @@ func (o *Objects) anew(ctx context.Context, w *payload.Write, to destination, wa
 		return nil, err
 	}
 	defer r.Close()
-	return o.write(ctx, Body{Reader: r, Size: int64(w.Size()), to: to}, want, inlineMax, now.with())
+	return o.write(ctx, Body{Reader: r, Size: int64(w.Size()), to: to}, want, inlineMax, now.encryptionKey())
 }
 
 // encryptionOf is the default that a bucket's documents have; nil: none.

@@ -102,17 +102,17 @@ func (v movingVolume) Prepare(ctx context.Context, id object.BlobID, ep object.E
 	return v.memVolume.Prepare(ctx, id, ep, data)
 }
 
-// TestWritesOutlastMoves: however often shards move while a body is written and decided, the write
-// follows them, and what is decided is where the shards are.
-func TestWritesOutlastMoves(t *testing.T) {
+// TestWritesSucceedWhileShardsMove: however often shards move while a body is written and decided,
+// the write follows them, and what is decided is where the shards are.
+func TestWritesSucceedWhileShardsMove(t *testing.T) {
 	s := newMovingStore(1000)
 	o := New(s, s, Options{})
 	t.Cleanup(o.Close)
 	b := pattern(2500, 1)
-	up := (&world{meta: s.fakeMeta}).upload(1, 0, 0)
+	up := (&fixture{meta: s.fakeMeta}).upload(1, 0, 0)
 	for name, write := range map[string]func() error{
 		"put": func() error {
-			_, err := o.Put(t.Context(), PutRequest{Permit: may(iam.PutObject, "k"), Body: bodyOf(b)})
+			_, err := o.Put(t.Context(), PutRequest{Permit: ownerPermit(iam.PutObject, "k"), Body: bodyOf(b)})
 			return err
 		},
 		"part": func() error {
@@ -120,7 +120,7 @@ func TestWritesOutlastMoves(t *testing.T) {
 			return err
 		},
 		"batch": func() error {
-			_, err := o.Batch(t.Context(), ask("", ""), []BatchOp{{Key: "a", Put: &BatchPut{Value: b}}, {Key: "b", Put: &BatchPut{Value: b}}})
+			_, err := o.Batch(t.Context(), ownerAsk("", ""), []BatchOp{{Key: "a", Put: &BatchPut{Value: b}}, {Key: "b", Put: &BatchPut{Value: b}}})
 			return err
 		},
 	} {

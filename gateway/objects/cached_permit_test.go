@@ -14,15 +14,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// cutOff is a gateway's sight of a cluster that it does not reach: volumes hang, and metadata can't
-// be read after a while.
-type cutOff struct {
+// partitionedCluster is a gateway's sight of a cluster that it does not reach: volumes hang, and
+// metadata can't be read after a while.
+type partitionedCluster struct {
 	Metadata
 	*memVolume
 	cut bool
 }
 
-func (c *cutOff) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
+func (c *partitionedCluster) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	if c.cut {
 		time.Sleep(6 * time.Second) // of the bubble
 		return nil, errs.E("", errs.Unavailable, "no coordinator answers")
@@ -30,9 +30,9 @@ func (c *cutOff) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, err
 	return c.Metadata.Read(ctx, q)
 }
 
-func (c *cutOff) Volume(n uint32) (Volume, bool) { return c, n == 1 }
+func (c *partitionedCluster) Volume(n uint32) (Volume, bool) { return c, n == 1 }
 
-func (c *cutOff) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (bool, error) {
+func (c *partitionedCluster) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (bool, error) {
 	if c.cut {
 		<-ctx.Done()
 		return false, ctx.Err()
@@ -40,15 +40,15 @@ func (c *cutOff) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs
 	return c.memVolume.Prepare(ctx, id, ep, data)
 }
 
-// TestAWriteFindsOutThatNobodyIsReached as soon if the bucket's row was remembered as if it was
-// read.
-func TestAWriteFindsOutThatNobodyIsReached(t *testing.T) {
+// TestWriteWithCachedPermitDetectsUnreachableCluster as soon if the bucket's row was remembered as
+// if it was read.
+func TestWriteWithCachedPermitDetectsUnreachableCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cutOff{Metadata: newFakeMeta(1 << 20), memVolume: newMemVolume()}
+		c := &partitionedCluster{Metadata: newFakeMeta(1 << 20), memVolume: newMemVolume()}
 		o := New(c, c, Options{})
 		defer o.Close()
 		put := func() error {
-			p, err := o.Allow(t.Context(), ask(iam.PutObject, "k"))
+			p, err := o.Allow(t.Context(), ownerAsk(iam.PutObject, "k"))
 			require.NoError(t, err)
 			_, err = o.Put(t.Context(), PutRequest{Permit: p, Body: bodyOf(pattern(100, 1))})
 			return err
@@ -60,6 +60,6 @@ func TestAWriteFindsOutThatNobodyIsReached(t *testing.T) {
 		err := put()
 		require.True(t, errs.Is(err, errs.Unavailable), err)
 		require.ErrorContains(t, err, "no coordinator answers")
-		require.Equal(t, recentFor+6*time.Second, time.Since(began))
+		require.Equal(t, bucketCacheTTL+6*time.Second, time.Since(began))
 	})
 }

@@ -11,26 +11,26 @@ import (
 	"minikv/proto/metapb"
 )
 
-// lateMeta answers a question about a bucket after a while, with the row as it was when it was
+// slowMeta answers a question about a bucket after a while, with the row as it was when it was
 // asked.
-type lateMeta struct {
+type slowMeta struct {
 	Metadata
 	row  *metapb.BucketRow
 	late time.Duration
 }
 
-func (m *lateMeta) Read(context.Context, *metapb.Query) (*metapb.Answer, error) {
+func (m *slowMeta) Read(context.Context, *metapb.Query) (*metapb.Answer, error) {
 	row, late := m.row, m.late
 	time.Sleep(late) // of the bubble
 	return &metapb.Answer{A: &metapb.Answer_Bucket{Bucket: row}}, nil
 }
 
-// TestARecentBucketIsAsOldAsItsQuestion: a late answer is no newer than one to a later question,
+// TestCachedBucketAgesFromStartOfQuery: a late answer is no newer than one to a later question,
 // and not good for another second.
-func TestARecentBucketIsAsOldAsItsQuestion(t *testing.T) {
+func TestCachedBucketAgesFromStartOfQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		before, after := &metapb.BucketRow{Id: []byte("before")}, &metapb.BucketRow{Id: []byte("after")}
-		m := &lateMeta{row: before, late: 900 * time.Millisecond}
+		m := &slowMeta{row: before, late: 900 * time.Millisecond}
 		o := &Objects{meta: m}
 		done := make(chan struct{})
 		go func() {
@@ -44,13 +44,13 @@ func TestARecentBucketIsAsOldAsItsQuestion(t *testing.T) {
 		_, err := o.bucket(t.Context(), "b")
 		require.NoError(t, err)
 		<-done
-		require.Same(t, after, o.recent.get("b"))
+		require.Same(t, after, o.buckets.get("b"))
 		time.Sleep(300 * time.Millisecond)
-		require.Nil(t, o.recent.get("b"))
+		require.Nil(t, o.buckets.get("b"))
 
-		m.late = recentFor
+		m.late = bucketCacheTTL
 		_, err = o.bucket(t.Context(), "b")
 		require.NoError(t, err)
-		require.Nil(t, o.recent.get("b"))
+		require.Nil(t, o.buckets.get("b"))
 	})
 }

@@ -11,13 +11,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// sealCopy says how the copy is sealed. Unless the source is sealed alike, its bytes are
+// encryptCopy says how the copy is sealed. Unless the source is sealed alike, its bytes are
 // written anew; then the copy has an ETag and a checksum of its own. It names the version
 // of which that is true.
-func (o *Objects) sealCopy(ctx context.Context, req *CopyRequest, expect *[]byte, made *metapb.CopyObject) ([]*payload.Write, error) {
+func (o *Objects) encryptCopy(ctx context.Context, req *CopyRequest, expect *[]byte, made *metapb.CopyObject) ([]*payload.Write, error) {
 	want := req.Encryption
 	if want.Kind == 0 {
-		want = o.defaultOf(req.bucket)
+		want = o.defaultEncryption(req.bucket)
 	}
 	if want.Kind == 0 && len(req.Source.Customer) == 0 && o.meta.Layout().GetCluster().GetLevel() < object.LevelSealed {
 		return nil, nil // nothing is sealed
@@ -37,13 +37,13 @@ func (o *Objects) sealCopy(ctx context.Context, req *CopyRequest, expect *[]byte
 	if want.Kind == 0 && src.Row.Seal != nil && req.Encryption.Kind == 0 { // what is sealed does not become plain
 		req.Encryption = Encryption{Kind: object.SealedByStore}
 	}
-	s, err := o.sealed(ctx, &req.Permit, req.Encryption)
+	s, err := o.cipherForWrite(ctx, &req.Permit, req.Encryption)
 	if err != nil {
 		return nil, err
 	}
 	made.Seal = s.row()
 	overflows := src.Row.Staged && o.staging.backlogged() // the copy would be staged, too
-	if !overflows && sealedAlike(made.Seal, src.Row.Seal, want.Customer, req.Source.Customer) {
+	if !overflows && sameEncryption(made.Seal, src.Row.Seal, want.Customer, req.Source.Customer) {
 		if src.Row.Seal != nil {
 			made.Seal.Customer, *expect = src.Row.Seal.Customer, src.Row.Version
 		}
@@ -58,7 +58,7 @@ func (o *Objects) sealCopy(ctx context.Context, req *CopyRequest, expect *[]byte
 	if !req.ReplaceAttributes {
 		to.attributes = &metapb.Attributes{StorageClass: req.StorageClass, ContentEncoding: src.Row.Attributes.GetContentEncoding()}
 	}
-	w, err := o.writeRange(ctx, to, src, 0, src.Size, own, s.with())
+	w, err := o.writeRange(ctx, to, src, 0, src.Size, own, s.encryptionKey())
 	if err != nil {
 		return nil, err
 	}
@@ -97,11 +97,11 @@ func (o *Objects) unlockSource(ctx context.Context, s *CopySource, src *Object) 
 	if err := src.Unlock(s.Customer); err != nil {
 		return err
 	}
-	return o.mayOpen(ctx, &s.ask, src.Row)
+	return o.mayDecrypt(ctx, &s.ask, src.Row)
 }
 
-// sealedAlike says whether bytes of a source can stand in its copy as they are. a and b are the
+// sameEncryption says whether bytes of a source can stand in its copy as they are. a and b are the
 // keys that clients brought for them.
-func sealedAlike(to, from *metapb.Seal, a, b []byte) bool {
+func sameEncryption(to, from *metapb.Seal, a, b []byte) bool {
 	return object.SealedAlike(to, from) && (to.GetKind() != object.SealedByCustomer || bytes.Equal(a, b))
 }

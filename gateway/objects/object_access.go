@@ -11,30 +11,30 @@ import (
 	"minikv/proto/metapb"
 )
 
-// looked is the object of an ask as it was when it was read. Copies of the ask share it.
-type looked struct {
-	read    bool
-	row     *metapb.ObjectRow // nil: there is none
-	acl     *iam.ACL
-	decides bool              // its tags or owner were asked for, so that the answer holds for these only
-	fetched *metapb.ObjectRow // the row whose tags were read from the origin
+// objectAccess is the object of an ask as it was when it was read. Copies of the ask share it.
+type objectAccess struct {
+	read           bool
+	row            *metapb.ObjectRow // nil: there is none
+	acl            *iam.ACL
+	usedInDecision bool              // its tags or owner were asked for, so that the answer holds for these only
+	tagsFetchedFor *metapb.ObjectRow // the row whose tags were read from the origin
 
 	tagsUnknown bool // a decision that depends on them is a refusal
 }
 
-func lookedAt(row *metapb.ObjectRow) *looked {
-	return &looked{read: true, row: row, acl: aclOf(row.GetAcl())}
+func objectAccessOf(row *metapb.ObjectRow) *objectAccess {
+	return &objectAccess{read: true, row: row, acl: aclOf(row.GetAcl())}
 }
 
-// looks tells the ask, and its copies, what its object is.
-func (a *Ask) looks(row *metapb.ObjectRow) {
+// setObject tells the ask, and its copies, what its object is.
+func (a *Ask) setObject(row *metapb.ObjectRow) {
 	if a.object == nil {
-		a.object = new(looked)
+		a.object = new(objectAccess)
 	}
 	a.object.read, a.object.row, a.object.acl = true, row, aclOf(row.GetAcl())
 }
 
-func (l *looked) grants() *iam.ACL {
+func (l *objectAccess) grants() *iam.ACL {
 	if l == nil {
 		return nil
 	}
@@ -43,15 +43,15 @@ func (l *looked) grants() *iam.ACL {
 
 const existingTag = "s3:existingobjecttag/"
 
-// asked gives the conditions of policies what the request can't tell: of the bucket and its object,
-// which is read when a condition asks for its tags.
-type asked struct {
+// conditionKeys gives the conditions of policies what the request can't tell: of the bucket and its
+// object, which is read when a condition asks for its tags.
+type conditionKeys struct {
 	Ask
-	bucket ruled
-	failed error // of the reading
+	bucket bucketAccess
+	err    error // of the reading
 }
 
-func (f *asked) value(key string) []string {
+func (f *conditionKeys) value(key string) []string {
 	switch {
 	case key == "s3:resourceaccount" || key == "aws:resourceaccount":
 		if f.bucket.BucketRow == nil && f.Who.AccountID != "" { // a new bucket, or the list of the asker's
@@ -76,26 +76,26 @@ func (f *asked) value(key string) []string {
 	return f.Facts(key)
 }
 
-func (f *asked) tag(name string) []string {
+func (f *conditionKeys) tag(name string) []string {
 	if f.Key == "" {
 		return nil
 	}
 	if f.object == nil {
-		f.object = new(looked)
+		f.object = new(objectAccess)
 	}
 	if !f.object.read || f.object.tagsUnknown {
 		if f.bucket.objects == nil || f.object.tagsUnknown {
-			f.failed = errs.E("objects.Ask", errs.AccessDenied, "the tags of the object are not known")
+			f.err = errs.E("objects.Ask", errs.AccessDenied, "the tags of the object are not known")
 			return nil
 		}
-		if f.failed = f.bucket.look(f.object, f.Key, f.Version); f.failed != nil {
+		if f.err = f.bucket.readObject(f.object, f.Key, f.Version); f.err != nil {
 			return nil
 		}
 	}
-	f.object.decides = true
+	f.object.usedInDecision = true
 	tags, err := f.bucket.tagsOf(f.object, f.Key)
 	if err != nil {
-		f.failed = err
+		f.err = err
 	}
 	return tagValues(tags, name)
 }
@@ -108,8 +108,8 @@ func tagValues(tags []*metapb.Pair, asked string) (values []string) {
 	return values
 }
 
-// look reads the object as it is now.
-func (b ruled) look(l *looked, key object.Key, version string) error {
+// readObject reads the object as it is now.
+func (b bucketAccess) readObject(l *objectAccess, key object.Key, version string) error {
 	row, known := b.sources[key]
 	if !known || version != "" {
 		obj, err := b.objects.stat(b.ctx, GetRequest{Bucket: object.Bucket(nameOf(b.BucketRow)), Key: key, Version: version})
@@ -125,15 +125,15 @@ func (b ruled) look(l *looked, key object.Key, version string) error {
 	return nil
 }
 
-// byRow says that the permit was given by the owner, the ACL or the tags of the object.
-func (p *Permit) byRow() bool {
+// dependsOnObject says that the permit was given by the owner, the ACL or the tags of the object.
+func (p *Permit) dependsOnObject() bool {
 	l := p.ask.object
-	return p.byObject || l != nil && l.decides
+	return p.byObject || l != nil && l.usedInDecision
 }
 
-// seen names the object by which the permit was given; nil: any will do.
-func (p *Permit) seen(ctx context.Context, o *Objects) []byte {
-	if l := p.ask.object; p.byRow() && l != nil && l.read && o.raiseLevel(ctx, object.LevelIdentity) == nil {
+// objectDigest names the object by which the permit was given; nil: any will do.
+func (p *Permit) objectDigest(ctx context.Context, o *Objects) []byte {
+	if l := p.ask.object; p.dependsOnObject() && l != nil && l.read && o.raiseLevel(ctx, object.LevelIdentity) == nil {
 		return object.Seen(l.row)
 	}
 	return nil

@@ -2,9 +2,9 @@ package objects
 
 import "minikv/proto/metapb"
 
-// with returns the ask with other values for some condition keys: those for which value reports
-// true.
-func (a Ask) with(value func(key string) ([]string, bool)) Ask {
+// withConditionKeys returns the ask with other values for some condition keys: those for which
+// value reports true.
+func (a Ask) withConditionKeys(value func(key string) ([]string, bool)) Ask {
 	facts := a.Facts
 	a.Facts = func(key string) []string {
 		values, found := value(key)
@@ -16,9 +16,9 @@ func (a Ask) with(value func(key string) ([]string, bool)) Ask {
 	return a
 }
 
-// under returns the ask for one key of a request, which has its own conditions.
-func (a Ask) under(c *metapb.Conditions) Ask {
-	return a.with(func(key string) ([]string, bool) {
+// withPreconditions returns the ask for one key of a request, which has its own conditions.
+func (a Ask) withPreconditions(c *metapb.Conditions) Ask {
+	return a.withConditionKeys(func(key string) ([]string, bool) {
 		switch {
 		case key == "s3:if-match" && c.GetIfMatchAny(), key == "s3:if-none-match" && c.GetIfNoneMatchAny():
 			return []string{"*"}, true
