@@ -65,7 +65,7 @@ func benchGet(b *testing.B, size int, cold bool) {
 	if cold {
 		turn = min(turn, 256)
 	}
-	var engine, limit turns
+	var engine, limit timings
 	for b.Loop() {
 		for range 4 {
 			if cold { // pages stay in the page cache while they are mapped
@@ -76,13 +76,13 @@ func benchGet(b *testing.B, size int, cold bool) {
 				must(b, st.index.Scan(object.BlobID{}, func(*index.Entry) bool { return true })) // verified, as when it was open for long
 				b.StartTimer()
 			}
-			engine.add(readers(b, files, cold, turn, size, get))
+			engine.add(timeReads(b, files, cold, turn, size, get))
 			b.StopTimer()
-			limit.add(readers(b, files, cold, turn, size, raw))
+			limit.add(timeReads(b, files, cold, turn, size, raw))
 			b.StartTimer()
 		}
 	}
-	each := func(s slicesOf) float64 { return float64(s.quiet()) / float64(turn) }
+	each := func(s durations) float64 { return float64(s.lowerQuartile()) / float64(turn) }
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(1e9/each(engine.wall), "gets/s")
 	b.ReportMetric(1e9/each(limit.wall), "limit/s")
@@ -91,8 +91,8 @@ func benchGet(b *testing.B, size int, cold bool) {
 	b.ReportMetric(each(limit.cpu), "limit-cpu-ns/get")
 }
 
-// readers lets two goroutines read so many times.
-func readers(b *testing.B, files []*os.File, cold bool, n, size int, read func(r *rand.Rand, dst []byte) error) (wall, cpu time.Duration) {
+// timeReads lets two goroutines read so many times.
+func timeReads(b *testing.B, files []*os.File, cold bool, n, size int, read func(r *rand.Rand, dst []byte) error) (wall, cpu time.Duration) {
 	if cold {
 		for _, f := range files {
 			must(b, f.Sync())
@@ -135,7 +135,7 @@ func BenchmarkCompactionUnderLoad(b *testing.B) {
 		b.Run(map[bool]string{false: "idle", true: "compacting"}[with], func(b *testing.B) {
 			o := Options{Reserve: -1, Ballast: -1, ScrubRate: -1, CompactDead: -1, Fsync: Never}
 			dir := benchDir(b)
-			halfDead(b, dir, o)
+			createHalfDeadStore(b, dir, o)
 			o.Fsync = Always
 			st, err := Open(dir, o)
 			must(b, err)
@@ -161,8 +161,8 @@ func BenchmarkCompactionUnderLoad(b *testing.B) {
 	}
 }
 
-// halfDead makes a store of some 200 MiB, half of it deleted.
-func halfDead(b *testing.B, dir string, o Options) {
+// createHalfDeadStore makes a store of some 200 MiB, half of it deleted.
+func createHalfDeadStore(b *testing.B, dir string, o Options) {
 	st, err := Open(dir, o)
 	must(b, err)
 	data := [][]byte{make([]byte, 64<<10)}

@@ -59,10 +59,10 @@ func newRawLog(b *testing.B, dir string, size, writers int, zeros bool, o Option
 	}
 	r.size = l.Size(size)
 	r.group = min(writers, most/r.size)
-	r.buf = ownMemory(vfs.AlignedBuffer(r.group * r.size))
+	r.buf = touchPages(vfs.AlignedBuffer(r.group * r.size))
 	r.open, r.rest = r.newGroup(), r.newGroup()
 	r.wake, r.closed = make(chan struct{}, 1), make(chan struct{})
-	r.fresh(b)
+	r.newFile(b)
 	go r.commit(b)
 	b.Cleanup(func() {
 		close(r.wake)
@@ -72,9 +72,9 @@ func newRawLog(b *testing.B, dir string, size, writers int, zeros bool, o Option
 	return r
 }
 
-// ownMemory makes b memory of its own, as what clients send is: until it is written,
+// touchPages makes b memory of its own, as what clients send is: until it is written,
 // all its pages are one.
-func ownMemory(b []byte) []byte {
+func touchPages(b []byte) []byte {
 	for i := range b {
 		b[i] = byte(i)
 	}
@@ -85,8 +85,8 @@ func (r *rawLog) newGroup() *rawGroup {
 	return &rawGroup{buf: vfs.AlignedBuffer(len(r.buf)), done: make(chan struct{})}
 }
 
-// fresh begins a new file.
-func (r *rawLog) fresh(b *testing.B) {
+// newFile begins a new file.
+func (r *rawLog) newFile(b *testing.B) {
 	if r.f != nil {
 		must(b, r.f.Close())
 		must(b, os.Remove(r.name))
@@ -106,14 +106,14 @@ func (r *rawLog) fresh(b *testing.B) {
 	r.f, r.off = f, 0
 }
 
-// ready sees that so many records fit.
-func (r *rawLog) ready(b *testing.B, n int) {
+// ensureRoom sees that so many records fit.
+func (r *rawLog) ensureRoom(b *testing.B, n int) {
 	switch {
 	case r.off+int64(n*r.size) <= rawCapacity:
 	case r.zeros:
 		r.off = 0
 	default:
-		r.fresh(b)
+		r.newFile(b)
 	}
 }
 
@@ -129,8 +129,8 @@ func (r *rawLog) append(b []byte) {
 	}
 }
 
-// alone appends n records in full groups, one goroutine for all: what the disk takes.
-func (r *rawLog) alone(n int) {
+// appendGroups appends n records in full groups, one goroutine for all: what the disk takes.
+func (r *rawLog) appendGroups(n int) {
 	for ; n > 0; n -= r.group {
 		r.append(r.buf[:r.size*min(n, r.group)])
 	}
@@ -144,14 +144,14 @@ func (r *rawLog) put(n, writers int, data []byte) {
 		mine := n*(w+1)/writers - n*w/writers
 		wg.Go(func() {
 			for range mine {
-				r.one(data)
+				r.putOne(data)
 			}
 		})
 	}
 	wg.Wait()
 }
 
-func (r *rawLog) one(data []byte) {
+func (r *rawLog) putOne(data []byte) {
 	r.mu.Lock()
 	for r.open.used+r.size > len(r.open.buf) {
 		done := r.open.done
@@ -185,21 +185,21 @@ func (r *rawLog) commit(b *testing.B) {
 			r.append(g.buf[:g.used])
 			r.rest = &rawGroup{buf: g.buf, done: make(chan struct{})}
 			close(g.done)
-			for range gatherIdle {
+			for range maxIdlePolls {
 				runtime.Gosched()
 			}
 		}
 	}
 }
 
-// crew is goroutines that put blobs, each when told to.
-type crew struct {
+// blobWriter is goroutines that put blobs, each when told to.
+type blobWriter struct {
 	st   *Store
 	data [][]byte
 	next uint64
 }
 
-func (c *crew) put(n, writers int) {
+func (c *blobWriter) put(n, writers int) {
 	var wg sync.WaitGroup
 	for w := range writers {
 		from, to := c.next+uint64(n*w/writers), c.next+uint64(n*(w+1)/writers)
@@ -244,25 +244,26 @@ func BenchmarkSequential(b *testing.B) {
 	}
 }
 
-// slicesOf holds the times that turns took.
-type slicesOf []time.Duration
+// durations holds the times that turns took.
+type durations []time.Duration
 
-// quiet is the time of a turn that was little disturbed: the quarter of the turns took less.
-func (s slicesOf) quiet() time.Duration {
+// lowerQuartile is the time of a turn that was little disturbed: the quarter of the turns took
+// less.
+func (s durations) lowerQuartile() time.Duration {
 	slices.Sort(s)
 	return s[len(s)/4]
 }
 
-// turns are what some turns took, by the clock and of all cores.
-type turns struct{ wall, cpu slicesOf }
+// timings are what some turns took, by the clock and of all cores.
+type timings struct{ wall, cpu durations }
 
-func (t *turns) measure(do func()) {
+func (t *timings) measure(do func()) {
 	cpu, begin := cpuTime(), time.Now()
 	do()
 	t.add(time.Since(begin), cpuTime()-cpu)
 }
 
-func (t *turns) add(wall, cpu time.Duration) {
+func (t *timings) add(wall, cpu time.Duration) {
 	t.wall, t.cpu = append(t.wall, wall), append(t.cpu, cpu)
 }
 
@@ -287,33 +288,33 @@ func benchPut(b *testing.B, fsync Policy, size, writers int) {
 	if small {
 		grows = newRawLog(b, dir, size, writers, false, o)
 	}
-	c := &crew{st: st, data: [][]byte{ownMemory(make([]byte, size))}}
+	c := &blobWriter{st: st, data: [][]byte{touchPages(make([]byte, size))}}
 	turn := max(writers, min(16<<20/size, 16*writers)) // some 16 groups, at most 16 MiB
 	for range 8 {
 		c.put(turn, writers)
-		raw.ready(b, turn)
+		raw.ensureRoom(b, turn)
 		raw.put(turn, writers, c.data[0])
-		grows.ready(b, turn)
+		grows.ensureRoom(b, turn)
 		grows.put(turn, writers, c.data[0])
 	}
 	groups := st.Stats().Groups
-	var engine, limit, fresh, disk turns
+	var engine, limit, fresh, disk timings
 	b.ReportAllocs()
 	for b.Loop() {
 		for range 8 { // turns enough on a busy disk too
 			engine.measure(func() { c.put(turn, writers) })
 			b.StopTimer()
-			raw.ready(b, 2*turn)
+			raw.ensureRoom(b, 2*turn)
 			limit.measure(func() { raw.put(turn, writers, c.data[0]) })
-			disk.measure(func() { raw.alone(turn) })
+			disk.measure(func() { raw.appendGroups(turn) })
 			if small {
-				grows.ready(b, turn)
+				grows.ensureRoom(b, turn)
 				fresh.measure(func() { grows.put(turn, writers, c.data[0]) })
 			}
 			b.StartTimer()
 		}
 	}
-	each := func(s slicesOf) float64 { return float64(s.quiet()) / float64(turn) }
+	each := func(s durations) float64 { return float64(s.lowerQuartile()) / float64(turn) }
 	b.ReportMetric(0, "ns/op") // an operation of the package testing is a turn
 	b.ReportMetric(float64(turn*len(engine.wall))/float64(st.Stats().Groups-groups), "puts/group")
 	b.ReportMetric(1e9/each(engine.wall), "puts/s")

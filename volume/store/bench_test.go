@@ -78,14 +78,14 @@ func BenchmarkReopen(b *testing.B) {
 	o := Options{Reserve: -1, Ballast: -1, Fsync: Never, Certify: -1}
 	st, err := Open(dir, o)
 	must(b, err)
-	(&crew{st: st, data: [][]byte{make([]byte, 100)}}).put(blobs, 64)
+	(&blobWriter{st: st, data: [][]byte{make([]byte, 100)}}).put(blobs, 64)
 	must(b, st.Close())
 	for _, kind := range []string{"limit", "clean", "killed", "killed-tail"} {
 		if kind == "killed-tail" {
-			blobs += longTail(b, dir, o, blobs)
+			blobs += addLongTail(b, dir, o, blobs)
 		}
 		b.Run(kind, func(b *testing.B) {
-			var took slicesOf
+			var took durations
 			for b.Loop() {
 				took = append(took, reopenTime(b, kind, dir, o, int64(blobs)))
 			}
@@ -98,9 +98,9 @@ func BenchmarkReopen(b *testing.B) {
 	}
 }
 
-// longTail adds as many blobs as an index file may lag behind, with the policy Always,
+// addLongTail adds as many blobs as an index file may lag behind, with the policy Always,
 // and keeps that file.
-func longTail(b *testing.B, dir string, o Options, blobs int) int {
+func addLongTail(b *testing.B, dir string, o Options, blobs int) int {
 	o.Fsync = Always
 	st, err := Open(dir, o)
 	must(b, err)
@@ -109,7 +109,7 @@ func longTail(b *testing.B, dir string, o Options, blobs int) int {
 	for _, name := range []string{indexName, filterName} {
 		must(b, os.Link(filepath.Join(dir, name), filepath.Join(dir, name+".kept")))
 	}
-	(&crew{st: st, data: [][]byte{make([]byte, 100)}, next: uint64(blobs)}).put(tail, 64)
+	(&blobWriter{st: st, data: [][]byte{make([]byte, 100)}, next: uint64(blobs)}).put(tail, 64)
 	must(b, st.Close())
 	return tail
 }

@@ -57,35 +57,35 @@ func (st *Store) admit(ctx context.Context, id object.BlobID, ep object.Epochs, 
 		*sums = stripe.AppendKnownSums(ctx, *sums, data)
 	}
 	if known := len(*sums) * record.BlockLen; known > 0 {
-		*sums = record.Sums(*sums, between(nil, data, known, length))
+		*sums = record.Sums(*sums, sliceRange(nil, data, known, length))
 	} else {
 		*sums = st.sumsOf(*sums, data, length)
 	}
-	for !st.flights.start(id) {
+	for !st.inFlight.tryStart(id) {
 	}
 	e, known, err := st.lookup(id)
 	if err != nil {
-		st.flights.land(id)
+		st.inFlight.finish(id)
 		return it, false, errs.Wrap(op, err)
 	}
 	if known {
-		again, durable, err := st.prepared(&e, length, *sums)
-		if !again {
-			st.flights.land(id)
+		rewrite, durable, err := st.checkRepeatedPrepare(&e, length, *sums)
+		if !rewrite {
+			st.inFlight.finish(id)
 			return it, durable, errs.Wrap(op, err)
 		}
 	}
 	if st.full.Load() && (st.exhausted.Load() || ctx.Value(intoReserve{}) == nil) {
-		st.flights.land(id)
+		st.inFlight.finish(id)
 		return it, false, errs.E(op, errs.StorageFull, "the disk of this volume is full")
 	}
-	n := st.prepareNeed()
+	n := st.prepareWaitLevel()
 	if known {
-		n = synced // it takes the place of another record, which could not be had back if a later sync failed
+		n = waitSynced // it takes the place of another record, which could not be had back if a later sync failed
 	}
 	return item{
 		h:    record.Header{Type: record.Blob, ID: id, Epochs: ep, Length: uint32(length)},
-		sums: *sums, data: data, need: n, fresh: !known,
+		sums: *sums, data: data, wait: n, isNew: !known,
 	}, false, nil
 }
 
@@ -96,16 +96,16 @@ func (st *Store) logFor(length int) *log {
 	return st.small
 }
 
-func (st *Store) prepareNeed() need {
+func (st *Store) prepareWaitLevel() waitLevel {
 	if st.o.Fsync == Always {
-		return synced
+		return waitSynced
 	}
-	return written
+	return waitWritten
 }
 
-// prepared answers a repeated prepare. again says that the stored copy is damaged and may be
-// replaced.
-func (st *Store) prepared(e *index.Entry, length int, sums []uint32) (again, durable bool, err error) {
+// checkRepeatedPrepare answers a repeated prepare. again says that the stored copy is damaged and
+// may be replaced.
+func (st *Store) checkRepeatedPrepare(e *index.Entry, length int, sums []uint32) (rewrite, durable bool, err error) {
 	if e.State() == index.Evicted {
 		return true, false, nil
 	}
@@ -121,7 +121,7 @@ func (st *Store) prepared(e *index.Entry, length int, sums []uint32) (again, dur
 		return true, false, nil
 	}
 	if e.Length() != length {
-		return false, false, conflict(e)
+		return false, false, conflictError(e)
 	}
 	stored, err := s.Sums(e.ID, e.Off(), length)
 	if err != nil {
@@ -129,13 +129,13 @@ func (st *Store) prepared(e *index.Entry, length int, sums []uint32) (again, dur
 	}
 	for i := range sums {
 		if sums[i] != stored[i] {
-			return false, false, conflict(e)
+			return false, false, conflictError(e)
 		}
 	}
 	return false, e.Off()+int64(s.Layout().Size(length)) <= s.Synced(), nil
 }
 
-func conflict(e *index.Entry) error {
+func conflictError(e *index.Entry) error {
 	return errs.E("", errs.Conflict, "blob %s already exists with different data", e.ID)
 }
 
@@ -144,7 +144,7 @@ func conflict(e *index.Entry) error {
 // after all others were noted.
 func (st *Store) Commit(ctx context.Context, ids ...object.BlobID) error {
 	const op = "store.Commit"
-	return st.hint(ctx, op, record.Commit, index.Committed, ids, func(was index.State, id object.BlobID) error {
+	return st.applyHint(ctx, op, record.Commit, index.Committed, ids, func(was index.State, id object.BlobID) error {
 		switch was {
 		case 0, index.Evicted:
 			return errs.E(op, errs.BlobMissing, "blob %s is not on this volume", id)
@@ -160,7 +160,7 @@ func (st *Store) Commit(ctx context.Context, ids ...object.BlobID) error {
 // collector then drops them.
 func (st *Store) Abort(ctx context.Context, ids ...object.BlobID) error {
 	const op = "store.Abort"
-	return st.hint(ctx, op, record.Abort, index.Dropped, ids, func(was index.State, id object.BlobID) error {
+	return st.applyHint(ctx, op, record.Abort, index.Dropped, ids, func(was index.State, id object.BlobID) error {
 		if was == index.Committed {
 			return errs.E(op, errs.Conflict, "blob %s is committed", id)
 		}
@@ -168,27 +168,27 @@ func (st *Store) Abort(ctx context.Context, ids ...object.BlobID) error {
 	})
 }
 
-// hint raises blobs to a state, unless check refuses, and appends a record of those that rose.
-func (st *Store) hint(ctx context.Context, op string, t record.Type, to index.State, ids []object.BlobID, check func(index.State, object.BlobID) error) error {
+// applyHint raises blobs to a state, unless check refuses, and appends a record of those that rose.
+func (st *Store) applyHint(ctx context.Context, op string, t record.Type, to index.State, ids []object.BlobID, check func(index.State, object.BlobID) error) error {
 	var failed error
-	rose := make([]object.BlobID, 0, len(ids))
+	changed := make([]object.BlobID, 0, len(ids))
 	for _, id := range ids {
-		was, err := st.raise(id, to, check)
+		was, err := st.raiseStateChecked(id, to, check)
 		if err != nil && failed == nil {
 			failed = err
 		}
 		if err == nil && was != 0 && was < to {
-			rose = append(rose, id)
+			changed = append(changed, id)
 		}
 	}
-	if _, err := st.appendIDs(ctx, t, rose, lazy); err != nil {
+	if _, err := st.appendIDs(ctx, t, changed, waitNone); err != nil {
 		return errs.Wrap(op, err)
 	}
 	return failed
 }
 
-// raise is advance unless check refuses the state before.
-func (st *Store) raise(id object.BlobID, to index.State, check func(index.State, object.BlobID) error) (was index.State, err error) {
+// raiseStateChecked is advance unless check refuses the state before.
+func (st *Store) raiseStateChecked(id object.BlobID, to index.State, check func(index.State, object.BlobID) error) (was index.State, err error) {
 	var e index.Entry
 	_, ierr := st.index.Update(id, func(x *index.Entry) {
 		was, e = x.State(), *x
@@ -198,30 +198,30 @@ func (st *Store) raise(id object.BlobID, to index.State, check func(index.State,
 	})
 	if ierr != nil {
 		st.indexError(ierr)
-		return 0, unavailable(ierr)
+		return 0, asUnavailable(ierr)
 	}
 	if was == 0 {
 		return 0, check(0, id)
 	}
 	if err == nil && was < index.Dropped && to >= index.Dropped {
-		st.account((*st.segments.Load())[e.Segment], e.Length(), -1)
+		st.countBlob((*st.segments.Load())[e.Segment], e.Length(), -1)
 	}
 	return was, err
 }
 
 // appendIDs appends control records about ids and returns the group of the last; nil if there were
 // none.
-func (st *Store) appendIDs(ctx context.Context, t record.Type, ids []object.BlobID, n need) (*group, error) {
+func (st *Store) appendIDs(ctx context.Context, t record.Type, ids []object.BlobID, n waitLevel) (*group, error) {
 	var last *group
 	for len(ids) > 0 {
 		some := ids[:min(len(ids), record.IDsMax)]
 		ids = ids[len(some):]
 		h, data := st.idsRecord(t, some)
-		g, err := st.small.append(ctx, item{h: h, sums: record.Sums(nil, data), data: data, need: n})
+		g, err := st.small.append(ctx, item{h: h, sums: record.Sums(nil, data), data: data, wait: n})
 		if err != nil {
 			return nil, err
 		}
-		if n == synced && last != nil && last != g {
+		if n == waitSynced && last != nil && last != g {
 			if err := last.wait(ctx); err != nil {
 				return nil, err
 			}
@@ -244,10 +244,10 @@ func (st *Store) Delete(ctx context.Context, ids ...object.BlobID) error {
 	here, entries := make([]object.BlobID, 0, len(ids)), make([]index.Entry, len(ids))
 	if err := st.index.GetAll(ids, entries); err != nil {
 		st.indexError(err)
-		return errs.Wrap(op, unavailable(err))
+		return errs.Wrap(op, asUnavailable(err))
 	}
 	for i, id := range ids {
-		if s := entries[i].State(); s < index.Deleted && (s != 0 || len(st.away) > 0) {
+		if s := entries[i].State(); s < index.Deleted && (s != 0 || len(st.unavailableSegments) > 0) {
 			here = append(here, id)
 		}
 	}
@@ -255,7 +255,7 @@ func (st *Store) Delete(ctx context.Context, ids ...object.BlobID) error {
 		some := here[:min(len(here), record.IDsMax)]
 		here = here[len(some):]
 		h, data := st.idsRecord(record.Tombstone, some)
-		if _, err := st.small.put(ctx, item{h: h, sums: record.Sums(nil, data), data: data, need: synced}); err != nil {
+		if _, err := st.small.put(ctx, item{h: h, sums: record.Sums(nil, data), data: data, wait: waitSynced}); err != nil {
 			return errs.Wrap(op, err)
 		}
 		st.counters.deletes.Add(int64(len(some)))
@@ -283,7 +283,7 @@ func (st *Store) readAt(ctx context.Context, id object.BlobID, dst []byte, off i
 	}
 	e, s, err := st.locate(id)
 	if s == nil {
-		return 0, st.missing(op, id, err)
+		return 0, st.missingError(op, id, err)
 	}
 	st.meter.begin(&st.meter.Reads)
 	n, err := s.ReadAt(id, e.Off(), e.Length(), dst, off)
@@ -298,7 +298,7 @@ func (st *Store) readAt(ctx context.Context, id object.BlobID, dst []byte, off i
 		return 0, errs.Wrap(op, err)
 	}
 	if n == e.Length() {
-		st.good(id) // it could not be read for a moment, or its bad record was replaced while another reader found it bad
+		st.clearBad(id) // it could not be read for a moment, or its bad record was replaced while another reader found it bad
 	}
 	return n, nil
 }
@@ -318,9 +318,9 @@ func (st *Store) locate(id object.BlobID) (index.Entry, *seg, error) {
 	return index.Entry{}, nil, nil
 }
 
-// missing is the error for a blob that was not found; a closed volume finds none and must not say
-// so.
-func (st *Store) missing(op string, id object.BlobID, err error) error {
+// missingError is the error for a blob that was not found; a closed volume finds none and must not
+// say so.
+func (st *Store) missingError(op string, id object.BlobID, err error) error {
 	if st.closing.Load() {
 		return errs.Wrap(op, errClosed)
 	}
@@ -335,7 +335,7 @@ func (st *Store) Stat(id object.BlobID) (object.BlobInfo, error) {
 	const op = "store.Stat"
 	e, s, err := st.locate(id)
 	if s == nil {
-		return object.BlobInfo{}, st.missing(op, id, err)
+		return object.BlobInfo{}, st.missingError(op, id, err)
 	}
 	defer s.Release()
 	h, err := s.HeaderAt(id, e.Off(), e.Length())
@@ -390,7 +390,7 @@ func (st *Store) ListCommitted(after object.BlobID, limit int, below uint64) ([]
 
 func (st *Store) list(op string, after object.BlobID, limit int, want func(*index.Entry) bool) ([]object.BlobInfo, error) {
 	var infos []object.BlobInfo
-	err := st.scanLiving(after, func(e *index.Entry) bool {
+	err := st.scanLive(after, func(e *index.Entry) bool {
 		if want(e) {
 			infos = append(infos, infoOf(e))
 		}

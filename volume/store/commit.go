@@ -18,7 +18,7 @@ func (l *log) commit(g *batch) (durable bool, err error) {
 	durable, err = l.write(g)
 	g.endTrace(durable, err)
 	if err == nil {
-		l.applied(g, durable)
+		l.applyGroup(g, durable)
 	}
 	if w := g.waiters; w != nil {
 		w.durable, w.err = durable, err
@@ -26,7 +26,7 @@ func (l *log) commit(g *batch) (durable bool, err error) {
 	}
 	for i := range g.entries {
 		if h := &g.entries[i].h; h.Type == record.Blob {
-			l.st.flights.land(h.ID)
+			l.st.inFlight.finish(h.ID)
 		}
 	}
 	return durable, err
@@ -44,7 +44,7 @@ func (l *log) write(g *batch) (durable bool, err error) {
 	a := l.active
 	g.finish(a.Seed, a.Pos(), a.Synced(), l.st.nextSequence)
 	pad := a.Padding(g.used)
-	err = a.AppendPadded(pad, g.parts(l.layout, pad)...)
+	err = a.AppendPadded(pad, g.buffers(l.layout, pad)...)
 	if err == nil && l.kind == segment.Small && l.st.o.Fsync == Always && !l.st.o.noFill {
 		err = a.ZeroAhead(g.used)
 	}
@@ -57,7 +57,7 @@ func (l *log) write(g *batch) (durable bool, err error) {
 		l.st.counters.groups.Add(1)
 		return false, nil
 	}
-	if len(g.entries) < l.st.o.earlyMin {
+	if len(g.entries) < l.st.o.earlyIndexMin {
 		err = l.syncActive()
 	} else {
 		err = l.syncAndApply(g)
@@ -66,7 +66,7 @@ func (l *log) write(g *batch) (durable bool, err error) {
 		return false, err
 	}
 	l.st.counters.groups.Add(1)
-	l.uncertain = true
+	l.needsMark = true
 	return true, nil
 }
 
@@ -75,7 +75,7 @@ func (l *log) write(g *batch) (durable bool, err error) {
 // if the sync fails, they are forgotten again.
 func (l *log) syncAndApply(g *batch) error {
 	if err := l.active.StartSync(g.used); err != nil {
-		return l.synced(err)
+		return l.recordSync(err)
 	}
 	for _, i := range l.applyNew(g) {
 		l.unsynced = append(l.unsynced, g.entries[i].h.ID)
@@ -88,7 +88,7 @@ const markSpace = 4096
 
 func (l *log) mustSync(g *batch) bool {
 	switch {
-	case g.sync || len(l.pending) > 0:
+	case g.sync || len(l.pendingSeals) > 0:
 		return true
 	case l.st.o.Fsync == Interval && l.active.Pos() > l.active.Synced():
 		return l.lastWrite.Sub(l.lastSync) >= l.st.o.FsyncInterval
@@ -97,30 +97,30 @@ func (l *log) mustSync(g *batch) bool {
 }
 
 // syncActive syncs; then the seals that the segment began with hold, and nothing is unsynced.
-func (l *log) syncActive() error { return l.synced(l.active.Sync()) }
+func (l *log) syncActive() error { return l.recordSync(l.active.Sync()) }
 
-// synced is told what came of a sync of the active segment.
-func (l *log) synced(err error) error {
+// recordSync is told what came of a sync of the active segment.
+func (l *log) recordSync(err error) error {
 	if err != nil {
 		return l.fail(err)
 	}
 	l.st.counters.syncs.Add(1)
-	l.pending, l.unsynced = nil, l.unsynced[:0]
+	l.pendingSeals, l.unsynced = nil, l.unsynced[:0]
 	if l.st.o.Fsync == Interval {
 		l.lastSync = l.lastWrite
 	}
 	return nil
 }
 
-// applied makes the group's records known, as far as they are not yet.
-func (l *log) applied(g *batch, durable bool) {
+// applyGroup makes the group's records known, as far as they are not yet.
+func (l *log) applyGroup(g *batch, durable bool) {
 	base := l.active.Pos() - int64(g.used)
 	l.applyNew(g)
 	for i := range g.entries {
 		e := &g.entries[i]
 		switch e.h.Type {
 		case record.Blob:
-			if !e.known {
+			if !e.indexed {
 				l.st.applyBlob(l.active, base+int64(e.at), &e.h)
 			}
 			if !durable {
@@ -130,15 +130,15 @@ func (l *log) applied(g *batch, durable bool) {
 			data := e.at + l.layout.DataOff(int(e.h.Length))
 			ids, _ := record.ParseIDs(g.buf[data : data+int(e.h.Length)])
 			for _, id := range ids {
-				l.st.advance(id, index.Deleted)
+				l.st.raiseState(id, index.Deleted)
 			}
 		}
 	}
 	l.st.counters.bytes.Add(int64(g.used))
 }
 
-// news is what a group tells the index of new blobs; kept for its memory.
-type news struct {
+// newEntries is what a group tells the index of new blobs; kept for its memory.
+type newEntries struct {
 	at      []int // in the group's entries
 	entries []index.Entry
 	known   []bool // by other ways; see Index.Add
@@ -148,10 +148,10 @@ type news struct {
 // index, all at once, but for those that it may know by now (see applyBlob). It gives the numbers
 // of their entries, until it is called again.
 func (l *log) applyNew(g *batch) []int {
-	n, base := &l.news, l.active.Pos()-int64(g.used)
+	n, base := &l.newEntries, l.active.Pos()-int64(g.used)
 	n.at, n.entries, n.known = n.at[:0], n.entries[:0], n.known[:0]
 	for i := range g.entries {
-		if e := &g.entries[i]; e.fresh && !e.known {
+		if e := &g.entries[i]; e.isNew && !e.indexed {
 			n.at, n.entries, n.known = append(n.at, i), append(n.entries, entryOf(l.active, base+int64(e.at), &e.h)), append(n.known, false)
 		}
 	}
@@ -165,16 +165,16 @@ func (l *log) applyNew(g *batch) []int {
 		if n.known[j] {
 			continue
 		}
-		e.known, added = true, append(added, i)
+		e.indexed, added = true, append(added, i)
 		newest = max(newest, e.h.Epochs.Cluster)
 		lengths, records = lengths+int64(e.h.Length), records+int64(l.layout.Size(int(e.h.Length)))
-		l.st.good(e.h.ID)
+		l.st.clearBad(e.h.ID)
 	}
 	if len(added) == 0 {
 		return nil
 	}
 	l.st.counters.newestEpoch(&l.st.newest, newest)
-	l.st.accountAll(l.active, int64(len(added)), lengths, records)
+	l.st.addCounts(l.active, int64(len(added)), lengths, records)
 	return added
 }
 
@@ -197,7 +197,7 @@ func (l *log) fail(cause error) error {
 	if end > segment.HeaderLen || l.st.discardActive(a) != nil {
 		l.seal(end, record.Failed)
 	} else {
-		l.active, l.uncertain = nil, false // nothing in it was acknowledged
+		l.active, l.needsMark = nil, false // nothing in it was acknowledged
 	}
 	return cause
 }
@@ -206,10 +206,10 @@ func (l *log) fail(cause error) error {
 func (l *log) seal(end int64, why record.Reason) {
 	a := l.active
 	l.active = nil
-	l.uncertain = false
-	l.pending = append(l.pending, record.End{Segment: a.Number, Offset: uint64(end), Reason: why})
+	l.needsMark = false
+	l.pendingSeals = append(l.pendingSeals, record.End{Segment: a.Number, Offset: uint64(end), Reason: why})
 	a.Freeze()
-	l.st.sealed(a, end)
+	l.st.markSealed(a, end)
 }
 
 // rotate begins a new segment with room for a group of so many bytes. If it cannot be
@@ -228,8 +228,8 @@ func (l *log) rotate(group int64) error {
 		}
 		l.seal(a.Pos(), record.Full)
 	}
-	l.active, l.began = l.st.added(f), time.Now()
-	if len(l.pending) > 0 {
+	l.active, l.began = l.st.addSegment(f), time.Now()
+	if len(l.pendingSeals) > 0 {
 		if err := l.active.Append(l.sealRecord()); err != nil {
 			return l.fail(err)
 		}
@@ -239,11 +239,11 @@ func (l *log) rotate(group int64) error {
 
 // sealRecord is the record that tells where earlier segments end.
 func (l *log) sealRecord() []byte {
-	return l.control(record.Seal, 0, record.AppendEnds(nil, l.pending))
+	return l.controlRecord(record.Seal, 0, record.AppendEnds(nil, l.pendingSeals))
 }
 
-// control makes a record for the active segment's present end.
-func (l *log) control(t record.Type, flags record.Flags, data []byte) []byte {
+// controlRecord makes a record for the active segment's present end.
+func (l *log) controlRecord(t record.Type, flags record.Flags, data []byte) []byte {
 	g := newBatch(l.layout.Size(len(data)), 0)
 	it := item{
 		h:    record.Header{Type: t, Flags: flags, Length: uint32(len(data)), Epochs: object.Epochs{Cluster: l.st.horizon.Load()}},
@@ -264,11 +264,11 @@ func (l *log) certify(flags record.Flags) {
 			return
 		}
 	}
-	l.uncertain = false
+	l.needsMark = false
 	if a.Room() < int64(l.layout.Size(0)) {
 		return
 	}
-	if err := a.Append(l.control(record.Mark, flags, nil)); err != nil {
+	if err := a.Append(l.controlRecord(record.Mark, flags, nil)); err != nil {
 		l.fail(err)
 		return
 	}

@@ -26,7 +26,7 @@ const compactStep = 1 << 20
 
 // compaction is what is being compacted. One segment at a time; whoever has the turn.
 type compaction struct {
-	turn chan struct{} // holds one token while nobody compacts
+	token chan struct{} // holds one token while nobody compacts
 
 	segment     atomic.Uint64 // 0: none
 	done, total atomic.Int64  // bytes of records of the segment, copied and in all
@@ -59,7 +59,7 @@ func (st *Store) CompactStats() CompactStats {
 			continue
 		}
 		s.Dead += max(0, x.end-segment.HeaderLen-x.bytes.Load())
-		if st.o.CompactDead > 0 && x.wants(st.o.CompactDead) {
+		if st.o.CompactDead > 0 && x.needsCompaction(st.o.CompactDead) {
 			s.Candidate++
 		}
 	}
@@ -92,7 +92,7 @@ func (st *Store) CompactNow(ctx context.Context, dead float64, progress func(Com
 	if !(dead >= 0 && dead <= 1) {
 		return CompactReport{}, errs.E(op, errs.Invalid, "the dead share is from 0 to 1, not %v", dead)
 	}
-	inner, leave, err := st.janitor.task(ctx)
+	inner, leave, err := st.janitor.beginTask(ctx)
 	if err != nil {
 		return CompactReport{}, errs.Wrap(op, err)
 	}
@@ -124,30 +124,30 @@ type compactRun struct {
 
 func (r *compactRun) run(ctx context.Context) error {
 	for {
-		untidy := r.st.tidy(ctx) // one segment that cannot be removed does not keep the others
+		tidyErr := r.st.tidy(ctx) // one segment that cannot be removed does not keep the others
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := r.st.compaction.take(ctx); err != nil {
+		if err := r.st.compaction.lock(ctx); err != nil {
 			return err
 		}
 		some, err := r.st.compactNext(ctx, r.dead, r.upTo, func(s *seg, n int) {
 			r.done += int64(n)
-			r.tell(s)
+			r.reportProgress(s)
 		})
-		r.st.compaction.give()
+		r.st.compaction.unlock()
 		if err != nil || !some {
-			return cmp.Or(err, untidy)
+			return cmp.Or(err, tidyErr)
 		}
 		r.report.Segments++
 	}
 }
 
-func (r *compactRun) tell(s *seg) {
+func (r *compactRun) reportProgress(s *seg) {
 	if r.progress == nil {
 		return
 	}
-	p := CompactProgress{Segment: segment.Name(s.Number, s.Kind), Segments: r.report.Segments, Done: r.done, Total: r.done + r.st.toCopy(r.dead, r.upTo)}
+	p := CompactProgress{Segment: segment.Name(s.Number, s.Kind), Segments: r.report.Segments, Done: r.done, Total: r.done + r.st.bytesToCopy(r.dead, r.upTo)}
 	t := time.Since(r.begin)
 	if r.done > 0 {
 		p.ETA = time.Duration(float64(t) * float64(p.Total-p.Done) / float64(r.done))
@@ -155,49 +155,49 @@ func (r *compactRun) tell(s *seg) {
 	r.progress(p)
 }
 
-// toCopy is the bytes of living records in segments up to a number that are dead
+// bytesToCopy is the bytes of living records in segments up to a number that are dead
 // enough, or being compacted.
-func (st *Store) toCopy(dead float64, upTo uint64) int64 {
+func (st *Store) bytesToCopy(dead float64, upTo uint64) int64 {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	n := int64(0)
 	for _, s := range *st.segments.Load() {
-		if s.moving || (s.Number <= upTo && s.wants(dead)) {
+		if s.compacting || (s.Number <= upTo && s.needsCompaction(dead)) {
 			n += s.bytes.Load()
 		}
 	}
 	return n
 }
 
-// take waits for the turn.
-func (c *compaction) take(ctx context.Context) error {
+// lock waits for the turn.
+func (c *compaction) lock(ctx context.Context) error {
 	select {
-	case <-c.turn:
+	case <-c.token:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// tryTake takes the turn if nobody has it.
-func (c *compaction) tryTake() bool {
+// tryLock takes the turn if nobody has it.
+func (c *compaction) tryLock() bool {
 	select {
-	case <-c.turn:
+	case <-c.token:
 		return true
 	default:
 		return false
 	}
 }
 
-func (c *compaction) give() { c.turn <- struct{}{} }
+func (c *compaction) unlock() { c.token <- struct{}{} }
 
 // compactOne waits for the turn and compacts the segment with the largest dead share, if one has
 // enough.
 func (st *Store) compactOne(ctx context.Context, deadMin float64) (bool, error) {
-	if err := st.compaction.take(ctx); err != nil {
+	if err := st.compaction.lock(ctx); err != nil {
 		return false, err
 	}
-	defer st.compaction.give()
+	defer st.compaction.unlock()
 	return st.compactNext(ctx, deadMin, segment.NumberMax, nil)
 }
 
@@ -205,7 +205,7 @@ func (st *Store) compactOne(ctx context.Context, deadMin float64) (bool, error) 
 // is called with the bytes that were copied. Segments of which nothing can be copied are skipped.
 func (st *Store) compactNext(ctx context.Context, deadMin float64, upTo uint64, step func(s *seg, n int)) (bool, error) {
 	for {
-		s, tooLarge := st.mostDead(deadMin, upTo, st.roomForCopies())
+		s, tooLarge := st.pickForCompaction(deadMin, upTo, st.roomForCopies())
 		if s == nil && tooLarge {
 			return false, errs.E("store.Compact", errs.StorageFull, "the live data in the segments does not fit into half of the free space")
 		}
@@ -218,14 +218,14 @@ func (st *Store) compactNext(ctx context.Context, deadMin float64, upTo uint64, 
 	}
 }
 
-// deadTight is the dead share from which on a segment is compacted by itself while the disk is
-// full: copies cost less then than refused writes.
-const deadTight = 0.1
+// lowSpaceDeadRatio is the dead share from which on a segment is compacted by itself while the disk
+// is full: copies cost less then than refused writes.
+const lowSpaceDeadRatio = 0.1
 
-// deadEnough is the dead share from which on a segment is compacted by itself.
-func (st *Store) deadEnough() float64 {
-	if st.tight.Load() {
-		return min(st.o.CompactDead, deadTight)
+// compactionThreshold is the dead share from which on a segment is compacted by itself.
+func (st *Store) compactionThreshold() float64 {
+	if st.lowSpace.Load() {
+		return min(st.o.CompactDead, lowSpaceDeadRatio)
 	}
 	return st.o.CompactDead
 }
@@ -245,14 +245,14 @@ func (st *Store) roomForCopies() int64 {
 	return free / 2
 }
 
-// compact is compactNext of a segment that mostDead gave; false if nothing came of it.
+// compact is compactNext of a segment that pickForCompaction gave; false if nothing came of it.
 func (st *Store) compact(ctx context.Context, s *seg, step func(s *seg, n int)) (bool, error) {
 	before := s.blobs.Load()
-	err := st.copyLiving(ctx, s, step)
+	err := st.copyLiveBlobs(ctx, s, step)
 	if err == nil && s.blobs.Load() > 0 {
-		err = st.noteLeft(s)
+		err = st.recordLeftovers(s)
 	}
-	st.moved(s, err == nil && s.blobs.Load() >= before) // else what is left may have been unreadable for a moment
+	st.endCompaction(s, err == nil && s.blobs.Load() >= before) // else what is left may have been unreadable for a moment
 	removed := false
 	if err == nil && s.blobs.Load() <= 0 {
 		removed, _ = st.removeCompacted(ctx, s) // tidying tries again, and tells
@@ -266,52 +266,52 @@ func (st *Store) compact(ctx context.Context, s *seg, step func(s *seg, n int)) 
 	return removed || s.blobs.Load() < before, nil
 }
 
-// noteLeft puts what a compaction left on the list of repairs, and corrects the accounts, which may
-// speak of more than there is.
-func (st *Store) noteLeft(s *seg) error {
-	was := s.now()
-	living, err := st.livingIn(s)
+// recordLeftovers puts what a compaction left on the list of repairs, and corrects the accounts,
+// which may speak of more than there is.
+func (st *Store) recordLeftovers(s *seg) error {
+	was := s.snapshot()
+	living, err := st.liveEntriesIn(s)
 	if err != nil {
 		return err
 	}
-	found := tally{}
+	found := liveTally{}
 	for i := range living {
 		found.add(s, &living[i])
 	}
-	st.correct(s, was, found)
+	st.correctCounts(s, was, found)
 	st.noteUnreadable(s, living)
 	return nil
 }
 
 func (st *Store) removeCompacted(ctx context.Context, s *seg) (bool, error) {
-	st.janitor.tidy.Lock()
-	defer st.janitor.tidy.Unlock()
+	st.janitor.tidyMu.Lock()
+	defer st.janitor.tidyMu.Unlock()
 	if (*st.segments.Load())[uint32(s.Number)] != s {
 		return true, nil // tidying came first
 	}
 	return st.removeIfDead(ctx, s)
 }
 
-// wants says whether a segment is sealed, at least the share dead of it is dead or a piece
-// of it damaged, and something in it is alive that a compaction has not left there. It is
+// needsCompaction says whether a segment is sealed, at least the share dead of it is dead or a
+// piece of it damaged, and something in it is alive that a compaction has not left there. It is
 // called with Store.mu.
-func (s *seg) wants(dead float64) bool {
+func (s *seg) needsCompaction(dead float64) bool {
 	blobs, size := s.blobs.Load(), s.end-segment.HeaderLen
-	return s.end > 0 && !s.moving && blobs > 0 && size > 0 && s.tried != blobs && (s.damaged || s.erase || s.deadShare() >= dead)
+	return s.end > 0 && !s.compacting && blobs > 0 && size > 0 && s.leftByCompaction != blobs && (s.damaged || s.erase || s.deadShare() >= dead)
 }
 
 func (s *seg) deadShare() float64 {
 	return 1 - float64(s.bytes.Load())/float64(s.end-segment.HeaderLen)
 }
 
-// mostDead finds the segment to be compacted next, of those whose living blobs take so much room at
-// most, and marks it: it stays until moved. tooLarge says that there are others.
-func (st *Store) mostDead(deadMin float64, upTo uint64, room int64) (best *seg, tooLarge bool) {
+// pickForCompaction finds the segment to be compacted next, of those whose living blobs take so
+// much room at most, and marks it: it stays until moved. tooLarge says that there are others.
+func (st *Store) pickForCompaction(deadMin float64, upTo uint64, room int64) (best *seg, tooLarge bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	for _, s := range *st.segments.Load() {
 		switch {
-		case s.Number > upTo || !s.wants(deadMin):
+		case s.Number > upTo || !s.needsCompaction(deadMin):
 		case s.bytes.Load() > room:
 			tooLarge = true
 		case best == nil || s.deadShare() > best.deadShare():
@@ -321,7 +321,7 @@ func (st *Store) mostDead(deadMin float64, upTo uint64, room int64) (best *seg, 
 	if best == nil {
 		return nil, tooLarge
 	}
-	best.moving = true
+	best.compacting = true
 	c := &st.compaction
 	c.done.Store(0)
 	c.total.Store(best.bytes.Load())
@@ -330,21 +330,21 @@ func (st *Store) mostDead(deadMin float64, upTo uint64, room int64) (best *seg, 
 	return best, tooLarge
 }
 
-// moved ends the compaction of a segment; leave says that what is still alive in it is to be left
-// there.
-func (st *Store) moved(s *seg, leave bool) {
+// endCompaction ends the compaction of a segment; leave says that what is still alive in it is to
+// be left there.
+func (st *Store) endCompaction(s *seg, leave bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	s.moving = false
+	s.compacting = false
 	if leave {
-		s.tried = s.blobs.Load()
+		s.leftByCompaction = s.blobs.Load()
 	}
 	st.compaction.segment.Store(0)
 }
 
-// copyLiving copies what is alive in a segment; it is on disk when nil is returned, and in any case
-// no copy is under way any more. What fails its checksums is left out and noted.
-func (st *Store) copyLiving(ctx context.Context, s *seg, step func(s *seg, n int)) error {
+// copyLiveBlobs copies what is alive in a segment; it is on disk when nil is returned, and in any
+// case no copy is under way any more. What fails its checksums is left out and noted.
+func (st *Store) copyLiveBlobs(ctx context.Context, s *seg, step func(s *seg, n int)) error {
 	p := pace.New(nil, st.o.CompactRate)
 	var groups []*group
 	copied := 0
@@ -399,16 +399,16 @@ func (st *Store) copyLiving(ctx context.Context, s *seg, step func(s *seg, n int
 // copyBlob appends a copy of the record at off if the blob is alive and this is the record that
 // counts.
 func (st *Store) copyBlob(ctx context.Context, s *seg, off int64, h record.Header) (*group, int, error) {
-	for !st.flights.start(h.ID) { // lands when the copy is in the index
+	for !st.inFlight.tryStart(h.ID) { // lands when the copy is in the index
 	}
 	e, ok, err := st.lookup(h.ID)
 	if err != nil || !ok || e.State() >= index.Dropped || e.Segment != uint32(s.Number) || e.Off() != off {
-		st.flights.land(h.ID)
+		st.inFlight.finish(h.ID)
 		return nil, 0, err
 	}
 	data, h, err := s.ReadRecord(off)
 	if err != nil {
-		st.flights.land(e.ID)
+		st.inFlight.finish(e.ID)
 		if errs.Is(err, errs.Corrupt) {
 			st.noteBad(&e, err)
 			return nil, 0, nil
@@ -421,9 +421,9 @@ func (st *Store) copyBlob(ctx context.Context, s *seg, off int64, h record.Heade
 	}
 	parts := [][]byte{data}
 	n := record.Header{Type: record.Blob, Flags: h.Flags, ID: h.ID, Epochs: h.Epochs, Length: h.Length}
-	g, err := st.logFor(len(data)).append(ctx, item{h: n, sums: record.Sums(nil, parts), data: parts, need: synced})
+	g, err := st.logFor(len(data)).append(ctx, item{h: n, sums: record.Sums(nil, parts), data: parts, wait: waitSynced})
 	if err != nil {
-		st.flights.land(h.ID)
+		st.inFlight.finish(h.ID)
 		return nil, 0, err
 	}
 	st.counters.copied.Add(int64(len(data)))

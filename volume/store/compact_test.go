@@ -12,9 +12,9 @@ import (
 	"minikv/volume/segment"
 )
 
-// mostlyDead is a store with nine in ten blobs deleted and the rest committed.
-func mostlyDead(t *testing.T, mem *vfs.Mem) *Store {
-	o := tiny(mem)
+// mostlyDeadStore is a store with nine in ten blobs deleted and the rest committed.
+func mostlyDeadStore(t *testing.T, mem *vfs.Mem) *Store {
+	o := tinyOptions(mem)
 	o.CompactDead, o.CompactRate = -1, -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -35,7 +35,7 @@ func mostlyDead(t *testing.T, mem *vfs.Mem) *Store {
 // the space of the dead comes back.
 func TestCompactReturnsSpace(t *testing.T) {
 	mem := vfs.NewMem()
-	st := mostlyDead(t, mem)
+	st := mostlyDeadStore(t, mem)
 	before := st.Stats()
 	compactNow(t, st, 0.3)
 	after := st.Stats()
@@ -69,11 +69,11 @@ func TestCompactReturnsSpace(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCompactKeepsTheBad: a bad record stays, with its segment, is on the list, and preparing
-// it again replaces it.
-func TestCompactKeepsTheBad(t *testing.T) {
+// TestCompactKeepsSegmentWithDamagedBlob: a bad record stays, with its segment, is on the list, and
+// preparing it again replaces it.
+func TestCompactKeepsSegmentWithDamagedBlob(t *testing.T) {
 	mem := vfs.NewMem()
-	st := mostlyDead(t, mem)
+	st := mostlyDeadStore(t, mem)
 	e, _, err := st.index.Get(testID(10))
 	must(t, err)
 	s := (*st.segments.Load())[e.Segment]
@@ -118,14 +118,14 @@ func TestCompactKeepsTheBad(t *testing.T) {
 // TestHorizonOutlivesACrash: what was dropped on the horizon's word stays refused.
 func TestHorizonOutlivesACrash(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	put(t, st, 1, 100)
 	st.SetHorizon(9)
 	must(t, st.Delete(ctx, testID(1)))
 	clone := mem.CrashClone(vfs.Survival{Percent: 0})
 	must(t, st.Close())
-	st, err = Open("/v", tiny(clone))
+	st, err = Open("/v", tinyOptions(clone))
 	must(t, err)
 	_, err = st.Prepare(ctx, testID(1), object.Epochs{Cluster: 8}, nil)
 	wantKind(t, err, errs.StaleEpoch)
@@ -144,7 +144,7 @@ func compactNow(t testing.TB, st *Store, dead float64) CompactReport {
 // are known, and no deleted blob comes back.
 func TestTidyingDoesNotWaitForCompaction(t *testing.T) {
 	mem := vfs.NewMem()
-	st := mostlyDead(t, mem)
+	st := mostlyDeadStore(t, mem)
 	var once sync.Once
 	during := func(p CompactProgress) {
 		number, _, _ := segment.ParseName(p.Segment)
@@ -180,7 +180,7 @@ func TestTidyingDoesNotWaitForCompaction(t *testing.T) {
 		t.Fatal("tidying waits for compaction")
 	}
 	for range 2 {
-		if got := page(t)(st.List(object.BlobID{}, 1000)); len(got) != 1 || got[0].ID != testID(190) {
+		if got := mustList(t)(st.List(object.BlobID{}, 1000)); len(got) != 1 || got[0].ID != testID(190) {
 			t.Fatalf("%+v", got)
 		}
 		check(t, st, 190, 3000)
@@ -189,11 +189,11 @@ func TestTidyingDoesNotWaitForCompaction(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCompactNowEndsWithItsContextAndTheVolume: it stops within a step, loses nothing, and
+// TestCompactNowStopsOnCancelAndClose: it stops within a step, loses nothing, and
 // goes on another time.
-func TestCompactNowEndsWithItsContextAndTheVolume(t *testing.T) {
+func TestCompactNowStopsOnCancelAndClose(t *testing.T) {
 	mem := vfs.NewMem()
-	st := mostlyDead(t, mem)
+	st := mostlyDeadStore(t, mem)
 	st.o.CompactRate = 1 // it would take days
 	begun := make(chan struct{}, 100)
 	stopped, cancel := context.WithCancel(ctx)
@@ -224,11 +224,11 @@ func TestCompactNowEndsWithItsContextAndTheVolume(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestARemovedSegmentIsNotDamaged: compaction and tidying may both want to remove a segment; who
-// comes second finds it gone, not damaged.
-func TestARemovedSegmentIsNotDamaged(t *testing.T) {
+// TestRemovingSegmentTwiceReportsNoDamage: compaction and tidying may both want to remove a
+// segment; who comes second finds it gone, not damaged.
+func TestRemovingSegmentTwiceReportsNoDamage(t *testing.T) {
 	mem := vfs.NewMem()
-	st := mostlyDead(t, mem)
+	st := mostlyDeadStore(t, mem)
 	e, _, err := st.index.Get(testID(10))
 	must(t, err)
 	s := (*st.segments.Load())[e.Segment]
@@ -248,10 +248,10 @@ func TestARemovedSegmentIsNotDamaged(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCompactNowEnds: asked for all that is dead in the least, it rewrites the segments that there
-// are, not those that it makes of them.
-func TestCompactNowEnds(t *testing.T) {
-	st, err := Open("/v", tiny(vfs.NewMem()))
+// TestCompactNowDoesNotRewriteItsOwnCopies: asked for all that is dead in the least, it rewrites
+// the segments that there are, not those that it makes of them.
+func TestCompactNowDoesNotRewriteItsOwnCopies(t *testing.T) {
+	st, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)
 	for n := range 200 {
 		put(t, st, n, 3000)

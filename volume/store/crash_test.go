@@ -53,7 +53,7 @@ func (o *oracle) snapshot() map[object.BlobID]promise {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	c := make(map[object.BlobID]promise, len(o.blobs)+1)
-	c[testID(later)] = promise{n: later, length: laterLength}
+	c[testID(extraBlob)] = promise{n: extraBlob, length: extraBlobLength}
 	for id, p := range o.blobs {
 		c[id] = *p
 	}
@@ -111,22 +111,22 @@ type crasher struct {
 	mu  sync.Mutex // one crash at a time
 	ops int
 
-	dice   sync.Mutex // guards below
+	rngMu  sync.Mutex // guards below
 	rng    *rand.Rand
 	opened int
 }
 
-// roll is one of n.
-func (c *crasher) roll(n int) int {
-	c.dice.Lock()
-	defer c.dice.Unlock()
+// randomInt is one of n.
+func (c *crasher) randomInt(n int) int {
+	c.rngMu.Lock()
+	defer c.rngMu.Unlock()
 	return c.rng.IntN(n)
 }
 
 // seeded is a way to survive, with a seed of its own.
 func (c *crasher) seeded(s vfs.Survival) vfs.Survival {
-	c.dice.Lock()
-	defer c.dice.Unlock()
+	c.rngMu.Lock()
+	defer c.rngMu.Unlock()
 	s.Seed = c.rng.Uint64()
 	return s
 }
@@ -150,7 +150,7 @@ func (c *crasher) crash(op vfs.Op) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ops++
-	if c.roll(c.every) != 0 || c.t.Failed() {
+	if c.randomInt(c.every) != 0 || c.t.Failed() {
 		return
 	}
 	for _, s := range vfs.Survivals {
@@ -167,19 +167,19 @@ func (c *crasher) crash(op vfs.Op) {
 // reopen opens a crashed disk and verifies it, sometimes cutting the power once more while it
 // recovers or right after.
 func (c *crasher) reopen(mem *vfs.Mem, promises map[object.BlobID]promise, depth int) error {
-	c.dice.Lock()
+	c.rngMu.Lock()
 	c.opened++
-	c.dice.Unlock()
+	c.rngMu.Unlock()
 	o := c.o
 	o.FS = mem
 	var again sync.Mutex
 	var nested error // guarded by again
-	if depth > 0 && c.roll(8) == 0 {
+	if depth > 0 && c.randomInt(8) == 0 {
 		o.FS = vfs.NewInject(mem, vfs.Hooks{After: func(op vfs.Op, _ error) {
 			again.Lock()
 			defer again.Unlock()
-			if op.Kind.Changes() && nested == nil && c.roll(4) == 0 {
-				s := c.seeded(vfs.Survivals[c.roll(len(vfs.Survivals))])
+			if op.Kind.Changes() && nested == nil && c.randomInt(4) == 0 {
+				s := c.seeded(vfs.Survivals[c.randomInt(len(vfs.Survivals))])
 				if err := c.reopen(mem.CrashClone(s), promises, depth-1); err != nil {
 					nested = fmt.Errorf("crashed again after %v of %s with %+v: %w", op.Kind, op.Path, s, err)
 				}
@@ -191,8 +191,8 @@ func (c *crasher) reopen(mem *vfs.Mem, promises map[object.BlobID]promise, depth
 		return err
 	}
 	err = verify(st, promises)
-	if err == nil && depth > 0 && c.roll(16) == 0 {
-		err = c.goOn(st, mem, promises, depth)
+	if err == nil && depth > 0 && c.randomInt(16) == 0 {
+		err = c.writeAndCrashAgain(st, mem, promises, depth)
 	}
 	err = cmp.Or(err, st.Close())
 	again.Lock()
@@ -203,12 +203,12 @@ func (c *crasher) reopen(mem *vfs.Mem, promises map[object.BlobID]promise, depth
 	return err
 }
 
-// later is the blob that a recovered store is given.
-const later, laterLength = 1 << 20, 3000
+// extraBlob is the blob that a recovered store is given.
+const extraBlob, extraBlobLength = 1 << 20, 3000
 
-// goOn uses a recovered store: what it acknowledged before and what it acknowledges now
-// survives the next crash.
-func (c *crasher) goOn(st *Store, mem *vfs.Mem, promises map[object.BlobID]promise, depth int) error {
+// writeAndCrashAgain uses a recovered store: what it acknowledged before and what it acknowledges
+// now survives the next crash.
+func (c *crasher) writeAndCrashAgain(st *Store, mem *vfs.Mem, promises map[object.BlobID]promise, depth int) error {
 	more := map[object.BlobID]promise{}
 	for id, p := range promises {
 		// A repeated prepare of what was found is an acknowledgement like any other.
@@ -239,8 +239,8 @@ func (c *crasher) goOn(st *Store, mem *vfs.Mem, promises map[object.BlobID]promi
 }
 
 func (c *crasher) enough() bool {
-	c.dice.Lock()
-	defer c.dice.Unlock()
+	c.rngMu.Lock()
+	defer c.rngMu.Unlock()
 	return c.opened >= c.limit || c.t.Failed()
 }
 
@@ -315,7 +315,7 @@ func (w *worker) step(base, span int) error {
 //
 //ci:part crashes
 func TestCrashScripted(t *testing.T) {
-	c := newCrasher(t, 1, tiny(nil), 1<<30)
+	c := newCrasher(t, 1, tinyOptions(nil), 1<<30)
 	c.every = *crashEvery
 	o := c.o
 	o.FS = c.fs()
@@ -360,13 +360,13 @@ func (c *crasher) crashNow(t *testing.T) {
 //
 //ci:part crashes
 func TestCrashRandom(t *testing.T) {
-	plain := tiny(nil)
-	busy := tiny(nil)
+	plain := tinyOptions(nil)
+	busy := tinyOptions(nil)
 	busy.noSpares, busy.noFill = false, false
 	busy.Certify, busy.LazyFlush, busy.Tidy = time.Millisecond, time.Millisecond, time.Millisecond
 	interval := busy
 	interval.Fsync, interval.FsyncInterval = Interval, time.Millisecond
-	never := tiny(nil)
+	never := tinyOptions(nil)
 	never.Fsync = Never
 	for name, x := range map[string]struct {
 		o       Options

@@ -21,7 +21,7 @@ import (
 // those of CompactNow.
 func (st *Store) Erase(ctx context.Context) (left []string, err error) {
 	const op = "store.Erase"
-	inner, leave, err := st.janitor.task(ctx)
+	inner, leave, err := st.janitor.beginTask(ctx)
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
@@ -37,24 +37,24 @@ func (st *Store) Erase(ctx context.Context) (left []string, err error) {
 	if err := st.tidy(inner); err != nil { // the background compaction may have emptied the last one
 		return nil, errs.Wrap(op, err)
 	}
-	left, err = st.unerased(marked)
+	left, err = st.listUnerased(marked)
 	return left, errs.Wrap(op, err)
 }
 
 // markForErasure seals and marks the segments that Erase must rewrite.
 func (st *Store) markForErasure(ctx context.Context) (marked []*seg, err error) {
 	// A compaction that is under way may still append a copy of a blob that was dropped meanwhile.
-	if err := st.compaction.take(ctx); err != nil {
+	if err := st.compaction.lock(ctx); err != nil {
 		return nil, err
 	}
-	defer st.compaction.give()
+	defer st.compaction.unlock()
 	for _, s := range slices.Collect(maps.Values(*st.segments.Load())) {
 		dead, err := st.hasDeadBytes(ctx, s)
 		if (*st.segments.Load())[uint32(s.Number)] != s {
 			continue // it was removed meanwhile
 		}
 		if err == nil && dead {
-			err = st.mark(s)
+			err = st.markSegmentForErasure(s)
 			marked = append(marked, s)
 		}
 		if err != nil {
@@ -71,11 +71,11 @@ func (st *Store) logOf(s *seg) *log {
 	return st.small
 }
 
-func (st *Store) mark(s *seg) error {
-	st.janitor.tidy.Lock()
-	defer st.janitor.tidy.Unlock()
+func (st *Store) markSegmentForErasure(s *seg) error {
+	st.janitor.tidyMu.Lock()
+	defer st.janitor.tidyMu.Unlock()
 	st.mu.Lock()
-	s.erase, s.tried, s.keep = true, 0, 0
+	s.erase, s.leftByCompaction, s.retryAtRemovals = true, 0, 0
 	active := s.end == 0
 	st.mu.Unlock()
 	if !active {
@@ -100,9 +100,9 @@ func (st *Store) writtenEnd(s *seg) (end int64, sealed bool, err error) {
 	if end = sealedAt(); end > 0 {
 		return end, true, nil
 	}
-	st.janitor.tidy.Lock()
-	defer st.janitor.tidy.Unlock()
-	release, err := st.logOf(s).park()
+	st.janitor.tidyMu.Lock()
+	defer st.janitor.tidyMu.Unlock()
+	release, err := st.logOf(s).pause()
 	if err != nil {
 		return 0, false, err
 	}
@@ -124,7 +124,7 @@ func (st *Store) hasDeadBytes(ctx context.Context, s *seg) (dead bool, err error
 		if h.Type != record.Blob || dead {
 			return nil
 		}
-		e, ok, err := st.lookupSure(h.ID)
+		e, ok, err := st.lookupUnfiltered(h.ID)
 		dead = !ok || e.State() >= index.Dropped || e.Segment != uint32(s.Number) || e.Off() != off
 		return cmp.Or(err, ctx.Err())
 	})
@@ -137,9 +137,9 @@ func (st *Store) hasDeadBytes(ctx context.Context, s *seg) (dead bool, err error
 	return dead, ctx.Err()
 }
 
-// unerased names the marked segments that are still there, and the segment files that are not in
-// use.
-func (st *Store) unerased(marked []*seg) (left []string, err error) {
+// listUnerased names the marked segments that are still there, and the segment files that are not
+// in use.
+func (st *Store) listUnerased(marked []*seg) (left []string, err error) {
 	names, err := st.o.FS.List(st.dir)
 	if err != nil {
 		return nil, errs.WrapKind("", errs.Unavailable, err)

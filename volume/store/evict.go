@@ -35,7 +35,7 @@ func (st *Store) Evict(ctx context.Context, ids ...object.BlobID) (int, error) {
 		}
 		if alive {
 			n++
-			st.account((*st.segments.Load())[was.Segment], was.Length(), -1)
+			st.countBlob((*st.segments.Load())[was.Segment], was.Length(), -1)
 		}
 	}
 	return n, nil

@@ -47,9 +47,9 @@ func TestEvict(t *testing.T) {
 			require.Equal(t, errs.BlobMissing, errs.KindOf(st.Commit(t.Context(), ids[0])))
 			require.NoError(t, st.Abort(t.Context(), ids[0]))
 			if checkpoint {
-				st.janitor.tidy.Lock()
+				st.janitor.tidyMu.Lock()
 				require.NoError(t, st.checkpoint())
-				st.janitor.tidy.Unlock()
+				st.janitor.tidyMu.Unlock()
 			}
 			for i := range 9 {
 				prepare(i, 3)

@@ -15,10 +15,10 @@ import (
 	"minikv/volume/segment"
 )
 
-// TestFailedSyncSeals holds I12: the failed group is refused and never acknowledged later; what was
-// acknowledged before stays; the next write goes to a new segment, and all that is true after a
-// crash that leaves nothing unsynced (I9).
-func TestFailedSyncSeals(t *testing.T) {
+// TestFailedSyncSealsSegment holds I12: the failed group is refused and never acknowledged later;
+// what was acknowledged before stays; the next write goes to a new segment, and all that is true
+// after a crash that leaves nothing unsynced (I9).
+func TestFailedSyncSealsSegment(t *testing.T) {
 	for _, length := range []int{100, 20000} {
 		for name, fault := range map[string]func(op vfs.Op) vfs.Fault{
 			"sync":        vfs.FailNth(1, vfs.OnPath("*.seg*", vfs.Kinds(vfs.OpSync)), syscall.EIO, 0),
@@ -28,7 +28,7 @@ func TestFailedSyncSeals(t *testing.T) {
 			t.Run(fmt.Sprint(name, length), func(t *testing.T) {
 				mem := vfs.NewMem()
 				fs := vfs.NewInject(mem, vfs.Hooks{})
-				st, err := Open("/v", tiny(fs))
+				st, err := Open("/v", tinyOptions(fs))
 				must(t, err)
 				put(t, st, 1, length)
 				put(t, st, 2, length)
@@ -55,7 +55,7 @@ func TestFailedSyncSeals(t *testing.T) {
 				}
 				see(st)
 				for _, s := range vfs.Survivals {
-					again, err := Open("/v", tiny(mem.CrashClone(s)))
+					again, err := Open("/v", tinyOptions(mem.CrashClone(s)))
 					must(t, err)
 					see(again)
 					must(t, again.Close())
@@ -68,9 +68,10 @@ func TestFailedSyncSeals(t *testing.T) {
 	}
 }
 
-// TestEveryFault makes each operation of a workload fail in turn, once and for good. Whatever was
-// acknowledged is there, on the running store, after a restart and after a crash (I9).
-func TestEveryFault(t *testing.T) {
+// TestEveryFailedOperationKeepsAcknowledgedBlobs makes each operation of a workload fail in turn,
+// once and for good. Whatever was acknowledged is there, on the running store, after a restart and
+// after a crash (I9).
+func TestEveryFailedOperationKeepsAcknowledgedBlobs(t *testing.T) {
 	for _, fault := range []struct {
 		name  string
 		err   error
@@ -94,10 +95,10 @@ func TestEveryFault(t *testing.T) {
 					return f
 				}})
 				o := newOracle()
-				faultyLife(t, fs, o, !fault.from)
+				runWorkloadWithFaults(t, fs, o, !fault.from)
 				for _, s := range vfs.Survivals {
 					s.Seed = rng.Uint64()
-					again, err := Open("/v", tiny(mem.CrashClone(s)))
+					again, err := Open("/v", tinyOptions(mem.CrashClone(s)))
 					if err != nil {
 						t.Fatalf("operation %d, %+v: %v", n, s, err)
 					}
@@ -117,13 +118,14 @@ func TestEveryFault(t *testing.T) {
 	}
 }
 
-// faultyLife opens, writes, drops and closes; a single fault must not keep it from ending well.
-func faultyLife(t *testing.T, fs vfs.FS, o *oracle, once bool) {
+// runWorkloadWithFaults opens, writes, drops and closes; a single fault must not keep it from
+// ending well.
+func runWorkloadWithFaults(t *testing.T, fs vfs.FS, o *oracle, once bool) {
 	t.Helper()
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	if err != nil {
 		if once {
-			if st, err = Open("/v", tiny(fs)); err != nil {
+			if st, err = Open("/v", tinyOptions(fs)); err != nil {
 				t.Fatalf("opening again: %v", err)
 			}
 		} else {
@@ -162,7 +164,7 @@ func faultyLife(t *testing.T, fs vfs.FS, o *oracle, once bool) {
 func TestFullDisk(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(3 << 20)
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.Reserve, o.Ballast = 256<<10, 512<<10
 	st, err := Open("/v", o)
 	must(t, err)
@@ -215,11 +217,12 @@ func TestFullDisk(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestDeletesOnABrimfulDisk: not a byte is left when the log of tombstones needs a new segment.
-func TestDeletesOnABrimfulDisk(t *testing.T) {
+// TestDeletesWorkWithNoFreeSpace: not a byte is left when the log of tombstones needs a new
+// segment.
+func TestDeletesWorkWithNoFreeSpace(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(4 << 20)
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.Reserve, o.Ballast = 1, 512<<10
 	st, err := Open("/v", o)
 	must(t, err)
@@ -240,36 +243,36 @@ func TestDeletesOnABrimfulDisk(t *testing.T) {
 		if i < 60 {
 			must(t, st.Delete(ctx, id))
 			deleted++
-		} else if err := st.appendMark(); err != nil {
+		} else if err := st.appendDummyTombstone(); err != nil {
 			t.Fatalf("record %d: %v", i, err)
 		}
 	}
-	if u, _ := mem.GetDiskUsage("/"); st.janitor.ballast || u.AvailBytes > 512<<10 {
+	if u, _ := mem.GetDiskUsage("/"); st.janitor.hasBallast || u.AvailBytes > 512<<10 {
 		t.Fatalf("the ballast was not needed: %+v", u)
 	}
 	must(t, st.Close())
 	again, err := Open("/v", o)
 	must(t, err)
-	if got := page(t)(again.List(object.BlobID{}, 100)); len(got) != 0 {
+	if got := mustList(t)(again.List(object.BlobID{}, 100)); len(got) != 0 {
 		t.Fatalf("%d blobs are back", len(got))
 	}
 	must(t, again.Close())
 }
 
-// appendMark appends a synced record that says nothing.
-func (st *Store) appendMark() error {
-	g, err := st.appendIDs(ctx, 4, []object.BlobID{testID(1 << 30)}, synced)
+// appendDummyTombstone appends a synced record that says nothing.
+func (st *Store) appendDummyTombstone() error {
+	g, err := st.appendIDs(ctx, 4, []object.BlobID{testID(1 << 30)}, waitSynced)
 	if err != nil {
 		return err
 	}
 	return g.wait(ctx)
 }
 
-// TestRotIsReported: damage in the middle of a sealed segment is named with segment and offset, the
-// rest is served, and a repeated prepare of the lost blob is accepted.
-func TestRotIsReported(t *testing.T) {
+// TestCorruptionIsReportedWithSegmentAndOffset: damage in the middle of a sealed segment is named
+// with segment and offset, the rest is served, and a repeated prepare of the lost blob is accepted.
+func TestCorruptionIsReportedWithSegmentAndOffset(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	for i := range 4 {
 		put(t, st, i, 1000)
@@ -289,7 +292,7 @@ func TestRotIsReported(t *testing.T) {
 		must(t, f.Close())
 	}
 	flip(data + 500)
-	st, err = Open("/v", tiny(mem))
+	st, err = Open("/v", tinyOptions(mem))
 	must(t, err)
 	_, err = st.ReadAt(ctx, testID(1), make([]byte, 10), 0)
 	wantKind(t, err, errs.Corrupt)
@@ -303,7 +306,7 @@ func TestRotIsReported(t *testing.T) {
 
 	flip(e.Off() + 9) // now the header
 	must(t, mem.Remove("/v/"+indexName))
-	st, err = Open("/v", tiny(mem))
+	st, err = Open("/v", tinyOptions(mem))
 	must(t, err)
 	if d := st.Damage(); len(d) != 1 || d[0].From != e.Off() {
 		t.Fatalf("%+v", d)
@@ -336,7 +339,7 @@ func contains(s, sub string) bool {
 // store.
 func TestReadErrorIsDamage(t *testing.T) {
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	must(t, err)
 	put(t, st, 1, 100)
 	fs.SetHooks(vfs.Hooks{Before: vfs.FailFrom(1, vfs.Kinds(vfs.OpRead), syscall.EIO)})
@@ -361,11 +364,11 @@ func TestFailedSyncForgetsALargeGroup(t *testing.T) {
 func failedSyncForgets(t *testing.T, kind vfs.OpKind) {
 	const many = 40
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	must(t, err)
 	put(t, st, many, 100)
 	prepareAll := func() (failed int) {
-		release, err := st.small.park()
+		release, err := st.small.pause()
 		must(t, err)
 		ends := make(chan error, many)
 		for n := range many {
@@ -376,8 +379,8 @@ func failedSyncForgets(t *testing.T, kind vfs.OpKind) {
 		}
 		for gathered := 0; gathered < many; runtime.Gosched() {
 			st.small.mu.Lock()
-			if st.small.open != nil {
-				gathered = len(st.small.open.entries)
+			if st.small.filling != nil {
+				gathered = len(st.small.filling.entries)
 			}
 			st.small.mu.Unlock()
 		}

@@ -16,7 +16,7 @@ import (
 // filterName is the file of a Bloom filter over all ids of the index file of the same generation.
 // With it, after a start, that a blob is not here is known without reading the index from a cold
 // disk. It is written without a sync and may be missing, torn or older than the index: then it is
-// made again in the background. What is removed is never removed on its word (lookupSure).
+// made again in the background. What is removed is never removed on its word (lookupUnfiltered).
 //
 //	0 16B preamble | 16 16B incarnation | 32 u64 generation | 40 u32 CRC32C of all before it | 44 u32 zero
 //	48 the filter (index.Filter), seeded with the generation, with a checksum of its own
@@ -62,7 +62,7 @@ func (st *Store) putFilter(generation uint64, f *index.Filter) error {
 }
 
 // checkFilter looks at the head of the filter file at open. Only one of a newer format is an error.
-func (st *Store) checkFilter(c *cut) error {
+func (st *Store) checkFilter(c *checkpointHeader) error {
 	st.filterStale = true
 	f, err := vfs.OpenFile(st.o.FS, st.o.FS.PathJoin(st.dir, filterName), os.O_RDONLY, 0)
 	if vfs.IsNotExist(err) {
@@ -81,11 +81,11 @@ func (st *Store) checkFilter(c *cut) error {
 	return nil
 }
 
-// tailFilter gives the base its filter while the tail is read after a kill, if the file is good:
-// what is new in the tail is then told without touching a page of the index for each, which on a
-// cold disk is a read.
-func (st *Store) tailFilter() {
-	if f, err := st.readFilter(st.last.generation); err == nil {
+// loadFilterForReplay gives the base its filter while the tail is read after a kill, if the file is
+// good: what is new in the tail is then told without touching a page of the index for each, which
+// on a cold disk is a read.
+func (st *Store) loadFilterForReplay() {
+	if f, err := st.readFilter(st.lastCheckpoint.generation); err == nil {
 		st.index.Base().SetFilter(f)
 	}
 }
@@ -111,9 +111,9 @@ func (st *Store) fetchFilter(ctx context.Context, base *index.Base, generation u
 		return ctx.Err()
 	}
 	base.SetFilter(f)
-	st.janitor.tidy.Lock() // no index is written meanwhile
-	defer st.janitor.tidy.Unlock()
-	if st.last != nil && st.last.generation == generation && !st.indexBad.Load() {
+	st.janitor.tidyMu.Lock() // no index is written meanwhile
+	defer st.janitor.tidyMu.Unlock()
+	if st.lastCheckpoint != nil && st.lastCheckpoint.generation == generation && !st.indexBad.Load() {
 		st.writeFilter(generation, f)
 	}
 	return nil

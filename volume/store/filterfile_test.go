@@ -13,7 +13,7 @@ import (
 func coldStore(t *testing.T, alter func(mem *vfs.Mem)) *Store {
 	t.Helper()
 	mem := vfs.NewMem()
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.OverlayMax = 100_000
 	st, err := Open("/v", o)
 	must(t, err)
@@ -29,34 +29,36 @@ func coldStore(t *testing.T, alter func(mem *vfs.Mem)) *Store {
 
 func fetchFilter(t *testing.T, st *Store) {
 	t.Helper()
-	must(t, st.fetchFilter(ctx, st.index.Base(), st.last.generation))
+	must(t, st.fetchFilter(ctx, st.index.Base(), st.lastCheckpoint.generation))
 }
 
-// strangers are so many that without a filter they touch all 10 pages of the index, but for one in
-// 10,000 times, and with it, which does not tell of one of 47, at most 8, but for one in 100,000.
-const strangers = 100
+// absentBlobs are so many that without a filter they touch all 10 pages of the index, but for one
+// in 10,000 times, and with it, which does not tell of one of 47, at most 8, but for one in
+// 100,000.
+const absentBlobs = 100
 
-// absent looks for blobs that are not there, and says how many pages of the index that touched.
-func absent(t *testing.T, st *Store) int {
+// lookUpAbsentBlobs looks for blobs that are not there, and says how many pages of the index that
+// touched.
+func lookUpAbsentBlobs(t *testing.T, st *Store) int {
 	t.Helper()
-	for n := range strangers {
+	for n := range absentBlobs {
 		_, err := st.Stat(testID(100_000 + n))
 		wantKind(t, err, errs.BlobMissing)
 	}
 	return st.index.Base().Touched()
 }
 
-// TestFilterOfAColdIndex: after a start the filter tells of most blobs that they are not here
-// without a look at the index, and of none that is.
-func TestFilterOfAColdIndex(t *testing.T) {
+// TestFilterAvoidsIndexReadsAfterOpen: after a start the filter tells of most blobs that they are
+// not here without a look at the index, and of none that is.
+func TestFilterAvoidsIndexReadsAfterOpen(t *testing.T) {
 	st := coldStore(t, func(*vfs.Mem) {})
-	if n := absent(t, st); n < 9 {
+	if n := lookUpAbsentBlobs(t, st); n < 9 {
 		t.Fatalf("without the filter %d pages are touched", n)
 	}
 	must(t, st.Close())
 	st = coldStore(t, func(*vfs.Mem) {})
 	fetchFilter(t, st)
-	if n := absent(t, st); n > 8 {
+	if n := lookUpAbsentBlobs(t, st); n > 8 {
 		t.Fatalf("with the filter %d pages are touched", n)
 	}
 	for n := range 1000 {
@@ -65,9 +67,9 @@ func TestFilterOfAColdIndex(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestFilterOfATail: after a kill, what is new in the tail is taken in without a look at the index
-// for each blob; what the index knows is still found.
-func TestFilterOfATail(t *testing.T) {
+// TestFilterAvoidsIndexReadsDuringReplay: after a kill, what is new in the tail is taken in without
+// a look at the index for each blob; what the index knows is still found.
+func TestFilterAvoidsIndexReadsDuringReplay(t *testing.T) {
 	for what, alter := range map[string]func(mem *vfs.Mem){
 		"filter":    func(*vfs.Mem) {},
 		"no filter": func(mem *vfs.Mem) { must(t, mem.Remove("/v/"+filterName)) },
@@ -75,20 +77,20 @@ func TestFilterOfATail(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			st := coldStore(t, func(*vfs.Mem) {})
 			must(t, st.Abort(ctx, testID(7)))
-			for n := 1000; n < 1000+strangers; n++ {
+			for n := 1000; n < 1000+absentBlobs; n++ {
 				put(t, st, n, 20)
 			}
 			mem := st.o.FS.(*vfs.Mem).CrashClone(vfs.Survival{Percent: 100})
 			must(t, st.Close())
 			alter(mem)
-			o := tiny(mem)
+			o := tinyOptions(mem)
 			o.OverlayMax = 100_000
 			st, err := Open("/v", o)
 			must(t, err)
 			if n := st.index.Base().Touched(); (what == "filter") != (n <= 8) {
 				t.Fatalf("%d pages are touched", n)
 			}
-			for n := range 1000 + strangers {
+			for n := range 1000 + absentBlobs {
 				if n != 7 {
 					check(t, st, n, 20)
 				}
@@ -100,9 +102,9 @@ func TestFilterOfATail(t *testing.T) {
 	}
 }
 
-// TestFilterIsMadeAgain: a filter that is missing, damaged, cut off, or of another index is not
-// believed; it is made again and written.
-func TestFilterIsMadeAgain(t *testing.T) {
+// TestUnusableFilterIsRebuilt: a filter that is missing, damaged, cut off, or of another index is
+// not believed; it is made again and written.
+func TestUnusableFilterIsRebuilt(t *testing.T) {
 	const name = "/v/" + filterName
 	rewrite := func(change func(b []byte) []byte) func(mem *vfs.Mem) {
 		return func(mem *vfs.Mem) {
@@ -128,14 +130,14 @@ func TestFilterIsMadeAgain(t *testing.T) {
 			for n := range 1000 {
 				check(t, st, n, 20)
 			}
-			absent(t, st)
+			lookUpAbsentBlobs(t, st)
 			want, err := st.index.Base().MakeFilter(func() bool { return true })
 			must(t, err)
 			bits, err := want.MarshalBinary()
 			must(t, err)
 			got, err := vfs.ReadFile(st.o.FS, name, 1<<20)
 			must(t, err)
-			if !bytes.Equal(got, append(st.filterHead(st.last.generation), bits...)) {
+			if !bytes.Equal(got, append(st.filterHead(st.lastCheckpoint.generation), bits...)) {
 				t.Fatal("the filter was not written again")
 			}
 			must(t, st.Close())
@@ -143,16 +145,16 @@ func TestFilterIsMadeAgain(t *testing.T) {
 	}
 }
 
-// TestFilterIsNoProof: what is asked before anything is removed does not ask the filter, here one
-// that denies everything.
-func TestFilterIsNoProof(t *testing.T) {
+// TestLookupUnfilteredIgnoresFilter: what is asked before anything is removed does not ask the
+// filter, here one that denies everything.
+func TestLookupUnfilteredIgnoresFilter(t *testing.T) {
 	st := coldStore(t, func(*vfs.Mem) {})
 	st.index.Base().SetFilter(index.NewTableFilter(1000, 1))
 	if _, ok, err := st.lookup(testID(0)); ok || err != nil {
 		t.Fatal("the filter was not asked")
 	}
 	for n := range 1000 {
-		e, ok, err := st.lookupSure(testID(n))
+		e, ok, err := st.lookupUnfiltered(testID(n))
 		if err != nil || !ok || e.ID != testID(n) {
 			t.Fatalf("blob %d: %v, %v", n, ok, err)
 		}

@@ -15,8 +15,8 @@ func (st *Store) RaiseFormat() error {
 	if st.Format() >= object.VolumeFormatPieces {
 		return nil
 	}
-	st.raising.Lock()
-	defer st.raising.Unlock()
+	st.formatMu.Lock()
+	defer st.formatMu.Unlock()
 	switch {
 	case st.Format() >= object.VolumeFormatPieces:
 		return nil

@@ -29,7 +29,7 @@ const (
 
 // goldenOptions make the same bytes every time.
 func goldenOptions(fs vfs.FS) Options {
-	o := tiny(fs)
+	o := tinyOptions(fs)
 	seed := uint64(0)
 	o.Rand = func() uint64 { seed += 0x9E3779B97F4A7C15; return seed }
 	return o
@@ -136,7 +136,7 @@ func TestGoldenRead(t *testing.T) {
 // TestNewerFormatIsRefused: each file of a newer version is refused by its number, and nothing is
 // changed.
 func TestNewerFormatIsRefused(t *testing.T) {
-	files := maps.Clone(magics)
+	files := maps.Clone(fileMagics)
 	files[segment.Name(1, segment.Small)] = segment.MagicSegment
 	files[segment.Name(99, segment.Small)+lostSuffix] = segment.MagicLost
 	for name, magic := range files {

@@ -13,8 +13,8 @@ import (
 
 // group is a set of records that share one write and, mostly, one sync, as their writers see it.
 type group struct {
-	done   chan struct{}
-	asleep atomic.Int64 // writers (see batch) that wait or were not run since
+	done     chan struct{}
+	sleepers atomic.Int64 // writers (see batch) that wait or were not run since
 
 	// Set before done is closed.
 	err     error
@@ -26,14 +26,14 @@ type group struct {
 // segment they go. It is used again and again.
 type batch struct {
 	// Guarded by the log's lock until someone takes the batch to commit it.
-	buf     []byte // aligned for direct writes
-	lendMin int    // bytes of a buffer from which on it is worth while to write it from where it is
-	used    int
-	entries []entry
-	sums    []uint32 // plain block checksums of the entries, one after the other
-	pieces  [][]byte // of the write; kept for its memory
-	sync    bool     // someone waits for it to be on disk
-	ripe    bool     // someone waits for it to be written
+	buf         []byte // aligned for direct writes
+	zeroCopyMin int    // bytes of a buffer from which on it is worth while to write it from where it is
+	used        int
+	entries     []entry
+	sums        []uint32 // plain block checksums of the entries, one after the other
+	writeBufs   [][]byte // of the write; kept for its memory
+	sync        bool     // someone waits for it to be on disk
+	ready       bool     // someone waits for it to be written
 
 	began   time.Time // first record, if it was a lazy one
 	waiters *group    // nil if nobody waits
@@ -45,12 +45,12 @@ type batch struct {
 
 // entry is one record of a group.
 type entry struct {
-	at    int // of the record in buf
-	sums  int // of its checksums in sums
-	h     record.Header
-	fresh bool     // see item
-	known bool     // the index was told
-	lent  [][]byte // see item; nil: all of it is in buf
+	at       int // of the record in buf
+	sums     int // of its checksums in sums
+	h        record.Header
+	isNew    bool     // see item
+	indexed  bool     // the index was told
+	borrowed [][]byte // see item; nil: all of it is in buf
 }
 
 // item is a record to be appended.
@@ -58,28 +58,28 @@ type item struct {
 	h    record.Header
 	sums []uint32 // plain block checksums
 	data [][]byte
-	need need
-	// fresh says that the index did not know the blob, which is in flight.
-	fresh bool
-	// lend lets the batch write what it can from data, without a copy: data stays as it is until
+	wait waitLevel
+	// isNew says that the index did not know the blob, which is in flight.
+	isNew bool
+	// zeroCopy lets the batch write what it can from data, without a copy: data stays as it is until
 	// the group is written.
-	lend bool
-	span tracing.Span // of the request that waits for it
+	zeroCopy bool
+	span     tracing.Span // of the request that waits for it
 }
 
 // padMax is room behind a batch for the zeros of File.Padding, in bytes.
 const padMax = vfs.DirectAlign
 
-func newBatch(size, lendMin int) *batch {
-	return &batch{buf: vfs.AlignedBuffer(size + padMax)[:size], lendMin: lendMin}
+func newBatch(size, zeroCopyMin int) *batch {
+	return &batch{buf: vfs.AlignedBuffer(size + padMax)[:size], zeroCopyMin: zeroCopyMin}
 }
 
 // reset makes the batch ready for another group. Waiting writers keep the old group.
 func (g *batch) reset() {
 	clear(g.entries)
-	clear(g.pieces)
+	clear(g.writeBufs)
 	g.used, g.entries, g.sums = 0, g.entries[:0], g.sums[:0]
-	g.sync, g.ripe, g.waiters, g.writers = false, false, nil, 0
+	g.sync, g.ready, g.waiters, g.writers = false, false, nil, 0
 }
 
 // group is what those wait for who have a record in the batch. It is called with the log's lock.
@@ -94,9 +94,9 @@ func (g *batch) group() *group {
 func (g *batch) reserve(layout record.Layout, it *item) (at int) {
 	at = g.used
 	g.used += layout.Size(int(it.h.Length))
-	e := entry{at: at, sums: len(g.sums), h: it.h, fresh: it.fresh}
-	if it.lend {
-		e.lent = it.data
+	e := entry{at: at, sums: len(g.sums), h: it.h, isNew: it.isNew}
+	if it.zeroCopy {
+		e.borrowed = it.data
 	}
 	g.entries = append(g.entries, e)
 	g.sums = append(g.sums, it.sums...)
@@ -111,8 +111,8 @@ func (g *batch) fill(layout record.Layout, at int, it *item) {
 	begin, end := at+layout.DataOff(length), at+layout.Size(length)
 	clear(g.buf[at+record.HeaderLen+4*record.Blocks(length) : begin])
 	for _, d := range it.data {
-		if it.lend {
-			n := g.lendable(d, begin)
+		if it.zeroCopy {
+			n := g.zeroCopyLen(d, begin)
 			begin, d = begin+n, d[n:]
 		}
 		begin += copy(g.buf[begin:], d)
@@ -121,30 +121,30 @@ func (g *batch) fill(layout record.Layout, at int, it *item) {
 	g.copying.Done()
 }
 
-// lendable is how many bytes from the begin of d on can be written from there past the page cache,
-// when they belong at that offset of a group.
-func (g *batch) lendable(d []byte, at int) int {
+// zeroCopyLen is how many bytes from the begin of d on can be written from there past the page
+// cache, when they belong at that offset of a group.
+func (g *batch) zeroCopyLen(d []byte, at int) int {
 	n := len(d) &^ (vfs.DirectAlign - 1)
-	if n < g.lendMin || at%vfs.DirectAlign != 0 || !vfs.IsAligned(d[:n], 0) {
+	if n < g.zeroCopyMin || at%vfs.DirectAlign != 0 || !vfs.IsAligned(d[:n], 0) {
 		return 0
 	}
 	return n
 }
 
-// parts are the bytes of the group: pieces of the buffer, and between them what is lent; then so
+// buffers are the bytes of the group: pieces of the buffer, and between them what is lent; then so
 // many zeros, at most padMax.
-func (g *batch) parts(layout record.Layout, pad int) [][]byte {
-	g.pieces = g.pieces[:0]
+func (g *batch) buffers(layout record.Layout, pad int) [][]byte {
+	g.writeBufs = g.writeBufs[:0]
 	from := 0
 	for i := range g.entries {
 		e := &g.entries[i]
 		begin := e.at + layout.DataOff(int(e.h.Length))
-		for _, d := range e.lent {
-			if n := g.lendable(d, begin); n > 0 {
+		for _, d := range e.borrowed {
+			if n := g.zeroCopyLen(d, begin); n > 0 {
 				if from < begin {
-					g.pieces = append(g.pieces, g.buf[from:begin])
+					g.writeBufs = append(g.writeBufs, g.buf[from:begin])
 				}
-				g.pieces = append(g.pieces, d[:n])
+				g.writeBufs = append(g.writeBufs, d[:n])
 				from = begin + n
 			}
 			begin += len(d)
@@ -152,24 +152,24 @@ func (g *batch) parts(layout record.Layout, pad int) [][]byte {
 	}
 	if end := g.used + pad; from < end {
 		clear(g.buf[g.used:end])
-		g.pieces = append(g.pieces, g.buf[from:end])
+		g.writeBufs = append(g.writeBufs, g.buf[from:end])
 	}
-	return g.pieces
+	return g.writeBufs
 }
 
-// keep copies what the entry at at lent, so that its owner may go. It is called with the log's lock
-// before someone takes the batch.
-func (g *batch) keep(layout record.Layout, at int) {
+// copyBorrowed copies what the entry at at lent, so that its owner may go. It is called with the
+// log's lock before someone takes the batch.
+func (g *batch) copyBorrowed(layout record.Layout, at int) {
 	for i := range g.entries {
 		e := &g.entries[i]
 		if e.at != at {
 			continue
 		}
 		begin := at + layout.DataOff(int(e.h.Length))
-		for _, d := range e.lent {
+		for _, d := range e.borrowed {
 			begin += copy(g.buf[begin:], d)
 		}
-		e.lent = nil
+		e.borrowed = nil
 	}
 }
 

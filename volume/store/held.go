@@ -9,7 +9,7 @@ import (
 func (st *Store) Held(id object.BlobID) (length int64, bad bool, err error) {
 	e, s, err := st.locate(id)
 	if s == nil {
-		return 0, false, st.missing("store.Held", id, err)
+		return 0, false, st.missingError("store.Held", id, err)
 	}
 	s.Release()
 	return int64(e.Length()), st.isBad(id), nil
@@ -19,8 +19,8 @@ func (st *Store) Held(id object.BlobID) (length int64, bad bool, err error) {
 // disk; it waits for those that are. Meanwhile readers see nothing of the blob that a
 // failed sync would take back.
 func (st *Store) WhileLanded(id object.BlobID, do func()) {
-	for !st.flights.start(id) {
+	for !st.inFlight.tryStart(id) {
 	}
-	defer st.flights.land(id)
+	defer st.inFlight.finish(id)
 	do()
 }

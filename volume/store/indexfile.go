@@ -56,31 +56,31 @@ const (
 	flagStale   = 2
 )
 
-// cut is the head of the index file.
-type cut struct {
+// checkpointHeader is the head of the index file.
+type checkpointHeader struct {
 	generation, sequence, lastNumber, horizon, newest uint64
 	entries, slots                                    int64
 	homes                                             uint64
 	slotted                                           bool // the file has segment.IndexVersionSlots
-	segments                                          map[uint64]*cutSegment
-	damage                                            []cutDamage
+	segments                                          map[uint64]*checkpointSegment
+	damage                                            []checkpointDamage
 }
 
-type cutSegment struct {
+type checkpointSegment struct {
 	seed, end            uint64
 	blobs, bytes, stored int64
 	role, flags          byte
 	layout               record.Layout // not stored
 }
 
-type cutDamage struct{ segment, from, to uint64 }
+type checkpointDamage struct{ segment, from, to uint64 }
 
-func (c *cut) headLen() int64 {
+func (c *checkpointHeader) headLen() int64 {
 	n := indexHeadLen + indexSegmentLen*len(c.segments) + indexDamageLen*len(c.damage) + 4
 	return (int64(n) + index.PageLen - 1) / index.PageLen * index.PageLen
 }
 
-func (c *cut) encode(incarnation segment.UUID) []byte {
+func (c *checkpointHeader) encode(incarnation segment.UUID) []byte {
 	b := make([]byte, segment.PreambleLen, c.headLen())
 	segment.PutPreamble(b, segment.MagicIndex)
 	if c.slotted {
@@ -108,8 +108,9 @@ func (c *cut) encode(incarnation segment.UUID) []byte {
 	return b[:cap(b)]
 }
 
-// decodeCut reads a head. Errors: errs.Unsupported for a newer version, else errs.Corrupt.
-func decodeCut(b []byte, incarnation segment.UUID) (*cut, error) {
+// decodeCheckpointHeader reads a head. Errors: errs.Unsupported for a newer version, else
+// errs.Corrupt.
+func decodeCheckpointHeader(b []byte, incarnation segment.UUID) (*checkpointHeader, error) {
 	if err := segment.CheckPreamble(b, segment.MagicIndex, indexName); err != nil {
 		return nil, err
 	}
@@ -126,28 +127,28 @@ func decodeCut(b []byte, incarnation segment.UUID) (*cut, error) {
 		return nil, bad("it belongs to another volume")
 	}
 	u := func(off int) uint64 { return binary.LittleEndian.Uint64(b[off:]) }
-	c := &cut{
+	c := &checkpointHeader{
 		generation: u(32), sequence: u(40), lastNumber: u(48), horizon: u(56), newest: u(64),
-		entries: int64(u(72)), homes: u(80), slots: int64(u(88)), segments: make(map[uint64]*cutSegment, segments),
+		entries: int64(u(72)), homes: u(80), slots: int64(u(88)), segments: make(map[uint64]*checkpointSegment, segments),
 		slotted: binary.LittleEndian.Uint16(b[8:]) == segment.IndexVersionSlots,
 	}
 	off := indexHeadLen
 	for range segments {
-		c.segments[u(off)] = &cutSegment{
+		c.segments[u(off)] = &checkpointSegment{
 			seed: u(off + 8), end: u(off + 16), blobs: int64(u(off + 24)), bytes: int64(u(off + 32)), stored: int64(u(off + 40)),
 			role: b[off+48], flags: b[off+49],
 		}
 		off += indexSegmentLen
 	}
 	for range damages {
-		c.damage = append(c.damage, cutDamage{u(off), u(off + 8), u(off + 16)})
+		c.damage = append(c.damage, checkpointDamage{u(off), u(off + 8), u(off + 16)})
 		off += indexDamageLen
 	}
 	return c, nil
 }
 
 // count takes an entry into the accounts of its segment.
-func (c *cut) count(e *index.Entry) {
+func (c *checkpointHeader) count(e *index.Entry) {
 	if s := c.segments[uint64(e.Segment)]; s != nil && e.State() < index.Dropped {
 		s.blobs++
 		s.bytes += int64(e.Length())
@@ -157,7 +158,7 @@ func (c *cut) count(e *index.Entry) {
 
 // writeIndex writes the merged entries and the head under a temporary name, gives it its name, and
 // opens it. Where there is no room for it, it takes none.
-func (st *Store) writeIndex(c *cut, m *index.Merge) (base *index.Base, err error) {
+func (st *Store) writeIndex(c *checkpointHeader, m *index.Merge) (base *index.Base, err error) {
 	fs, name := st.o.FS, st.o.FS.PathJoin(st.dir, indexName)
 	if err := fs.Remove(name + ".tmp"); err != nil && !vfs.IsNotExist(err) {
 		return nil, err
@@ -224,7 +225,7 @@ func (st *Store) roomFor(what string, bytes int64) error {
 }
 
 // mapIndex looks at the table of an index file whose head is known.
-func mapIndex(f vfs.File, c *cut) (*index.Base, error) {
+func mapIndex(f vfs.File, c *checkpointHeader) (*index.Base, error) {
 	head := c.headLen()
 	if c.slots < 0 || c.slots > 1<<40 {
 		return nil, errs.E("", errs.Corrupt, "%s: %d slots", indexName, c.slots)
@@ -245,7 +246,7 @@ func mapIndex(f vfs.File, c *cut) (*index.Base, error) {
 
 // loadIndex opens the index file if it is there and fits the segments; a nil cut means that the
 // segments must be read. Only one of a newer format is an error.
-func (st *Store) loadIndex(files []*segment.File) (*cut, error) {
+func (st *Store) loadIndex(files []*segment.File) (*checkpointHeader, error) {
 	f, err := vfs.OpenFile(st.o.FS, st.o.FS.PathJoin(st.dir, indexName), os.O_RDONLY, 0) // a file that can be mapped
 	if vfs.IsNotExist(err) {
 		return nil, nil
@@ -259,7 +260,7 @@ func (st *Store) loadIndex(files []*segment.File) (*cut, error) {
 		c, base, err = st.readIndex(f)
 	}
 	if err == nil {
-		err = c.fits(files)
+		err = c.checkSegments(files)
 	}
 	switch {
 	case errs.Is(err, errs.Unsupported):
@@ -269,11 +270,11 @@ func (st *Store) loadIndex(files []*segment.File) (*cut, error) {
 		return nil, nil
 	}
 	st.index = index.New(base)
-	st.adopt(c, files)
+	st.applyCheckpoint(c, files)
 	return c, nil
 }
 
-func (st *Store) readIndex(f vfs.File) (*cut, *index.Base, error) {
+func (st *Store) readIndex(f vfs.File) (*checkpointHeader, *index.Base, error) {
 	fi, err := f.Stat()
 	if err != nil {
 		return nil, nil, err
@@ -291,7 +292,7 @@ func (st *Store) readIndex(f vfs.File) (*cut, *index.Base, error) {
 			}
 		}
 	}
-	c, err := decodeCut(b, st.id.Incarnation)
+	c, err := decodeCheckpointHeader(b, st.id.Incarnation)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -305,8 +306,8 @@ func (st *Store) readIndex(f vfs.File) (*cut, *index.Base, error) {
 	return c, base, err
 }
 
-// fits refuses an index of other segments than these.
-func (c *cut) fits(files []*segment.File) error {
+// checkSegments refuses an index of other segments than these.
+func (c *checkpointHeader) checkSegments(files []*segment.File) error {
 	for _, f := range files {
 		if s := c.segments[f.Number]; s != nil && (s.seed != f.Seed || s.end > uint64(f.Capacity) || s.end < segment.HeaderLen) {
 			return errs.E("", errs.Corrupt, "%s refers to a different segment %s", indexName, segment.Name(f.Number, f.Kind))
@@ -315,13 +316,13 @@ func (c *cut) fits(files []*segment.File) error {
 	return nil
 }
 
-// adopt takes over what the cut says; segments that are gone since are dropped.
-func (st *Store) adopt(c *cut, files []*segment.File) {
+// applyCheckpoint takes over what the cut says; segments that are gone since are dropped.
+func (st *Store) applyCheckpoint(c *checkpointHeader, files []*segment.File) {
 	st.sequence.Store(c.sequence)
 	st.lastNumber.Store(max(st.lastNumber.Load(), c.lastNumber))
 	st.horizon.Store(c.horizon)
 	st.newest.Store(c.newest)
-	st.last = c
+	st.lastCheckpoint = c
 	there := map[uint64]bool{}
 	segments := *st.segments.Load()
 	names := map[uint64]string{}
@@ -336,7 +337,7 @@ func (st *Store) adopt(c *cut, files []*segment.File) {
 		s.blobs.Store(cs.blobs)
 		s.lengths.Store(cs.bytes)
 		s.bytes.Store(cs.stored)
-		s.damaged, s.stale = cs.flags&flagDamaged != 0, cs.flags&flagStale != 0
+		s.damaged, s.hasStaleCopies = cs.flags&flagDamaged != 0, cs.flags&flagStale != 0
 		if cs.role == roleSealed {
 			s.end = int64(cs.end)
 			f.Ended(s.end)
@@ -349,7 +350,7 @@ func (st *Store) adopt(c *cut, files []*segment.File) {
 	}
 	for _, d := range c.damage {
 		if there[d.segment] {
-			st.damaged(Damage{Segment: names[d.segment], From: int64(d.from), To: int64(d.to), Cause: "no valid record"})
+			st.reportDamage(Damage{Segment: names[d.segment], From: int64(d.from), To: int64(d.to), Cause: "no valid record"})
 		}
 	}
 }

@@ -14,37 +14,37 @@ import (
 // janitor watches free space, removes dead segments and writes the index down; beside it run
 // compaction and the scrub, which may take their time and hold none of its locks meanwhile.
 type janitor struct {
-	st     *Store
-	wake   chan struct{} // of the janitor
-	dead   chan struct{} // of the compactor
-	bad    chan struct{} // of who builds a damaged index again
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   sync.WaitGroup // background work
+	st            *Store
+	wake          chan struct{} // of the janitor
+	wakeCompactor chan struct{} // of the compactor
+	wakeRebuilder chan struct{} // of who builds a damaged index again
+	ctx           context.Context
+	cancel        context.CancelFunc
+	done          sync.WaitGroup // background work
 
 	mu      sync.Mutex // guards below
 	stopped bool
 	tasks   sync.WaitGroup // of callers: compaction, scrub
 
-	rebuilding  pace.Mutex // held, before tidy, while the index is built again; guards below
+	rebuildMu   pace.Mutex // held, before tidy, while the index is built again; guards below
 	rebuildNext time.Time  // when that may be tried again, after a failure
 
-	tidy      pace.Mutex // one at a time; guards below
+	tidyMu    pace.Mutex // one at a time; guards below
 	removals  int64
 	closed    bool
 	indexNext time.Time // when the index may be written down again by itself, after a failure
 
 	unlinkedNext time.Time // when findUnlinked lists the directory again; guarded by tidy
 
-	space   sync.Mutex // guards the ballast
-	ballast bool       // it is there
+	ballastMu  sync.Mutex // guards the ballast
+	hasBallast bool       // it is there
 }
 
 // indexPause is the time between attempts to write the index that fail: each may write all of it.
 const indexPause = time.Minute
 
 func (j *janitor) init(st *Store) {
-	j.st, j.wake, j.dead, j.bad = st, make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
+	j.st, j.wake, j.wakeCompactor, j.wakeRebuilder = st, make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	j.ctx, j.cancel = context.WithCancel(context.Background())
 }
 
@@ -60,7 +60,7 @@ func wake(c chan struct{}) {
 func (j *janitor) start() {
 	j.st.loadScrub()
 	j.st.loadLost()
-	j.done.Go(func() { j.st.helpSums(j.ctx) })
+	j.done.Go(func() { j.st.runChecksumHelper(j.ctx) })
 	if j.st.o.ScrubRate > 0 {
 		j.done.Go(func() { j.st.scrubForever(j.ctx) })
 	}
@@ -68,33 +68,33 @@ func (j *janitor) start() {
 		return
 	}
 	if base := j.st.index.Base(); base != nil {
-		generation := j.st.last.generation
+		generation := j.st.lastCheckpoint.generation
 		j.done.Go(func() {
 			if err := j.st.fetchFilter(j.ctx, base, generation); err != nil && j.ctx.Err() == nil {
 				j.st.o.Logf("the filter of the index: %v", err)
 			}
 		})
 	}
-	j.forever("tidying", j.wake, j.st.tidy)
-	j.forever("rebuilding the index", j.bad, j.st.rebuildIndex)
+	j.runPeriodically("tidying", j.wake, j.st.tidy)
+	j.runPeriodically("rebuilding the index", j.wakeRebuilder, j.st.rebuildIndex)
 	if j.st.o.CompactDead > 0 {
-		j.forever("compaction", j.dead, func(ctx context.Context) error {
-			some, err := j.st.compactOne(ctx, j.st.deadEnough())
+		j.runPeriodically("compaction", j.wakeCompactor, func(ctx context.Context) error {
+			some, err := j.st.compactOne(ctx, j.st.compactionThreshold())
 			if some {
-				wake(j.dead)
+				wake(j.wakeCompactor)
 			}
 			return err
 		})
 	}
 }
 
-// forever runs a background task on every tick and when it is woken, until the volume is closed.
-// After a failure it waits for the next tick, because the failure itself may wake the task.
-func (j *janitor) forever(name string, woken <-chan struct{}, do func(context.Context) error) {
+// runPeriodically runs a background task on every tick and when it is woken, until the volume is
+// closed. After a failure it waits for the next tick, because the failure itself may wake the task.
+func (j *janitor) runPeriodically(name string, woken <-chan struct{}, do func(context.Context) error) {
 	j.done.Go(func() {
 		t := time.NewTicker(j.st.o.Tidy)
 		defer t.Stop()
-		said, wakeups := "", woken
+		lastLogged, wakeups := "", woken
 		for {
 			select {
 			case <-j.ctx.Done():
@@ -107,21 +107,21 @@ func (j *janitor) forever(name string, woken <-chan struct{}, do func(context.Co
 				return
 			}
 			if err == nil {
-				said, wakeups = "", woken
+				lastLogged, wakeups = "", woken
 				continue
 			}
 			wakeups = nil
-			if now := err.Error(); now != said { // once, not every second
-				said = now
+			if now := err.Error(); now != lastLogged { // once, not every second
+				lastLogged = now
 				j.st.o.Logf("%s: %v", name, err)
 			}
 		}
 	})
 }
 
-// task lets a caller do something that takes long: its context ends when the volume is closed,
+// beginTask lets a caller do something that takes long: its context ends when the volume is closed,
 // which waits for leave.
-func (j *janitor) task(ctx context.Context) (inner context.Context, leave func(), err error) {
+func (j *janitor) beginTask(ctx context.Context) (inner context.Context, leave func(), err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.stopped {
@@ -144,8 +144,8 @@ func (j *janitor) stop() {
 	j.cancel()
 	j.done.Wait()
 	j.tasks.Wait()
-	j.tidy.Lock()
-	defer j.tidy.Unlock()
+	j.tidyMu.Lock()
+	defer j.tidyMu.Unlock()
 	j.closed = true
 }
 
@@ -154,7 +154,7 @@ func (j *janitor) stop() {
 // done already, and writes the index down when much is newer than its file. All of it is done now
 // and then in the background.
 func (st *Store) Tidy(ctx context.Context) error {
-	inner, leave, err := st.janitor.task(ctx)
+	inner, leave, err := st.janitor.beginTask(ctx)
 	if err != nil {
 		return err
 	}
@@ -165,16 +165,16 @@ func (st *Store) Tidy(ctx context.Context) error {
 	if err := st.tidy(inner); err != nil {
 		return err
 	}
-	if st.o.CompactDead <= 0 || !st.compaction.tryTake() {
+	if st.o.CompactDead <= 0 || !st.compaction.tryLock() {
 		return nil
 	}
-	some, err := st.compactNext(inner, st.deadEnough(), segment.NumberMax, nil)
-	st.compaction.give()
+	some, err := st.compactNext(inner, st.compactionThreshold(), segment.NumberMax, nil)
+	st.compaction.unlock()
 	if err != nil {
 		return err
 	}
 	if some {
-		wake(st.janitor.dead)
+		wake(st.janitor.wakeCompactor)
 	}
 	return st.tidy(inner)
 }
@@ -182,8 +182,8 @@ func (st *Store) Tidy(ctx context.Context) error {
 // tidy is Tidy without compaction and the index: it waits for nothing that takes long.
 func (st *Store) tidy(ctx context.Context) error {
 	j := &st.janitor
-	j.tidy.Lock()
-	defer j.tidy.Unlock()
+	j.tidyMu.Lock()
+	defer j.tidyMu.Unlock()
 	if j.closed {
 		return errClosed
 	}
@@ -203,7 +203,7 @@ func (st *Store) tidy(ctx context.Context) error {
 			failed = errs.Wrap("store.Tidy", err)
 		}
 	}
-	if st.wantCheckpoint() && !time.Now().Before(j.indexNext) {
+	if st.checkpointIsDue() && !time.Now().Before(j.indexNext) {
 		err := st.checkpoint()
 		if err != nil {
 			j.indexNext = time.Now().Add(indexPause)

@@ -26,33 +26,33 @@ type log struct {
 	layout record.Layout
 	size   int // of a batch's buffer
 
-	mu      sync.Mutex
-	taken   bool          // somebody has the baton
-	open    *batch        // gathers
-	crowded bool          // the last group was of several writers
-	rest    *batch        // the other one, while it is not being written
-	room    chan struct{} // closed when open is replaced; nil if nobody waits for that
-	closing bool
-	spare   *segment.File // made ahead
-	making  chan struct{} // a spare is being made, until this is closed; nil: none is
-	parking *parking      // the committer is asked to rest
-	awaited *group        // the committer rests until all of its writers run again, or enough have come back; nil: it does not
-	want    int           // records in open that are enough
-	alarm   time.Time     // when the committer will look; zero: when it is woken
+	mu              sync.Mutex
+	owned           bool          // somebody has the baton
+	filling         *batch        // gathers
+	lastGroupShared bool          // the last group was of several writers
+	idleBatch       *batch        // the other one, while it is not being written
+	batchTaken      chan struct{} // closed when open is replaced; nil if nobody waits for that
+	closing         bool
+	spare           *segment.File // made ahead
+	spareDone       chan struct{} // a spare is being made, until this is closed; nil: none is
+	pauseRequest    *pauseRequest // the committer is asked to rest
+	awaitedGroup    *group        // the committer rests until all of its writers run again, or enough have come back; nil: it does not
+	wantRecords     int           // records in open that are enough
+	nextWake        time.Time     // when the committer will look; zero: when it is woken
 
-	hurry   atomic.Bool // the spare that is being made is needed now
-	wake    chan struct{}
-	stopped chan struct{}
+	spareNeeded atomic.Bool // the spare that is being made is needed now
+	wake        chan struct{}
+	stopped     chan struct{}
 
 	// Only the goroutine that holds the baton uses these.
-	active    *seg
-	pending   []record.End    // seals that the next segment must begin with
-	unsynced  []object.BlobID // blobs in the index that are not on disk yet (Interval, Never)
-	news      news
-	uncertain bool // the last group is on disk but nothing says so
-	lastWrite time.Time
-	lastSync  time.Time
-	began     time.Time // of the active segment
+	active       *seg
+	pendingSeals []record.End    // seals that the next segment must begin with
+	unsynced     []object.BlobID // blobs in the index that are not on disk yet (Interval, Never)
+	newEntries   newEntries
+	needsMark    bool // the last group is on disk but nothing says so
+	lastWrite    time.Time
+	lastSync     time.Time
+	began        time.Time // of the active segment
 }
 
 func newLog(st *Store, kind segment.Kind, size int) *log {
@@ -62,13 +62,13 @@ func newLog(st *Store, kind segment.Kind, size int) *log {
 	}
 }
 
-// need says what an appended record waits for.
-type need uint8
+// waitLevel says what an appended record waits for.
+type waitLevel uint8
 
 const (
-	lazy    need = iota // nothing: it goes with the next group, or after a while
-	written             // to be written
-	synced              // to be on disk
+	waitNone    waitLevel = iota // nothing: it goes with the next group, or after a while
+	waitWritten                  // to be written
+	waitSynced                   // to be on disk
 )
 
 var errClosed = errs.E("store", errs.Unavailable, "the volume is closed")
@@ -81,7 +81,7 @@ func (l *log) append(ctx context.Context, it item) (*group, error) {
 		return nil, err
 	}
 	g := b.group()
-	if b.ripe || len(b.entries) == 1 {
+	if b.ready || len(b.entries) == 1 {
 		l.wakeUp()
 	}
 	l.mu.Unlock()
@@ -93,31 +93,31 @@ func (l *log) append(ctx context.Context, it item) (*group, error) {
 // saves two changes of threads; meanwhile it does not look at the context. What was lent to the
 // group is not in use any more when put returns.
 func (l *log) put(ctx context.Context, it item) (durable bool, err error) {
-	it.lend, it.span = l.kind == segment.Large, tracing.Current(ctx)
+	it.zeroCopy, it.span = l.kind == segment.Large, tracing.Current(ctx)
 	b, at, err := l.reserve(ctx, &it)
 	if err != nil {
 		if it.h.Type == record.Blob {
-			l.st.flights.land(it.h.ID)
+			l.st.inFlight.finish(it.h.ID)
 		}
 		return false, err
 	}
-	if !l.taken && !l.crowded && l.parking == nil {
-		l.taken = true
+	if !l.owned && !l.lastGroupShared && l.pauseRequest == nil {
+		l.owned = true
 		l.mu.Unlock()
 		b.fill(l.layout, at, &it)
-		return l.lead()
+		return l.commitAsWriter()
 	}
 	g := b.group()
 	b.writers++
-	g.asleep.Add(1)
-	defer l.awake(g)
-	if !l.gathered() {
+	g.sleepers.Add(1)
+	defer l.writerResumed(g)
+	if !l.notifyWaitingCommitter() {
 		l.wakeUp()
 	}
 	l.mu.Unlock()
 	b.fill(l.layout, at, &it)
 	err = g.wait(ctx)
-	if err != nil && it.lend && !l.takeBack(b, g, at) {
+	if err != nil && it.zeroCopy && !l.returnBorrowed(b, g, at) {
 		err = g.wait(context.Background())
 	}
 	if err != nil {
@@ -126,40 +126,40 @@ func (l *log) put(ctx context.Context, it item) (durable bool, err error) {
 	return g.durable, nil
 }
 
-// awake notes that a writer of the group runs again. The last one wakes a committer
+// writerResumed notes that a writer of the group runs again. The last one wakes a committer
 // that rests until then.
-func (l *log) awake(g *group) {
-	if g.asleep.Add(-1) > 0 {
+func (l *log) writerResumed(g *group) {
+	if g.sleepers.Add(-1) > 0 {
 		return
 	}
 	l.mu.Lock()
-	if l.awaited == g {
+	if l.awaitedGroup == g {
 		wake(l.wake)
 	}
 	l.mu.Unlock()
 }
 
-// gathered wakes a committer that rests when as many have come as it waits for, or no more can;
-// false if it does not rest. It is called with the lock.
-func (l *log) gathered() bool {
-	if l.awaited == nil {
+// notifyWaitingCommitter wakes a committer that rests when as many have come as it waits for, or no
+// more can; false if it does not rest. It is called with the lock.
+func (l *log) notifyWaitingCommitter() bool {
+	if l.awaitedGroup == nil {
 		return false
 	}
-	if len(l.open.entries) >= l.want || l.room != nil {
+	if len(l.filling.entries) >= l.wantRecords || l.batchTaken != nil {
 		wake(l.wake)
 	}
 	return true
 }
 
-// takeBack copies what was lent, so that its owner may go; false if it is too late for that: the
-// batch is being written.
-func (l *log) takeBack(b *batch, g *group, at int) bool {
+// returnBorrowed copies what was lent, so that its owner may go; false if it is too late for that:
+// the batch is being written.
+func (l *log) returnBorrowed(b *batch, g *group, at int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open != b || b.waiters != g {
+	if l.filling != b || b.waiters != g {
 		return false
 	}
-	b.keep(l.layout, at)
+	b.copyBorrowed(l.layout, at)
 	return true
 }
 
@@ -172,36 +172,36 @@ func (l *log) reserve(ctx context.Context, it *item) (b *batch, at int, err erro
 			l.mu.Unlock()
 			return nil, 0, errClosed
 		}
-		if l.open == nil {
-			l.open = newBatch(l.size, l.st.o.lendMin)
+		if l.filling == nil {
+			l.filling = newBatch(l.size, l.st.o.zeroCopyMin)
 		}
-		if l.open.used+size <= len(l.open.buf) {
+		if l.filling.used+size <= len(l.filling.buf) {
 			break
 		}
 		if err := l.waitRoom(ctx); err != nil {
 			return nil, 0, err
 		}
 	}
-	b = l.open
-	if b.used == 0 && it.need == lazy {
+	b = l.filling
+	if b.used == 0 && it.wait == waitNone {
 		b.began = time.Now()
 	}
 	at = b.reserve(l.layout, it)
 	b.trace.add(it.span)
-	b.sync = b.sync || it.need == synced
-	b.ripe = b.ripe || it.need != lazy
+	b.sync = b.sync || it.wait == waitSynced
+	b.ready = b.ready || it.wait != waitNone
 	return b, at, nil
 }
 
 // waitRoom waits until the full batch is taken. It is called, and returns unless it
 // fails, with the lock held.
 func (l *log) waitRoom(ctx context.Context) error {
-	l.open.ripe = true
-	if l.room == nil {
-		l.room = make(chan struct{})
+	l.filling.ready = true
+	if l.batchTaken == nil {
+		l.batchTaken = make(chan struct{})
 	}
-	room := l.room
-	if !l.gathered() {
+	room := l.batchTaken
+	if !l.notifyWaitingCommitter() {
 		l.wakeUp()
 	}
 	l.mu.Unlock()
@@ -217,49 +217,49 @@ func (l *log) waitRoom(ctx context.Context) error {
 // wakeUp lets the committer look for work, unless someone has the baton: who gives it back sees to
 // that. It is called with the lock.
 func (l *log) wakeUp() {
-	if !l.taken {
+	if !l.owned {
 		wake(l.wake)
 	}
 }
 
-// lead commits the gathering batch for a writer that took the baton, and gives it back.
-func (l *log) lead() (durable bool, err error) {
+// commitAsWriter commits the gathering batch for a writer that took the baton, and gives it back.
+func (l *log) commitAsWriter() (durable bool, err error) {
 	l.mu.Lock()
-	b := l.takeOpen()
+	b := l.takeFilling()
 	l.mu.Unlock()
 	durable, err = l.commit(b)
-	l.wantSpare()
+	l.maybeMakeSpare()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.giveBack(b)
-	l.taken = false
-	if o := l.open; l.parking != nil || l.closing || (o != nil && o.ripe) {
+	l.recycle(b)
+	l.owned = false
+	if o := l.filling; l.pauseRequest != nil || l.closing || (o != nil && o.ready) {
 		wake(l.wake)
-	} else if due := l.due(); !due.IsZero() && (l.alarm.IsZero() || due.Before(l.alarm)) {
+	} else if due := l.nextDeadline(); !due.IsZero() && (l.nextWake.IsZero() || due.Before(l.nextWake)) {
 		wake(l.wake)
 	}
 	return durable, err
 }
 
-// takeOpen takes the gathering batch. The caller holds the lock and the baton.
-func (l *log) takeOpen() *batch {
-	b := l.open
-	l.open, l.rest = l.rest, nil
-	if l.room != nil {
-		close(l.room)
-		l.room = nil
+// takeFilling takes the gathering batch. The caller holds the lock and the baton.
+func (l *log) takeFilling() *batch {
+	b := l.filling
+	l.filling, l.idleBatch = l.idleBatch, nil
+	if l.batchTaken != nil {
+		close(l.batchTaken)
+		l.batchTaken = nil
 	}
 	return b
 }
 
-// giveBack keeps the buffers of a committed batch for another group. It is called with the lock.
-func (l *log) giveBack(b *batch) {
-	l.crowded = len(b.entries) > 1
+// recycle keeps the buffers of a committed batch for another group. It is called with the lock.
+func (l *log) recycle(b *batch) {
+	l.lastGroupShared = len(b.entries) > 1
 	b.reset()
-	if l.open == nil {
-		l.open = b
+	if l.filling == nil {
+		l.filling = b
 	} else {
-		l.rest = b
+		l.idleBatch = b
 	}
 }
 
@@ -269,25 +269,25 @@ func (l *log) run() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		switch j := l.take(); {
-		case j.park != nil:
-			l.hold(j.park)
-			l.release()
+		switch j := l.nextJob(); {
+		case j.pause != nil:
+			l.servePause(j.pause)
+			l.releaseOwnership()
 		case j.batch != nil:
 			l.commit(j.batch)
-			l.wantSpare()
-			l.gather(j.batch)
-			l.release()
+			l.maybeMakeSpare()
+			l.waitForWriters(j.batch)
+			l.releaseOwnership()
 		case j.tick:
 			l.certify(0)
-			l.release()
+			l.releaseOwnership()
 		case j.closing:
 			l.finish()
 			return
-		case j.alarm.IsZero():
+		case j.nextWake.IsZero():
 			<-l.wake
 		default:
-			timer.Reset(time.Until(j.alarm))
+			timer.Reset(time.Until(j.nextWake))
 			select {
 			case <-l.wake:
 			case <-timer.C:
@@ -298,70 +298,70 @@ func (l *log) run() {
 
 // job is what the committer has to do. It has the baton but for the last.
 type job struct {
-	park    *parking
-	batch   *batch
-	tick    bool // sync, certify
-	closing bool
-	alarm   time.Time // nothing until then, or, if zero, until it is woken
+	pause    *pauseRequest
+	batch    *batch
+	tick     bool // sync, certify
+	closing  bool
+	nextWake time.Time // nothing until then, or, if zero, until it is woken
 }
 
-// take finds out what is to be done.
-func (l *log) take() (j job) {
+// nextJob finds out what is to be done.
+func (l *log) nextJob() (j job) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.alarm = time.Time{}
-	if l.taken {
+	l.nextWake = time.Time{}
+	if l.owned {
 		return j
 	}
-	l.taken = true
-	if j.park = l.parking; j.park != nil {
-		l.parking = nil
+	l.owned = true
+	if j.pause = l.pauseRequest; j.pause != nil {
+		l.pauseRequest = nil
 		return j
 	}
-	o, due := l.open, l.due()
+	o, due := l.filling, l.nextDeadline()
 	now := !due.IsZero() && !time.Now().Before(due)
 	switch {
-	case o != nil && o.used > 0 && (o.ripe || l.closing || now):
-		j.batch = l.takeOpen()
+	case o != nil && o.used > 0 && (o.ready || l.closing || now):
+		j.batch = l.takeFilling()
 	case l.closing:
 		j.closing = true
 	case now:
 		j.tick = true
 	default:
-		l.taken = false
-		l.alarm, j.alarm = due, due
+		l.owned = false
+		l.nextWake, j.nextWake = due, due
 	}
 	return j
 }
 
-// release gives the baton back; the committer looks for more.
-func (l *log) release() {
+// releaseOwnership gives the baton back; the committer looks for more.
+func (l *log) releaseOwnership() {
 	l.mu.Lock()
-	l.taken = false
+	l.owned = false
 	l.mu.Unlock()
 }
 
-// gather gives a committed batch back and waits for the writers that were woken with it to come
-// again. Otherwise they would split into two halves that wait for each other. First it sleeps, so
-// that all cores serve the writers, until each has run or as many records are here again. Then it
-// looks a few times whether more are coming. A stalled writer delays no one.
-func (l *log) gather(b *batch) {
+// waitForWriters gives a committed batch back and waits for the writers that were woken with it to
+// come again. Otherwise they would split into two halves that wait for each other. First it sleeps,
+// so that all cores serve the writers, until each has run or as many records are here again. Then
+// it looks a few times whether more are coming. A stalled writer delays no one.
+func (l *log) waitForWriters(b *batch) {
 	woken, g := b.writers, b.waiters
 	l.mu.Lock()
-	l.giveBack(b)
-	want, seen := len(l.open.entries)+woken, 0
-	l.want = want
-	for g != nil && g.asleep.Load() > 0 && !l.enough(want) {
-		l.awaited = g
+	l.recycle(b)
+	want, seen := len(l.filling.entries)+woken, 0
+	l.wantRecords = want
+	for g != nil && g.sleepers.Load() > 0 && !l.enoughGathered(want) {
+		l.awaitedGroup = g
 		l.mu.Unlock()
 		<-l.wake
 		l.mu.Lock()
 	}
-	l.awaited = nil
+	l.awaitedGroup = nil
 	l.mu.Unlock()
-	for idle := 0; idle < gatherIdle; idle++ {
+	for idle := 0; idle < maxIdlePolls; idle++ {
 		l.mu.Lock()
-		have, enough := len(l.open.entries), l.enough(want)
+		have, enough := len(l.filling.entries), l.enoughGathered(want)
 		l.mu.Unlock()
 		if enough {
 			return
@@ -373,25 +373,28 @@ func (l *log) gather(b *batch) {
 	}
 }
 
-// enough says that so many records have gathered, or that no more fit. It is called with the lock.
-func (l *log) enough(want int) bool { return len(l.open.entries) >= want || l.room != nil || l.closing }
+// enoughGathered says that so many records have gathered, or that no more fit. It is called with
+// the lock.
+func (l *log) enoughGathered(want int) bool {
+	return len(l.filling.entries) >= want || l.batchTaken != nil || l.closing
+}
 
-// gatherIdle is how often the committer looks in vain: where others wait to run, each look lets all
-// of them run; where they run on another core and nobody waits here, all of it takes four
+// maxIdlePolls is how often the committer looks in vain: where others wait to run, each look lets
+// all of them run; where they run on another core and nobody waits here, all of it takes four
 // microseconds, in which a writer that was woken last comes again.
-const gatherIdle = 16
+const maxIdlePolls = 16
 
-// due is when the log has something to do by the clock: write hints, sync, certify; zero: never. It
-// is called with the lock while nobody else has the baton.
-func (l *log) due() time.Time {
+// nextDeadline is when the log has something to do by the clock: write hints, sync, certify; zero:
+// never. It is called with the lock while nobody else has the baton.
+func (l *log) nextDeadline() time.Time {
 	o := &l.st.o
 	switch {
-	case l.open != nil && l.open.used > 0:
-		return l.open.began.Add(o.LazyFlush)
+	case l.filling != nil && l.filling.used > 0:
+		return l.filling.began.Add(o.LazyFlush)
 	case l.active == nil:
 	case o.Fsync == Interval && l.active.Pos() > l.active.Synced():
 		return l.lastSync.Add(o.FsyncInterval)
-	case (l.uncertain || l.active.Pos() > l.active.Synced()) && o.Certify > 0 && o.Fsync != Never:
+	case (l.needsMark || l.active.Pos() > l.active.Synced()) && o.Certify > 0 && o.Fsync != Never:
 		return l.lastWrite.Add(o.Certify)
 	}
 	return time.Time{}
@@ -399,7 +402,7 @@ func (l *log) due() time.Time {
 
 // finish ends the log: what it wrote is certified, unless that was done, and nothing follows.
 func (l *log) finish() {
-	if l.active != nil && (l.uncertain || l.active.Synced() < l.active.Pos()) {
+	if l.active != nil && (l.needsMark || l.active.Synced() < l.active.Pos()) {
 		l.certify(record.Clean)
 	}
 }

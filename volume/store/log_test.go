@@ -10,9 +10,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestClock: what a log does by the clock it does after a lone writer, too, who commits
-// without the committer.
-func TestClock(t *testing.T) {
+// TestTimedWorkRunsAfterLoneWriter: what a log does by the clock it does after a lone writer, too,
+// who commits without the committer.
+func TestTimedWorkRunsAfterLoneWriter(t *testing.T) {
 	for _, x := range []struct {
 		name string
 		set  func(o *Options)
@@ -44,7 +44,7 @@ func TestClock(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				o := tiny(vfs.NewMem())
+				o := tinyOptions(vfs.NewMem())
 				x.set(&o)
 				st, err := Open("/v", o)
 				must(t, err)
@@ -64,7 +64,7 @@ func TestClock(t *testing.T) {
 // that returned is there.
 func TestLoneAndManyWriters(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	n := 0
 	for round := range 60 {
@@ -80,9 +80,9 @@ func TestLoneAndManyWriters(t *testing.T) {
 		}
 		wg.Wait()
 	}
-	again, err := Open("/v", tiny(mem.CrashClone(vfs.Survival{})))
+	again, err := Open("/v", tinyOptions(mem.CrashClone(vfs.Survival{})))
 	must(t, err)
-	if got := int64(len(page(t)(again.List(object.BlobID{}, 1<<20)))); got != st.Stats().Prepares {
+	if got := int64(len(mustList(t)(again.List(object.BlobID{}, 1<<20)))); got != st.Stats().Prepares {
 		t.Fatalf("%d blobs survive of %d", got, st.Stats().Prepares)
 	}
 	must(t, again.Close())

@@ -68,9 +68,9 @@ func decodeLost(b []byte, name string) ([]segment.Gap, error) {
 	return gaps, nil
 }
 
-// setAside writes the pieces of a segment that do not parse to a file of their own; it is on disk
+// saveGaps writes the pieces of a segment that do not parse to a file of their own; it is on disk
 // when nil is returned.
-func (st *Store) setAside(s *seg, gaps []segment.Gap) error {
+func (st *Store) saveGaps(s *seg, gaps []segment.Gap) error {
 	if len(gaps) > lostMax {
 		gaps = append(gaps[:lostMax-1:lostMax-1], segment.Gap{From: gaps[lostMax-1].From, To: gaps[len(gaps)-1].To})
 	}
@@ -153,9 +153,9 @@ func (st *Store) AcknowledgeDamage() error {
 		number, _, named := segment.ParseName(d.Segment)
 		if s := (*st.segments.Load())[uint32(number)]; named && s != nil {
 			st.mu.Lock()
-			s.tried = 0
+			s.leftByCompaction = 0
 			st.mu.Unlock()
-			wake(st.janitor.dead)
+			wake(st.janitor.wakeCompactor)
 			continue
 		}
 		if d.Cause == causeForeign {
@@ -195,10 +195,10 @@ func (st *Store) loadLost() {
 		}
 		gaps, err := st.readLost(name)
 		if err != nil {
-			st.damaged(Damage{Segment: base, To: -1, Cause: err.Error()})
+			st.reportDamage(Damage{Segment: base, To: -1, Cause: err.Error()})
 		}
 		for _, g := range gaps {
-			st.damaged(Damage{Segment: base, From: g.From, To: g.To, Cause: "no valid record; its bytes are kept in " + name})
+			st.reportDamage(Damage{Segment: base, From: g.From, To: g.To, Cause: "no valid record; its bytes are kept in " + name})
 		}
 	}
 }
@@ -220,8 +220,8 @@ func (st *Store) readLost(name string) ([]segment.Gap, error) {
 	return decodeLost(b, name)
 }
 
-// livingIn is what is alive in a segment by the index.
-func (st *Store) livingIn(s *seg) (living []index.Entry, err error) {
+// liveEntriesIn is what is alive in a segment by the index.
+func (st *Store) liveEntriesIn(s *seg) (living []index.Entry, err error) {
 	err = st.index.Scan(object.BlobID{}, func(e *index.Entry) bool {
 		if e.Segment == uint32(s.Number) && e.State() < index.Dropped {
 			living = append(living, *e)
@@ -230,7 +230,7 @@ func (st *Store) livingIn(s *seg) (living []index.Entry, err error) {
 	})
 	if err != nil {
 		st.indexError(err)
-		return nil, unavailable(err)
+		return nil, asUnavailable(err)
 	}
 	return living, nil
 }

@@ -20,7 +20,7 @@ import (
 // sealed segment; the index is lost if so asked.
 func damagedStore(t *testing.T, mem *vfs.Mem, withIndex bool) (st *Store, name string, gap segment.Gap, headers [][]byte) {
 	t.Helper()
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.CompactDead = -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -65,10 +65,10 @@ func exists(fs vfs.FS, name string) bool {
 	return err == nil
 }
 
-// TestDamagedSegmentIsEmptiedAndSetAside: without the index nobody knows what was in the piece. The
-// rest moves out, the segment goes, the piece is kept byte by byte and reported over restarts until
-// its file is removed.
-func TestDamagedSegmentIsEmptiedAndSetAside(t *testing.T) {
+// TestDamagedSegmentIsCompactedAndGapIsSaved: without the index nobody knows what was in the piece.
+// The rest moves out, the segment goes, the piece is kept byte by byte and reported over restarts
+// until its file is removed.
+func TestDamagedSegmentIsCompactedAndGapIsSaved(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, gap, _ := damagedStore(t, mem, false)
 	f, err := mem.Open("/v/" + name)
@@ -148,7 +148,7 @@ func TestDamagedSegmentWaitsForRepairs(t *testing.T) {
 // for that segment to fill up, which may never happen.
 func TestADamagedActiveSegmentIsSealed(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	for n := range 5 {
 		put(t, st, n, 3000)
@@ -191,7 +191,7 @@ func TestSegmentsDeletedWhileOpen(t *testing.T) {
 
 func deleteSegmentsWhileOpen(t *testing.T, others ...string) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	blobs := 0
 	for ; st.lastNumber.Load() < 3; blobs++ {
@@ -234,7 +234,7 @@ func deleteSegments(t *testing.T, mem *vfs.Mem) {
 
 func TestCloseCopiesTheBlobsOfDeletedSegments(t *testing.T) {
 	mem := vfs.NewMem()
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.noSpares = false
 	st, err := Open("/v", o)
 	must(t, err)
@@ -256,7 +256,7 @@ func TestCloseCopiesTheBlobsOfDeletedSegments(t *testing.T) {
 func TestDeletedSegmentsThatCannotBeCopiedAreAnError(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	must(t, err)
 	put(t, st, 1, 3000)
 	deleteSegments(t, mem)
@@ -273,9 +273,9 @@ func TestDeletedSegmentsThatCannotBeCopiedAreAnError(t *testing.T) {
 	}
 }
 
-// TestAPieceThatCanBeReadAgain: records that the index lacks are not thrown away with their
-// segment, but taken for prepared.
-func TestAPieceThatCanBeReadAgain(t *testing.T) {
+// TestBlobsInReadableAgainGapAreRecovered: records that the index lacks are not thrown away with
+// their segment, but taken for prepared.
+func TestBlobsInReadableAgainGapAreRecovered(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, gap, headers := damagedStore(t, mem, false)
 	for i, h := range headers {
@@ -299,11 +299,11 @@ func TestAPieceThatCanBeReadAgain(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestCrashWhileSettingAside: after every operation of it a crash finds the rest of the blobs
+// TestCrashWhileSavingGaps: after every operation of it a crash finds the rest of the blobs
 // and the damage, once.
 //
 //ci:part crashes
-func TestCrashWhileSettingAside(t *testing.T) {
+func TestCrashWhileSavingGaps(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, gap, _ := damagedStore(t, mem, false)
 	must(t, st.Close())
@@ -325,7 +325,7 @@ func TestCrashWhileSettingAside(t *testing.T) {
 			for _, n := range []int{0, 1, 2, 5, 6, 7, 8, 9} {
 				check(t, again, n, 3000)
 			}
-			if got := len(page(t)(again.List(object.BlobID{}, 1000))); got != int(st.Stats().Blobs) {
+			if got := len(mustList(t)(again.List(object.BlobID{}, 1000))); got != int(st.Stats().Blobs) {
 				t.Errorf("after %v of %s: %d blobs", op.Kind, op.Path, got)
 			}
 			must(t, again.Close())
@@ -357,7 +357,7 @@ func FuzzDecodeLost(f *testing.F) {
 }
 
 // A disk fails for a moment. The segment passes for damaged, and its blobs for unreadable.
-func TestTheReportOfAPassingReadErrorEnds(t *testing.T) {
+func TestDamageFromTransientReadErrorCanBeAcknowledged(t *testing.T) {
 	var failing atomic.Bool
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{Before: func(op vfs.Op) (fault vfs.Fault) {
 		if failing.Load() && op.Kind == vfs.OpRead && strings.Contains(op.Path, ".seg") {
@@ -365,7 +365,7 @@ func TestTheReportOfAPassingReadErrorEnds(t *testing.T) {
 		}
 		return fault
 	}})
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	must(t, err)
 	for n := range 5 {
 		put(t, st, n, 3000)

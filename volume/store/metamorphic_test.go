@@ -45,7 +45,7 @@ type machine struct {
 
 func newMachine(t *rapid.T) *machine {
 	m := &machine{mem: vfs.NewMem(), want: map[int]*model{}}
-	m.o = tiny(nil)
+	m.o = tinyOptions(nil)
 	m.o.LargeBlob = rapid.SampledFrom([]int{1, 1000, 8192, 32 << 10}).Draw(t, "large")
 	m.o.GroupBytes = max(16<<10, 2*m.o.LargeBlob)
 	m.o.SmallSegment = rapid.SampledFrom([]int64{120 << 10, 200 << 10, 1 << 20}).Draw(t, "segment")
@@ -274,7 +274,7 @@ func (m *machine) fault(t *rapid.T) {
 
 func (m *machine) check(t *rapid.T) {
 	got := map[object.BlobID]object.BlobInfo{}
-	for _, b := range page(t)(m.st.List(object.BlobID{}, 1000)) {
+	for _, b := range mustList(t)(m.st.List(object.BlobID{}, 1000)) {
 		got[b.ID] = b
 	}
 	for n, b := range m.want {

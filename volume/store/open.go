@@ -29,36 +29,36 @@ func Open(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	st := &Store{o: o, dir: dir, lock: lock, index: index.New(nil), help: make(chan *summing), away: map[uint64]bool{}}
+	st := &Store{o: o, dir: dir, lock: lock, index: index.New(nil), checksumJobs: make(chan *checksumJob), unavailableSegments: map[uint64]bool{}}
 	st.segments.Store(&map[uint32]*seg{})
-	st.flights.init()
+	st.inFlight.init()
 	st.meter.opened = time.Now()
 	st.small = newLog(st, segment.Small, o.smallGroup())
 	st.large = newLog(st, segment.Large, o.largeGroup())
 	st.janitor.init(st)
-	st.compaction.turn = make(chan struct{}, 1)
-	st.compaction.give()
+	st.compaction.token = make(chan struct{}, 1)
+	st.compaction.unlock()
 	if err := st.open(); err != nil {
-		st.abandon()
+		st.abortOpen()
 		return nil, errs.Wrap(op, err)
 	}
 	return st, nil
 }
 
 func (st *Store) open() error {
-	files, strays, err := st.openFiles()
+	files, unopenable, err := st.openFiles()
 	if err != nil {
 		return err
 	}
-	if st.id, err = st.openIdentity(files, strays); err != nil {
+	if st.id, err = st.openIdentity(files, unopenable); err != nil {
 		for _, f := range files {
 			f.Release()
 		}
 		return err
 	}
-	files = slices.DeleteFunc(files, func(f *segment.File) bool { return !st.own(f) })
+	files = slices.DeleteFunc(files, func(f *segment.File) bool { return !st.checkOwner(f) })
 	for _, f := range files {
-		st.added(f)
+		st.addSegment(f)
 	}
 	r, err := st.load(files)
 	if err != nil {
@@ -70,7 +70,7 @@ func (st *Store) open() error {
 	go st.small.run()
 	go st.large.run()
 	if r != nil {
-		if err := st.salvage(r); err != nil {
+		if err := st.recoverTails(r); err != nil {
 			st.small.close()
 			st.large.close()
 			return err
@@ -83,7 +83,7 @@ func (st *Store) open() error {
 // load makes the index: from its file alone after a clean close, else also from the
 // segments, of which r tells.
 func (st *Store) load(files []*segment.File) (r *replay, err error) {
-	strays := len(st.damage)
+	damageBefore := len(st.damage)
 	c, err := st.loadIndex(files)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (st *Store) load(files []*segment.File) (r *replay, err error) {
 	if err := st.checkFilter(c); err != nil {
 		return nil, err
 	}
-	clean, err := st.takeClean(c, files)
+	clean, err := st.consumeCleanMarker(c, files)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (st *Store) load(files []*segment.File) (r *replay, err error) {
 			return r, err
 		}
 		st.o.Logf("the index is unusable: %v; reading the segments", cmp.Or(err, errors.New("a page is damaged")))
-		st.unload(files, strays)
+		st.resetIndex(files, damageBefore)
 	}
 	if err := st.removeIndex(); err != nil {
 		return nil, err
@@ -125,24 +125,24 @@ func (st *Store) removeIndex() error {
 	return errs.WrapKind("", errs.Unavailable, err)
 }
 
-// unload forgets what a damaged index file said.
-func (st *Store) unload(files []*segment.File, strays int) {
-	st.index, st.last = index.New(nil), nil
+// resetIndex forgets what a damaged index file said.
+func (st *Store) resetIndex(files []*segment.File, damageBefore int) {
+	st.index, st.lastCheckpoint = index.New(nil), nil
 	st.indexBad.Store(false)
-	st.damage = st.damage[:strays]
+	st.damage = st.damage[:damageBefore]
 	for _, f := range files {
 		s := (*st.segments.Load())[uint32(f.Number)]
 		s.blobs.Store(0)
 		s.lengths.Store(0)
 		s.bytes.Store(0)
-		s.end, s.damaged, s.stale = 0, false, false
+		s.end, s.damaged, s.hasStaleCopies = 0, false, false
 		f.Ended(segment.HeaderLen)
 	}
 }
 
 // openFiles opens all segments, in the order of their numbers, and removes what was left half made.
 // strays are names of segments that cannot be opened.
-func (st *Store) openFiles() (files []*segment.File, strays []string, err error) {
+func (st *Store) openFiles() (files []*segment.File, unopenable []string, err error) {
 	names, err := st.o.FS.List(st.dir)
 	if err != nil {
 		return nil, nil, errs.WrapKind("", errs.Unavailable, err)
@@ -152,13 +152,13 @@ func (st *Store) openFiles() (files []*segment.File, strays []string, err error)
 	}
 	defer func() {
 		if err == nil {
-			err = st.removeHalfMade(names)
+			err = st.removeTempFiles(names)
 		}
 		if err != nil {
 			for _, f := range files {
 				f.Release()
 			}
-			files, strays = nil, nil
+			files, unopenable = nil, nil
 		}
 	}()
 	for _, name := range names {
@@ -177,18 +177,18 @@ func (st *Store) openFiles() (files []*segment.File, strays []string, err error)
 		case err == nil:
 			files = append(files, f)
 		case errs.Is(err, errs.Corrupt):
-			strays = append(strays, name)
-			st.away[number] = true
-			st.damaged(Damage{Segment: name, From: 0, To: -1, Cause: err.Error()})
+			unopenable = append(unopenable, name)
+			st.unavailableSegments[number] = true
+			st.reportDamage(Damage{Segment: name, From: 0, To: -1, Cause: err.Error()})
 		default:
 			return files, nil, err
 		}
 	}
 	slices.SortFunc(files, func(a, b *segment.File) int { return cmp.Compare(a.Number, b.Number) })
-	return files, strays, nil
+	return files, unopenable, nil
 }
 
-func (st *Store) removeHalfMade(names []string) error {
+func (st *Store) removeTempFiles(names []string) error {
 	for _, name := range names {
 		if !strings.HasSuffix(name, ".tmp") {
 			continue
@@ -202,17 +202,17 @@ func (st *Store) removeHalfMade(names []string) error {
 
 const causeForeign = "it belongs to another volume"
 
-// own says whether the segment belongs to this volume; another's is left alone and reported.
-func (st *Store) own(f *segment.File) bool {
+// checkOwner says whether the segment belongs to this volume; another's is left alone and reported.
+func (st *Store) checkOwner(f *segment.File) bool {
 	if f.Volume == st.id.Volume && f.Incarnation == st.id.Incarnation {
 		return true
 	}
-	st.damaged(Damage{Segment: segment.Name(f.Number, f.Kind), To: -1, Cause: causeForeign})
+	st.reportDamage(Damage{Segment: segment.Name(f.Number, f.Kind), To: -1, Cause: causeForeign})
 	f.Release()
 	return false
 }
 
-func (st *Store) damaged(d Damage) {
+func (st *Store) reportDamage(d Damage) {
 	if d.To <= 0 {
 		st.o.Logf("damage in all of %s: %s", d.Segment, d.Cause)
 	} else {
@@ -230,8 +230,8 @@ func (st *Store) Damage() []Damage {
 	return slices.Clone(st.damage)
 }
 
-// abandon ends what a failed open had begun, and closes what it had opened.
-func (st *Store) abandon() {
+// abortOpen ends what a failed open had begun, and closes what it had opened.
+func (st *Store) abortOpen() {
 	st.closing.Store(true)
 	st.background.Wait() // a segment may be in the making
 	for _, l := range []*log{st.small, st.large} {

@@ -72,10 +72,10 @@ type Options struct {
 	Logf func(format string, args ...any) // what an operator should know [dropped]
 	Rand func() uint64                    // seeds of segments [crypto/rand]
 
-	lendMin  int  // bytes of a caller's buffer from which on it is written without a copy [64 KiB]
-	earlyMin int  // records of a group from which on the index hears of new blobs while the disk works [8]
-	noSpares bool // segments are made when they are needed: tests that count operations
-	noFill   bool // nothing is written with zeros ahead
+	zeroCopyMin   int  // bytes of a caller's buffer from which on it is written without a copy [64 KiB]
+	earlyIndexMin int  // records of a group from which on the index hears of new blobs while the disk works [8]
+	noSpares      bool // segments are made when they are needed: tests that count operations
+	noFill        bool // nothing is written with zeros ahead
 }
 
 const (
@@ -84,24 +84,24 @@ const (
 )
 
 func (o Options) withDefaults() Options {
-	def(&o.FsyncInterval, 100*time.Millisecond)
-	def(&o.SmallSegment, 64*mib)
-	def(&o.LargeSegment, 256*mib)
-	def(&o.FirstSegment, min(8*mib, o.SmallSegment))
-	def(&o.LargeBlob, 256<<10)
-	def(&o.BlobMax, record.DataMax)
-	def(&o.GroupBytes, 4<<20)
-	def(&o.Ballast, 256*mib)
-	def(&o.Certify, time.Second)
-	def(&o.LazyFlush, 50*time.Millisecond)
-	def(&o.Tidy, time.Second)
-	def(&o.CompactDead, 0.5)
-	def(&o.CompactRate, 64*mib)
-	def(&o.ScrubRate, 4*mib)
-	def(&o.ScrubNowRate, 128*mib)
-	def(&o.OverlayMax, 100_000)
-	def(&o.lendMin, 64<<10)
-	def(&o.earlyMin, 8)
+	setDefault(&o.FsyncInterval, 100*time.Millisecond)
+	setDefault(&o.SmallSegment, 64*mib)
+	setDefault(&o.LargeSegment, 256*mib)
+	setDefault(&o.FirstSegment, min(8*mib, o.SmallSegment))
+	setDefault(&o.LargeBlob, 256<<10)
+	setDefault(&o.BlobMax, record.DataMax)
+	setDefault(&o.GroupBytes, 4<<20)
+	setDefault(&o.Ballast, 256*mib)
+	setDefault(&o.Certify, time.Second)
+	setDefault(&o.LazyFlush, 50*time.Millisecond)
+	setDefault(&o.Tidy, time.Second)
+	setDefault(&o.CompactDead, 0.5)
+	setDefault(&o.CompactRate, 64*mib)
+	setDefault(&o.ScrubRate, 4*mib)
+	setDefault(&o.ScrubNowRate, 128*mib)
+	setDefault(&o.OverlayMax, 100_000)
+	setDefault(&o.zeroCopyMin, 64<<10)
+	setDefault(&o.earlyIndexMin, 8)
 	if o.FS == nil {
 		o.FS = vfs.OS()
 	}
@@ -118,7 +118,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-func def[T comparable](p *T, v T) {
+func setDefault[T comparable](p *T, v T) {
 	var zero T
 	if *p == zero {
 		*p = v

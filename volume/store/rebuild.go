@@ -40,8 +40,8 @@ func (st *Store) indexError(err error) {
 	if !errs.Is(err, errs.Corrupt) {
 		return
 	}
-	st.verdict.Lock()
-	defer st.verdict.Unlock()
+	st.indexMu.Lock()
+	defer st.indexMu.Unlock()
 	if b := index.DamagedBase(err); (b != nil && b != st.index.Base()) || st.indexBad.Swap(true) {
 		return
 	}
@@ -49,19 +49,19 @@ func (st *Store) indexError(err error) {
 	if rerr := st.o.FS.Remove(st.o.FS.PathJoin(st.dir, indexName)); rerr != nil && !vfs.IsNotExist(rerr) {
 		st.o.Logf("removing the index: %v", rerr)
 	}
-	wake(st.janitor.bad)
+	wake(st.janitor.wakeRebuilder)
 }
 
 // damagedIndex says that the index file was found damaged and is removed.
 func (st *Store) damagedIndex() bool {
-	st.verdict.Lock()
-	defer st.verdict.Unlock()
+	st.indexMu.Lock()
+	defer st.indexMu.Unlock()
 	return st.indexBad.Load()
 }
 
-// unavailable is what a caller gets for an index that cannot be read: nothing is known of the blob,
-// not even that it is damaged.
-func unavailable(err error) error {
+// asUnavailable is what a caller gets for an index that cannot be read: nothing is known of the
+// blob, not even that it is damaged.
+func asUnavailable(err error) error {
 	if errs.Is(err, errs.Corrupt) {
 		return errs.WrapKind("", errs.Unavailable, err)
 	}
@@ -72,24 +72,24 @@ func unavailable(err error) error {
 func (st *Store) rebuildIndex(ctx context.Context) error {
 	const op = "store.rebuildIndex"
 	j := &st.janitor
-	j.rebuilding.Lock() // one at a time
-	defer j.rebuilding.Unlock()
+	j.rebuildMu.Lock() // one at a time
+	defer j.rebuildMu.Unlock()
 	if !st.damagedIndex() || time.Now().Before(j.rebuildNext) {
 		return nil
 	}
 	began := time.Now()
-	c, err := st.rebuildCut()
+	c, err := st.checkpointForRebuild()
 	if c == nil || err != nil {
 		return errs.Wrap(op, err)
 	}
 	j.rebuildNext = began.Add(rebuildPause)
-	r := rebuild{st: st, early: map[object.BlobID]index.State{}, read: map[uint32]int64{}}
-	for _, n := range slices.Sorted(maps.Keys(c.cut.segments)) {
-		if err := r.segment(ctx, uint32(n), int64(c.cut.segments[n].end)); err != nil {
+	r := rebuild{st: st, pendingStates: map[object.BlobID]index.State{}, readTo: map[uint32]int64{}}
+	for _, n := range slices.Sorted(maps.Keys(c.header.segments)) {
+		if err := r.scanSegment(ctx, uint32(n), int64(c.header.segments[n].end)); err != nil {
 			return errs.Wrap(op, err)
 		}
 	}
-	if err := r.raise(ctx); err != nil {
+	if err := r.scanNewRecords(ctx); err != nil {
 		return errs.Wrap(op, err)
 	}
 	if err := r.finish(ctx, c); err != nil {
@@ -100,67 +100,67 @@ func (st *Store) rebuildIndex(ctx context.Context) error {
 	return nil
 }
 
-// rebuildCut takes a cut, unless there is one whose file could not be written, perhaps because of
-// the damage; nil if that must wait for the next write, which seals a failed segment.
-func (st *Store) rebuildCut() (*cutting, error) {
-	st.janitor.tidy.Lock()
-	defer st.janitor.tidy.Unlock()
+// checkpointForRebuild takes a cut, unless there is one whose file could not be written, perhaps
+// because of the damage; nil if that must wait for the next write, which seals a failed segment.
+func (st *Store) checkpointForRebuild() (*pendingCheckpoint, error) {
+	st.janitor.tidyMu.Lock()
+	defer st.janitor.tidyMu.Unlock()
 	if st.janitor.closed {
 		return nil, errClosed
 	}
-	if st.cutting == nil {
-		c, err := st.takeCut()
+	if st.pendingCheckpoint == nil {
+		c, err := st.beginCheckpoint()
 		if errors.Is(err, errNotSealed) {
 			return nil, nil
 		}
 		if err != nil {
 			return nil, err
 		}
-		st.cutting = c
+		st.pendingCheckpoint = c
 	}
-	return st.cutting, nil
+	return st.pendingCheckpoint, nil
 }
 
 // rebuild reads segments into a table.
 type rebuild struct {
-	st    *Store
-	table index.Table
-	early map[object.BlobID]index.State // of blobs not met yet
-	read  map[uint32]int64              // up to where segments were read
+	st            *Store
+	table         index.Table
+	pendingStates map[object.BlobID]index.State // of blobs not met yet
+	readTo        map[uint32]int64              // up to where segments were read
 }
 
 // finish reads what came last and puts the table in the place of the index.
-func (r *rebuild) finish(ctx context.Context, c *cutting) error {
+func (r *rebuild) finish(ctx context.Context, c *pendingCheckpoint) error {
 	j := &r.st.janitor
-	j.tidy.Lock()
-	defer j.tidy.Unlock()
+	j.tidyMu.Lock()
+	defer j.tidyMu.Unlock()
 	if j.closed {
 		return errClosed
 	}
-	if err := r.raise(ctx); err != nil {
+	if err := r.scanNewRecords(ctx); err != nil {
 		return err
 	}
 	c.merge.Rebuilt(&r.table)
 	c.rebuilt = true
-	if err := r.st.finishCut(c); err != nil {
+	if err := r.st.finishCheckpoint(c); err != nil {
 		return err
 	}
-	r.st.cutting = nil
+	r.st.pendingCheckpoint = nil
 	r.st.counters.checkpoints.Add(1)
 	return nil
 }
 
-// raise reads on in all segments, for what is said there of blobs that were met.
-func (r *rebuild) raise(ctx context.Context) error {
+// scanNewRecords reads on in all segments, for what is said there of blobs that were met.
+func (r *rebuild) scanNewRecords(ctx context.Context) error {
 	for number := range *r.st.segments.Load() {
-		if err := r.raiseIn(ctx, number); err != nil {
+		if err := r.scanNewRecordsIn(ctx, number); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *rebuild) raiseIn(ctx context.Context, number uint32) error {
+func (r *rebuild) scanNewRecordsIn(ctx context.Context, number uint32) error {
 	s := r.st.segment(number)
 	if s == nil {
 		return nil
@@ -172,22 +172,22 @@ func (r *rebuild) raiseIn(ctx context.Context, number uint32) error {
 	if end == 0 {
 		end = s.Synced()
 	}
-	from := max(r.read[number], segment.HeaderLen)
+	from := max(r.readTo[number], segment.HeaderLen)
 	if from >= end {
 		return nil
 	}
-	r.read[number] = end
+	r.readTo[number] = end
 	_, err := s.Scan(from, end, func(_ int64, h record.Header, data []byte) error {
 		if to := stateOf(h.Type); to != 0 {
-			return r.control(data, to)
+			return r.applyControl(data, to)
 		}
 		return ctx.Err()
 	})
 	return err
 }
 
-// segment reads all records of a segment below end.
-func (r *rebuild) segment(ctx context.Context, number uint32, end int64) error {
+// scanSegment reads all records of a segment below end.
+func (r *rebuild) scanSegment(ctx context.Context, number uint32, end int64) error {
 	s := r.st.segment(number)
 	if s == nil {
 		return nil // removed since the cut: dead, or copied to others above it
@@ -197,35 +197,35 @@ func (r *rebuild) segment(ctx context.Context, number uint32, end int64) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		return r.record(number, off, &h, data)
+		return r.applyRecord(number, off, &h, data)
 	})
 	for _, g := range gaps {
-		r.st.gap(s, g)
+		r.st.noteGap(s, g)
 	}
-	r.read[number] = end
+	r.readTo[number] = end
 	return err
 }
 
-// control raises the states of blobs; of those not met yet it is remembered.
-func (r *rebuild) control(data []byte, to index.State) error {
+// applyControl raises the states of blobs; of those not met yet it is remembered.
+func (r *rebuild) applyControl(data []byte, to index.State) error {
 	ids, err := record.ParseIDs(data)
 	for _, id := range ids {
 		if !r.table.Update(id, func(e *index.Entry) { e.SetState(max(e.State(), to)) }) {
-			r.early[id] = max(r.early[id], to)
+			r.pendingStates[id] = max(r.pendingStates[id], to)
 		}
 	}
 	return err
 }
 
-func (r *rebuild) record(segment uint32, off int64, h *record.Header, data []byte) error {
+func (r *rebuild) applyRecord(segment uint32, off int64, h *record.Header, data []byte) error {
 	if to := stateOf(h.Type); to != 0 {
-		return r.control(data, to)
+		return r.applyControl(data, to)
 	}
 	if h.Type != record.Blob {
 		return nil
 	}
-	state := max(index.Prepared, r.early[h.ID])
-	delete(r.early, h.ID)
+	state := max(index.Prepared, r.pendingStates[h.ID])
+	delete(r.pendingStates, h.ID)
 	if h.Flags&record.Committed != 0 {
 		state = max(state, index.Committed)
 	}
@@ -236,14 +236,14 @@ func (r *rebuild) record(segment uint32, off int64, h *record.Header, data []byt
 	return nil
 }
 
-// gap notes a damaged piece of a segment, once.
-func (st *Store) gap(s *seg, g segment.Gap) {
+// noteGap notes a damaged piece of a segment, once.
+func (st *Store) noteGap(s *seg, g segment.Gap) {
 	d := Damage{Segment: segment.Name(s.Number, s.Kind), From: g.From, To: g.To, Cause: "no valid record"}
 	st.mu.Lock()
 	s.damaged = true
 	known := slices.ContainsFunc(st.damage, func(x Damage) bool { return x.Segment == d.Segment && x.From <= d.From && (d.To <= x.To || x.To < 0) })
 	st.mu.Unlock()
 	if !known {
-		st.damaged(d)
+		st.reportDamage(d)
 	}
 }

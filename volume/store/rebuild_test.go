@@ -16,10 +16,10 @@ import (
 	"minikv/volume/index"
 )
 
-// rottenIndex is an open volume with blobs 0 to 999, of which the even ones are committed and
-// each fifth is deleted, whose index file was damaged after it was opened. harm gets the file and
-// the length of its head.
-func rottenIndex(t *testing.T, o Options, harm func(f *os.File, head int64)) *Store {
+// storeWithDamagedIndex is an open volume with blobs 0 to 999, of which the even ones are committed
+// and each fifth is deleted, whose index file was damaged after it was opened. harm gets the file
+// and the length of its head.
+func storeWithDamagedIndex(t *testing.T, o Options, harm func(f *os.File, head int64)) *Store {
 	t.Helper()
 	dir := t.TempDir()
 	st, err := Open(dir, o)
@@ -38,12 +38,12 @@ func rottenIndex(t *testing.T, o Options, harm func(f *os.File, head int64)) *St
 	must(t, err)
 	f, err := os.OpenFile(filepath.Join(dir, indexName), os.O_RDWR, 0)
 	must(t, err)
-	harm(f, st.last.headLen())
+	harm(f, st.lastCheckpoint.headLen())
 	must(t, f.Close())
 	return st
 }
 
-var harms = map[string]func(f *os.File, head int64){
+var indexDamages = map[string]func(f *os.File, head int64){
 	"one page": func(f *os.File, head int64) {
 		if _, err := f.WriteAt([]byte("rotten"), head+3*index.PageLen+100); err != nil {
 			panic(err)
@@ -56,8 +56,8 @@ var harms = map[string]func(f *os.File, head int64){
 	},
 }
 
-// census looks at every blob: how many are served, how many cannot be said.
-func (x *rebuildCheck) census(t *testing.T, st *Store) (served, unknown int) {
+// readAll looks at every blob: how many are served, how many cannot be said.
+func (x *rebuildCheck) readAll(t *testing.T, st *Store) (served, unknown int) {
 	t.Helper()
 	for n := range 1000 {
 		b := make([]byte, 100)
@@ -82,13 +82,13 @@ type rebuildCheck struct{ deleted map[int]bool }
 // damaged page unavailable, serves the rest, and is gone after the index was built again, with all
 // that happened meanwhile, and after a restart.
 func TestDamagedIndexIsRebuilt(t *testing.T) {
-	for name, harm := range harms {
+	for name, harm := range indexDamages {
 		t.Run(name, func(t *testing.T) {
-			o := tiny(vfs.OS())
+			o := tinyOptions(vfs.OS())
 			o.OverlayMax = 100_000
-			st := rottenIndex(t, o, harm)
+			st := storeWithDamagedIndex(t, o, harm)
 			x := rebuildCheck{map[int]bool{}}
-			served, unknown := x.census(t, st)
+			served, unknown := x.readAll(t, st)
 			if unknown == 0 || (served == 0 && name == "one page") {
 				t.Fatalf("%d served, %d unavailable: no damage was met, or nothing else", served, unknown)
 			}
@@ -107,10 +107,10 @@ func TestDamagedIndexIsRebuilt(t *testing.T) {
 			must(t, st.Tidy(ctx))
 			put(t, st, 5000, 70)
 			for range 3 { // rebuilt, opened again, opened without its index
-				if _, unknown := x.census(t, st); unknown != 0 {
+				if _, unknown := x.readAll(t, st); unknown != 0 {
 					t.Fatalf("%d blobs are still unavailable", unknown)
 				}
-				l := page(t)(st.List(object.BlobID{}, 10_000))
+				l := mustList(t)(st.List(object.BlobID{}, 10_000))
 				if want := 1000 - 200 - len(x.deleted) + 1; len(l) != want || st.Stats().Blobs != int64(want) {
 					t.Fatalf("%d blobs listed, %d counted, not %d", len(l), st.Stats().Blobs, want)
 				}
@@ -143,24 +143,24 @@ func numberOf(t *testing.T, id object.BlobID) int {
 	return 5000
 }
 
-// TestDamagedIndexIsRebuiltByItself: nobody needs to ask.
-func TestDamagedIndexIsRebuiltByItself(t *testing.T) {
+// TestDamagedIndexIsRebuiltInBackground: nobody needs to ask.
+func TestDamagedIndexIsRebuiltInBackground(t *testing.T) {
 	done := make(chan struct{})
 	var rebuilt atomic.Int64
-	o := tiny(vfs.OS())
+	o := tinyOptions(vfs.OS())
 	o.Tidy, o.OverlayMax = time.Hour, 100_000
 	o.Logf = func(format string, args ...any) {
 		if strings.Contains(fmt.Sprintf(format, args...), "rebuilt the index") && rebuilt.Add(1) == 1 {
 			close(done)
 		}
 	}
-	st := rottenIndex(t, o, harms["one page"])
+	st := storeWithDamagedIndex(t, o, indexDamages["one page"])
 	x := rebuildCheck{}
-	if _, unknown := x.census(t, st); unknown == 0 {
+	if _, unknown := x.readAll(t, st); unknown == 0 {
 		t.Fatal("no damage was met")
 	}
 	<-done
-	if _, unknown := x.census(t, st); unknown != 0 {
+	if _, unknown := x.readAll(t, st); unknown != 0 {
 		t.Fatalf("%d blobs are still unavailable", unknown)
 	}
 	must(t, st.Close())
@@ -169,12 +169,12 @@ func TestDamagedIndexIsRebuiltByItself(t *testing.T) {
 	}
 }
 
-// TestLateWordOfDamage: who met the damage before the index was built again, and says so after it,
-// does no harm to the new one.
-func TestLateWordOfDamage(t *testing.T) {
-	for name, harm := range harms {
+// TestLateDamageReportDoesNotDiscardRebuiltIndex: who met the damage before the index was built
+// again, and says so after it, does no harm to the new one.
+func TestLateDamageReportDoesNotDiscardRebuiltIndex(t *testing.T) {
+	for name, harm := range indexDamages {
 		t.Run(name, func(t *testing.T) {
-			o := tiny(vfs.OS())
+			o := tinyOptions(vfs.OS())
 			o.OverlayMax = 100_000
 			rebuilt := 0
 			o.Logf = func(format string, args ...any) {
@@ -182,7 +182,7 @@ func TestLateWordOfDamage(t *testing.T) {
 					rebuilt++
 				}
 			}
-			st := rottenIndex(t, o, harm)
+			st := storeWithDamagedIndex(t, o, harm)
 			var met []error
 			got := make([]index.Entry, 1)
 			for n := range 1000 {
@@ -209,9 +209,9 @@ func TestLateWordOfDamage(t *testing.T) {
 	}
 }
 
-// TestTidyingGoesOnWhileTheIndexIsBuiltAgain: a segment that is removed while the segments are read
-// takes nothing with it: what it said of the death of a blob elsewhere counts.
-func TestTidyingGoesOnWhileTheIndexIsBuiltAgain(t *testing.T) {
+// TestSegmentRemovedDuringRebuildKeepsItsTombstones: a segment that is removed while the segments
+// are read takes nothing with it: what it said of the death of a blob elsewhere counts.
+func TestSegmentRemovedDuringRebuildKeepsItsTombstones(t *testing.T) {
 	var armed atomic.Bool
 	reached, goOn := make(chan struct{}), make(chan struct{})
 	fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
@@ -221,7 +221,7 @@ func TestTidyingGoesOnWhileTheIndexIsBuiltAgain(t *testing.T) {
 		}
 		return vfs.Fault{}
 	}})
-	o := tiny(fs)
+	o := tinyOptions(fs)
 	o.OverlayMax, o.CompactDead = 100_000, -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -229,13 +229,13 @@ func TestTidyingGoesOnWhileTheIndexIsBuiltAgain(t *testing.T) {
 		put(t, st, n, 7000)
 	}
 	must(t, st.Delete(ctx, testID(0)))
-	said := uint32(st.small.active.Number) // where that is said
+	tombstoneSegment := uint32(st.small.active.Number) // where that is said
 	for n := 40; n < 80; n++ {
 		put(t, st, n, 7000)
 	}
 	gone := map[int]bool{0: true}
 	for n := 1; n < 80; n++ {
-		if e, ok, err := st.lookup(testID(n)); err == nil && ok && e.Segment == said {
+		if e, ok, err := st.lookup(testID(n)); err == nil && ok && e.Segment == tombstoneSegment {
 			must(t, st.Delete(ctx, testID(n)))
 			gone[n] = true
 		}
@@ -251,7 +251,7 @@ func TestTidyingGoesOnWhileTheIndexIsBuiltAgain(t *testing.T) {
 		t.Fatalf("nothing was read: %v", err)
 	}
 	must(t, st.tidy(ctx))
-	if (*st.segments.Load())[said] != nil {
+	if (*st.segments.Load())[tombstoneSegment] != nil {
 		t.Fatal("the dead segment was not removed")
 	}
 	close(goOn)

@@ -30,7 +30,7 @@ func (st *Store) removeIfDead(ctx context.Context, s *seg) (bool, error) {
 	}
 	if s.blobs.Load() <= 0 {
 		st.mu.Lock()
-		s.keep = j.removals + 1
+		s.retryAtRemovals = j.removals + 1
 		st.mu.Unlock()
 	}
 	return false, nil
@@ -41,7 +41,7 @@ func (st *Store) removeIfDead(ctx context.Context, s *seg) (bool, error) {
 func (st *Store) removable(s *seg, removals int64) bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	return s.end > 0 && !s.moving && s.blobs.Load() <= 0 && s.keep <= removals
+	return s.end > 0 && !s.compacting && s.blobs.Load() <= 0 && s.retryAtRemovals <= removals
 }
 
 // keepShare is the part of a segment that may be copied on when it is removed: were it more,
@@ -51,12 +51,12 @@ const keepShare = 4
 // remove removes a dead segment; see the fifth invariant of the package. It declines when too
 // much of it must be kept.
 func (st *Store) remove(ctx context.Context, s *seg) (bool, error) {
-	if !s.empty {
-		empty, err := st.empty(ctx, s)
+	if !s.readyToRemove {
+		empty, err := st.prepareRemoval(ctx, s)
 		if !empty || err != nil {
 			return false, err
 		}
-		s.empty = true
+		s.readyToRemove = true
 	}
 	if err := st.o.FS.Remove(s.Path()); err != nil && !vfs.IsNotExist(err) {
 		return false, errs.WrapKind("", errs.Unavailable, err)
@@ -70,59 +70,59 @@ func (st *Store) remove(ctx context.Context, s *seg) (bool, error) {
 	return true, nil
 }
 
-// empty makes sure that nothing is alive in a segment and that what it says of others is elsewhere,
-// on disk. Pieces that do not parse are set aside: see lost.go.
-func (st *Store) empty(ctx context.Context, s *seg) (bool, error) {
-	c := census{st: st, s: s, stale: st.othersStale(s), unread: st.damagedPieces(s), keep: map[record.Type][]object.BlobID{}}
-	was := s.now()
+// prepareRemoval makes sure that nothing is alive in a segment and that what it says of others is
+// elsewhere, on disk. Pieces that do not parse are set aside: see lost.go.
+func (st *Store) prepareRemoval(ctx context.Context, s *seg) (bool, error) {
+	c := removalScan{st: st, s: s, stale: st.staleCopiesElsewhere(s), unread: st.knownGaps(s), keep: map[record.Type][]object.BlobID{}}
+	was := s.snapshot()
 	gaps, err := s.Scan(segment.HeaderLen, s.end, c.visit)
 	if err != nil {
 		return false, err
 	}
 	if len(gaps) > 0 {
 		st.noteDamaged(s, gaps)
-		was = s.now()
-		if err := c.askIndex(); err != nil {
+		was = s.snapshot()
+		if err := c.collectFromIndex(); err != nil {
 			return false, err
 		}
 	}
 	if c.alive > 0 {
-		st.correct(s, was, c.living)
+		st.correctCounts(s, was, c.liveTotals)
 	}
-	if c.alive > 0 || c.keeps*keepShare > s.end && !st.erasing(s) {
+	if c.alive > 0 || c.keptBytes*keepShare > s.end && !st.erasing(s) {
 		return false, nil
 	}
-	if !s.said {
-		if err := c.copyOn(ctx); err != nil {
+	if !s.recordsCopied {
+		if err := c.rewriteKept(ctx); err != nil {
 			return false, err
 		}
-		s.said = true
+		s.recordsCopied = true
 	}
 	if len(gaps) > 0 {
-		return true, st.setAside(s, gaps)
+		return true, st.saveGaps(s, gaps)
 	}
 	st.replaceDamage(segment.Name(s.Number, s.Kind), nil) // all of it could be read again
 	return true, nil
 }
 
-// census finds what a dead segment says of others.
-type census struct {
-	st     *Store
-	s      *seg
-	alive  int           // blobs in it, which should be 0
-	stale  bool          // other segments may hold copies that count elsewhere
-	unread []segment.Gap // pieces that did not parse when the scan began
-	keep   map[record.Type][]object.BlobID
-	ends   []record.End
-	keeps  int64 // bytes
+// removalScan finds what a dead segment says of others.
+type removalScan struct {
+	st        *Store
+	s         *seg
+	alive     int           // blobs in it, which should be 0
+	stale     bool          // other segments may hold copies that count elsewhere
+	unread    []segment.Gap // pieces that did not parse when the scan began
+	keep      map[record.Type][]object.BlobID
+	ends      []record.End
+	keptBytes int64 // bytes
 
-	living tally // that were there before
+	liveTotals liveTally // that were there before
 }
 
-func (c *census) visit(off int64, h record.Header, data []byte) error {
+func (c *removalScan) visit(off int64, h record.Header, data []byte) error {
 	switch {
 	case h.Type == record.Blob:
-		e, ok, err := c.st.lookupSure(h.ID)
+		e, ok, err := c.st.lookupUnfiltered(h.ID)
 		if !ok && err == nil && c.wasUnread(off) {
 			c.st.applyBlob(c.s, off, &h)
 			c.alive++
@@ -130,84 +130,84 @@ func (c *census) visit(off int64, h record.Header, data []byte) error {
 		if ok && e.Segment == uint32(c.s.Number) && e.State() < index.Dropped {
 			c.alive++
 			if e.Off() == off {
-				c.living.add(c.s, &e)
+				c.liveTotals.add(c.s, &e)
 			}
 		}
 		return err
 	case h.Type == record.Seal:
-		return c.seals(data)
+		return c.keepSeals(data)
 	case stateOf(h.Type) != 0:
-		return c.control(h.Type, data)
+		return c.keepControl(h.Type, data)
 	}
 	return nil
 }
 
 // wasUnread says whether a record at off could not be read when the index was made, which then
 // lacks its blob. What it lacks of other places is dead: it was copied to a segment that is gone.
-func (c *census) wasUnread(off int64) bool {
+func (c *removalScan) wasUnread(off int64) bool {
 	return slices.ContainsFunc(c.unread, func(g segment.Gap) bool { return g.From <= off && off < g.To })
 }
 
-// othersStale says whether a copy of a blob may be in another segment than the one that counts, or
-// in one that is away.
-func (st *Store) othersStale(s *seg) bool {
-	if len(st.away) > 0 {
+// staleCopiesElsewhere says whether a copy of a blob may be in another segment than the one that
+// counts, or in one that is away.
+func (st *Store) staleCopiesElsewhere(s *seg) bool {
+	if len(st.unavailableSegments) > 0 {
 		return true
 	}
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	for _, x := range *st.segments.Load() {
-		if x != s && x.stale {
+		if x != s && x.hasStaleCopies {
 			return true
 		}
 	}
 	return false
 }
 
-// seals keeps those of segments that still exist, or may.
-func (c *census) seals(data []byte) error {
+// keepSeals keeps those of segments that still exist, or may.
+func (c *removalScan) keepSeals(data []byte) error {
 	ends, err := record.ParseEnds(data)
 	for _, e := range ends {
-		if _, ok := (*c.st.segments.Load())[uint32(e.Segment)]; ok || c.st.away[e.Segment] {
+		if _, ok := (*c.st.segments.Load())[uint32(e.Segment)]; ok || c.st.unavailableSegments[e.Segment] {
 			c.ends = append(c.ends, e)
-			c.keeps += int64(len(record.AppendEnds(nil, ends[:1])))
+			c.keptBytes += int64(len(record.AppendEnds(nil, ends[:1])))
 		}
 	}
 	return err
 }
 
-// control keeps what is said of blobs with bytes in other segments, if nothing higher was said
+// keepControl keeps what is said of blobs with bytes in other segments, if nothing higher was said
 // since. The index has heard of it, unless that was made when the record could not be read.
-func (c *census) control(t record.Type, data []byte) error {
+func (c *removalScan) keepControl(t record.Type, data []byte) error {
 	ids, err := record.ParseIDs(data)
 	for _, id := range ids {
-		e, ok, err := c.st.lookupSure(id)
+		e, ok, err := c.st.lookupUnfiltered(id)
 		if err != nil {
 			return err
 		}
 		gone := !ok || e.Segment == uint32(c.s.Number)
 		if !gone && e.State() < stateOf(t) {
-			c.st.advance(id, stateOf(t))
+			c.st.raiseState(id, stateOf(t))
 			e.SetState(stateOf(t))
 		}
 		if (!gone && e.State() == stateOf(t)) || (gone && c.stale && stateOf(t) >= index.Dropped) {
 			c.keep[t] = append(c.keep[t], id)
-			c.keeps += object.BlobIDLen
+			c.keptBytes += object.BlobIDLen
 		}
 	}
 	return err
 }
 
-// askIndex finds out what may have been in a piece that does not parse: blobs that are alive, and
-// the only record of the death of blobs with bytes in other segments, or of where those end. All
-// that is known of such is kept.
-func (c *census) askIndex() error {
-	c.alive, c.living = 0, tally{}
+// collectFromIndex finds out what may have been in a piece that does not parse: blobs that are
+// alive, and the only record of the death of blobs with bytes in other segments, or of where those
+// end. All that is known of such is kept.
+func (c *removalScan) collectFromIndex() error {
+	c.alive, c.liveTotals = 0, liveTally{}
 	err := c.st.index.Scan(object.BlobID{}, func(e *index.Entry) bool {
 		if e.Segment == uint32(c.s.Number) {
 			if e.State() < index.Dropped {
 				c.alive++
-				c.living.add(c.s, e)
+				c.liveTotals.add(c.s, e)
 			}
 			return true
 		}
@@ -224,7 +224,7 @@ func (c *census) askIndex() error {
 	})
 	if err != nil {
 		c.st.indexError(err)
-		return unavailable(err)
+		return asUnavailable(err)
 	}
 	c.st.mu.Lock()
 	defer c.st.mu.Unlock()
@@ -236,10 +236,10 @@ func (c *census) askIndex() error {
 	return nil
 }
 
-// copyOn appends what must be kept and waits until it is on disk.
-func (c *census) copyOn(ctx context.Context) error {
+// rewriteKept appends what must be kept and waits until it is on disk.
+func (c *removalScan) rewriteKept(ctx context.Context) error {
 	for _, t := range []record.Type{record.Commit, record.Abort, record.Tombstone} {
-		g, err := c.st.appendIDs(ctx, t, c.keep[t], synced)
+		g, err := c.st.appendIDs(ctx, t, c.keep[t], waitSynced)
 		if err == nil && g != nil {
 			err = g.wait(ctx)
 		}
@@ -250,8 +250,8 @@ func (c *census) copyOn(ctx context.Context) error {
 	return c.st.appendSeals(ctx, c.ends)
 }
 
-// damagedPieces are the pieces of the segment that are known not to parse.
-func (st *Store) damagedPieces(s *seg) (pieces []segment.Gap) {
+// knownGaps are the pieces of the segment that are known not to parse.
+func (st *Store) knownGaps(s *seg) (pieces []segment.Gap) {
 	name := segment.Name(s.Number, s.Kind)
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -266,6 +266,6 @@ func (st *Store) damagedPieces(s *seg) (pieces []segment.Gap) {
 // noteDamaged reports pieces that do not parse, each once.
 func (st *Store) noteDamaged(s *seg, gaps []segment.Gap) {
 	for _, g := range gaps {
-		st.gap(s, g)
+		st.noteGap(s, g)
 	}
 }

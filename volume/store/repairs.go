@@ -25,7 +25,7 @@ func (st *Store) noteBad(e *index.Entry, cause error) {
 	if s == nil {
 		return
 	}
-	if st.bads.Load() >= badMax {
+	if st.badCount.Load() >= badMax {
 		st.Repairs() // lets those go that are no more
 	}
 	st.mu.Lock()
@@ -40,12 +40,12 @@ func (st *Store) noteBad(e *index.Entry, cause error) {
 		st.bad = map[object.BlobID]Bad{}
 	}
 	st.bad[e.ID] = Bad{ID: e.ID, Segment: segment.Name(s.Number, s.Kind), Offset: e.Off(), Cause: cause.Error()}
-	st.bads.Store(int64(len(st.bad)))
+	st.badCount.Store(int64(len(st.bad)))
 }
 
 // isBad says whether a blob waits for repair.
 func (st *Store) isBad(id object.BlobID) bool {
-	if st.bads.Load() == 0 {
+	if st.badCount.Load() == 0 {
 		return false
 	}
 	st.mu.Lock()
@@ -54,15 +54,15 @@ func (st *Store) isBad(id object.BlobID) bool {
 	return bad
 }
 
-// good takes a blob off the list.
-func (st *Store) good(id object.BlobID) {
-	if st.bads.Load() == 0 {
+// clearBad takes a blob off the list.
+func (st *Store) clearBad(id object.BlobID) {
+	if st.badCount.Load() == 0 {
 		return
 	}
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	delete(st.bad, id)
-	st.bads.Store(int64(len(st.bad)))
+	st.badCount.Store(int64(len(st.bad)))
 }
 
 // Repairs lists the living blobs that reads, compaction and scrub found bad since the volume was
@@ -88,7 +88,7 @@ func (st *Store) Repairs() []Bad {
 		for _, id := range gone {
 			delete(st.bad, id)
 		}
-		st.bads.Store(int64(len(st.bad)))
+		st.badCount.Store(int64(len(st.bad)))
 		st.mu.Unlock()
 	}
 	return living

@@ -15,17 +15,17 @@ import (
 // replay brings the index up to date from the segments, after anything but a clean close: from all
 // of them, or from what is above the cut of the index file.
 type replay struct {
-	st    *Store
-	files []*segment.File
-	cut   *cut // nil: there is no index
-	tails map[uint64]segment.Tail
-	seals map[uint64][]sealAt // by the segment they seal
-	early map[object.BlobID]index.State
-	began bool // records of blobs were taken in
+	st            *Store
+	files         []*segment.File
+	checkpoint    *checkpointHeader // nil: there is no index
+	tails         map[uint64]segment.Tail
+	seals         map[uint64][]foundSeal // by the segment they seal
+	pendingStates map[object.BlobID]index.State
+	sawBlob       bool // records of blobs were taken in
 
-	open []*segment.File // without a valid seal
-	kept []record.End    // seals that are only in tails
-	tail []tailRecord    // what lies in tails, in order
+	unsealed  []*segment.File // without a valid seal
+	tailSeals []record.End    // seals that are only in tails
+	tail      []tailRecord    // what lies in tails, in order
 }
 
 // tailRecord is a record above the durable end of an unsealed segment.
@@ -35,31 +35,31 @@ type tailRecord struct {
 	h   record.Header
 }
 
-// sealAt is a seal record's word, found in a segment at an offset.
-type sealAt struct {
+// foundSeal is a seal record's word, found in a segment at an offset.
+type foundSeal struct {
 	in  uint64
 	off int64
 	record.End
 }
 
-func (st *Store) replay(files []*segment.File, c *cut) (*replay, error) {
+func (st *Store) replay(files []*segment.File, c *checkpointHeader) (*replay, error) {
 	r := &replay{
-		st: st, files: files, cut: c, tails: map[uint64]segment.Tail{}, seals: map[uint64][]sealAt{},
-		early: map[object.BlobID]index.State{},
+		st: st, files: files, checkpoint: c, tails: map[uint64]segment.Tail{}, seals: map[uint64][]foundSeal{},
+		pendingStates: map[object.BlobID]index.State{},
 	}
 	for _, f := range files {
-		from, sealed := r.known(f.Number)
+		from, sealed := r.startOffset(f.Number)
 		if sealed {
 			continue
 		}
-		tail, err := f.FindEnd(from, func(off int64, h record.Header, data []byte) error { return r.survey(f, off, &h, data) })
+		tail, err := f.FindEnd(from, func(off int64, h record.Header, data []byte) error { return r.prescan(f, off, &h, data) })
 		if err != nil {
 			return nil, err
 		}
 		r.tails[f.Number] = tail
 	}
 	for _, f := range files {
-		if _, sealed := r.known(f.Number); sealed {
+		if _, sealed := r.startOffset(f.Number); sealed {
 			r.keepSeal(f.Number)
 			continue
 		}
@@ -75,27 +75,27 @@ func (st *Store) replay(files []*segment.File, c *cut) (*replay, error) {
 func (r *replay) keepSeal(number uint64) {
 	for _, s := range r.seals[number] {
 		if _, owner := r.end(s.in, map[uint64]bool{}); owner == nil && s.off >= r.tails[s.in].Durable {
-			r.kept = append(r.kept, record.End{Segment: number, Offset: r.cut.segments[number].end, Reason: s.Reason})
+			r.tailSeals = append(r.tailSeals, record.End{Segment: number, Offset: r.checkpoint.segments[number].end, Reason: s.Reason})
 			return
 		}
 	}
 }
 
-// known says from where on a segment must be read, and whether its end is known, so that
+// startOffset says from where on a segment must be read, and whether its end is known, so that
 // nothing of it must be.
-func (r *replay) known(number uint64) (from int64, sealed bool) {
-	if r.cut == nil || r.cut.segments[number] == nil {
+func (r *replay) startOffset(number uint64) (from int64, sealed bool) {
+	if r.checkpoint == nil || r.checkpoint.segments[number] == nil {
 		return segment.HeaderLen, false
 	}
-	s := r.cut.segments[number]
+	s := r.checkpoint.segments[number]
 	return int64(s.end), s.role == roleSealed
 }
 
-// survey sees everything that parses, also what turns out not to count. It refuses an index that
+// prescan sees everything that parses, also what turns out not to count. It refuses an index that
 // was written while one of the segments could not be opened: what others said of its blobs before
 // the cut would not be read again.
-func (r *replay) survey(f *segment.File, off int64, h *record.Header, data []byte) error {
-	if r.cut != nil && r.cut.segments[f.Number] == nil && h.Sequence <= r.cut.sequence {
+func (r *replay) prescan(f *segment.File, off int64, h *record.Header, data []byte) error {
+	if r.checkpoint != nil && r.checkpoint.segments[f.Number] == nil && h.Sequence <= r.checkpoint.sequence {
 		return errs.E("", errs.Corrupt, "%s does not list the older segment %s", indexName, segment.Name(f.Number, f.Kind))
 	}
 	r.st.sequence.Store(max(r.st.sequence.Load(), h.Sequence))
@@ -107,7 +107,7 @@ func (r *replay) survey(f *segment.File, off int64, h *record.Header, data []byt
 	}
 	ends, err := record.ParseEnds(data)
 	for _, e := range ends {
-		r.seals[e.Segment] = append(r.seals[e.Segment], sealAt{f.Number, off, e})
+		r.seals[e.Segment] = append(r.seals[e.Segment], foundSeal{f.Number, off, e})
 		r.st.lastNumber.Store(max(r.st.lastNumber.Load(), e.Segment)) // the seal of one that is gone must not speak of another
 	}
 	return err
@@ -115,9 +115,9 @@ func (r *replay) survey(f *segment.File, off int64, h *record.Header, data []byt
 
 // end finds where a segment ends by a seal that counts: one below the end of the segment it is in.
 // No segment is sealed by one that it seals, since a segment that is sealed takes no more records.
-func (r *replay) end(number uint64, visiting map[uint64]bool) (end int64, sealed *sealAt) {
-	if end, sealed := r.known(number); sealed {
-		return end, &sealAt{in: number}
+func (r *replay) end(number uint64, visiting map[uint64]bool) (end int64, sealed *foundSeal) {
+	if end, sealed := r.startOffset(number); sealed {
+		return end, &foundSeal{in: number}
 	}
 	if visiting[number] {
 		return 0, nil
@@ -139,21 +139,21 @@ func (r *replay) read(f *segment.File) error {
 	tail := r.tails[f.Number]
 	if seal == nil {
 		end = tail.Durable
-		r.open = append(r.open, f)
+		r.unsealed = append(r.unsealed, f)
 	} else if _, owner := r.end(seal.in, map[uint64]bool{}); owner == nil && seal.off >= r.tails[seal.in].Durable {
-		r.kept = append(r.kept, seal.End)
+		r.tailSeals = append(r.tailSeals, seal.End)
 	}
 	s := (*r.st.segments.Load())[uint32(f.Number)]
 	s.end = end
 	f.Ended(end)
-	from, _ := r.known(f.Number)
+	from, _ := r.startOffset(f.Number)
 	gaps, err := f.Scan(from, end, func(off int64, h record.Header, data []byte) error { return r.apply(s, off, &h, data) })
 	if err == nil && seal == nil {
 		err = r.readTail(f, tail)
 	}
 	for _, g := range gaps {
 		s.damaged = true
-		r.st.damaged(Damage{Segment: segment.Name(f.Number, f.Kind), From: g.From, To: g.To, Cause: "no valid record"})
+		r.st.reportDamage(Damage{Segment: segment.Name(f.Number, f.Kind), From: g.From, To: g.To, Cause: "no valid record"})
 	}
 	return err
 }
@@ -166,7 +166,7 @@ func (r *replay) readTail(f *segment.File, tail segment.Tail) error {
 			return err
 		}
 		if to := stateOf(h.Type); to != 0 {
-			if err := r.control(data, to); err != nil {
+			if err := r.applyControl(data, to); err != nil {
 				return err
 			}
 		}
@@ -186,20 +186,20 @@ func (r *replay) readTail(f *segment.File, tail segment.Tail) error {
 // apply takes one record into the index and the accounts.
 func (r *replay) apply(s *seg, off int64, h *record.Header, data []byte) error {
 	if h.Type == record.Blob {
-		return r.blob(s, off, h)
+		return r.applyBlob(s, off, h)
 	}
 	if to := stateOf(h.Type); to != 0 {
-		return r.control(data, to)
+		return r.applyControl(data, to)
 	}
 	return nil
 }
 
-func (r *replay) blob(s *seg, off int64, h *record.Header) error {
-	if !r.began && r.cut != nil {
-		r.st.tailFilter()
+func (r *replay) applyBlob(s *seg, off int64, h *record.Header) error {
+	if !r.sawBlob && r.checkpoint != nil {
+		r.st.loadFilterForReplay()
 	}
-	r.began = true
-	state := max(index.Prepared, r.early[h.ID])
+	r.sawBlob = true
+	state := max(index.Prepared, r.pendingStates[h.ID])
 	if h.Flags&record.Committed != 0 {
 		state = max(state, index.Committed)
 	}
@@ -212,35 +212,35 @@ func (r *replay) blob(s *seg, off int64, h *record.Header) error {
 			state = max(state, old.State())
 		}
 		if old.State() < index.Dropped {
-			r.st.account((*r.st.segments.Load())[old.Segment], old.Length(), -1)
+			r.st.countBlob((*r.st.segments.Load())[old.Segment], old.Length(), -1)
 		}
 		if old.Segment != uint32(s.Number) {
-			r.st.staleCopy(old.Segment)
+			r.st.markStale(old.Segment)
 		}
 	}
 	r.st.index.Put(index.MakeEntry(h.ID, uint32(s.Number), off, int(h.Length), state, h.Epochs.Cluster))
 	if state < index.Dropped {
-		r.st.account(s, int(h.Length), 1)
+		r.st.countBlob(s, int(h.Length), 1)
 	}
 	r.st.counters.newestEpoch(&r.st.newest, h.Epochs.Cluster)
 	return nil
 }
 
-// control raises the states of blobs; of those not met yet it is remembered.
-func (r *replay) control(data []byte, to index.State) error {
+// applyControl raises the states of blobs; of those not met yet it is remembered.
+func (r *replay) applyControl(data []byte, to index.State) error {
 	ids, err := record.ParseIDs(data)
 	for _, id := range ids {
-		if was := r.st.advance(id, to); was == 0 || was == index.Evicted {
-			r.early[id] = max(r.early[id], to)
+		if was := r.st.raiseState(id, to); was == 0 || was == index.Evicted {
+			r.pendingStates[id] = max(r.pendingStates[id], to)
 		}
 	}
 	return err
 }
 
-// salvage copies what was found above the durable ends into the running logs, waits until it is on
-// disk, and then seals the segments it came from; those with nothing else in them go. See the third
-// invariant of the package.
-func (st *Store) salvage(r *replay) error {
+// recoverTails copies what was found above the durable ends into the running logs, waits until it
+// is on disk, and then seals the segments it came from; those with nothing else in them go. See the
+// third invariant of the package.
+func (st *Store) recoverTails(r *replay) error {
 	ctx := context.Background()
 	// The latest first: a prepare that failed may have left whole bytes, and others been acknowledged
 	// under the same id since.
@@ -272,13 +272,13 @@ func (st *Store) salvage(r *replay) error {
 			return err
 		}
 	}
-	return st.sealOpen(ctx, r)
+	return st.sealRecovered(ctx, r)
 }
 
-// sealOpen ends the segments that no seal spoke of.
-func (st *Store) sealOpen(ctx context.Context, r *replay) error {
-	ends := r.kept
-	for _, f := range r.open {
+// sealRecovered ends the segments that no seal spoke of.
+func (st *Store) sealRecovered(ctx context.Context, r *replay) error {
+	ends := r.tailSeals
+	for _, f := range r.unsealed {
 		if d := r.tails[f.Number].Durable; d > segment.HeaderLen {
 			ends = append(ends, record.End{Segment: f.Number, Offset: uint64(d), Reason: record.Recovered})
 		}
@@ -286,7 +286,7 @@ func (st *Store) sealOpen(ctx context.Context, r *replay) error {
 	if err := st.appendSeals(ctx, ends); err != nil {
 		return err
 	}
-	for _, f := range r.open {
+	for _, f := range r.unsealed {
 		if r.tails[f.Number].Durable == segment.HeaderLen {
 			if err := st.discardActive((*st.segments.Load())[uint32(f.Number)]); err != nil {
 				return errs.WrapKind("", errs.Unavailable, err)
@@ -306,7 +306,7 @@ func (st *Store) appendSeals(ctx context.Context, ends []record.End) error {
 		ends = ends[len(some):]
 		data := [][]byte{record.AppendEnds(nil, some)}
 		h := record.Header{Type: record.Seal, Length: uint32(len(data[0]))}
-		g, err := st.small.append(ctx, item{h: h, sums: record.Sums(nil, data), data: data, need: synced})
+		g, err := st.small.append(ctx, item{h: h, sums: record.Sums(nil, data), data: data, wait: waitSynced})
 		if err == nil {
 			err = g.wait(ctx)
 		}
@@ -321,12 +321,12 @@ func (st *Store) appendSeals(ctx context.Context, ends []record.End) error {
 func (st *Store) copyRecord(ctx context.Context, r *replay, t tailRecord) (*group, error) {
 	l, h := st.small, record.Header{Type: t.h.Type, Flags: t.h.Flags, ID: t.h.ID, Epochs: t.h.Epochs, Length: t.h.Length}
 	if h.Type == record.Blob {
-		state := r.early[h.ID]
-		if state >= index.Dropped || !st.flights.start(h.ID) {
+		state := r.pendingStates[h.ID]
+		if state >= index.Dropped || !st.inFlight.tryStart(h.ID) {
 			return nil, nil // dead, or its copy was under way
 		}
-		if good, err := st.hasGood(h.ID); good || err != nil {
-			st.flights.land(h.ID)
+		if good, err := st.hasIntactCopy(h.ID); good || err != nil {
+			st.inFlight.finish(h.ID)
 			return nil, err
 		}
 		if state == index.Committed {
@@ -341,12 +341,12 @@ func (st *Store) copyRecord(ctx context.Context, r *replay, t tailRecord) (*grou
 		return nil, err
 	}
 	parts := [][]byte{data}
-	return l.append(ctx, item{h: h, sums: record.Sums(nil, parts), data: parts, need: synced})
+	return l.append(ctx, item{h: h, sums: record.Sums(nil, parts), data: parts, wait: waitSynced})
 }
 
-// hasGood says that a blob of the tail is elsewhere too, sound. A record that fails its checksums
-// may be what the one in the tail replaced.
-func (st *Store) hasGood(id object.BlobID) (bool, error) {
+// hasIntactCopy says that a blob of the tail is elsewhere too, sound. A record that fails its
+// checksums may be what the one in the tail replaced.
+func (st *Store) hasIntactCopy(id object.BlobID) (bool, error) {
 	e, ok, err := st.index.Get(id)
 	if err != nil || !ok || e.State() == index.Evicted {
 		return false, err

@@ -62,7 +62,7 @@ type ScrubProgress struct {
 // errs.Unavailable when the volume is closed meanwhile, or a segment cannot be read at all.
 func (st *Store) ScrubNow(ctx context.Context, progress func(ScrubProgress)) (ScrubProgress, error) {
 	const op = "store.ScrubNow"
-	inner, leave, err := st.janitor.task(ctx)
+	inner, leave, err := st.janitor.beginTask(ctx)
 	if err != nil {
 		return ScrubProgress{}, errs.Wrap(op, err)
 	}
@@ -76,7 +76,7 @@ func (st *Store) ScrubNow(ctx context.Context, progress func(ScrubProgress)) (Sc
 		st.scrub.last.Store(time.Now().Unix())
 		st.saveScrub()
 	}
-	return r.now(), errs.Wrap(op, err)
+	return r.currentProgress(), errs.Wrap(op, err)
 }
 
 // scrubRun is a call of ScrubNow.
@@ -102,20 +102,20 @@ func (r *scrubRun) run(ctx context.Context) error {
 		}
 		r.segment = segment.Name(s.Number, s.Kind)
 		size := r.st.scrubSize(n)
-		if err := r.st.scrubSegment(ctx, n, r.st.o.ScrubNowRate, &r.found, r.tell); err != nil {
+		if err := r.st.scrubSegment(ctx, n, r.st.o.ScrubNowRate, &r.found, r.reportProgress); err != nil {
 			return err
 		}
 		r.passed += size
 		r.found.at.Store(0)
-		r.tell()
+		r.reportProgress()
 	}
-	return r.index(ctx)
+	return r.verifyIndex(ctx)
 }
 
-// index reads all pages of the index, of which lookups touch only some. A damaged one counts as
-// bad, and is built again.
-func (r *scrubRun) index(ctx context.Context) error {
-	err := r.st.scanLiving(object.BlobID{}, func(*index.Entry) bool { return ctx.Err() == nil })
+// verifyIndex reads all pages of the index, of which lookups touch only some. A damaged one counts
+// as bad, and is built again.
+func (r *scrubRun) verifyIndex(ctx context.Context) error {
+	err := r.st.scanLive(object.BlobID{}, func(*index.Entry) bool { return ctx.Err() == nil })
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -126,7 +126,7 @@ func (r *scrubRun) index(ctx context.Context) error {
 	return err
 }
 
-func (r *scrubRun) now() ScrubProgress {
+func (r *scrubRun) currentProgress() ScrubProgress {
 	p := ScrubProgress{
 		Segment: r.segment, Done: r.passed + r.found.at.Load(), Total: r.total,
 		Records: r.found.records.Load(), Bytes: r.found.bytes.Load(), Bad: r.found.bad.Load(),
@@ -138,9 +138,9 @@ func (r *scrubRun) now() ScrubProgress {
 	return p
 }
 
-func (r *scrubRun) tell() {
+func (r *scrubRun) reportProgress() {
 	if r.progress != nil {
-		r.progress(r.now())
+		r.progress(r.currentProgress())
 	}
 }
 
@@ -189,7 +189,7 @@ func (st *Store) segmentNumbers(from uint32) []uint32 {
 }
 
 // scrubSegment verifies one segment, if it is still there, as far as it is on disk.
-func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, found *scrubber, tell func()) error {
+func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, found *scrubber, progress func()) error {
 	s := st.segment(number)
 	if s == nil {
 		return nil
@@ -219,8 +219,8 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 		did := step
 		step = 0
 		found.at.Store(off + n)
-		if tell != nil {
-			tell()
+		if progress != nil {
+			progress()
 		}
 		return p.Wait(ctx, did, nil)
 	})
@@ -230,10 +230,10 @@ func (st *Store) scrubSegment(ctx context.Context, number uint32, rate int64, fo
 	found.bad.Add(int64(len(gaps)))
 	if len(gaps) > 0 {
 		st.noteDamaged(s, gaps)
-		if living, err := st.livingIn(s); err == nil { // also for pieces that were known: the list of repairs is lost at a restart
+		if living, err := st.liveEntriesIn(s); err == nil { // also for pieces that were known: the list of repairs is lost at a restart
 			st.noteUnreadable(s, living)
 		}
-		wake(st.janitor.dead)
+		wake(st.janitor.wakeCompactor)
 	}
 	return p.Did(ctx, step)
 }

@@ -16,10 +16,11 @@ import (
 	"minikv/volume/segment"
 )
 
-// TestScrubFindsRot: every flipped bit in a living blob is found, and nothing in a sound volume.
-func TestScrubFindsRot(t *testing.T) {
+// TestScrubFindsCorruption: every flipped bit in a living blob is found, and nothing in a sound
+// volume.
+func TestScrubFindsCorruption(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	for n := range 40 {
 		put(t, st, n, 100+500*n)
@@ -38,10 +39,10 @@ func TestScrubFindsRot(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestScrubOnDemandTellsOfDeadRecords: they count as found, so who asked hears where they are,
+// TestScrubNowLogsDamagedDeadRecords: they count as found, so who asked hears where they are,
 // though no blob is bad.
-func TestScrubOnDemandTellsOfDeadRecords(t *testing.T) {
-	mem, o := vfs.NewMem(), tiny(nil)
+func TestScrubNowLogsDamagedDeadRecords(t *testing.T) {
+	mem, o := vfs.NewMem(), tinyOptions(nil)
 	var told []string
 	o.FS, o.Logf = mem, func(format string, args ...any) { told = append(told, fmt.Sprintf(format, args...)) }
 	st, err := Open("/v", o)
@@ -78,12 +79,12 @@ func flipAt(t testing.TB, mem *vfs.Mem, path string, off int64) {
 	must(t, f.Close())
 }
 
-// TestScrubOnDemandNamesBlobsInDamagedPieces: a record whose header fails is a piece that does not
+// TestScrubNowListsBlobsInGaps: a record whose header fails is a piece that does not
 // parse, and its blob is bad at once, also in a segment that is being written to, which no
 // compaction looks at.
-func TestScrubOnDemandNamesBlobsInDamagedPieces(t *testing.T) {
+func TestScrubNowListsBlobsInGaps(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	for n := range 3 {
 		put(t, st, n, 1000)
@@ -99,17 +100,17 @@ func TestScrubOnDemandNamesBlobsInDamagedPieces(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestScrubOnDemandReadsTheIndex: a page of it that nobody asks for may be damaged too. The next
+// TestScrubNowVerifiesIndex: a page of it that nobody asks for may be damaged too. The next
 // start has a good one.
-func TestScrubOnDemandReadsTheIndex(t *testing.T) {
+func TestScrubNowVerifiesIndex(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	put(t, st, 1, 1000)
 	must(t, st.Close())
 	flipAt(t, mem, "/v/"+indexName, index.PageLen+5)
 	for _, bad := range []int64{1, 0} {
-		st, err = Open("/v", tiny(mem))
+		st, err = Open("/v", tinyOptions(mem))
 		must(t, err)
 		got, err := st.ScrubNow(ctx, nil)
 		must(t, err)
@@ -120,11 +121,11 @@ func TestScrubOnDemandReadsTheIndex(t *testing.T) {
 	}
 }
 
-// TestRepairsAreForgotten when their blobs are deleted or have moved, also by who only
+// TestRepairListIsPrunedAndBounded when their blobs are deleted or have moved, also by who only
 // counts, and are bounded.
-func TestRepairsAreForgotten(t *testing.T) {
+func TestRepairListIsPrunedAndBounded(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	for n := range 4 {
 		put(t, st, n, 4000)
@@ -156,10 +157,11 @@ func TestRepairsAreForgotten(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestScrubGoesOn: the position outlives a restart, and a damaged one begins again.
-func TestScrubGoesOn(t *testing.T) {
+// TestScrubPositionSurvivesRestart: the position outlives a restart, and a damaged one begins
+// again.
+func TestScrubPositionSurvivesRestart(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	for n := range 100 {
 		put(t, st, n, 5000)
@@ -171,7 +173,7 @@ func TestScrubGoesOn(t *testing.T) {
 		t.Fatalf("%+v", s)
 	}
 	must(t, st.Close())
-	st, err = Open("/v", tiny(mem))
+	st, err = Open("/v", tinyOptions(mem))
 	must(t, err)
 	if st.scrub.next.Load() != 3 || st.scrub.rounds.Load() != 2 {
 		t.Fatalf("%+v", st.ScrubStats())
@@ -191,11 +193,11 @@ func TestScrubGoesOn(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestScrubNowTellsHowFarItIs: progress only grows up to the whole, an ended context ends it, and a
+// TestScrubNowReportsProgress: progress only grows up to the whole, an ended context ends it, and a
 // whole pass is remembered.
-func TestScrubNowTellsHowFarItIs(t *testing.T) {
+func TestScrubNowReportsProgress(t *testing.T) {
 	mem := vfs.NewMem()
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.ScrubNowRate = -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -235,7 +237,7 @@ func TestADamagedHeaderIsRepairedWhileTheVolumeIsOpen(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
-			st, err := Open("/v", tiny(mem))
+			st, err := Open("/v", tinyOptions(mem))
 			must(t, err)
 			put(t, st, 1, 3000)
 			e, _, err := st.lookup(testID(1))
@@ -243,7 +245,7 @@ func TestADamagedHeaderIsRepairedWhileTheVolumeIsOpen(t *testing.T) {
 			flipAt(t, mem, (*st.segments.Load())[e.Segment].Path(), 56)
 			must(t, verify(st))
 			must(t, st.Close())
-			st, err = Open("/v", tiny(mem))
+			st, err = Open("/v", tinyOptions(mem))
 			must(t, err)
 			check(t, st, 1, 3000)
 			must(t, st.Close())
@@ -254,7 +256,7 @@ func TestADamagedHeaderIsRepairedWhileTheVolumeIsOpen(t *testing.T) {
 // A segment that holds none of the verified blobs may hold the next ones that are written.
 func TestADeepCheckRepairsTheHeadersThatNewBlobsWillNeed(t *testing.T) {
 	mem := vfs.NewMem()
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.noSpares = false
 	st, err := Open("/v", o)
 	must(t, err)
@@ -291,9 +293,9 @@ func TestAFileThatHasReplacedASegmentIsReportedAndNotChanged(t *testing.T) {
 		},
 	} {
 		mem := vfs.NewMem()
-		st, err := Open("/v", tiny(mem))
+		st, err := Open("/v", tinyOptions(mem))
 		must(t, err)
-		other, err := Open("/other", tiny(mem))
+		other, err := Open("/other", tinyOptions(mem))
 		must(t, err)
 		put(t, st, 1, 3000)
 		put(t, other, 1, 3000)

@@ -21,8 +21,8 @@ import (
 // ShardDigest is object.ShardDigest.
 type ShardDigest = object.ShardDigest
 
-// filterWrong is the share of lacking blobs that a filter does not tell of.
-const filterWrong = 0.01
+// filterFalsePositiveRate is the share of lacking blobs that a filter does not tell of.
+const filterFalsePositiveRate = 0.01
 
 // ShardDigests is what this volume holds of each of so many shards, in their order, also of those
 // it holds nothing of. The slots of which it holds pieces follow, sorted. A piece counts under the
@@ -38,7 +38,7 @@ func (st *Store) ShardDigests(shards int) ([]ShardDigest, error) {
 		all[i].Shard = uint32(i)
 	}
 	slots := map[uint32]*ShardDigest{}
-	err := st.scanLiving(object.BlobID{}, func(e *index.Entry) bool {
+	err := st.scanLive(object.BlobID{}, func(e *index.Entry) bool {
 		shard := st.shardOf(e.ID, shards)
 		if int(shard) < shards {
 			all[shard].Add(e.ID, int64(e.Length()))
@@ -75,7 +75,7 @@ func (st *Store) ShardFilter(shard, shards int) (*index.Filter, error) {
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	f := index.NewFilter(int64(len(ids)), filterWrong, st.o.Rand())
+	f := index.NewFilter(int64(len(ids)), filterFalsePositiveRate, st.o.Rand())
 	for _, id := range ids {
 		f.Add(id)
 	}
@@ -114,17 +114,17 @@ func checkShard(shard, shards int) error {
 	return nil
 }
 
-// scanShard is scanLiving of one shard.
+// scanShard is scanLive of one shard.
 func (st *Store) scanShard(shard, shards int, after object.BlobID, visit func(*index.Entry) bool) error {
-	return st.scanLiving(after, func(e *index.Entry) bool {
+	return st.scanLive(after, func(e *index.Entry) bool {
 		return st.shardOf(e.ID, shards) != uint32(shard) || visit(e)
 	})
 }
 
-// scanLiving visits the living blobs after the given one in the order of the ids' hashes, until
+// scanLive visits the living blobs after the given one in the order of the ids' hashes, until
 // visit returns false. An index that cannot be read is errs.Unavailable, and so is a volume
 // that closes meanwhile.
-func (st *Store) scanLiving(after object.BlobID, visit func(*index.Entry) bool) error {
+func (st *Store) scanLive(after object.BlobID, visit func(*index.Entry) bool) error {
 	closed := false
 	err := st.index.Scan(after, func(e *index.Entry) bool {
 		if closed = st.closing.Load(); closed {
@@ -134,7 +134,7 @@ func (st *Store) scanLiving(after object.BlobID, visit func(*index.Entry) bool) 
 	})
 	if err != nil {
 		st.indexError(err)
-		return unavailable(err)
+		return asUnavailable(err)
 	}
 	if closed || st.closing.Load() {
 		return errClosed

@@ -23,10 +23,10 @@ func digests(t *testing.T, st *Store) []ShardDigest {
 // came and whatever state they have; of volumes that differ, filters and lists find each
 // blob that one lacks.
 func TestReplicasCompare(t *testing.T) {
-	a, err := Open("/v", tiny(vfs.NewMem()))
+	a, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)
 	mem := vfs.NewMem()
-	b, err := Open("/v", tiny(mem))
+	b, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	for n := range 200 {
 		put(t, a, n, 100+n)
@@ -39,7 +39,7 @@ func TestReplicasCompare(t *testing.T) {
 	must(t, b.Delete(ctx, testID(1000)))
 	must(t, b.Checkpoint())
 	must(t, b.Close())
-	b, err = Open("/v", tiny(mem))
+	b, err = Open("/v", tinyOptions(mem))
 	must(t, err)
 	if x, y := digests(t, a), digests(t, b); !slices.Equal(x, y) || len(x) != testShards || x[0].Blobs == 0 {
 		t.Fatalf("%+v, %+v", x, y)
@@ -100,7 +100,7 @@ func lackingOf(t *testing.T, a, b *Store, shard int) (all []object.BlobInfo) {
 
 // TestListShard: the pages of all shards are the list of the volume, each blob in its shard.
 func TestListShard(t *testing.T) {
-	st, err := Open("/v", tiny(vfs.NewMem()))
+	st, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)
 	for n := range 100 {
 		put(t, st, n, n)

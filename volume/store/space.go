@@ -35,34 +35,34 @@ func IntoReserve(ctx context.Context) context.Context {
 // checkSpace decides whether prepares are accepted: there is more than the reserve free, and
 // the ballast is there.
 func (j *janitor) checkSpace() error {
-	j.space.Lock()
-	defer j.space.Unlock()
+	j.ballastMu.Lock()
+	defer j.ballastMu.Unlock()
 	st := j.st
 	u, err := st.o.FS.GetDiskUsage(st.dir)
 	if err != nil {
 		return errs.WrapKind("store.Tidy", errs.Unavailable, err)
 	}
 	reserve := st.o.reserve(u.TotalBytes)
-	if st.o.Ballast > 0 && !j.ballast {
-		if err := j.layBallast(u.AvailBytes, reserve); err != nil {
+	if st.o.Ballast > 0 && !j.hasBallast {
+		if err := j.createBallast(u.AvailBytes, reserve); err != nil {
 			return err
 		}
 		if u, err = st.o.FS.GetDiskUsage(st.dir); err != nil {
 			return errs.WrapKind("store.Tidy", errs.Unavailable, err)
 		}
 	}
-	full := u.AvailBytes < reserve || (st.o.Ballast > 0 && !j.ballast)
+	full := u.AvailBytes < reserve || (st.o.Ballast > 0 && !j.hasBallast)
 	lacking := int64(0)
 	if full {
 		lacking = int64(reserve) - int64(u.AvailBytes)
-		if !j.ballast {
+		if !j.hasBallast {
 			lacking += max(st.o.Ballast, 0)
 		}
 		lacking = max(lacking, 1)
 	}
 	st.counters.lacking.Store(lacking)
-	st.exhausted.Store(u.AvailBytes < reserve/2 || st.o.Ballast > 0 && !j.ballast)
-	st.tight.Store(full || u.AvailBytes < reserve+reserve/8+uint64(max(st.o.Ballast, 0)))
+	st.exhausted.Store(u.AvailBytes < reserve/2 || st.o.Ballast > 0 && !j.hasBallast)
+	st.lowSpace.Store(full || u.AvailBytes < reserve+reserve/8+uint64(max(st.o.Ballast, 0)))
 	if st.full.Swap(full) != full {
 		state := "disk full: writes are refused"
 		if !full {
@@ -74,12 +74,12 @@ func (j *janitor) checkSpace() error {
 	return nil
 }
 
-// layBallast makes the ballast if it is not there and that leaves the reserve free.
-func (j *janitor) layBallast(avail, reserve uint64) error {
+// createBallast makes the ballast if it is not there and that leaves the reserve free.
+func (j *janitor) createBallast(avail, reserve uint64) error {
 	fs, size := j.st.o.FS, j.st.o.Ballast
 	name := fs.PathJoin(j.st.dir, ballastName)
 	if fi, err := fs.Stat(name); err == nil && fi.Size() == size {
-		j.ballast = true
+		j.hasBallast = true
 		return nil
 	}
 	if avail < reserve+uint64(size) {
@@ -110,21 +110,21 @@ func (j *janitor) layBallast(avail, reserve uint64) error {
 		}
 		return errs.WrapKind("store.Tidy", errs.Unavailable, err)
 	}
-	j.ballast = true
+	j.hasBallast = true
 	return nil
 }
 
 // dropBallast gives the ballast's space back; false if there was none. Prepares are refused
 // until it is there again.
 func (j *janitor) dropBallast() bool {
-	j.space.Lock()
-	defer j.space.Unlock()
+	j.ballastMu.Lock()
+	defer j.ballastMu.Unlock()
 	j.st.exhausted.Store(true)
 	j.st.full.Store(true)
-	if !j.ballast {
+	if !j.hasBallast {
 		return false
 	}
-	j.ballast = false
+	j.hasBallast = false
 	fs := j.st.o.FS
 	if err := fs.Remove(fs.PathJoin(j.st.dir, ballastName)); err != nil {
 		j.st.o.Logf("disk full: cannot release the ballast: %v", err)
@@ -173,9 +173,9 @@ const (
 	smallDiskShare   = 1024
 )
 
-// room is the free space above the reserve, and the most that a new segment may take of it, in
-// bytes.
-func (st *Store) room() (free, most int64, err error) {
+// spaceForSegments is the free space above the reserve, and the most that a new segment may take of
+// it, in bytes.
+func (st *Store) spaceForSegments() (free, most int64, err error) {
 	u, err := st.o.FS.GetDiskUsage(st.dir)
 	if err != nil {
 		return 0, 0, errs.WrapKind("store", errs.Unavailable, err)
@@ -199,7 +199,7 @@ func (st *Store) makeSegment(_ context.Context, kind segment.Kind, group int64) 
 		}
 	}
 	least := segment.HeaderLen + group + sealSpace
-	if room, most, err := st.room(); err == nil {
+	if room, most, err := st.spaceForSegments(); err == nil {
 		// Compaction has made sure that its copies fit. In short segments, whose ends stay unused,
 		// they could take more space than it frees.
 		copies := int64(0)
@@ -220,7 +220,7 @@ func (st *Store) makeSegment(_ context.Context, kind segment.Kind, group int64) 
 // makeSpare makes a segment ahead of need, if that leaves the reserve free; zeros are only for
 // small ones, and where each group is synced. stop is that of segment.Create.
 func (st *Store) makeSpare(kind segment.Kind, stop func() error) (*segment.File, error) {
-	room, most, err := st.room()
+	room, most, err := st.spaceForSegments()
 	if err != nil {
 		return nil, err
 	}

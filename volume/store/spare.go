@@ -24,10 +24,10 @@ func (l *log) nextSegment(group int64) (*segment.File, error) {
 // no longer than to make another. nil if there is none.
 func (l *log) takeSpare() *segment.File {
 	l.mu.Lock()
-	making := l.making
+	making := l.spareDone
 	l.mu.Unlock()
 	if making != nil {
-		l.hurry.Store(true)
+		l.spareNeeded.Store(true)
 		<-making
 	}
 	l.mu.Lock()
@@ -55,8 +55,8 @@ const (
 	spareUsed = 4 * mib
 )
 
-// wantsSpare says whether it is time to make a spare.
-func (l *log) wantsSpare() bool {
+// spareIsDue says whether it is time to make a spare.
+func (l *log) spareIsDue() bool {
 	a := l.active
 	if l.st.o.noSpares || a == nil {
 		return false
@@ -68,19 +68,19 @@ func (l *log) wantsSpare() bool {
 	return l.kind == segment.Small && used >= spareUsed && took.Seconds()*float64(a.Room()) < spareSoon.Seconds()*float64(used)
 }
 
-// wantSpare starts making the next segment in the background when it is time.
-func (l *log) wantSpare() {
-	if !l.wantsSpare() {
+// maybeMakeSpare starts making the next segment in the background when it is time.
+func (l *log) maybeMakeSpare() {
+	if !l.spareIsDue() {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.making != nil || l.spare != nil || l.closing {
+	if l.spareDone != nil || l.spare != nil || l.closing {
 		return
 	}
 	made := make(chan struct{})
-	l.making = made
-	l.hurry.Store(false)
+	l.spareDone = made
+	l.spareNeeded.Store(false)
 	l.st.background.Go(func() {
 		defer close(made)
 		f, err := l.st.makeSpare(l.kind, l.stopFilling)
@@ -91,7 +91,7 @@ func (l *log) wantSpare() {
 			l.putSpare(f)
 		}
 		l.mu.Lock()
-		l.making = nil
+		l.spareDone = nil
 		l.mu.Unlock()
 	})
 }
@@ -101,7 +101,7 @@ func (l *log) stopFilling() error {
 	switch {
 	case l.st.closing.Load():
 		return errClosed
-	case l.hurry.Load():
+	case l.spareNeeded.Load():
 		return segment.ErrEnough
 	}
 	return nil

@@ -55,7 +55,7 @@ func (st *Store) Stats() Stats {
 		FreeBytes: c.free.Load(), Full: st.full.Load(), Lacking: c.lacking.Load(), Damaged: len(st.Damage()),
 		Prepares: c.prepares.Load(), Deletes: c.deletes.Load(), Reads: c.reads.Load(), ReadErrors: c.readErrors.Load(),
 		Groups: c.groups.Load(), Syncs: c.syncs.Load(), BytesWritten: c.bytes.Load(),
-		WriteFailures: c.failures.Load(), SegmentRemoved: c.removed.Load(), Checkpoints: c.checkpoints.Load(), Compacted: c.compacted.Load(), CopiedBytes: c.copied.Load(), Bad: st.bads.Load(), Horizon: st.horizon.Load(),
+		WriteFailures: c.failures.Load(), SegmentRemoved: c.removed.Load(), Checkpoints: c.checkpoints.Load(), Compacted: c.compacted.Load(), CopiedBytes: c.copied.Load(), Bad: st.badCount.Load(), Horizon: st.horizon.Load(),
 		Returned: c.returned.Load(), Scrub: st.ScrubStats(), Compaction: st.CompactStats(),
 	}
 	for _, seg := range *st.segments.Load() {

@@ -48,14 +48,14 @@ type Store struct {
 	lock io.Closer
 	id   identity
 
-	format  atomic.Uint32 // version of the file VOLUME
-	raising sync.Mutex    // held to rewrite it
+	format   atomic.Uint32 // version of the file VOLUME
+	formatMu sync.Mutex    // held to rewrite it
 
-	index   *index.Index
-	flights flights
-	small   *log
-	large   *log
-	help    chan *summing // to the helper
+	index        *index.Index
+	inFlight     inFlightSet
+	small        *log
+	large        *log
+	checksumJobs chan *checksumJob // to the helper
 
 	sequence   atomic.Uint64
 	lastNumber atomic.Uint64
@@ -63,7 +63,7 @@ type Store struct {
 	newest     atomic.Uint64 // highest epoch of a prepare seen
 	full       atomic.Bool
 	exhausted  atomic.Bool // half of the reserve is used, or the ballast is gone
-	tight      atomic.Bool // the disk is full or will be soon
+	lowSpace   atomic.Bool // the disk is full or will be soon
 	closing    atomic.Bool
 	counters   counters
 	meter      loadMeter
@@ -71,58 +71,60 @@ type Store struct {
 	janitor    janitor
 	scrub      scrubber
 	compaction compaction
-	verdict    sync.Mutex  // held to find the index file damaged, and to put another in its place
+	indexMu    sync.Mutex  // held to find the index file damaged, and to put another in its place
 	indexBad   atomic.Bool // it is damaged; changed with the lock above once open
 
-	last    *cut     // of the index file, nil if there is none; guarded by the janitor's lock once open
-	cutting *cutting // one that could not be written; as last
+	lastCheckpoint    *checkpointHeader  // of the index file, nil if there is none; guarded by the janitor's lock once open
+	pendingCheckpoint *pendingCheckpoint // one that could not be written; as last
 
-	filterStale bool            // the index's filter is missing or of no use; of open
-	away        map[uint64]bool // numbers of segments that were here and could not be opened; may be here again at another start; as filterStale
+	filterStale         bool            // the index's filter is missing or of no use; of open
+	unavailableSegments map[uint64]bool // numbers of segments that were here and could not be opened; may be here again at another start; as filterStale
 
 	segments atomic.Pointer[map[uint32]*seg] // replaced, never altered
 
-	mu     sync.Mutex // guards changes of segments, and below
-	damage []Damage
-	bad    map[object.BlobID]Bad
-	bads   atomic.Int64 // len(bad)
+	mu       sync.Mutex // guards changes of segments, and below
+	damage   []Damage
+	bad      map[object.BlobID]Bad
+	badCount atomic.Int64 // len(bad)
 }
 
 // seg is a segment with its accounts.
 type seg struct {
 	*segment.File
-	accounts
+	liveCounts
 
 	// Guarded by the janitor's lock.
-	said  bool // what it says of others was written elsewhere
-	empty bool // that, and what does not parse was set aside: only the file is to be removed
+	recordsCopied bool // what it says of others was written elsewhere
+	readyToRemove bool // that, and what does not parse was set aside: only the file is to be removed
 
 	// Guarded by Store.mu.
-	end     int64 // 0 while it is appended to
-	damaged bool
-	stale   bool  // it has copies of blobs that count elsewhere
-	tried   int64 // living blobs that a compaction left
-	keep    int64 // count of removals at which it was found not worth removing
-	erase   bool  // Erase has found dead blobs in it: it goes, however little that frees
-	moving  bool  // it is being compacted
+	end              int64 // 0 while it is appended to
+	damaged          bool
+	hasStaleCopies   bool  // it has copies of blobs that count elsewhere
+	leftByCompaction int64 // living blobs that a compaction left
+	retryAtRemovals  int64 // count of removals at which it was found not worth removing
+	erase            bool  // Erase has found dead blobs in it: it goes, however little that frees
+	compacting       bool  // it is being compacted
 }
 
-// accounts are of what lives in a segment. Those of before a damaged index was built again may be
+// liveCounts are of what lives in a segment. Those of before a damaged index was built again may be
 // wrong: it has evicted blobs back, and lacks what could not be read. Before a segment goes, and
 // when it was compacted, they are corrected.
-type accounts struct {
+type liveCounts struct {
 	blobs   atomic.Int64
 	lengths atomic.Int64 // of the blobs, in bytes
 	bytes   atomic.Int64 // of their records
 }
 
-// tally is what a look at all that lives in a segment found; the accounts are changed by what
+// liveTally is what a look at all that lives in a segment found; the accounts are changed by what
 // they differ from it.
-type tally struct{ blobs, lengths, bytes int64 }
+type liveTally struct{ blobs, lengths, bytes int64 }
 
-func (a *accounts) now() tally { return tally{a.blobs.Load(), a.lengths.Load(), a.bytes.Load()} }
+func (a *liveCounts) snapshot() liveTally {
+	return liveTally{a.blobs.Load(), a.lengths.Load(), a.bytes.Load()}
+}
 
-func (t *tally) add(s *seg, e *index.Entry) {
+func (t *liveTally) add(s *seg, e *index.Entry) {
 	t.blobs, t.lengths, t.bytes = t.blobs+1, t.lengths+int64(e.Length()), t.bytes+int64(s.Layout().Size(e.Length()))
 }
 
@@ -144,8 +146,8 @@ func (st *Store) segment(number uint32) *seg {
 	return s
 }
 
-// added makes a new segment known.
-func (st *Store) added(f *segment.File) *seg {
+// addSegment makes a new segment known.
+func (st *Store) addSegment(f *segment.File) *seg {
 	s := &seg{File: f}
 	st.alterSegments(func(m map[uint32]*seg) { m[uint32(f.Number)] = s })
 	return s
@@ -159,8 +161,8 @@ func (st *Store) alterSegments(alter func(map[uint32]*seg)) {
 	st.segments.Store(&m)
 }
 
-// sealed notes that a segment has ended.
-func (st *Store) sealed(s *seg, end int64) {
+// markSealed notes that a segment has ended.
+func (st *Store) markSealed(s *seg, end int64) {
 	st.mu.Lock()
 	s.end = end
 	st.mu.Unlock()
@@ -207,23 +209,23 @@ func (st *Store) applyBlob(s *seg, off int64, h *record.Header) {
 	old, now, replaced, err := st.index.Move(entryOf(s, off, h))
 	st.indexError(err)
 	if now.State() < index.Dropped { // it may have been deleted while it was copied
-		st.account(s, int(h.Length), 1)
+		st.countBlob(s, int(h.Length), 1)
 	}
-	st.good(h.ID)
+	st.clearBad(h.ID)
 	if replaced && old.Segment != uint32(s.Number) {
-		st.staleCopy(old.Segment)
+		st.markStale(old.Segment)
 	}
 	if replaced && old.State() < index.Dropped {
-		st.account((*st.segments.Load())[old.Segment], old.Length(), -1)
+		st.countBlob((*st.segments.Load())[old.Segment], old.Length(), -1)
 	}
 }
 
-// staleCopy notes that a segment holds a copy of a blob that counts elsewhere: what is said of its
+// markStale notes that a segment holds a copy of a blob that counts elsewhere: what is said of its
 // death must outlive that segment too.
-func (st *Store) staleCopy(segment uint32) {
+func (st *Store) markStale(segment uint32) {
 	if s := (*st.segments.Load())[segment]; s != nil {
 		st.mu.Lock()
-		s.stale = true
+		s.hasStaleCopies = true
 		st.mu.Unlock()
 	}
 }
@@ -233,32 +235,32 @@ func (st *Store) lookup(id object.BlobID) (index.Entry, bool, error) {
 	e, ok, err := st.index.Get(id)
 	if err != nil {
 		st.indexError(err)
-		err = unavailable(err)
+		err = asUnavailable(err)
 	}
 	return e, ok, err
 }
 
-// lookupSure is lookup without the filter, for what is removed on its word.
-func (st *Store) lookupSure(id object.BlobID) (index.Entry, bool, error) {
+// lookupUnfiltered is lookup without the filter, for what is removed on its word.
+func (st *Store) lookupUnfiltered(id object.BlobID) (index.Entry, bool, error) {
 	e, ok, err := st.index.Sure(id)
 	if err != nil {
 		st.indexError(err)
-		err = unavailable(err)
+		err = asUnavailable(err)
 	}
 	return e, ok, err
 }
 
-// account adds a blob to, or takes it from, a segment's accounts.
-func (st *Store) account(s *seg, length int, sign int64) {
+// countBlob adds a blob to, or takes it from, a segment's accounts.
+func (st *Store) countBlob(s *seg, length int, sign int64) {
 	if s == nil {
 		return
 	}
-	st.accountAll(s, sign, sign*int64(length), sign*int64(s.Layout().Size(length)))
+	st.addCounts(s, sign, sign*int64(length), sign*int64(s.Layout().Size(length)))
 }
 
-// accountAll adds so many blobs to a segment's accounts, their lengths, and those of their records;
+// addCounts adds so many blobs to a segment's accounts, their lengths, and those of their records;
 // or takes them off, if that is negative.
-func (st *Store) accountAll(s *seg, blobs, lengths, records int64) {
+func (st *Store) addCounts(s *seg, blobs, lengths, records int64) {
 	s.bytes.Add(records)
 	s.lengths.Add(lengths)
 	if s.blobs.Add(blobs) > 0 {
@@ -272,16 +274,16 @@ func (st *Store) accountAll(s *seg, blobs, lengths, records int64) {
 	}
 }
 
-// correct sets the accounts of a segment to what was found; was is what they said before the
+// correctCounts sets the accounts of a segment to what was found; was is what they said before the
 // segment was read. A blob that was deleted in between may be subtracted twice.
-func (st *Store) correct(s *seg, was, found tally) {
+func (st *Store) correctCounts(s *seg, was, found liveTally) {
 	if was != found {
-		st.accountAll(s, found.blobs-was.blobs, found.lengths-was.lengths, found.bytes-was.bytes)
+		st.addCounts(s, found.blobs-was.blobs, found.lengths-was.lengths, found.bytes-was.bytes)
 	}
 }
 
-// advance raises the state of a blob; it returns the state before, 0 if there is no such blob.
-func (st *Store) advance(id object.BlobID, to index.State) (was index.State) {
+// raiseState raises the state of a blob; it returns the state before, 0 if there is no such blob.
+func (st *Store) raiseState(id object.BlobID, to index.State) (was index.State) {
 	var e index.Entry
 	_, err := st.index.Update(id, func(x *index.Entry) {
 		was, e = x.State(), *x
@@ -291,7 +293,7 @@ func (st *Store) advance(id object.BlobID, to index.State) (was index.State) {
 	})
 	st.indexError(err)
 	if was != 0 && was < index.Dropped && to >= index.Dropped {
-		st.account((*st.segments.Load())[e.Segment], e.Length(), -1)
+		st.countBlob((*st.segments.Load())[e.Segment], e.Length(), -1)
 	}
 	return was
 }
@@ -303,7 +305,7 @@ func (st *Store) forget(id object.BlobID, s *seg, from int64) {
 		return
 	}
 	if st.index.Forget(id, e.Segment) && e.State() < index.Dropped {
-		st.account(s, e.Length(), -1)
+		st.countBlob(s, e.Length(), -1)
 	}
 }
 

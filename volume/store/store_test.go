@@ -19,11 +19,12 @@ import (
 
 var ctx = context.Background()
 
-// tiny are options with which a few blobs fill several segments and nothing happens by the clock.
-func tiny(fs vfs.FS) Options {
+// tinyOptions are options with which a few blobs fill several segments and nothing happens by the
+// clock.
+func tinyOptions(fs vfs.FS) Options {
 	return Options{
 		FS: fs, SmallSegment: 128 << 10, FirstSegment: 128 << 10, LargeSegment: 128 << 10, LargeBlob: 8 << 10, BlobMax: 64 << 10, GroupBytes: 16 << 10,
-		Reserve: -1, Ballast: -1, Certify: -1, Tidy: -1, OverlayMax: 5, CompactDead: 0.3, CompactRate: -1, ScrubRate: -1, LazyFlush: time.Hour, lendMin: vfs.DirectAlign, earlyMin: 2, noSpares: true, noFill: true,
+		Reserve: -1, Ballast: -1, Certify: -1, Tidy: -1, OverlayMax: 5, CompactDead: 0.3, CompactRate: -1, ScrubRate: -1, LazyFlush: time.Hour, zeroCopyMin: vfs.DirectAlign, earlyIndexMin: 2, noSpares: true, noFill: true,
 	}
 }
 
@@ -34,8 +35,8 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// page gives what a list returns.
-func page(t interface {
+// mustList gives what a list returns.
+func mustList(t interface {
 	Helper()
 	Fatal(...any)
 }) func([]object.BlobInfo, error) []object.BlobInfo {
@@ -109,16 +110,16 @@ func reopen(t testing.TB, st *Store) *Store {
 	return again
 }
 
-func bodies(t *testing.T, test func(t *testing.T, o Options, dir string)) {
-	t.Run("mem", func(t *testing.T) { test(t, tiny(vfs.NewMem()), "/v") })
-	t.Run("os", func(t *testing.T) { test(t, tiny(vfs.OS()), t.TempDir()) })
+func onEachFS(t *testing.T, test func(t *testing.T, o Options, dir string)) {
+	t.Run("mem", func(t *testing.T) { test(t, tinyOptions(vfs.NewMem()), "/v") })
+	t.Run("os", func(t *testing.T) { test(t, tinyOptions(vfs.OS()), t.TempDir()) })
 	t.Run("os with defaults", func(t *testing.T) { test(t, Options{Ballast: mib, Reserve: mib}, t.TempDir()) })
 }
 
 var lengths = []int{0, 1, 100, 4096, 8191, 8192, 10000, 40000, 64 << 10}
 
 func TestStoreRoundTrip(t *testing.T) {
-	bodies(t, func(t *testing.T, o Options, dir string) {
+	onEachFS(t, func(t *testing.T, o Options, dir string) {
 		st, err := Open(dir, o)
 		must(t, err)
 		for i, l := range lengths {
@@ -147,10 +148,10 @@ func TestStoreRoundTrip(t *testing.T) {
 			if info != want {
 				t.Fatalf("stat %+v", info)
 			}
-			if l := page(t)(st.List(object.BlobID{}, 100)); len(l) != len(lengths)-2 {
+			if l := mustList(t)(st.List(object.BlobID{}, 100)); len(l) != len(lengths)-2 {
 				t.Fatalf("list: %v", l)
 			}
-			if l := page(t)(st.ListPrepared(object.BlobID{}, 100, 6)); len(l) != len(lengths)-4 {
+			if l := mustList(t)(st.ListPrepared(object.BlobID{}, 100, 6)); len(l) != len(lengths)-4 {
 				t.Fatalf("prepared: %v", l)
 			}
 			if s := st.Stats(); s.Blobs != int64(len(lengths)-2) || s.Damaged != 0 {
@@ -173,7 +174,7 @@ func TestStoreRoundTrip(t *testing.T) {
 }
 
 func TestErrors(t *testing.T) {
-	st, err := Open("/v", tiny(vfs.NewMem()))
+	st, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)
 	defer st.Close()
 	put(t, st, 1, 100)
@@ -202,7 +203,7 @@ func TestErrors(t *testing.T) {
 }
 
 func TestSecondOpenIsRefused(t *testing.T) {
-	bodies(t, func(t *testing.T, o Options, dir string) {
+	onEachFS(t, func(t *testing.T, o Options, dir string) {
 		st, err := Open(dir, o)
 		must(t, err)
 		defer st.Close()
@@ -212,7 +213,7 @@ func TestSecondOpenIsRefused(t *testing.T) {
 }
 
 func TestRanges(t *testing.T) {
-	bodies(t, func(t *testing.T, o Options, dir string) {
+	onEachFS(t, func(t *testing.T, o Options, dir string) {
 		o.BlobMax, o.LargeSegment = 1<<20, 4<<20
 		for _, largeBlob := range []int{8 << 10, 2 << 20} {
 			o.LargeBlob, o.GroupBytes, o.SmallSegment, o.FirstSegment = largeBlob, 2<<20, 4<<20, 4<<20
@@ -241,8 +242,8 @@ func TestRanges(t *testing.T) {
 	})
 }
 
-func TestClosedStoreKnowsNothing(t *testing.T) {
-	st, err := Open("/v", tiny(vfs.NewMem()))
+func TestClosedStoreReturnsUnavailable(t *testing.T) {
+	st, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)
 	put(t, st, 1, 100)
 	must(t, st.Close())
@@ -258,7 +259,7 @@ func TestClosedStoreKnowsNothing(t *testing.T) {
 }
 
 func TestManyWriters(t *testing.T) {
-	bodies(t, func(t *testing.T, o Options, dir string) {
+	onEachFS(t, func(t *testing.T, o Options, dir string) {
 		st, err := Open(dir, o)
 		must(t, err)
 		const writers, each = 16, 40
@@ -311,7 +312,7 @@ func TestManyWriters(t *testing.T) {
 }
 
 func TestListPages(t *testing.T) {
-	st, err := Open("/v", tiny(vfs.NewMem()))
+	st, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)
 	defer st.Close()
 	for i := range 100 {
@@ -320,7 +321,7 @@ func TestListPages(t *testing.T) {
 	seen := map[object.BlobID]bool{}
 	var after object.BlobID
 	for {
-		page := page(t)(st.List(after, 7))
+		page := mustList(t)(st.List(after, 7))
 		for _, b := range page {
 			seen[b.ID] = true
 			after = b.ID
@@ -348,9 +349,9 @@ func segments(t testing.TB, fs vfs.FS, dir string) (names []string) {
 	return names
 }
 
-func TestDeadSegmentsGo(t *testing.T) {
+func TestDeadSegmentsAreRemoved(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	const n = 60
 	for i := range n {
@@ -368,9 +369,9 @@ func TestDeadSegmentsGo(t *testing.T) {
 	}
 	must(t, mem.Remove("/v/LOCK.held")) // the first is left as after a kill
 	c := mem.CrashClone(vfs.Survival{Percent: 100})
-	again, err := Open("/v", tiny(c))
+	again, err := Open("/v", tinyOptions(c))
 	must(t, err)
-	if l := page(t)(again.List(object.BlobID{}, 1000)); len(l) != 2 {
+	if l := mustList(t)(again.List(object.BlobID{}, 1000)); len(l) != 2 {
 		t.Fatalf("%d blobs after the crash", len(l))
 	}
 	check(t, again, n-1, 30000)

@@ -47,8 +47,8 @@ func (st *Store) findUnlinked() (unlinked []*seg) {
 		known := slices.Contains(st.damage, d)
 		st.mu.Unlock()
 		if !known {
-			st.damaged(d)
-			wake(st.janitor.dead)
+			st.reportDamage(d)
+			wake(st.janitor.wakeCompactor)
 		}
 	}
 	return unlinked
@@ -58,7 +58,7 @@ func (st *Store) findUnlinked() (unlinked []*seg) {
 // An error means that blobs will be lost when the volume is closed.
 func (st *Store) RescueUnlinked(ctx context.Context) error {
 	const op = "store.RescueUnlinked"
-	inner, leave, err := st.janitor.task(ctx)
+	inner, leave, err := st.janitor.beginTask(ctx)
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
@@ -74,10 +74,10 @@ func (st *Store) RescueUnlinked(ctx context.Context) error {
 			return errs.E(op, errs.Unavailable, "%d blobs are only in deleted segment files, and are lost when the volume stops: %v",
 				left, cmp.Or(err, errors.New("they cannot be read")))
 		}
-		untidy := st.tidy(inner) // seals the active segments
+		tidyErr := st.tidy(inner) // seals the active segments
 		var copied bool
 		copied, err = st.compactOne(inner, onlyDamaged)
-		err = cmp.Or(err, untidy)
+		err = cmp.Or(err, tidyErr)
 		if copied {
 			idle = -1
 		}
@@ -86,8 +86,8 @@ func (st *Store) RescueUnlinked(ctx context.Context) error {
 
 // countUnlinkedBlobs lists the directory, and returns the number of live blobs in deleted segments.
 func (st *Store) countUnlinkedBlobs() (blobs int64) {
-	st.janitor.tidy.Lock()
-	defer st.janitor.tidy.Unlock()
+	st.janitor.tidyMu.Lock()
+	defer st.janitor.tidyMu.Unlock()
 	st.janitor.unlinkedNext = time.Time{}
 	for _, s := range st.findUnlinked() {
 		blobs += max(s.blobs.Load(), 0)

@@ -24,12 +24,12 @@ type identity struct {
 
 // openIdentity reads the volume's file, makes it in a folder without segments, and makes it again,
 // when it is damaged or missing, from what the segments that could be opened say.
-func (st *Store) openIdentity(files []*segment.File, strays []string) (identity, error) {
+func (st *Store) openIdentity(files []*segment.File, unopenable []string) (identity, error) {
 	o, name := &st.o, st.o.FS.PathJoin(st.dir, volumeName)
 	st.format.Store(segment.FormatVersion)
 	b, err := vfs.ReadFile(o.FS, name, 4096)
 	switch {
-	case vfs.IsNotExist(err) && len(files)+len(strays) == 0:
+	case vfs.IsNotExist(err) && len(files)+len(unopenable) == 0:
 		return makeIdentity(o, name)
 	case vfs.IsNotExist(err):
 		return rebuildIdentity(o, name, files, errs.E("", errs.Corrupt, "%s holds segments but no file %s", st.dir, volumeName))
@@ -43,7 +43,7 @@ func (st *Store) openIdentity(files []*segment.File, strays []string) (identity,
 	switch {
 	case !errs.Is(err, errs.Corrupt):
 		return id, err
-	case len(files)+len(strays) == 0:
+	case len(files)+len(unopenable) == 0:
 		return id, errs.E("", errs.Corrupt, "%s, and there is no segment to rebuild it from. The volume holds no data. "+
 			"On a node of a cluster, move %s aside and start again", errs.Message(err), st.dir)
 	}

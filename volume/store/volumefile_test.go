@@ -9,11 +9,11 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestDamagedVolumeFileIsMadeAgain: every segment says whose it is, so rot in 52 bytes costs
+// TestDamagedVolumeFileIsRebuilt: every segment says whose it is, so rot in 52 bytes costs
 // nothing; unless segments disagree.
-func TestDamagedVolumeFileIsMadeAgain(t *testing.T) {
+func TestDamagedVolumeFileIsRebuilt(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	id := st.id
 	put(t, st, 1, 3000)
@@ -25,7 +25,7 @@ func TestDamagedVolumeFileIsMadeAgain(t *testing.T) {
 		} else {
 			flipAt(t, mem, "/v/"+volumeName, off)
 		}
-		st, err = Open("/v", tiny(mem))
+		st, err = Open("/v", tinyOptions(mem))
 		must(t, err)
 		if st.id != id || len(st.Damage()) != 0 {
 			t.Fatalf("byte %d: %x, not %x; %+v", off, st.id, id, st.Damage())
@@ -34,7 +34,7 @@ func TestDamagedVolumeFileIsMadeAgain(t *testing.T) {
 		must(t, st.Close())
 	}
 
-	other, err := Open("/other", tiny(mem))
+	other, err := Open("/other", tinyOptions(mem))
 	must(t, err)
 	for n := range 100 { // so that its segments have other numbers
 		put(t, other, n, 5000)
@@ -43,12 +43,12 @@ func TestDamagedVolumeFileIsMadeAgain(t *testing.T) {
 	must(t, other.Close())
 	must(t, mem.Rename(last, mem.PathJoin("/v", mem.PathBase(last))))
 	flipAt(t, mem, "/v/"+volumeName, 20)
-	_, err = Open("/v", tiny(mem))
+	_, err = Open("/v", tinyOptions(mem))
 	wantKind(t, err, errs.Corrupt)
 
 	must(t, mem.MkdirAll("/empty", 0o755))
 	must(t, vfs.AtomicWriteFile(mem, "/empty/"+volumeName, make([]byte, volumeLen), 0o644))
-	_, err = Open("/empty", tiny(mem))
+	_, err = Open("/empty", tinyOptions(mem))
 	wantKind(t, err, errs.Corrupt)
 	require.ErrorContains(t, err, "move /empty aside")
 }

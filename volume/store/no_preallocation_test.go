@@ -8,20 +8,20 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestDeletesOnAFullDiskThatReservesNothing: where the file system cannot reserve space, the
+// TestDeletesWorkOnFullDiskWithoutPreallocation: where the file system cannot reserve space, the
 // ballast is of written bytes, and is given up when a write finds no room.
-func TestDeletesOnAFullDiskThatReservesNothing(t *testing.T) {
+func TestDeletesWorkOnFullDiskWithoutPreallocation(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(4 << 20)
 	fs := vfs.NewInject(mem, vfs.Hooks{Before: vfs.FailFrom(1, vfs.Kinds(vfs.OpPreallocate), syscall.EOPNOTSUPP)})
-	o := tiny(fs)
+	o := tinyOptions(fs)
 	o.Reserve, o.Ballast = 1, 512<<10
 	st, err := Open("/v", o)
 	must(t, err)
 	for i := range 60 {
 		put(t, st, i, 20000)
 	}
-	hog(t, mem, 0)
+	occupyDisk(t, mem, 0)
 	refused := 0
 	for i := range 60 {
 		err := st.Delete(ctx, testID(i))

@@ -9,30 +9,30 @@ import (
 	"minikv/volume/segment"
 )
 
-// away is a store of which one segment cannot be opened.
-type away struct {
-	mem   *vfs.Mem
-	st    *Store
-	path  string // of the segment, which was being written to when there were 10 blobs
-	word  string // of the next, which has the tombstone of blob 3 and the last blob
-	blobs int
+// unavailableFixture is a store of which one segment cannot be opened.
+type unavailableFixture struct {
+	mem           *vfs.Mem
+	st            *Store
+	path          string // of the segment, which was being written to when there were 10 blobs
+	tombstonePath string // of the next, which has the tombstone of blob 3 and the last blob
+	blobs         int
 }
 
-func oneAway(t *testing.T) away {
+func storeWithUnavailableSegment(t *testing.T) unavailableFixture {
 	t.Helper()
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	must(t, err)
 	for n := range 10 {
 		put(t, st, n, 3000)
 	}
-	a := away{mem: mem, path: st.small.active.Path(), blobs: 10}
+	a := unavailableFixture{mem: mem, path: st.small.active.Path(), blobs: 10}
 	for ; st.small.active.Path() == a.path; a.blobs++ {
 		put(t, st, a.blobs, 3000)
 	}
 	must(t, st.Delete(ctx, testID(3)))
-	a.word = st.small.active.Path()
+	a.tombstonePath = st.small.active.Path()
 	must(t, st.Close())
 	fs.SetHooks(vfs.Hooks{Before: vfs.FailFrom(1, vfs.OnPath(fs.PathBase(a.path), vfs.Kinds(vfs.OpRead)), syscall.EIO)})
 	a.st, err = Open("/v", st.o)
@@ -40,12 +40,12 @@ func oneAway(t *testing.T) away {
 	return a
 }
 
-// TestASegmentThatIsBack: a segment could not be opened for a while, and an index was written
-// without it. When it is there again, so are its living blobs, but not the deleted ones, whose
-// tombstones are in segments that the index knows.
-func TestASegmentThatIsBack(t *testing.T) {
+// TestReturnedSegmentRestoresOnlyLiveBlobs: a segment could not be opened for a while, and an index
+// was written without it. When it is there again, so are its living blobs, but not the deleted
+// ones, whose tombstones are in segments that the index knows.
+func TestReturnedSegmentRestoresOnlyLiveBlobs(t *testing.T) {
 	for _, crash := range []bool{false, true} {
-		a := oneAway(t)
+		a := storeWithUnavailableSegment(t)
 		mem, st, n := a.mem, a.st, a.blobs
 		if len(st.Damage()) != 1 {
 			t.Fatalf("%+v", st.Damage())
@@ -59,7 +59,7 @@ func TestASegmentThatIsBack(t *testing.T) {
 		} else {
 			must(t, st.Close())
 		}
-		st, err := Open("/v", tiny(mem))
+		st, err := Open("/v", tinyOptions(mem))
 		must(t, err)
 		for i := range n {
 			if i != 3 {
@@ -75,14 +75,14 @@ func TestASegmentThatIsBack(t *testing.T) {
 	}
 }
 
-// TestADamagedSegmentThatIsBack: a segment that was away when the index was written is known as
-// older by any of its records, not by its first alone.
-func TestADamagedSegmentThatIsBack(t *testing.T) {
-	a := oneAway(t)
+// TestReturnedSegmentIsRecognizedDespiteDamagedFirstRecord: a segment that was away when the index
+// was written is known as older by any of its records, not by its first alone.
+func TestReturnedSegmentIsRecognizedDespiteDamagedFirstRecord(t *testing.T) {
+	a := storeWithUnavailableSegment(t)
 	mem, st, away := a.mem, a.st, a.path
 	must(t, st.Close())
 	overwrite(t, mem, away, segment.HeaderLen, make([]byte, 64))
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	for n := 1; n < 10; n++ {
 		if n != 3 {

@@ -9,9 +9,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestASegmentThatCannotBeRemoved: it keeps neither the other dead ones nor the index from being
-// seen to, and what it says of others is written again once, not with every attempt.
-func TestASegmentThatCannotBeRemoved(t *testing.T) {
+// TestUnremovableSegmentDoesNotBlockTidying: it keeps neither the other dead ones nor the index
+// from being seen to, and what it says of others is written again once, not with every attempt.
+func TestUnremovableSegmentDoesNotBlockTidying(t *testing.T) {
 	mem := vfs.NewMem()
 	var stubborn string
 	fs := vfs.NewInject(mem, vfs.Hooks{Before: func(op vfs.Op) (f vfs.Fault) {
@@ -20,7 +20,7 @@ func TestASegmentThatCannotBeRemoved(t *testing.T) {
 		}
 		return f
 	}})
-	o := tiny(fs)
+	o := tinyOptions(fs)
 	o.CompactDead = -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -65,8 +65,8 @@ func TestASegmentThatCannotBeRemoved(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestADamagedSegmentThatCannotBeRemoved: its pieces are set aside once, not with every attempt.
-func TestADamagedSegmentThatCannotBeRemoved(t *testing.T) {
+// TestGapsOfUnremovableSegmentAreSavedOnce: its pieces are set aside once, not with every attempt.
+func TestGapsOfUnremovableSegmentAreSavedOnce(t *testing.T) {
 	mem := vfs.NewMem()
 	st, name, _, _ := damagedStore(t, mem, false)
 	must(t, st.Close())
@@ -103,8 +103,9 @@ func TestADamagedSegmentThatCannotBeRemoved(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestAnIndexThatCannotBeWritten: all of it is not written again with every look of the janitor.
-func TestAnIndexThatCannotBeWritten(t *testing.T) {
+// TestFailedCheckpointIsNotRetriedImmediately: all of it is not written again with every look of
+// the janitor.
+func TestFailedCheckpointIsNotRetriedImmediately(t *testing.T) {
 	mem := vfs.NewMem()
 	tries := 0
 	fs := vfs.NewInject(mem, vfs.Hooks{Before: func(op vfs.Op) (f vfs.Fault) {
@@ -114,7 +115,7 @@ func TestAnIndexThatCannotBeWritten(t *testing.T) {
 		}
 		return f
 	}})
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	must(t, err)
 	for n := range 10 {
 		put(t, st, n, 3000)
@@ -133,11 +134,12 @@ func TestAnIndexThatCannotBeWritten(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestABallastThatCannotBeMade: dead segments go all the same, and the index is written down.
-func TestABallastThatCannotBeMade(t *testing.T) {
+// TestBallastFailureDoesNotBlockTidying: dead segments go all the same, and the index is written
+// down.
+func TestBallastFailureDoesNotBlockTidying(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
-	o := tiny(fs)
+	o := tinyOptions(fs)
 	o.Ballast, o.CompactDead = 64<<10, -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -146,7 +148,7 @@ func TestABallastThatCannotBeMade(t *testing.T) {
 	for n := 1; st.small.active == first; n++ {
 		put(t, st, n, 3000)
 	}
-	for _, b := range page(t)(st.List(object.BlobID{}, 1000)) {
+	for _, b := range mustList(t)(st.List(object.BlobID{}, 1000)) {
 		must(t, st.Delete(ctx, b.ID))
 	}
 	st.janitor.dropBallast()
@@ -164,7 +166,7 @@ func TestABallastThatCannotBeMade(t *testing.T) {
 // asked is told in the end.
 func TestCompactNowDespiteASegmentThatCannotBeRemoved(t *testing.T) {
 	mem := vfs.NewMem()
-	st := mostlyDead(t, mem)
+	st := mostlyDeadStore(t, mem)
 	must(t, st.Close())
 	o := st.o
 	o.FS = vfs.NewInject(mem, vfs.Hooks{Before: vfs.FailFrom(1, vfs.OnPath("00000001.*.seg", vfs.Kinds(vfs.OpRemove)), syscall.EPERM)})

@@ -11,10 +11,10 @@ import (
 	"minikv/volume/index"
 )
 
-// TestEvictedBlobsInARebuiltIndex: nothing on disk but the index says that a blob was evicted, so
-// one that is built again has it back. When it is evicted once more its segment goes.
-func TestEvictedBlobsInARebuiltIndex(t *testing.T) {
-	dir, o := t.TempDir(), tiny(vfs.OS())
+// TestRebuiltIndexRestoresEvictedBlobs: nothing on disk but the index says that a blob was evicted,
+// so one that is built again has it back. When it is evicted once more its segment goes.
+func TestRebuiltIndexRestoresEvictedBlobs(t *testing.T) {
+	dir, o := t.TempDir(), tinyOptions(vfs.OS())
 	o.OverlayMax, o.CompactDead = 100_000, -1
 	st, err := Open(dir, o)
 	must(t, err)
@@ -30,7 +30,7 @@ func TestEvictedBlobsInARebuiltIndex(t *testing.T) {
 	must(t, err)
 	f, err := os.OpenFile(filepath.Join(dir, indexName), os.O_RDWR, 0)
 	must(t, err)
-	_, err = f.WriteAt([]byte("rotten"), st.last.headLen()+3*index.PageLen+100)
+	_, err = f.WriteAt([]byte("rotten"), st.lastCheckpoint.headLen()+3*index.PageLen+100)
 	must(t, err)
 	must(t, f.Close())
 	for _, id := range ids {

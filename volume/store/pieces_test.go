@@ -18,7 +18,7 @@ import (
 // in the order of another hash, so it is not used.
 func TestAnIndexOfVersion1WithArbitraryIDsIsRebuilt(t *testing.T) {
 	mem, rebuilt := vfs.NewMem(), 0
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.Logf = func(format string, _ ...any) { rebuilt += strings.Count(format, "the index is unusable") }
 	ids, random := make([]object.BlobID, 20), rand.NewChaCha8([32]byte{})
 	st, err := Open("/v", o)
@@ -35,7 +35,7 @@ func TestAnIndexOfVersion1WithArbitraryIDsIsRebuilt(t *testing.T) {
 	head := make([]byte, 4096)
 	_, err = f.ReadAt(head, 0)
 	must(t, err)
-	c, err := decodeCut(head, st.id.Incarnation)
+	c, err := decodeCheckpointHeader(head, st.id.Incarnation)
 	must(t, err)
 	if !c.slotted {
 		t.Fatal("older programs would use the index")

@@ -9,14 +9,14 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestASealThatIsOnlyInATailIsKept: the end of a segment after a failed sync is told by a record
-// that a removal copied on, and that a crash leaves above the durable end of its segment. The index
-// knows the end as well; when that is lost later, what was never acknowledged there, and elsewhere
-// was deleted since, must not come back.
-func TestASealThatIsOnlyInATailIsKept(t *testing.T) {
+// TestRecoveryRewritesSealFoundOnlyInTail: the end of a segment after a failed sync is told by a
+// record that a removal copied on, and that a crash leaves above the durable end of its segment.
+// The index knows the end as well; when that is lost later, what was never acknowledged there, and
+// elsewhere was deleted since, must not come back.
+func TestRecoveryRewritesSealFoundOnlyInTail(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
-	o := tiny(fs)
+	o := tinyOptions(fs)
 	o.OverlayMax = 1000 // tidying writes no index
 	st, err := Open("/v", o)
 	must(t, err)
@@ -44,7 +44,7 @@ func TestASealThatIsOnlyInATailIsKept(t *testing.T) {
 	crashed := mem.CrashClone(vfs.Survival{Percent: 100})
 	must(t, st.Close())
 	for range 2 { // with the index, then without
-		st, err = Open("/v", tiny(crashed))
+		st, err = Open("/v", tinyOptions(crashed))
 		must(t, err)
 		check(t, st, 1, 100)
 		_, err = st.Stat(testID(2))

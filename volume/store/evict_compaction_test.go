@@ -13,9 +13,9 @@ import (
 // TestEvictWhileCopied: a blob that is evicted while compaction copies it does not
 // come back with the copy.
 func TestEvictWhileCopied(t *testing.T) {
-	st := mostlyDead(t, vfs.NewMem())
+	st := mostlyDeadStore(t, vfs.NewMem())
 	before := st.Stats().Blobs
-	release, err := st.small.park()
+	release, err := st.small.pause()
 	must(t, err)
 	compacted := make(chan error, 1)
 	go func() {
@@ -26,10 +26,10 @@ func TestEvictWhileCopied(t *testing.T) {
 	copied := func() bool {
 		st.small.mu.Lock()
 		defer st.small.mu.Unlock()
-		if st.small.open == nil || len(st.small.open.entries) == 0 {
+		if st.small.filling == nil || len(st.small.filling.entries) == 0 {
 			return false
 		}
-		id = st.small.open.entries[0].h.ID
+		id = st.small.filling.entries[0].h.ID
 		return true
 	}
 	for !copied() {
@@ -41,7 +41,7 @@ func TestEvictWhileCopied(t *testing.T) {
 		evicted <- err
 	}()
 	begun := func() bool { // it waits for the copy, or is done
-		p := &st.flights.parts[id.Hash()>>(64-flightBits)]
+		p := &st.inFlight.parts[id.Hash()>>(64-flightBits)]
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		e, _, err := st.index.Get(id)

@@ -22,12 +22,12 @@ func TestCompactionBelowTheReserve(t *testing.T) {
 			mem := vfs.NewMem()
 			mem.SetCapacity(6 << 20)
 			fs := vfs.NewInject(mem, vfs.Hooks{})
-			o := tiny(fs)
+			o := tinyOptions(fs)
 			o.Reserve, o.Ballast, o.CompactDead = 1<<20, 512<<10, -1
 			st, err := Open("/v", o)
 			must(t, err)
 			n := fillUp(t, st, length)
-			hog(t, mem, 300<<10)
+			occupyDisk(t, mem, 300<<10)
 			segments := st.lastNumber.Load()
 			for i := range n {
 				if i%3 != 0 {
@@ -59,7 +59,7 @@ func TestCompactionBelowTheReserve(t *testing.T) {
 				for i := 0; i < n; i += 3 {
 					check(t, st, i, length)
 				}
-				if got := len(page(t)(st.List(object.BlobID{}, 1<<20))); got != (n+2)/3+1 {
+				if got := len(mustList(t)(st.List(object.BlobID{}, 1<<20))); got != (n+2)/3+1 {
 					t.Fatalf("%d blobs of %d", got, (n+2)/3+1)
 				}
 				st = reopen(t, st)
@@ -73,7 +73,7 @@ func TestCompactionBelowTheReserve(t *testing.T) {
 func TestIntoReserve(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(6 << 20)
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.Reserve, o.Ballast, o.CompactDead = 2<<20, 512<<10, -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -103,8 +103,8 @@ func fillUp(t *testing.T, st *Store, length int) int {
 	return 0
 }
 
-// hog takes all space but so much.
-func hog(t *testing.T, mem *vfs.Mem, left uint64) {
+// occupyDisk takes all space but so much.
+func occupyDisk(t *testing.T, mem *vfs.Mem, left uint64) {
 	t.Helper()
 	f, err := mem.Create("/hog", "")
 	must(t, err)
@@ -117,13 +117,13 @@ func hog(t *testing.T, mem *vfs.Mem, left uint64) {
 	}
 }
 
-// TestRoomIsSeenAtOnce: many dead segments take long to remove. Prepares go on when there is room,
-// not when the last one is gone.
-func TestRoomIsSeenAtOnce(t *testing.T) {
+// TestFreedSpaceIsNoticedAfterEachRemoval: many dead segments take long to remove. Prepares go on
+// when there is room, not when the last one is gone.
+func TestFreedSpaceIsNoticedAfterEachRemoval(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(6 << 20)
 	fs := vfs.NewInject(mem, vfs.Hooks{})
-	o := tiny(fs)
+	o := tinyOptions(fs)
 	o.Reserve, o.CompactDead = 1<<20, -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -144,12 +144,12 @@ func TestRoomIsSeenAtOnce(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestAFullDiskIsCompactedByItself: writes go on after a few deletes in each segment, and no copy
-// is begun that would not fit.
-func TestAFullDiskIsCompactedByItself(t *testing.T) {
+// TestFullDiskIsCompactedAutomatically: writes go on after a few deletes in each segment, and no
+// copy is begun that would not fit.
+func TestFullDiskIsCompactedAutomatically(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(6 << 20)
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.Reserve, o.CompactDead = 1<<20, 0.5
 	st, err := Open("/v", o)
 	must(t, err)
@@ -163,7 +163,7 @@ func TestAFullDiskIsCompactedByItself(t *testing.T) {
 			t.Fatalf("too little comes back: %+v", st.Stats())
 		}
 	}
-	hog(t, mem, 150<<10)
+	occupyDisk(t, mem, 150<<10)
 	u, err := mem.GetDiskUsage("/v")
 	must(t, err)
 	_, err = st.CompactNow(ctx, 0.01, nil)
@@ -179,16 +179,16 @@ func TestAFullDiskIsCompactedByItself(t *testing.T) {
 func TestBackgroundWorkPausesAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
-		o := tiny(fs)
+		o := tinyOptions(fs)
 		o.Tidy = time.Second
 		st, err := Open("/v", o)
 		must(t, err)
 		defer st.Close()
 		put(t, st, 0, 3000)
 		put(t, st, 1, 3000)
-		st.janitor.tidy.Lock()
+		st.janitor.tidyMu.Lock()
 		must(t, st.small.sealEarly(st.small.active))
-		st.janitor.tidy.Unlock()
+		st.janitor.tidyMu.Unlock()
 		put(t, st, 2, 7000)
 		must(t, st.Delete(ctx, testID(1)))
 		must(t, st.Delete(ctx, testID(2)))

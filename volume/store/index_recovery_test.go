@@ -8,12 +8,12 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestAnIndexThatWasNotUsedGoes: after a crash the index cannot be read for a moment, and the
+// TestIndexIgnoredByRecoveryIsRemoved: after a crash the index cannot be read for a moment, and the
 // segments are recovered without it: the last group is copied on and its old place sealed off.
 // After another crash the index can be read again, and would point to the old place.
-func TestAnIndexThatWasNotUsedGoes(t *testing.T) {
+func TestIndexIgnoredByRecoveryIsRemoved(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	put(t, st, 1, 9000)
 	put(t, st, 2, 9000)
@@ -25,11 +25,11 @@ func TestAnIndexThatWasNotUsedGoes(t *testing.T) {
 	}
 	crash()
 	fs := vfs.NewInject(mem, vfs.Hooks{Before: vfs.FailFrom(1, vfs.OnPath(indexName, vfs.Kinds(vfs.OpRead)), syscall.EIO)})
-	st, err = Open("/v", tiny(fs))
+	st, err = Open("/v", tinyOptions(fs))
 	must(t, err)
 	crash()
 	for range 2 {
-		st, err = Open("/v", tiny(mem))
+		st, err = Open("/v", tinyOptions(mem))
 		must(t, err)
 		check(t, st, 1, 9000)
 		check(t, st, 2, 9000)
@@ -38,21 +38,21 @@ func TestAnIndexThatWasNotUsedGoes(t *testing.T) {
 	}
 }
 
-// TestAnIndexIsAskedForAgain: one failed read does not cost reading all segments.
-func TestAnIndexIsAskedForAgain(t *testing.T) {
+// TestFailedIndexReadIsRetried: one failed read does not cost reading all segments.
+func TestFailedIndexReadIsRetried(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	put(t, st, 1, 9000)
 	must(t, st.Close())
 	for _, kind := range []vfs.OpKind{vfs.OpOpen, vfs.OpRead, vfs.OpStat} {
 		fs := vfs.NewInject(mem, vfs.Hooks{Before: vfs.FailNth(1, vfs.OnPath(indexName, vfs.Kinds(kind)), syscall.EIO, 0)})
-		st, err = Open("/v", tiny(fs))
+		st, err = Open("/v", tinyOptions(fs))
 		if err != nil { // it said so
-			st, err = Open("/v", tiny(fs))
+			st, err = Open("/v", tinyOptions(fs))
 		}
 		must(t, err)
-		if st.last == nil {
+		if st.lastCheckpoint == nil {
 			t.Fatalf("after a failed %v the index is not used", kind)
 		}
 		check(t, st, 1, 9000)
@@ -65,7 +65,7 @@ func TestAnIndexIsAskedForAgain(t *testing.T) {
 func TestDamagedIndexPageAfterACrash(t *testing.T) {
 	for _, later := range []int{0, 1, 2} { // blobs written after the checkpoint
 		mem := vfs.NewMem()
-		st, err := Open("/v", tiny(mem))
+		st, err := Open("/v", tinyOptions(mem))
 		must(t, err)
 		for n := range 3 + later {
 			put(t, st, n, 9000)
@@ -73,7 +73,7 @@ func TestDamagedIndexPageAfterACrash(t *testing.T) {
 				must(t, st.Checkpoint())
 			}
 		}
-		crashed, firstPage := mem.CrashClone(vfs.Survival{}), st.last.headLen()
+		crashed, firstPage := mem.CrashClone(vfs.Survival{}), st.lastCheckpoint.headLen()
 		must(t, st.Close())
 		f, err := crashed.OpenReadWrite("/v/"+indexName, "")
 		must(t, err)
@@ -81,7 +81,7 @@ func TestDamagedIndexPageAfterACrash(t *testing.T) {
 		must(t, err)
 		must(t, f.Close())
 
-		st, err = Open("/v", tiny(crashed))
+		st, err = Open("/v", tinyOptions(crashed))
 		must(t, err)
 		if _, err := st.List(object.BlobID{}, 10); err != nil { // recovery has not needed the page
 			must(t, st.Tidy(ctx))

@@ -30,7 +30,7 @@ func (st *Store) PrepareMany(ctx context.Context, ids []object.BlobID, epochs []
 		}
 		g, err := st.logFor(len(data[i])).append(ctx, it)
 		if err != nil {
-			st.flights.land(id)
+			st.inFlight.finish(id)
 			return false, errs.Wrap(op, err)
 		}
 		appended++

@@ -21,44 +21,44 @@ import (
 // at the next open; a segment that is missing then was removed after the cut, for which all its
 // blobs were dead or copied to segments above the cut and synced.
 
-// parking asks a committer to rest between groups.
-type parking struct {
-	parked  chan error
+// pauseRequest asks a committer to rest between groups.
+type pauseRequest struct {
+	paused  chan error
 	release chan struct{}
 }
 
-// park lets the committer sync what it wrote and rest until release is called.
-func (l *log) park() (release func(), err error) {
-	p := &parking{make(chan error, 1), make(chan struct{})}
+// pause lets the committer sync what it wrote and rest until release is called.
+func (l *log) pause() (release func(), err error) {
+	p := &pauseRequest{make(chan error, 1), make(chan struct{})}
 	l.mu.Lock()
 	if l.closing {
 		l.mu.Unlock()
 		return nil, errClosed
 	}
-	l.parking = p
+	l.pauseRequest = p
 	l.wakeUp()
 	l.mu.Unlock()
-	if err := <-p.parked; err != nil {
+	if err := <-p.paused; err != nil {
 		return nil, err
 	}
 	return func() { close(p.release) }, nil
 }
 
-// hold is the committer's part of park.
-func (l *log) hold(p *parking) {
-	if err := l.settled(); err != nil {
-		p.parked <- err
+// servePause is the committer's part of park.
+func (l *log) servePause(p *pauseRequest) {
+	if err := l.syncAll(); err != nil {
+		p.paused <- err
 		return
 	}
-	p.parked <- nil
+	p.paused <- nil
 	<-p.release
 }
 
-// settled syncs what was written; it fails if a seal is not on disk. One that is owed
+// syncAll syncs what was written; it fails if a seal is not on disk. One that is owed
 // after a failure is written to a segment made for it: perhaps nothing else will ever be
 // written to this log.
-func (l *log) settled() error {
-	if l.active == nil && len(l.pending) > 0 {
+func (l *log) syncAll() error {
+	if l.active == nil && len(l.pendingSeals) > 0 {
 		if err := l.rotate(0); err != nil {
 			return errs.Wrap("sealing a failed segment", err)
 		}
@@ -68,7 +68,7 @@ func (l *log) settled() error {
 			return err
 		}
 	}
-	if len(l.pending) > 0 {
+	if len(l.pendingSeals) > 0 {
 		return errNotSealed
 	}
 	return nil
@@ -87,7 +87,7 @@ func (l *log) sealIfDamaged() error {
 // sealEarly continues the log in a new segment if s is the active one. The caller holds the
 // janitor's lock.
 func (l *log) sealEarly(s *seg) error {
-	release, err := l.park()
+	release, err := l.pause()
 	if err != nil {
 		return err
 	}
@@ -98,8 +98,8 @@ func (l *log) sealEarly(s *seg) error {
 	if err := l.rotate(0); err != nil {
 		return err
 	}
-	wake(l.st.janitor.dead)
-	return l.settled()
+	wake(l.st.janitor.wakeCompactor)
+	return l.syncAll()
 }
 
 // damagedActive returns the unsealed segment of this log if it is damaged, and nil otherwise.
@@ -116,17 +116,17 @@ func (l *log) damagedActive() *seg {
 
 var errNotSealed = errs.E("store", errs.Unavailable, "a failed segment is not sealed yet")
 
-// cutting is a cut whose index is not written yet.
-type cutting struct {
-	cut     *cut
+// pendingCheckpoint is a cut whose index is not written yet.
+type pendingCheckpoint struct {
+	header  *checkpointHeader
 	merge   *index.Merge
 	rebuilt bool // the merge is of segments that were read again
 }
 
-// takeCut freezes the index at a point between groups.
-func (st *Store) takeCut() (*cutting, error) {
+// beginCheckpoint freezes the index at a point between groups.
+func (st *Store) beginCheckpoint() (*pendingCheckpoint, error) {
 	for _, l := range []*log{st.small, st.large} {
-		release, err := l.park()
+		release, err := l.pause()
 		if err != nil {
 			return nil, err
 		}
@@ -135,17 +135,17 @@ func (st *Store) takeCut() (*cutting, error) {
 	return st.freeze(false), nil
 }
 
-// unchanged says, when nothing is appended any more, that the index file says it all.
-func (st *Store) unchanged() bool {
-	if st.last == nil || st.index.New() > 0 || st.index.Dead() > 0 || st.last.horizon != st.horizon.Load() {
+// indexFileIsCurrent says, when nothing is appended any more, that the index file says it all.
+func (st *Store) indexFileIsCurrent() bool {
+	if st.lastCheckpoint == nil || st.index.New() > 0 || st.index.Dead() > 0 || st.lastCheckpoint.horizon != st.horizon.Load() {
 		return false
 	}
-	now := st.segmentsNow(true)
-	if len(now) != len(st.last.segments) {
+	now := st.snapshotSegments(true)
+	if len(now) != len(st.lastCheckpoint.segments) {
 		return false
 	}
 	for n, s := range now {
-		l := st.last.segments[n]
+		l := st.lastCheckpoint.segments[n]
 		if l == nil || l.end != s.end || l.role != s.role || l.flags != s.flags {
 			return false
 		}
@@ -154,68 +154,69 @@ func (st *Store) unchanged() bool {
 }
 
 // freeze is called while nothing is appended; closed says that nothing will be.
-func (st *Store) freeze(closed bool) *cutting {
-	c := &cut{
+func (st *Store) freeze(closed bool) *pendingCheckpoint {
+	c := &checkpointHeader{
 		generation: st.o.Rand(), sequence: st.sequence.Load(), lastNumber: st.lastNumber.Load(), horizon: st.horizon.Load(), newest: st.newest.Load(),
-		segments: st.segmentsNow(closed),
+		segments: st.snapshotSegments(closed),
 	}
 	st.mu.Lock()
 	for _, d := range st.damage {
 		if n, _, ok := segment.ParseName(d.Segment); ok && c.segments[n] != nil && d.Cause != causeUnlinked {
-			c.damage = append(c.damage, cutDamage{n, uint64(d.From), uint64(d.To)})
+			c.damage = append(c.damage, checkpointDamage{n, uint64(d.From), uint64(d.To)})
 		}
 	}
 	st.mu.Unlock()
-	return &cutting{cut: c, merge: st.index.Freeze()}
+	return &pendingCheckpoint{header: c, merge: st.index.Freeze()}
 }
 
-// segmentsNow are the segments as they are while nothing is appended, spares included when closed.
-func (st *Store) segmentsNow(closed bool) map[uint64]*cutSegment {
-	all := map[uint64]*cutSegment{}
+// snapshotSegments are the segments as they are while nothing is appended, spares included when
+// closed.
+func (st *Store) snapshotSegments(closed bool) map[uint64]*checkpointSegment {
+	all := map[uint64]*checkpointSegment{}
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	for _, s := range *st.segments.Load() {
-		cs := &cutSegment{seed: s.Seed, end: uint64(s.end), role: roleSealed, layout: s.Layout()}
+		cs := &checkpointSegment{seed: s.Seed, end: uint64(s.end), role: roleSealed, layout: s.Layout()}
 		if s.end == 0 {
 			cs.end, cs.role = uint64(s.Pos()), roleActive
 		}
 		if s.damaged {
 			cs.flags |= flagDamaged
 		}
-		if s.stale {
+		if s.hasStaleCopies {
 			cs.flags |= flagStale
 		}
 		all[s.Number] = cs
 	}
 	for _, l := range []*log{st.small, st.large} {
 		if closed && l.spare != nil {
-			all[l.spare.Number] = &cutSegment{seed: l.spare.Seed, end: segment.HeaderLen, role: roleSpare, layout: l.layout}
+			all[l.spare.Number] = &checkpointSegment{seed: l.spare.Seed, end: segment.HeaderLen, role: roleSpare, layout: l.layout}
 		}
 	}
 	return all
 }
 
-// finishCut writes the index of a cut; after an error it may be called again.
-func (st *Store) finishCut(c *cutting) error {
-	base, err := st.writeIndex(c.cut, c.merge)
+// finishCheckpoint writes the index of a cut; after an error it may be called again.
+func (st *Store) finishCheckpoint(c *pendingCheckpoint) error {
+	base, err := st.writeIndex(c.header, c.merge)
 	if err != nil {
 		return err
 	}
-	st.verdict.Lock()
-	defer st.verdict.Unlock()
+	st.indexMu.Lock()
+	defer st.indexMu.Unlock()
 	c.merge.Replace(base)
 	if c.rebuilt {
 		st.indexBad.Store(false)
 	}
-	st.last = c.cut
+	st.lastCheckpoint = c.header
 	return nil
 }
 
 // Checkpoint writes the index down, so that the next start reads only what is written after it. It
 // is done now and then by itself.
 func (st *Store) Checkpoint() error {
-	st.janitor.tidy.Lock()
-	defer st.janitor.tidy.Unlock()
+	st.janitor.tidyMu.Lock()
+	defer st.janitor.tidyMu.Unlock()
 	if st.janitor.closed {
 		return errClosed
 	}
@@ -227,8 +228,8 @@ func (st *Store) checkpoint() (err error) {
 	if st.indexBad.Load() {
 		return nil
 	}
-	if st.cutting == nil {
-		st.cutting, err = st.takeCut()
+	if st.pendingCheckpoint == nil {
+		st.pendingCheckpoint, err = st.beginCheckpoint()
 		if errors.Is(err, errNotSealed) {
 			return nil // the next write seals it
 		}
@@ -236,17 +237,17 @@ func (st *Store) checkpoint() (err error) {
 			return errs.WrapKind("store.Checkpoint", errs.Unavailable, err)
 		}
 	}
-	if err := st.finishCut(st.cutting); err != nil {
+	if err := st.finishCheckpoint(st.pendingCheckpoint); err != nil {
 		st.indexError(err)
 		return errs.WrapKind("store.Checkpoint", errs.Unavailable, err)
 	}
-	st.cutting = nil
+	st.pendingCheckpoint = nil
 	st.counters.checkpoints.Add(1)
 	return nil
 }
 
-// wantCheckpoint says that a start would have much to read.
-func (st *Store) wantCheckpoint() bool {
+// checkpointIsDue says that a start would have much to read.
+func (st *Store) checkpointIsDue() bool {
 	return st.index.New() >= max(int64(st.o.OverlayMax), st.index.BaseLen()/overlayShare)
 }
 
@@ -256,21 +257,21 @@ const overlayShare = 24
 // closeIndex is called when nothing is written any more: it writes the index if it has news, and
 // that the close was clean.
 func (st *Store) closeIndex() {
-	if st.indexBad.Load() || len(st.small.pending)+len(st.large.pending) > 0 {
+	if st.indexBad.Load() || len(st.small.pendingSeals)+len(st.large.pendingSeals) > 0 {
 		return
 	}
-	if st.cutting != nil { // one that could not be written
+	if st.pendingCheckpoint != nil { // one that could not be written
 		if err := st.checkpoint(); err != nil {
 			st.o.Logf("no index: %v; the next start reads the segments", err)
 			return
 		}
 	}
 	var err error
-	if !st.unchanged() {
-		err = st.finishCut(st.freeze(true))
+	if !st.indexFileIsCurrent() {
+		err = st.finishCheckpoint(st.freeze(true))
 	}
 	if err == nil {
-		err = vfs.AtomicWriteFile(st.o.FS, st.o.FS.PathJoin(st.dir, cleanName), encodeClean(st.last.generation), 0o600)
+		err = vfs.AtomicWriteFile(st.o.FS, st.o.FS.PathJoin(st.dir, cleanName), encodeClean(st.lastCheckpoint.generation), 0o600)
 	}
 	if err != nil {
 		st.indexError(err)
@@ -285,8 +286,8 @@ func encodeClean(generation uint64) []byte {
 	return binary.LittleEndian.AppendUint32(b, record.CRC(b))
 }
 
-// takeClean says whether the close of the volume was clean, and removes the word of it.
-func (st *Store) takeClean(c *cut, files []*segment.File) (bool, error) {
+// consumeCleanMarker says whether the close of the volume was clean, and removes the word of it.
+func (st *Store) consumeCleanMarker(c *checkpointHeader, files []*segment.File) (bool, error) {
 	fs := st.o.FS
 	b, err := vfs.ReadFile(fs, fs.PathJoin(st.dir, cleanName), 4096)
 	if err != nil && !vfs.IsNotExist(err) {
@@ -294,7 +295,7 @@ func (st *Store) takeClean(c *cut, files []*segment.File) (bool, error) {
 	}
 	clean := err == nil && c != nil && string(b) == string(encodeClean(c.generation))
 	if clean {
-		st.reportGone(c, files)
+		st.reportMissingSegments(c, files)
 		clean = len(files) == len(c.segments)
 	}
 	if err == nil {
@@ -324,9 +325,10 @@ func (st *Store) takeClean(c *cut, files []*segment.File) (bool, error) {
 	return clean, nil
 }
 
-// reportGone tells of segments that a clean close left with living blobs and that are not there:
-// nothing of minikv removes one in between. What is there and cannot be opened was reported.
-func (st *Store) reportGone(c *cut, files []*segment.File) {
+// reportMissingSegments tells of segments that a clean close left with living blobs and that are
+// not there: nothing of minikv removes one in between. What is there and cannot be opened was
+// reported.
+func (st *Store) reportMissingSegments(c *checkpointHeader, files []*segment.File) {
 	there := map[uint64]bool{}
 	for _, f := range files {
 		there[f.Number] = true
@@ -338,8 +340,8 @@ func (st *Store) reportGone(c *cut, files []*segment.File) {
 	}
 	for _, n := range slices.Sorted(maps.Keys(c.segments)) {
 		if s := c.segments[n]; !there[n] && s.blobs > 0 {
-			st.away[n] = true
-			st.damaged(Damage{Segment: segmentNumber(n), To: -1, Cause: fmt.Sprintf("the segment is missing, with %d live blobs", s.blobs)})
+			st.unavailableSegments[n] = true
+			st.reportDamage(Damage{Segment: segmentNumber(n), To: -1, Cause: fmt.Sprintf("the segment is missing, with %d live blobs", s.blobs)})
 		}
 	}
 }
@@ -348,7 +350,7 @@ func (st *Store) reportGone(c *cut, files []*segment.File) {
 func segmentNumber(n uint64) string { return fmt.Sprintf("%08x", n) }
 
 // resume lets the logs go on where a clean close ended them.
-func (st *Store) resume(c *cut, files []*segment.File) error {
+func (st *Store) resume(c *checkpointHeader, files []*segment.File) error {
 	for _, f := range files {
 		e := c.segments[f.Number]
 		if e.role == roleSealed {

@@ -24,7 +24,7 @@ func TestDeletedBlobsStayGoneWithADamagedSegment(t *testing.T) {
 	for n := 1000; st.small.active.Number == uint64(copies); n++ {
 		put(t, st, n, 3000)
 	}
-	living := page(t)(st.List(object.BlobID{}, 1000))
+	living := mustList(t)(st.List(object.BlobID{}, 1000))
 	living = slices.DeleteFunc(living, func(b object.BlobInfo) bool { return b.ID == testID(3) || b.ID == testID(4) })
 	for _, b := range living {
 		must(t, st.Delete(ctx, b.ID))

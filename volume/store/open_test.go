@@ -20,10 +20,10 @@ func TestAFailedOpenLeavesNothingBehind(t *testing.T) {
 			newer := make([]byte, volumeLen)
 			segment.PutPreambleOf(newer, segment.MagicVolume, 999)
 			must(t, vfs.AtomicWriteFile(mem, "/v/"+volumeName, newer, 0o644))
-			return vfs.Hooks{}, tiny(nil)
+			return vfs.Hooks{}, tinyOptions(nil)
 		},
 		"while a segment is made ahead": func(t *testing.T, mem *vfs.Mem) (vfs.Hooks, Options) {
-			o := tiny(nil)
+			o := tinyOptions(nil)
 			o.noSpares, o.FirstSegment, o.SmallSegment = false, 512<<10, 512<<10
 			made, late := atomic.Int64{}, atomic.Bool{}
 			return vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
@@ -42,12 +42,12 @@ func TestAFailedOpenLeavesNothingBehind(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				mem := vfs.NewMem()
-				o := tiny(mem)
+				o := tinyOptions(mem)
 				o.Fsync, o.FirstSegment = Never, 512<<10
 				st, err := Open("/v", o)
 				must(t, err)
 				put(t, st, 0, 4000)
-				release, err := st.small.park() // it is synced
+				release, err := st.small.pause() // it is synced
 				must(t, err)
 				release()
 				for n := 1; n < 100; n++ {

@@ -11,10 +11,10 @@ import (
 	"minikv/volume/record"
 )
 
-// TestSumsWithHelp compares checksums of blobs in pieces of any length, summed by several writers
-// and the helper, with those of one goroutine.
-func TestSumsWithHelp(t *testing.T) {
-	st, err := Open("/v", tiny(vfs.NewMem()))
+// TestParallelChecksumsMatchSequentialOnes compares checksums of blobs in pieces of any length,
+// summed by several writers and the helper, with those of one goroutine.
+func TestParallelChecksumsMatchSequentialOnes(t *testing.T) {
+	st, err := Open("/v", tinyOptions(vfs.NewMem()))
 	must(t, err)
 	defer func() { must(t, st.Close()) }()
 	most := make([]byte, 2<<20)

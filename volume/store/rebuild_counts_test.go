@@ -8,10 +8,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// sealedTen is a store of blobs 0 to 9 in a sealed segment, and one more.
-func sealedTen(t *testing.T, mem *vfs.Mem) (st *Store, s *seg) {
+// storeWithSealedSegment is a store of blobs 0 to 9 in a sealed segment, and one more.
+func storeWithSealedSegment(t *testing.T, mem *vfs.Mem) (st *Store, s *seg) {
 	t.Helper()
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.CompactDead = -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -26,8 +26,8 @@ func sealedTen(t *testing.T, mem *vfs.Mem) (st *Store, s *seg) {
 	return st, s
 }
 
-// rot has the index built again.
-func rot(t *testing.T, st *Store) {
+// forceIndexRebuild has the index built again.
+func forceIndexRebuild(t *testing.T, st *Store) {
 	t.Helper()
 	must(t, st.Checkpoint())
 	st.indexError(errs.E("", errs.Corrupt, "a page is rotten"))
@@ -37,18 +37,18 @@ func rot(t *testing.T, st *Store) {
 	}
 }
 
-// TestALivingBlobWithoutAHeaderKeepsItsSegment: also when the accounts of an index that was built
+// TestLiveBlobWithDamagedHeaderKeepsItsSegment: also when the accounts of an index that was built
 // again say that nothing is alive there.
-func TestALivingBlobWithoutAHeaderKeepsItsSegment(t *testing.T) {
+func TestLiveBlobWithDamagedHeaderKeepsItsSegment(t *testing.T) {
 	mem := vfs.NewMem()
-	st, s := sealedTen(t, mem)
+	st, s := storeWithSealedSegment(t, mem)
 	evicted := make([]object.BlobID, 9)
 	for n := range evicted {
 		evicted[n] = testID(n)
 	}
 	_, err := st.Evict(ctx, evicted...)
 	must(t, err)
-	rot(t, st)
+	forceIndexRebuild(t, st)
 	_, err = st.Evict(ctx, evicted...)
 	must(t, err)
 	e, _, err := st.index.Get(testID(9))
@@ -68,15 +68,15 @@ func TestALivingBlobWithoutAHeaderKeepsItsSegment(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestABlobThatARebuiltIndexLacks: its header could not be read when the index was built
+// TestBlobMissingFromRebuiltIndexIsRecovered: its header could not be read when the index was built
 // again, and can be now.
-func TestABlobThatARebuiltIndexLacks(t *testing.T) {
+func TestBlobMissingFromRebuiltIndexIsRecovered(t *testing.T) {
 	mem := vfs.NewMem()
-	st, s := sealedTen(t, mem)
+	st, s := storeWithSealedSegment(t, mem)
 	e, _, err := st.index.Get(testID(3))
 	must(t, err)
 	header := overwrite(t, mem, s.Path(), e.Off(), make([]byte, 64))
-	rot(t, st)
+	forceIndexRebuild(t, st)
 	overwrite(t, mem, s.Path(), e.Off(), header)
 	compactNow(t, st, 0.9)
 	for n := range 10 {

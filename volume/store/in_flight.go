@@ -7,10 +7,10 @@ import (
 	"minikv/internal/object"
 )
 
-// flights are the blobs being prepared, so that two prepares of one id do not both append.
+// inFlightSet are the blobs being prepared, so that two prepares of one id do not both append.
 // There are about as many as writers, so each part has few, which are looked through faster
 // than a map finds one.
-type flights struct {
+type inFlightSet struct {
 	parts [flightParts]struct {
 		mu      sync.Mutex
 		landed  sync.Cond
@@ -25,15 +25,15 @@ const (
 	flightParts = 1 << flightBits
 )
 
-func (f *flights) init() {
+func (f *inFlightSet) init() {
 	for i := range f.parts {
 		f.parts[i].landed.L = &f.parts[i].mu
 	}
 }
 
-// start registers id. If it was being prepared, start waits for that to end and returns false: look
-// into the index again.
-func (f *flights) start(id object.BlobID) bool {
+// tryStart registers id. If it was being prepared, start waits for that to end and returns false:
+// look into the index again.
+func (f *inFlightSet) tryStart(id object.BlobID) bool {
 	p := &f.parts[id.Hash()>>(64-flightBits)]
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,8 +47,8 @@ func (f *flights) start(id object.BlobID) bool {
 	return false
 }
 
-// land takes id off.
-func (f *flights) land(id object.BlobID) {
+// finish takes id off.
+func (f *inFlightSet) finish(id object.BlobID) {
 	p := &f.parts[id.Hash()>>(64-flightBits)]
 	p.mu.Lock()
 	if i := slices.Index(p.ids, id); i >= 0 {

@@ -9,14 +9,14 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestAFailedRepairLeavesWhatWasThere: with a policy that acknowledges before the sync, a blob that
+// TestFailedRepairKeepsOriginalRecord: with a policy that acknowledges before the sync, a blob that
 // could not be read for a moment is prepared again, and the sync of that fails. What was on disk
 // all the time counts as before, and so do the accounts of its segment.
-func TestAFailedRepairLeavesWhatWasThere(t *testing.T) {
+func TestFailedRepairKeepsOriginalRecord(t *testing.T) {
 	for _, policy := range []Policy{Interval, Never} {
 		t.Run(policy.String(), func(t *testing.T) {
 			fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
-			o := tiny(fs)
+			o := tinyOptions(fs)
 			o.Fsync = policy
 			st, err := Open("/v", o)
 			must(t, err)
@@ -33,7 +33,7 @@ func TestAFailedRepairLeavesWhatWasThere(t *testing.T) {
 			wantKind(t, err, errs.Corrupt)
 			fs.SetHooks(vfs.Hooks{Before: vfs.FailFrom(1, vfs.OnPath("*.seg*", vfs.Kinds(vfs.OpSync)), syscall.EIO)})
 			if prepare(1) == nil { // it waits for no sync: here is one
-				if _, err := st.small.park(); err == nil {
+				if _, err := st.small.pause(); err == nil {
 					t.Fatal("no sync failed")
 				}
 			}

@@ -8,13 +8,13 @@ import (
 	"minikv/volume/segment"
 )
 
-// TestSegmentGoneAfterCleanClose: a clean close leaves all segments that its index names, so one
-// that is gone then was lost, with its living blobs. After a crash it may have been removed in good
-// order, which is not told apart.
-func TestSegmentGoneAfterCleanClose(t *testing.T) {
+// TestSegmentMissingAfterCleanCloseIsReported: a clean close leaves all segments that its index
+// names, so one that is gone then was lost, with its living blobs. After a crash it may have been
+// removed in good order, which is not told apart.
+func TestSegmentMissingAfterCleanCloseIsReported(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		mem := vfs.NewMem()
-		st, err := Open("/v", tiny(mem))
+		st, err := Open("/v", tinyOptions(mem))
 		must(t, err)
 		put(t, st, 1, 3000)
 		put(t, st, 2, 20000)
@@ -25,7 +25,7 @@ func TestSegmentGoneAfterCleanClose(t *testing.T) {
 		if !clean {
 			must(t, mem.Remove("/v/"+cleanName))
 		}
-		st, err = Open("/v", tiny(mem))
+		st, err = Open("/v", tinyOptions(mem))
 		must(t, err)
 		switch d := st.Damage(); {
 		case clean && (len(d) != 1 || !strings.HasPrefix(d[0].Segment, segmentNumber(uint64(e.Segment))) || !strings.Contains(d[0].Cause, "1 live blobs")):
@@ -35,7 +35,7 @@ func TestSegmentGoneAfterCleanClose(t *testing.T) {
 		}
 		check(t, st, 1, 3000)
 		must(t, st.Close())
-		st, err = Open("/v", tiny(mem))
+		st, err = Open("/v", tinyOptions(mem))
 		must(t, err)
 		if d := st.Damage(); len(d) != 0 {
 			t.Errorf("told again, of an index that does not name it: %+v", d)

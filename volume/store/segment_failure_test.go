@@ -9,13 +9,13 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestNumbersOfSegmentsAreNotUsedAgain: a seal may outlive the segment that it speaks of, in one of
+// TestSegmentNumbersAreNotReused: a seal may outlive the segment that it speaks of, in one of
 // a lower number. When all segments of higher numbers are gone, a crash must not give that number
 // to another, which would end where the old one did.
-func TestNumbersOfSegmentsAreNotUsedAgain(t *testing.T) {
+func TestSegmentNumbersAreNotReused(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
-	o := tiny(fs)
+	o := tinyOptions(fs)
 	o.OverlayMax = 1000 // tidying writes no index
 	st, err := Open("/v", o)
 	must(t, err)
@@ -43,12 +43,12 @@ func TestNumbersOfSegmentsAreNotUsedAgain(t *testing.T) {
 	drop(3, 2) // the seal of the second goes to the first
 	drop(2, 1)
 
-	st, err = Open("/v", tiny(mem.CrashClone(vfs.Survival{Percent: 100})))
+	st, err = Open("/v", tinyOptions(mem.CrashClone(vfs.Survival{Percent: 100})))
 	must(t, err)
 	for n := 10; n < 30; n++ {
 		put(t, st, n, 4000)
 	}
-	again, err := Open("/v", tiny(st.o.FS.(*vfs.Mem).CrashClone(vfs.Survival{})))
+	again, err := Open("/v", tinyOptions(st.o.FS.(*vfs.Mem).CrashClone(vfs.Survival{})))
 	must(t, err)
 	check(t, again, 1, 100)
 	for n := 10; n < 30; n++ {
@@ -61,12 +61,12 @@ func TestNumbersOfSegmentsAreNotUsedAgain(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestTheIndexIsWrittenAfterAFailure: the log of large blobs failed and nobody writes to it any
-// more; the seal that it owes must not keep the index from being written down for ever.
-func TestTheIndexIsWrittenAfterAFailure(t *testing.T) {
+// TestCheckpointSealsFailedSegmentOfIdleLog: the log of large blobs failed and nobody writes to it
+// any more; the seal that it owes must not keep the index from being written down for ever.
+func TestCheckpointSealsFailedSegmentOfIdleLog(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	must(t, err)
 	put(t, st, 1, 20000)
 	fs.SetHooks(vfs.Hooks{Before: vfs.FailNth(1, vfs.OnPath("*.large.seg*", vfs.Kinds(vfs.OpSync)), syscall.EIO, 0)})
@@ -90,7 +90,7 @@ func TestTheIndexIsWrittenAfterAFailure(t *testing.T) {
 		if without != "" {
 			must(t, crashed.Remove("/v/"+without))
 		}
-		again, err := Open("/v", tiny(crashed))
+		again, err := Open("/v", tinyOptions(crashed))
 		must(t, err)
 		check(t, again, 1, 20000)
 		for n := 10; n < 30; n++ {
@@ -104,12 +104,12 @@ func TestTheIndexIsWrittenAfterAFailure(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestASegmentWithoutADurableNameGoes: when the folder cannot be synced, the segment that was made
-// is not left behind with its space.
-func TestASegmentWithoutADurableNameGoes(t *testing.T) {
+// TestSegmentIsRemovedIfDirectorySyncFails: when the folder cannot be synced, the segment that was
+// made is not left behind with its space.
+func TestSegmentIsRemovedIfDirectorySyncFails(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	must(t, err)
 	fs.SetHooks(vfs.Hooks{Before: vfs.FailFrom(1, vfs.Kinds(vfs.OpSyncDir), syscall.EIO)})
 	for range 3 {

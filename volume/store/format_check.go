@@ -9,8 +9,8 @@ import (
 	"minikv/volume/segment"
 )
 
-// magics are those of the files of a volume that there is one of.
-var magics = map[string]string{
+// fileMagics are those of the files of a volume that there is one of.
+var fileMagics = map[string]string{
 	volumeName: segment.MagicVolume, indexName: segment.MagicIndex, filterName: segment.MagicFilter,
 	cleanName: segment.MagicClean, scrubName: segment.MagicScrub,
 }
@@ -20,7 +20,7 @@ var magics = map[string]string{
 // when they are opened. Every other fault is left to whoever needs the file.
 func checkFormats(fs vfs.FS, dir string, names []string) error {
 	for _, name := range names {
-		magic := magics[name]
+		magic := fileMagics[name]
 		if strings.HasSuffix(name, lostSuffix) {
 			magic = segment.MagicLost
 		}

@@ -14,9 +14,9 @@ import (
 	"minikv/internal/vfs"
 )
 
-// cutInto cuts data into pieces of the given lengths, each at an address that is or is not a
-// multiple of vfs.DirectAlign.
-func cutInto(data []byte, aligned bool, lengths ...int) (pieces [][]byte) {
+// splitIntoBuffers cuts data into pieces of the given lengths, each at an address that is or is not
+// a multiple of vfs.DirectAlign.
+func splitIntoBuffers(data []byte, aligned bool, lengths ...int) (pieces [][]byte) {
 	for i := 0; len(data) > 0; i++ {
 		n := min(lengths[i%len(lengths)], len(data))
 		b := vfs.AlignedBuffer(n + 1)
@@ -28,16 +28,16 @@ func cutInto(data []byte, aligned bool, lengths ...int) (pieces [][]byte) {
 	return pieces
 }
 
-// TestLentBytes: however the bytes of a large blob lie in memory, written from there or copied, the
-// same blob comes of them, and the memory is the caller's again.
-func TestLentBytes(t *testing.T) {
+// TestZeroCopyWritesStoreSameBlob: however the bytes of a large blob lie in memory, written from
+// there or copied, the same blob comes of them, and the memory is the caller's again.
+func TestZeroCopyWritesStoreSameBlob(t *testing.T) {
 	for name, fs := range map[string]vfs.FS{"disk": vfs.OS(), "memory": vfs.NewMem()} {
 		t.Run(name, func(t *testing.T) {
 			dir := "/v"
 			if name == "disk" {
 				dir = filepath.Join(t.TempDir(), "v")
 			}
-			o := tiny(fs)
+			o := tinyOptions(fs)
 			o.BlobMax, o.LargeSegment = 1<<20, 4<<20
 			st, err := Open(dir, o)
 			must(t, err)
@@ -47,7 +47,7 @@ func TestLentBytes(t *testing.T) {
 			for _, length := range []int{8 << 10, 64 << 10, 64<<10 + 1, 200_000, 1 << 20} {
 				for _, cut := range [][]int{{1 << 20}, {64 << 10}, {4096, 5000}, {8192, 12288}, {10_000}} {
 					for _, aligned := range []bool{true, false} {
-						id, pieces := n, cutInto(testData(n, length), aligned, cut...)
+						id, pieces := n, splitIntoBuffers(testData(n, length), aligned, cut...)
 						wg.Go(func() {
 							durable, err := st.Prepare(ctx, testID(id), object.Epochs{Cluster: 1}, pieces)
 							if !durable || err != nil {
@@ -76,8 +76,9 @@ func TestLentBytes(t *testing.T) {
 	}
 }
 
-// TestLendable: what is aligned and long is written from where it is; the rest is copied.
-func TestLendable(t *testing.T) {
+// TestZeroCopyNeedsAlignedLongBuffers: what is aligned and long is written from where it is; the
+// rest is copied.
+func TestZeroCopyNeedsAlignedLongBuffers(t *testing.T) {
 	for _, c := range []struct {
 		aligned bool
 		cut     int
@@ -92,14 +93,14 @@ func TestLendable(t *testing.T) {
 			st, err := Open("/v", Options{FS: vfs.NewMem(), Reserve: -1, Ballast: -1})
 			must(t, err)
 			defer st.Close()
-			b, layout := newBatch(1<<20, st.o.lendMin), st.large.layout
+			b, layout := newBatch(1<<20, st.o.zeroCopyMin), st.large.layout
 			for n := range 2 {
 				data := testData(n, 140_000)
-				it := item{data: cutInto(data, c.aligned, c.cut), lend: true}
+				it := item{data: splitIntoBuffers(data, c.aligned, c.cut), zeroCopy: true}
 				it.h.Length = uint32(len(data))
 				b.fill(layout, b.reserve(layout, &it), &it)
 			}
-			got, length := b.parts(layout, 0), 0
+			got, length := b.buffers(layout, 0), 0
 			for _, p := range got {
 				length += len(p)
 			}
@@ -110,9 +111,9 @@ func TestLendable(t *testing.T) {
 	}
 }
 
-// TestEndedContextTakesBack: a writer whose context ends has its memory again when Prepare returns.
-// Its blob, which may be there or not, is whole.
-func TestEndedContextTakesBack(t *testing.T) {
+// TestCanceledPrepareReleasesCallerBuffers: a writer whose context ends has its memory again when
+// Prepare returns. Its blob, which may be there or not, is whole.
+func TestCanceledPrepareReleasesCallerBuffers(t *testing.T) {
 	const n, length = 1, 60_000
 	for _, late := range []bool{false, true} {
 		t.Run(map[bool]string{false: "before it is written", true: "while it is written"}[late], func(t *testing.T) {
@@ -120,10 +121,10 @@ func TestEndedContextTakesBack(t *testing.T) {
 			ending, end := context.WithCancel(ctx)
 			defer end()
 			fs := vfs.NewInject(vfs.NewMem(), vfs.Hooks{})
-			st, err := Open("/v", tiny(fs))
+			st, err := Open("/v", tinyOptions(fs))
 			must(t, err)
 			put(t, st, 0, length) // there is a segment
-			release, err := st.large.park()
+			release, err := st.large.pause()
 			must(t, err)
 			if late {
 				fs.SetHooks(vfs.Hooks{Before: func(op vfs.Op) vfs.Fault {
@@ -146,8 +147,8 @@ func TestEndedContextTakesBack(t *testing.T) {
 			}()
 			for gathered := 0; gathered == 0; runtime.Gosched() {
 				st.large.mu.Lock()
-				if st.large.open != nil {
-					gathered = st.large.open.used
+				if st.large.filling != nil {
+					gathered = st.large.filling.used
 				}
 				st.large.mu.Unlock()
 			}

@@ -8,13 +8,13 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestTheLastOfTwoInTails: a prepare fails, but its bytes reach the disk; then other bytes are
-// acknowledged under the same id, in the other log. After a crash both are in tails, and the
-// acknowledged one counts.
-func TestTheLastOfTwoInTails(t *testing.T) {
+// TestRecoveryPrefersNewestOfTwoTailRecords: a prepare fails, but its bytes reach the disk; then
+// other bytes are acknowledged under the same id, in the other log. After a crash both are in
+// tails, and the acknowledged one counts.
+func TestRecoveryPrefersNewestOfTwoTailRecords(t *testing.T) {
 	mem := vfs.NewMem()
 	fs := vfs.NewInject(mem, vfs.Hooks{})
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	must(t, err)
 	put(t, st, 0, 0)
 	fs.SetHooks(vfs.Hooks{Before: vfs.FailNth(1, vfs.OnPath("*.seg*", vfs.Kinds(vfs.OpSync)), syscall.EIO, 0)})
@@ -24,7 +24,7 @@ func TestTheLastOfTwoInTails(t *testing.T) {
 	fs.SetHooks(vfs.Hooks{})
 	put(t, st, 4, 9000)
 	for _, s := range vfs.Survivals {
-		again, err := Open("/v", tiny(mem.CrashClone(s)))
+		again, err := Open("/v", tinyOptions(mem.CrashClone(s)))
 		must(t, err)
 		check(t, again, 4, 9000)
 		must(t, again.Close())
@@ -32,17 +32,17 @@ func TestTheLastOfTwoInTails(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestRotAcrossTheDurableEnd: damage that reaches from what was surely on disk into what follows is
-// reported, and does not keep the volume from opening.
-func TestRotAcrossTheDurableEnd(t *testing.T) {
+// TestDamageAcrossDurableEndIsReported: damage that reaches from what was surely on disk into what
+// follows is reported, and does not keep the volume from opening.
+func TestDamageAcrossDurableEndIsReported(t *testing.T) {
 	mem := vfs.NewMem()
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.Fsync = Never
 	st, err := Open("/v", o)
 	must(t, err)
 	put(t, st, 0, 1000)
 	put(t, st, 1, 1000)
-	release, err := st.small.park() // both are synced
+	release, err := st.small.pause() // both are synced
 	must(t, err)
 	release()
 	put(t, st, 2, 1000)
@@ -59,7 +59,7 @@ func TestRotAcrossTheDurableEnd(t *testing.T) {
 	must(t, f.Close())
 	must(t, st.Close())
 
-	st, err = Open("/v", tiny(crashed))
+	st, err = Open("/v", tinyOptions(crashed))
 	must(t, err)
 	check(t, st, 0, 1000)
 	if d := st.Damage(); len(d) != 1 {

@@ -8,14 +8,14 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestAnIndexThatCannotBeWrittenGivesItsSpaceBack: on a full disk what there is of an index must
+// TestFailedIndexWriteRemovesTempFile: on a full disk what there is of an index must
 // not take the room that deletes need.
-func TestAnIndexThatCannotBeWrittenGivesItsSpaceBack(t *testing.T) {
+func TestFailedIndexWriteRemovesTempFile(t *testing.T) {
 	for _, name := range []string{indexName, filterName} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
 			fs := vfs.NewInject(mem, vfs.Hooks{})
-			st, err := Open("/v", tiny(fs))
+			st, err := Open("/v", tinyOptions(fs))
 			must(t, err)
 			for n := range 100 {
 				put(t, st, n, 100)
@@ -38,8 +38,8 @@ func TestAnIndexThatCannotBeWrittenGivesItsSpaceBack(t *testing.T) {
 	}
 }
 
-// TestAnIndexNeedsRoom: one for which there is no room is not begun.
-func TestAnIndexNeedsRoom(t *testing.T) {
+// TestIndexIsNotWrittenWithoutSpace: one for which there is no room is not begun.
+func TestIndexIsNotWrittenWithoutSpace(t *testing.T) {
 	mem := vfs.NewMem()
 	created := 0
 	fs := vfs.NewInject(mem, vfs.Hooks{After: func(op vfs.Op, _ error) {
@@ -47,7 +47,7 @@ func TestAnIndexNeedsRoom(t *testing.T) {
 			created++
 		}
 	}})
-	st, err := Open("/v", tiny(fs))
+	st, err := Open("/v", tinyOptions(fs))
 	must(t, err)
 	for n := range 1000 {
 		put(t, st, n, 0)
@@ -65,13 +65,13 @@ func TestAnIndexNeedsRoom(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestLostPiecesKeepTheNumber: a segment does not get the number of one whose lost pieces are kept:
-// they would be taken for its own.
-func TestLostPiecesKeepTheNumber(t *testing.T) {
+// TestLostFileReservesItsSegmentNumber: a segment does not get the number of one whose lost pieces
+// are kept: they would be taken for its own.
+func TestLostFileReservesItsSegmentNumber(t *testing.T) {
 	mem := vfs.NewMem()
 	must(t, mem.MkdirAll("/v", 0o755))
 	must(t, vfs.AtomicWriteFile(mem, "/v/00000009.small.seg"+lostSuffix, []byte("pieces"), 0o600))
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	put(t, st, 1, 100)
 	if n := st.small.active.Number; n != 10 {

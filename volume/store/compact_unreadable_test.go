@@ -6,11 +6,11 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestCompactNowGoesOnToTheOthers: the deadest segment has nothing but a blob that cannot be read,
-// and is left as it is. The others are compacted all the same.
-func TestCompactNowGoesOnToTheOthers(t *testing.T) {
+// TestCompactNowSkipsSegmentWithOnlyUnreadableBlob: the deadest segment has nothing but a blob that
+// cannot be read, and is left as it is. The others are compacted all the same.
+func TestCompactNowSkipsSegmentWithOnlyUnreadableBlob(t *testing.T) {
 	mem := vfs.NewMem()
-	st, bad := sealedTen(t, mem)
+	st, bad := storeWithSealedSegment(t, mem)
 	other := st.small.active
 	for n := 200; st.small.active == other; n++ {
 		put(t, st, n, 3000)
@@ -35,11 +35,11 @@ func TestCompactNowGoesOnToTheOthers(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestABlobThatCannotBeCopiedAtFirst: its header can be read again when the others are copied. The
-// segment goes all the same.
-func TestABlobThatCannotBeCopiedAtFirst(t *testing.T) {
+// TestCompactNowRetriesTemporarilyUnreadableBlob: its header can be read again when the others are
+// copied. The segment goes all the same.
+func TestCompactNowRetriesTemporarilyUnreadableBlob(t *testing.T) {
 	mem := vfs.NewMem()
-	st, s := sealedTen(t, mem)
+	st, s := storeWithSealedSegment(t, mem)
 	e, _, err := st.index.Get(testID(9))
 	must(t, err)
 	header := overwrite(t, mem, s.Path(), e.Off(), make([]byte, 64))

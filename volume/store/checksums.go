@@ -7,10 +7,10 @@ import (
 	"minikv/volume/record"
 )
 
-// summing is the checksums of a large blob, for which the writer and, if it has nothing to do, the
-// store's helper take piece after piece: the sums of 1 MiB that the cache does not hold take a
+// checksumJob is the checksums of a large blob, for which the writer and, if it has nothing to do,
+// the store's helper take piece after piece: the sums of 1 MiB that the cache does not hold take a
 // tenth of the time of its write, and the disk waits for them.
-type summing struct {
+type checksumJob struct {
 	data [][]byte
 	sums []uint32
 	next atomic.Int32 // piece to be taken
@@ -19,22 +19,22 @@ type summing struct {
 }
 
 const (
-	sumPiece = 2 // blocks
-	sumMin   = 8 // blocks of a blob from which on help is asked for
+	blocksPerTask        = 2 // blocks
+	parallelSumMinBlocks = 8 // blocks of a blob from which on help is asked for
 )
 
 // sumsOf appends the checksums of data, of so many bytes, to dst.
 func (st *Store) sumsOf(dst []uint32, data [][]byte, length int) []uint32 {
 	n := record.Blocks(length)
-	if n < sumMin {
+	if n < parallelSumMinBlocks {
 		return record.Sums(dst, data)
 	}
 	at := len(dst)
 	dst = append(dst, make([]uint32, n)...)
-	s := &summing{data: data, sums: dst[at:], done: make(chan struct{})}
-	s.left.Store(int32((n + sumPiece - 1) / sumPiece))
+	s := &checksumJob{data: data, sums: dst[at:], done: make(chan struct{})}
+	s.left.Store(int32((n + blocksPerTask - 1) / blocksPerTask))
 	select {
-	case st.help <- s:
+	case st.checksumJobs <- s:
 	default: // the helper is busy
 	}
 	s.work()
@@ -43,23 +43,24 @@ func (st *Store) sumsOf(dst []uint32, data [][]byte, length int) []uint32 {
 }
 
 // work sums pieces until none is left. A goroutine that gets no piece touches no data.
-func (s *summing) work() {
+func (s *checksumJob) work() {
 	for {
-		from := int(s.next.Add(1)-1) * sumPiece
+		from := int(s.next.Add(1)-1) * blocksPerTask
 		if from >= len(s.sums) {
 			return
 		}
-		to := min(from+sumPiece, len(s.sums))
+		to := min(from+blocksPerTask, len(s.sums))
 		var room [4][]byte
-		record.Sums(s.sums[from:from:to], between(room[:0], s.data, from*record.BlockLen, to*record.BlockLen))
+		record.Sums(s.sums[from:from:to], sliceRange(room[:0], s.data, from*record.BlockLen, to*record.BlockLen))
 		if s.left.Add(-1) == 0 {
 			close(s.done)
 		}
 	}
 }
 
-// between appends the bytes from from up to to, or to the end, of the concatenation of data to dst.
-func between(dst, data [][]byte, from, to int) [][]byte {
+// sliceRange appends the bytes from from up to to, or to the end, of the concatenation of data to
+// dst.
+func sliceRange(dst, data [][]byte, from, to int) [][]byte {
 	for _, d := range data {
 		if from < len(d) && to > 0 {
 			dst = append(dst, d[max(from, 0):min(to, len(d))])
@@ -69,11 +70,11 @@ func between(dst, data [][]byte, from, to int) [][]byte {
 	return dst
 }
 
-// helpSums is the helper, until the context ends.
-func (st *Store) helpSums(ctx context.Context) {
+// runChecksumHelper is the helper, until the context ends.
+func (st *Store) runChecksumHelper(ctx context.Context) {
 	for {
 		select {
-		case s := <-st.help:
+		case s := <-st.checksumJobs:
 			s.work()
 		case <-ctx.Done():
 			return

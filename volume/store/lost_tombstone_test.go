@@ -9,11 +9,11 @@ import (
 	"minikv/volume/segment"
 )
 
-// TestAnUnreadableTombstoneIsSaidAgain: a segment goes with a piece in which a tombstone was. The
+// TestUnreadableTombstoneIsRewritten: a segment goes with a piece in which a tombstone was. The
 // blob has bytes in another segment and stays dead when the index is lost, too.
-func TestAnUnreadableTombstoneIsSaidAgain(t *testing.T) {
+func TestUnreadableTombstoneIsRewritten(t *testing.T) {
 	mem := vfs.NewMem()
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.CompactDead = -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -48,11 +48,11 @@ func TestAnUnreadableTombstoneIsSaidAgain(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestALargeSegmentHasNoTombstones: when one goes with a piece that does not parse, no word of
-// other blobs can be lost with it, and none is written again.
-func TestALargeSegmentHasNoTombstones(t *testing.T) {
+// TestRemovingDamagedLargeSegmentRewritesNoTombstones: when one goes with a piece that does not
+// parse, no word of other blobs can be lost with it, and none is written again.
+func TestRemovingDamagedLargeSegmentRewritesNoTombstones(t *testing.T) {
 	mem := vfs.NewMem()
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.CompactDead = -1
 	st, err := Open("/v", o)
 	must(t, err)
@@ -81,11 +81,11 @@ func TestALargeSegmentHasNoTombstones(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestATombstoneThatCanBeReadAgain: it could not be read when the index was made from the segments,
-// and the blob was back. When its segment is looked through it counts.
-func TestATombstoneThatCanBeReadAgain(t *testing.T) {
+// TestReadableAgainTombstoneTakesEffect: it could not be read when the index was made from the
+// segments, and the blob was back. When its segment is looked through it counts.
+func TestReadableAgainTombstoneTakesEffect(t *testing.T) {
 	mem := vfs.NewMem()
-	o := tiny(mem)
+	o := tinyOptions(mem)
 	o.CompactDead = -1
 	st, err := Open("/v", o)
 	must(t, err)

@@ -6,10 +6,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestCompactionNamesWhatItCannotFind: a living blob whose header was overwritten stays where it
-// is when the rest of its segment moves, and is on the list of repairs without a scrub or a
-// reader having met it.
-func TestCompactionNamesWhatItCannotFind(t *testing.T) {
+// TestCompactionListsBlobsWithDamagedHeaders: a living blob whose header was overwritten stays
+// where it is when the rest of its segment moves, and is on the list of repairs without a scrub or
+// a reader having met it.
+func TestCompactionListsBlobsWithDamagedHeaders(t *testing.T) {
 	st, name, gap, _ := damagedStore(t, vfs.NewMem(), true)
 	for _, n := range []int{0, 1, 2, 5, 6, 7} {
 		must(t, st.Delete(ctx, testID(n)))

@@ -8,11 +8,11 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestEveryReadFaultOfARecovery: the disk fails to give something once, at any point of the start
-// after a crash. What was acknowledged last is no torn tail for that.
-func TestEveryReadFaultOfARecovery(t *testing.T) {
+// TestReadErrorDuringRecoveryLosesNoBlobs: the disk fails to give something once, at any point of
+// the start after a crash. What was acknowledged last is no torn tail for that.
+func TestReadErrorDuringRecoveryLosesNoBlobs(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	lengths := []int{100, 3000, 9000, 20000}
 	for n := range 12 {
@@ -29,7 +29,7 @@ func TestEveryReadFaultOfARecovery(t *testing.T) {
 			}
 			return f
 		}})
-		again, err := Open("/v", tiny(fs))
+		again, err := Open("/v", tinyOptions(fs))
 		if !failed.Load() {
 			must(t, err)
 			must(t, again.Close())
@@ -40,7 +40,7 @@ func TestEveryReadFaultOfARecovery(t *testing.T) {
 		}
 		fs.SetHooks(vfs.Hooks{})
 		if err != nil { // it said so
-			again, err = Open("/v", tiny(fs))
+			again, err = Open("/v", tinyOptions(fs))
 			must(t, err)
 		}
 		for i := range 12 {

@@ -6,12 +6,12 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestScrubNamesBlobsWithoutAHeader: a living blob whose header has rotted is on the list of
+// TestScrubListsBlobsWithDamagedHeaders: a living blob whose header has rotted is on the list of
 // repairs when the scrub was there, also in the segment that is being written to, and so is the
 // next one in the same segment.
-func TestScrubNamesBlobsWithoutAHeader(t *testing.T) {
+func TestScrubListsBlobsWithDamagedHeaders(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	for n := range 10 {
 		put(t, st, n, 3000)
@@ -36,11 +36,11 @@ func TestScrubNamesBlobsWithoutAHeader(t *testing.T) {
 	must(t, st.Close())
 }
 
-// TestScrubNamesThemAfterARestart: the list of repairs is in memory only; the continuous scrub
-// finds again what it had found.
-func TestScrubNamesThemAfterARestart(t *testing.T) {
+// TestScrubListsDamagedBlobsAgainAfterRestart: the list of repairs is in memory only; the
+// continuous scrub finds again what it had found.
+func TestScrubListsDamagedBlobsAgainAfterRestart(t *testing.T) {
 	mem := vfs.NewMem()
-	st, err := Open("/v", tiny(mem))
+	st, err := Open("/v", tinyOptions(mem))
 	must(t, err)
 	for n := range 10 {
 		put(t, st, n, 3000)
