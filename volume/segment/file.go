@@ -36,18 +36,18 @@ import (
 // File is an open segment. Reads may be concurrent; Append and Sync belong to one goroutine.
 type File struct {
 	Header
-	path   string
-	r, w   vfs.File // the same but for direct writes
-	direct bool
-	refs   atomic.Int64 // readers, plus one until Release; 0: closed
-	view   atomic.Pointer[view]
-	viewed atomic.Bool // a view was made, or cannot be
+	path      string
+	r, w      vfs.File // the same but for direct writes
+	direct    bool
+	refs      atomic.Int64 // readers, plus one until Release; 0: closed
+	view      atomic.Pointer[view]
+	viewTried atomic.Bool // a view was made, or cannot be
 
 	// Written by the appending goroutine only.
-	pos    int64        // where the next group goes
-	zeroed int64        // everything below was written, with zeros from pos on
-	paged  bool         // up to zeroed the zeros may be on disk only: pages are written whole
-	synced atomic.Int64 // everything below is on disk
+	pos       int64        // where the next group goes
+	zeroed    int64        // everything below was written, with zeros from pos on
+	padToPage bool         // up to zeroed the zeros may be on disk only: pages are written whole
+	synced    atomic.Int64 // everything below is on disk
 }
 
 // ErrEnough of Create's stop means: no more zeros, the segment is as good without.
@@ -109,7 +109,7 @@ func create(fs vfs.FS, path string, h Header, fill int64, stop func() error) (*F
 		err = w.Sync()
 	}
 	if err == nil && h.Kind == Large {
-		err = f.goDirect(fs)
+		err = f.openDirect(fs)
 	}
 	if err != nil {
 		f.closeFiles()
@@ -131,7 +131,7 @@ func (f *File) fill(fs vfs.FS, end int64, stop func() error) error {
 	if err != nil {
 		return err
 	}
-	f.paged, f.zeroed = true, HeaderLen
+	f.padToPage, f.zeroed = true, HeaderLen
 	for end = end / pageLen * pageLen; f.zeroed < end && err == nil; {
 		if stop != nil {
 			if err = stop(); err != nil {
@@ -150,8 +150,8 @@ func (f *File) fill(fs vfs.FS, end int64, stop func() error) error {
 	return err
 }
 
-// goDirect opens a second handle for writing past the page cache, where the file system can.
-func (f *File) goDirect(fs vfs.FS) error {
+// openDirect opens a second handle for writing past the page cache, where the file system can.
+func (f *File) openDirect(fs vfs.FS) error {
 	d, direct, err := vfs.OpenDirect(fs, f.path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -247,7 +247,7 @@ func (f *File) Resume(fs vfs.FS, at int64) error {
 	}
 	f.w = w
 	if f.Kind == Large {
-		if err := f.goDirect(fs); err != nil {
+		if err := f.openDirect(fs); err != nil {
 			return errs.WrapKind("segment.Resume", errs.Unavailable, err)
 		}
 		if f.direct {
@@ -309,7 +309,7 @@ const pageLen = 4096
 // the disk, to write a part of it; so that is written whole.
 func (f *File) Padding(group int) int {
 	end := f.pos + int64(group)
-	if !f.paged || end >= f.zeroed {
+	if !f.padToPage || end >= f.zeroed {
 		return 0
 	}
 	return int(-end & (pageLen - 1))

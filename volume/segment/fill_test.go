@@ -7,10 +7,10 @@ import (
 	"minikv/volume/record"
 )
 
-// TestFilled appends groups of odd lengths, ended with whole pages, to segments that were
-// zeroed ahead, all of them or less: every record is where it belongs, and the file has as
-// many bytes as it should.
-func TestFilled(t *testing.T) {
+// TestPaddedAppendsToZeroFilledSegment appends groups of odd lengths, ended with whole pages, to
+// segments that were zeroed ahead, all of them or less: every record is where it belongs, and the
+// file has as many bytes as it should.
+func TestPaddedAppendsToZeroFilledSegment(t *testing.T) {
 	const capacity = 3*fillStep + 1000
 	for name, x := range map[string]struct {
 		steps  int // after which it is enough; 0: never
@@ -34,7 +34,7 @@ func TestFilled(t *testing.T) {
 			}
 			var at []int64
 			for n := 0; ; n++ {
-				b := put(f, f.Pos(), record.Header{Type: record.Blob, ID: id(n), Sequence: uint64(n + 1)}, make([]byte, 1+(n*997)%9000))
+				b := encodeRecord(f, f.Pos(), record.Header{Type: record.Blob, ID: id(n), Sequence: uint64(n + 1)}, make([]byte, 1+(n*997)%9000))
 				if int64(len(b)) > f.Room() {
 					break
 				}

@@ -30,9 +30,9 @@ func TestHeaderRoundTrip(t *testing.T) {
 	}
 }
 
-// TestNewerVersion: a newer version is refused by its number, never called damage; even if all
-// behind the preamble is strange.
-func TestNewerVersion(t *testing.T) {
+// TestNewerVersionIsUnsupportedNotCorrupt: a newer version is refused by its number, never called
+// damage; even if all behind the preamble is strange.
+func TestNewerVersionIsUnsupportedNotCorrupt(t *testing.T) {
 	m := newImage(t, Small)
 	b := make([]byte, HeaderLen)
 	PutPreamble(b, MagicSegment)
@@ -89,8 +89,9 @@ func TestOpenRefusesTheWrongFile(t *testing.T) {
 	}
 }
 
-// TestOpenAsksAgain: a header that the disk does not give at first does not cost the segment.
-func TestOpenAsksAgain(t *testing.T) {
+// TestOpenRetriesFailedHeaderRead: a header that the disk does not give at first does not cost the
+// segment.
+func TestOpenRetriesFailedHeaderRead(t *testing.T) {
 	m := newImage(t, Small)
 	fs := vfs.NewInject(m.fs, vfs.Hooks{Before: vfs.FailNth(1, vfs.Kinds(vfs.OpRead), syscall.EIO, 0)})
 	f, err := Open(fs, "/s", Name(7, Small))
@@ -98,8 +99,8 @@ func TestOpenAsksAgain(t *testing.T) {
 	f.Release()
 }
 
-// TestReadersKeepTheFile: a file that is released stays readable for who has it.
-func TestReadersKeepTheFile(t *testing.T) {
+// TestFileStaysOpenUntilLastRelease: a file that is released stays readable for who has it.
+func TestFileStaysOpenUntilLastRelease(t *testing.T) {
 	m := newImage(t, Small)
 	m.group(true, 10)
 	f := m.open()
@@ -116,7 +117,7 @@ func TestReadersKeepTheFile(t *testing.T) {
 	}
 }
 
-func TestCreateLeavesNothingHalfMade(t *testing.T) {
+func TestCrashDuringCreateLeavesNoInvalidSegment(t *testing.T) {
 	mem := vfs.NewMem()
 	clones := 0
 	fs := vfs.NewInject(mem, vfs.Hooks{After: func(op vfs.Op, _ error) {

@@ -66,7 +66,7 @@ func (f *File) readLarge(id object.BlobID, at int64, length int, dst []byte, off
 	r := blockReader{f: f, id: id, length: length, data: at + int64(f.Layout().DataOff(length)), table: head[record.HeaderLen:tableEnd], mask: record.Mask(f.Seed, uint64(at), id)}
 	done := 0
 	for done < len(dst) {
-		n, err := r.some(dst[done:], int(off)+done, scratch[:record.BlockLen])
+		n, err := r.readNext(dst[done:], int(off)+done, scratch[:record.BlockLen])
 		if err != nil {
 			return 0, err
 		}
@@ -85,30 +85,30 @@ type blockReader struct {
 	mask   uint32
 }
 
-// some reads as many whole blocks as fit into dst, or else a part of one.
-func (r *blockReader) some(dst []byte, off int, scratch []byte) (int, error) {
+// readNext reads as many whole blocks as fit into dst, or else a part of one.
+func (r *blockReader) readNext(dst []byte, off int, scratch []byte) (int, error) {
 	first, in := off/record.BlockLen, off%record.BlockLen
 	whole := len(dst) &^ (record.BlockLen - 1)
 	if off+len(dst) == r.length {
 		whole = len(dst) // the blob's last block counts as whole
 	}
 	if in == 0 && whole > 0 {
-		return whole, r.verified(dst[:whole], first)
+		return whole, r.readVerified(dst[:whole], first)
 	}
 	block := scratch[:min(record.BlockLen, r.length-first*record.BlockLen)]
-	if err := r.verified(block, first); err != nil {
+	if err := r.readVerified(block, first); err != nil {
 		return 0, err
 	}
 	return copy(dst, block[in:]), nil
 }
 
-// hotBytes is read at once and then verified: it is still in the core's own cache.
-const hotBytes = 4 * record.BlockLen
+// verifyStep is read at once and then verified: it is still in the core's own cache.
+const verifyStep = 4 * record.BlockLen
 
-// verified reads blocks from number first on.
-func (r *blockReader) verified(b []byte, first int) error {
+// readVerified reads blocks from number first on.
+func (r *blockReader) readVerified(b []byte, first int) error {
 	for len(b) > 0 {
-		hot := b[:min(len(b), hotBytes)]
+		hot := b[:min(len(b), verifyStep)]
 		b = b[len(hot):]
 		if err := r.f.read(hot, r.data+int64(first)*record.BlockLen); err != nil {
 			return err
@@ -116,7 +116,7 @@ func (r *blockReader) verified(b []byte, first int) error {
 		if bad := record.Verify(hot, r.table, first, r.mask); bad >= 0 {
 			return r.f.corrupt(r.data+int64(bad)*record.BlockLen, r.id, bad)
 		}
-		first += hotBytes / record.BlockLen
+		first += verifyStep / record.BlockLen
 	}
 	return nil
 }
@@ -189,6 +189,6 @@ func (f *File) HasRecord(off int64) bool {
 // zeros.
 func (f *File) Raw(off int64, n int) []byte {
 	w := &window{f: f, end: off + int64(n), buf: make([]byte, n), off: off}
-	w.patch()
+	w.readByPage()
 	return w.buf
 }

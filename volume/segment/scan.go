@@ -132,7 +132,7 @@ func (f *File) verifyRecord(off int64) (bool, error) {
 // ReadRecord reads the record at off whole and verifies it.
 func (f *File) ReadRecord(off int64) (data []byte, h record.Header, err error) {
 	var head [record.HeaderLen]byte
-	if err := f.readSure(head[:], off); err != nil {
+	if err := f.readWithRetry(head[:], off); err != nil {
 		return nil, h, err
 	}
 	h, ok := record.Parse(head[:], f.Seed, uint64(off))
@@ -144,7 +144,7 @@ func (f *File) ReadRecord(off int64) (data []byte, h record.Header, err error) {
 	}
 	dataOff := f.Layout().DataOff(int(h.Length))
 	b := make([]byte, dataOff+int(h.Length))
-	if err := f.readSure(b, off); err != nil {
+	if err := f.readWithRetry(b, off); err != nil {
 		return nil, h, err
 	}
 	if bad := record.Verify(b[dataOff:], b[record.HeaderLen:], 0, record.Mask(f.Seed, uint64(off), h.ID)); bad >= 0 {
@@ -153,9 +153,9 @@ func (f *File) ReadRecord(off int64) (data []byte, h record.Header, err error) {
 	return b[dataOff:], h, nil
 }
 
-// readSure is read that asks the disk again when it fails: records that it does not give
+// readWithRetry is read that asks the disk again when it fails: records that it does not give
 // pass for a torn tail.
-func (f *File) readSure(b []byte, off int64) error {
+func (f *File) readWithRetry(b []byte, off int64) error {
 	err := f.read(b, off)
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		err = f.read(b, off)
@@ -194,14 +194,14 @@ func (w *window) at(off int64, n int) []byte {
 	}
 	w.buf, w.off = w.buf[:size], off
 	if err := w.f.read(w.buf, off); err != nil {
-		w.patch()
+		w.readByPage()
 	}
 	return w.buf[:min(n, len(w.buf))]
 }
 
-// patch reads piece by piece what cannot be read at once: what is cut off or unreadable counts as
-// zeros, which parse as nothing.
-func (w *window) patch() {
+// readByPage reads piece by piece what cannot be read at once: what is cut off or unreadable counts
+// as zeros, which parse as nothing.
+func (w *window) readByPage() {
 	for at := 0; at < len(w.buf); at += stepMin {
 		piece := w.buf[at:min(at+stepMin, len(w.buf))]
 		n, err := w.f.r.ReadAt(piece, w.off+int64(at))

@@ -15,26 +15,26 @@ import (
 // for the disk, where a call lets others have it. So only pages are touched that were read by a
 // call not long ago: cool forgets them all.
 type view struct {
-	b      []byte
-	unmap  func() error
-	warm   atomic.Bool     // a bit of cached is set
-	cached []atomic.Uint32 // a bit for each page
+	b         []byte
+	unmap     func() error
+	anyCached atomic.Bool     // a bit of cached is set
+	cached    []atomic.Uint32 // a bit for each page
 }
 
 // viewsMax bounds the mapped segments of a process: Linux allows it 65,530 mappings.
 const viewsMax = 16_384
 
-var views atomic.Int64 // mapped segments
+var viewCount atomic.Int64 // mapped segments
 
 // newView maps f; nil where that cannot be done, or others are mapped instead.
 func newView(f vfs.File, length int64) *view {
-	if views.Add(1) > viewsMax {
-		views.Add(-1)
+	if viewCount.Add(1) > viewsMax {
+		viewCount.Add(-1)
 		return nil
 	}
 	b, unmap, err := vfs.MapShared(f, length)
 	if b == nil || err != nil {
-		views.Add(-1)
+		viewCount.Add(-1)
 		return nil
 	}
 	return &view{b: b, unmap: unmap, cached: make([]atomic.Uint32, length/pageLen/32+1)}
@@ -43,7 +43,7 @@ func newView(f vfs.File, length int64) *view {
 // close unmaps a view that nobody uses any more.
 func (v *view) close() {
 	_ = v.unmap() // nothing can be done about an error
-	views.Add(-1)
+	viewCount.Add(-1)
 }
 
 // read copies what is at off to dst; false if that may not be in the page cache, or cannot be read.
@@ -66,21 +66,21 @@ func (v *view) read(dst []byte, off int64) (ok bool) {
 	return true
 }
 
-// note says that n bytes at off were just read by a call.
-func (v *view) note(off int64, n int) {
+// markCached says that n bytes at off were just read by a call.
+func (v *view) markCached(off int64, n int) {
 	for page := off / pageLen; page <= (off+int64(n)-1)/pageLen; page++ {
 		if bits := &v.cached[page/32]; bits.Load()&(1<<(page%32)) == 0 {
 			bits.Or(1 << (page % 32))
 		}
 	}
-	if !v.warm.Load() {
-		v.warm.Store(true)
+	if !v.anyCached.Load() {
+		v.anyCached.Store(true)
 	}
 }
 
 // cool forgets which pages are in the page cache.
 func (v *view) cool() {
-	if !v.warm.Swap(false) {
+	if !v.anyCached.Swap(false) {
 		return
 	}
 	for i := range v.cached {
@@ -100,13 +100,13 @@ func (f *File) readCached(b []byte, off int64) error {
 	if err := f.read(b, off); err != nil {
 		return err
 	}
-	if v == nil && f.Kind == Small && f.viewed.CompareAndSwap(false, true) {
+	if v == nil && f.Kind == Small && f.viewTried.CompareAndSwap(false, true) {
 		if v = newView(f.r, f.Capacity); v != nil {
 			f.view.Store(v)
 		}
 	}
 	if v != nil {
-		v.note(off, len(b))
+		v.markCached(off, len(b))
 	}
 	return nil
 }

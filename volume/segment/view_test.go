@@ -20,7 +20,7 @@ func TestView(t *testing.T) {
 	var at []int64
 	data := bytes.Repeat([]byte("some"), 1500)
 	add := func() {
-		b := put(f, f.Pos(), record.Header{Type: record.Blob, ID: id(len(at)), Sequence: uint64(len(at) + 1)}, data)
+		b := encodeRecord(f, f.Pos(), record.Header{Type: record.Blob, ID: id(len(at)), Sequence: uint64(len(at) + 1)}, data)
 		at = append(at, f.Pos())
 		must(t, f.Append(b))
 	}

@@ -22,8 +22,8 @@ func must(t testing.TB, err error) {
 
 func id(n int) object.BlobID { return object.NewRunBase(0, [12]byte{byte(n), byte(n >> 8)}).Blob(0) }
 
-// put encodes a record at offset off.
-func put(f *File, off int64, h record.Header, data []byte) []byte {
+// encodeRecord encodes a record at offset off.
+func encodeRecord(f *File, off int64, h record.Header, data []byte) []byte {
 	h.Length = uint32(len(data))
 	l := f.Layout()
 	b := make([]byte, l.Size(len(data)))
@@ -65,7 +65,7 @@ func (m *image) group(sync bool, lengths ...int) *image {
 		off := from + int64(len(b))
 		data := bytes.Repeat([]byte{byte(len(m.at) + 1)}, n)
 		m.at, m.data = append(m.at, off), append(m.data, data)
-		b = append(b, put(m.f, off, record.Header{Type: record.Blob, ID: id(len(m.at)), Sequence: m.seq, DurableTo: uint64(m.durable)}, data)...)
+		b = append(b, encodeRecord(m.f, off, record.Header{Type: record.Blob, ID: id(len(m.at)), Sequence: m.seq, DurableTo: uint64(m.durable)}, data)...)
 	}
 	must(m.t, m.f.Append(b))
 	if sync {
@@ -77,7 +77,7 @@ func (m *image) group(sync bool, lengths ...int) *image {
 // mark certifies.
 func (m *image) mark() *image {
 	b := vfs.AlignedBuffer(m.f.Layout().Size(0))
-	copy(b, put(m.f, m.f.Pos(), record.Header{Type: record.Mark, DurableTo: uint64(m.durable)}, nil))
+	copy(b, encodeRecord(m.f, m.f.Pos(), record.Header{Type: record.Mark, DurableTo: uint64(m.durable)}, nil))
 	must(m.t, m.f.Append(b))
 	return m
 }
@@ -110,8 +110,9 @@ func (m *image) dataAt(n int) int64 { return m.at[n] + int64(m.f.Layout().DataOf
 // end is where record n ends.
 func (m *image) end(n int) int64 { return m.at[n] + int64(m.f.Layout().Size(len(m.data[n]))) }
 
-// TestTears is the table of what a crash or rot does to a segment, and the verdict (I9).
-func TestTears(t *testing.T) {
+// TestFindEndSeparatesTornTailFromDamage is the table of what a crash or rot does to a segment, and
+// the verdict (I9).
+func TestFindEndSeparatesTornTailFromDamage(t *testing.T) {
 	// Records are numbered from 0; H is the end of the header.
 	type verdict struct {
 		durable, end int   // end of that record; -1: H
@@ -184,11 +185,11 @@ func TestTears(t *testing.T) {
 			m.group(true, 100).group(true, 200)
 			old := &File{Header: m.f.Header}
 			old.Seed = 98
-			return m.damage(m.end(1), put(old, m.end(1), record.Header{Type: record.Blob, ID: id(50), DurableTo: uint64(m.end(1))}, []byte("old")))
+			return m.damage(m.end(1), encodeRecord(old, m.end(1), record.Header{Type: record.Blob, ID: id(50), DurableTo: uint64(m.end(1))}, []byte("old")))
 		}, verdict{durable: 0, end: 1}},
 		{"a record of this segment, moved", func(m *image) *image {
 			m.group(true, 100).group(true, 200)
-			return m.damage(m.end(1), put(m.f, m.end(1)+8, record.Header{Type: record.Blob, ID: id(50), DurableTo: uint64(m.end(1))}, []byte("moved")))
+			return m.damage(m.end(1), encodeRecord(m.f, m.end(1)+8, record.Header{Type: record.Blob, ID: id(50), DurableTo: uint64(m.end(1))}, []byte("moved")))
 		}, verdict{durable: 0, end: 1}},
 	}
 	for _, kind := range []Kind{Small, Large} {
@@ -261,7 +262,7 @@ func TestEveryFlip(t *testing.T) {
 			for bit := range 8 {
 				_, err = w.WriteAt([]byte{b[0] ^ 1<<bit}, off)
 				must(t, err)
-				judgeFlip(t, m, f, off, end)
+				checkFlip(t, m, f, off, end)
 			}
 			_, err = w.WriteAt(b[:], off)
 			must(t, err)
@@ -269,7 +270,7 @@ func TestEveryFlip(t *testing.T) {
 	}
 }
 
-func judgeFlip(t *testing.T, m *image, f *File, flipped, end int64) {
+func checkFlip(t *testing.T, m *image, f *File, flipped, end int64) {
 	t.Helper()
 	tail, err := f.FindEnd(HeaderLen, nil)
 	must(t, err)
@@ -315,7 +316,7 @@ func TestEveryTruncation(t *testing.T) {
 		tail, err := f.FindEnd(HeaderLen, nil)
 		must(t, err)
 		count, wantDurable := 0, int64(HeaderLen)
-		there := func(to int64) bool { return to <= cut || zeroFrom(whole[cut:to]) } // what is cut off reads as zeros
+		there := func(to int64) bool { return to <= cut || allZero(whole[cut:to]) } // what is cut off reads as zeros
 		for n := range m.at {
 			if n < 3 && there(m.end(n)) || m.dataAt(n)+int64(len(m.data[n])) <= cut {
 				count++ // the tail is taken only as far as the file reaches
@@ -338,7 +339,7 @@ func TestEveryTruncation(t *testing.T) {
 	}
 }
 
-func zeroFrom(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
+func allZero(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
 
 // FuzzSegment feeds bytes as the body of a segment: no panic, no end beyond the file, and whatever
 // is read back verifies (I9).

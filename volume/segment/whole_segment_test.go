@@ -11,12 +11,12 @@ import (
 	"minikv/volume/record"
 )
 
-// every is how many bits lie between two that are flipped: a prime, so that all bits of a byte come
-// about. 1 takes minutes.
-var every = flag.Int64("flips.every", 331, "TestWholeSegment flips one of so many bits, and cuts at one of a quarter of so many bytes")
+// flipInterval is how many bits lie between two that are flipped: a prime, so that all bits of a
+// byte come about. 1 takes minutes.
+var flipInterval = flag.Int64("flips.every", 331, "TestWholeSegment flips one of so many bits, and cuts at one of a quarter of so many bytes")
 
-// full is a certified segment of 64 KiB with hardly any room left.
-func full(t *testing.T) *image {
+// fullSegment is a certified segment of 64 KiB with hardly any room left.
+func fullSegment(t *testing.T) *image {
 	m := newImageOf(t, Small, 64<<10)
 	m.group(true, 10, 700).group(true, 300).group(true, 1, 0, 2000)
 	m.group(true, 20_000).group(true, 9000, 9000, 64).group(true, 15_000, 4096).mark()
@@ -30,7 +30,7 @@ func full(t *testing.T) *image {
 // included, and on its being cut off anywhere: a damaged header is refused, what a flip hits or a
 // cut takes is damage, all else is served.
 func TestWholeSegment(t *testing.T) {
-	m := full(t)
+	m := fullSegment(t)
 	end := m.end(len(m.at) - 1)
 	if end < 63<<10 {
 		t.Fatalf("%d bytes are not a full segment", end)
@@ -39,7 +39,7 @@ func TestWholeSegment(t *testing.T) {
 		w, err := m.fs.OpenReadWrite(m.f.Path(), "")
 		must(t, err)
 		f := m.open()
-		for bit := int64(0); bit < 8*end; bit += *every {
+		for bit := int64(0); bit < 8*end; bit += *flipInterval {
 			var b [1]byte
 			off := bit / 8
 			_, err := w.ReadAt(b[:], off)
@@ -47,7 +47,7 @@ func TestWholeSegment(t *testing.T) {
 			_, err = w.WriteAt([]byte{b[0] ^ 1<<(bit%8)}, off)
 			must(t, err)
 			if off >= HeaderLen {
-				judgeFlip(t, m, f, off, end)
+				checkFlip(t, m, f, off, end)
 			} else if _, err := Open(m.fs, "/s", Name(7, Small)); !errs.Is(err, errs.Corrupt) {
 				t.Fatalf("flip at %d: the header passes, or for newer: %v", off, err)
 			}
@@ -58,20 +58,20 @@ func TestWholeSegment(t *testing.T) {
 	t.Run("cuts", func(t *testing.T) {
 		whole, err := vfs.ReadFile(m.fs, m.f.Path(), 1<<20)
 		must(t, err)
-		for cut := int64(0); cut < end; cut += (*every + 3) / 4 {
+		for cut := int64(0); cut < end; cut += (*flipInterval + 3) / 4 {
 			w, err := m.fs.OpenFile(m.f.Path(), os.O_RDWR|os.O_TRUNC, 0)
 			must(t, err)
 			_, err = w.WriteAt(whole[:cut], 0)
 			must(t, err)
 			must(t, w.Close())
-			judgeCut(t, m, whole, cut, end)
+			checkTruncation(t, m, whole, cut, end)
 		}
 	})
 }
 
-// judgeCut looks at a segment that is known to reach up to end, cut off before: a piece without its
-// header is a gap, a blob without some of its bytes is damaged.
-func judgeCut(t *testing.T, m *image, all []byte, cut, end int64) {
+// checkTruncation looks at a segment that is known to reach up to end, cut off before: a piece
+// without its header is a gap, a blob without some of its bytes is damaged.
+func checkTruncation(t *testing.T, m *image, all []byte, cut, end int64) {
 	t.Helper()
 	f, err := Open(m.fs, "/s", Name(7, Small))
 	if cut < HeaderLen {
@@ -86,7 +86,7 @@ func judgeCut(t *testing.T, m *image, all []byte, cut, end int64) {
 	must(t, err)
 	unknown := 0
 	for n := range m.at {
-		whole := m.dataAt(n)+int64(len(m.data[n])) <= cut || (len(m.data[n]) == 0 && zeroFrom(all[cut:m.end(n)]))
+		whole := m.dataAt(n)+int64(len(m.data[n])) <= cut || (len(m.data[n]) == 0 && allZero(all[cut:m.end(n)]))
 		buf := make([]byte, len(m.data[n])+1)
 		k, err := f.ReadAt(id(n+1), m.at[n], len(m.data[n]), buf[:len(m.data[n])], 0)
 		switch {
@@ -96,7 +96,7 @@ func judgeCut(t *testing.T, m *image, all []byte, cut, end int64) {
 		case !whole && !errs.Is(err, errs.Corrupt):
 			t.Fatalf("cut at %d: record %d is lost: %v", cut, n, err)
 		}
-		if at := m.at[n]; at+record.HeaderLen > cut && !zeroFrom(all[max(at, cut):at+record.HeaderLen]) {
+		if at := m.at[n]; at+record.HeaderLen > cut && !allZero(all[max(at, cut):at+record.HeaderLen]) {
 			unknown++
 		}
 	}
