@@ -36,7 +36,7 @@ type Base struct {
 	seed    uint64
 	checked []atomic.Uint32 // a bit for each page that was verified and has its tags
 	tags    tags
-	making  sync.Mutex // held to make tags
+	tagsMu  sync.Mutex // held to make tags
 	filter  atomic.Pointer[Filter]
 }
 
@@ -110,10 +110,10 @@ func (t *Base) get(k key, e *Entry) (found bool, err error) {
 	}
 	home, _ := bits.Mul64(k.h, t.homes)
 	if !t.verified(home/pageSlots) || !t.verified((home+tagReach-1)/pageSlots) {
-		return t.cold(k, home, e)
+		return t.getUnverified(k, home, e)
 	}
-	at, over := t.tags.find(home, k.h)
-	if at < 0 && over {
+	at, conclusive := t.tags.find(home, k.h)
+	if at < 0 && conclusive {
 		return false, nil
 	}
 	if at >= 0 {
@@ -121,25 +121,25 @@ func (t *Base) get(k key, e *Entry) (found bool, err error) {
 			return found, err
 		}
 	}
-	return t.walk(k, home, e)
+	return t.probe(k, home, e)
 }
 
-// cold is get where pages were not verified yet: the filter may tell without them that
+// getUnverified is get where pages were not verified yet: the filter may tell without them that
 // there is no such entry.
-func (t *Base) cold(k key, home uint64, e *Entry) (found bool, err error) {
+func (t *Base) getUnverified(k key, home uint64, e *Entry) (found bool, err error) {
 	if f := t.filter.Load(); f != nil && f.Lacks(k.id()) {
 		return false, nil
 	}
-	return t.walk(k, home, e)
+	return t.probe(k, home, e)
 }
 
-// sure is get that does not ask the filter.
-func (t *Base) sure(k key, e *Entry) (found bool, err error) {
+// getUnfiltered is get that does not ask the filter.
+func (t *Base) getUnfiltered(k key, e *Entry) (found bool, err error) {
 	if t == nil || t.entries == 0 {
 		return false, nil
 	}
 	home, _ := bits.Mul64(k.h, t.homes)
-	return t.walk(k, home, e)
+	return t.probe(k, home, e)
 }
 
 // SetFilter lets lookups of what is on pages that were not touched since the base was opened pass
@@ -178,7 +178,7 @@ func (t *Base) load(k key, slot uint64, e *Entry) (found bool, err error) {
 	defer func() {
 		if !ended {
 			debug.SetPanicOnFault(old)
-			found, err = false, t.faulted("index.Get", recover())
+			found, err = false, t.faultError("index.Get", recover())
 		}
 	}()
 	s := t.slots[slot*uint64(EntryLen):][:EntryLen]
@@ -209,18 +209,18 @@ func DamagedBase(err error) *Base {
 	return nil
 }
 
-// faulted makes an error of a fault in the mapping.
-func (t *Base) faulted(op string, recovered any) error {
+// faultError makes an error of a fault in the mapping.
+func (t *Base) faultError(op string, recovered any) error {
 	return &damagedBase{errs.WrapKind(op, errs.Corrupt, vfs.FaultError(recovered)), t}
 }
 
-// walk goes from slot to slot, from the home on.
-func (t *Base) walk(k key, home uint64, e *Entry) (found bool, err error) {
+// probe goes from slot to slot, from the home on.
+func (t *Base) probe(k key, home uint64, e *Entry) (found bool, err error) {
 	old := debug.SetPanicOnFault(true)
 	defer func() {
 		debug.SetPanicOnFault(old)
 		if r := recover(); r != nil {
-			found, err = false, t.faulted("index.Get", r)
+			found, err = false, t.faultError("index.Get", r)
 		}
 		runtime.KeepAlive(t)
 	}()
@@ -301,8 +301,8 @@ func (t *Base) check(page uint64) error {
 	if t.verified(page) {
 		return nil
 	}
-	t.making.Lock()
-	defer t.making.Unlock()
+	t.tagsMu.Lock()
+	defer t.tagsMu.Unlock()
 	if !t.verified(page) { // else others read the tags already
 		t.tags.fill(slots, page*pageSlots, t.homes)
 		t.checked[page/32].Or(1 << (page % 32))
@@ -333,7 +333,7 @@ func (t *Base) Slotted() (slotted bool, err error) {
 	defer func() {
 		debug.SetPanicOnFault(old)
 		if r := recover(); r != nil {
-			err = t.faulted("index.Slotted", r)
+			err = t.faultError("index.Slotted", r)
 		}
 		runtime.KeepAlive(t)
 	}()
@@ -375,7 +375,7 @@ func (c *cursor) peek() (e *Entry, ok bool, err error) {
 	defer func() {
 		debug.SetPanicOnFault(old)
 		if r := recover(); r != nil {
-			e, ok, err = nil, false, c.t.faulted("index.Scan", r)
+			e, ok, err = nil, false, c.t.faultError("index.Scan", r)
 		}
 		runtime.KeepAlive(c.t)
 	}()

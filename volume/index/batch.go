@@ -15,7 +15,7 @@ import (
 func (x *Index) GetAll(ids []object.BlobID, got []Entry) error {
 	for len(ids) > 0 {
 		n := min(len(ids), batchLen)
-		if err := x.getSome(ids[:n], got[:n]); err != nil {
+		if err := x.getBatch(ids[:n], got[:n]); err != nil {
 			return err
 		}
 		ids, got = ids[n:], got[n:]
@@ -27,7 +27,7 @@ func (x *Index) GetAll(ids []object.BlobID, got []Entry) error {
 // memory, few enough for the first cache.
 const batchLen = 64
 
-func (x *Index) getSome(ids []object.BlobID, got []Entry) error {
+func (x *Index) getBatch(ids []object.BlobID, got []Entry) error {
 	l := x.levels.Load()
 	var keys [batchLen]key
 	var slots [batchLen]uint64
@@ -43,8 +43,8 @@ func (x *Index) getSome(ids []object.BlobID, got []Entry) error {
 		return err
 	}
 	for i := range ids {
-		above := l.overlay.may(keys[i].h) || (l.frozen != nil && l.frozen.may(keys[i].h))
-		if slots[i] != slotUnknown && !above && (got[i].lenst == 0 || !x.isDead(got[i].Segment)) {
+		above := l.overlay.mayContain(keys[i].h) || (l.frozen != nil && l.frozen.mayContain(keys[i].h))
+		if slots[i] != slotUnknown && !above && (got[i].lengthState == 0 || !x.isDead(got[i].Segment)) {
 			continue
 		}
 		var err error
@@ -67,11 +67,11 @@ func (t *Base) slotOf(k *key) uint64 {
 	if !t.verified(home/pageSlots) || !t.verified((home+tagReach-1)/pageSlots) {
 		return slotUnknown
 	}
-	at, over := t.tags.find(home, k.h)
+	at, conclusive := t.tags.find(home, k.h)
 	switch {
 	case at >= 0:
 		return home + uint64(at)
-	case over:
+	case conclusive:
 		return slotNone
 	}
 	return slotUnknown
@@ -84,7 +84,7 @@ func (t *Base) loadAll(keys []key, slots []uint64, got []Entry) (err error) {
 	defer func() {
 		debug.SetPanicOnFault(old)
 		if r := recover(); r != nil {
-			err = t.faulted("index.Get", r)
+			err = t.faultError("index.Get", r)
 		}
 		runtime.KeepAlive(t)
 	}()

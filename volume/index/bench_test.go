@@ -120,7 +120,7 @@ func BenchmarkIndex(b *testing.B) {
 				return ok == want && err == nil
 			}
 		}
-		b.Run(size.name+"/limit", func(b *testing.B) { lookups(b, there, limit(x)) })
+		b.Run(size.name+"/limit", func(b *testing.B) { lookups(b, there, readHomeSlot(x)) })
 		b.Run(size.name+"/hit", func(b *testing.B) { lookups(b, there, get(true)) })
 		b.Run(size.name+"/hit/batch", func(b *testing.B) { batches(b, x, there, true) })
 		b.Run(size.name+"/miss/batch", func(b *testing.B) { batches(b, x, absent, false) })
@@ -134,8 +134,8 @@ func BenchmarkIndex(b *testing.B) {
 	}
 }
 
-// limit touches the home of an id.
-func limit(x *Index) func(id object.BlobID) bool {
+// readHomeSlot touches the home of an id.
+func readHomeSlot(x *Index) func(id object.BlobID) bool {
 	base := x.levels.Load().base
 	return func(id object.BlobID) bool {
 		at, _ := bits.Mul64(id.Hash(), base.homes)

@@ -54,7 +54,7 @@ func TestFilterIsBounded(t *testing.T) {
 
 const goldenFilter = "testdata/filter-v1"
 
-func theGoldenFilter() []byte {
+func goldenFilterBytes() []byte {
 	f := NewFilter(20, 0.01, 0x0102030405060708)
 	for n := range uint64(20) {
 		f.Add(testID(n))
@@ -69,14 +69,14 @@ func TestGoldenFilter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(want, theGoldenFilter()) {
+	if !bytes.Equal(want, goldenFilterBytes()) {
 		t.Fatal("the filter differs from the golden one")
 	}
 }
 
 // TestFilterDamage: every flipped bit and every cut is refused; a newer version says so.
 func TestFilterDamage(t *testing.T) {
-	b := theGoldenFilter()
+	b := goldenFilterBytes()
 	for i := range 8 * len(b) {
 		b[i/8] ^= 1 << (i % 8)
 		if _, err := ParseFilter(b); !errs.Is(err, errs.Invalid) {
@@ -89,13 +89,13 @@ func TestFilterDamage(t *testing.T) {
 			t.Fatalf("%d bytes: %v", n, err)
 		}
 	}
-	if _, err := ParseFilter(newer(b)); !errs.Is(err, errs.Unsupported) {
+	if _, err := ParseFilter(withNextVersion(b)); !errs.Is(err, errs.Unsupported) {
 		t.Fatal(err)
 	}
 }
 
-// newer is a filter of the next version, with a good checksum.
-func newer(b []byte) []byte {
+// withNextVersion is a filter of the next version, with a good checksum.
+func withNextVersion(b []byte) []byte {
 	n := bytes.Clone(b)
 	n[4]++
 	sum := filterSum(n)
@@ -105,9 +105,9 @@ func newer(b []byte) []byte {
 
 // FuzzParseFilter: what parses is written again as it was, and answers.
 func FuzzParseFilter(f *testing.F) {
-	f.Add(theGoldenFilter()[filterHeadLen:], uint8(7))
+	f.Add(goldenFilterBytes()[filterHeadLen:], uint8(7))
 	f.Fuzz(func(t *testing.T, words []byte, k uint8) {
-		b := append(theGoldenFilter()[:filterHeadLen:filterHeadLen], words...)
+		b := append(goldenFilterBytes()[:filterHeadLen:filterHeadLen], words...)
 		b[5], b[8], b[9], b[10], b[11] = k, byte(len(words)/8), byte(len(words)/8>>8), byte(len(words)/8>>16), 0
 		sum := filterSum(b)
 		b[12], b[13], b[14], b[15] = byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24)

@@ -41,11 +41,11 @@ const (
 
 // Entry is what the index knows of a blob.
 type Entry struct {
-	ID      object.BlobID
-	Segment uint32
-	Unit    uint32 // offset of the record in the segment, in units of 8 bytes
-	lenst   uint32 // length in the lower 24 bits, state above
-	Epoch   uint32 // the cluster's epoch at the prepare; it ticks hourly
+	ID          object.BlobID
+	Segment     uint32
+	Unit        uint32 // offset of the record in the segment, in units of 8 bytes
+	lengthState uint32 // length in the lower 24 bits, state above
+	Epoch       uint32 // the cluster's epoch at the prepare; it ticks hourly
 }
 
 // EntryLen is the size of an entry in memory.
@@ -53,45 +53,45 @@ const EntryLen = int(unsafe.Sizeof(Entry{}))
 
 // MakeEntry makes an entry. off is a multiple of 8, length below 16 MiB.
 func MakeEntry(id object.BlobID, segment uint32, off int64, length int, state State, epoch uint64) Entry {
-	return Entry{ID: id, Segment: segment, Unit: uint32(off / 8), lenst: uint32(length) | uint32(state)<<24, Epoch: uint32(epoch)}
+	return Entry{ID: id, Segment: segment, Unit: uint32(off / 8), lengthState: uint32(length) | uint32(state)<<24, Epoch: uint32(epoch)}
 }
 
 // Off is the offset of the record in bytes.
 func (e *Entry) Off() int64 { return int64(e.Unit) * 8 }
 
 // Length is the blob's length in bytes.
-func (e *Entry) Length() int { return int(e.lenst & (1<<24 - 1)) }
+func (e *Entry) Length() int { return int(e.lengthState & (1<<24 - 1)) }
 
 // State is the blob's state.
-func (e *Entry) State() State { return State(e.lenst >> 24) }
+func (e *Entry) State() State { return State(e.lengthState >> 24) }
 
 // SetState changes the state.
-func (e *Entry) SetState(s State) { e.lenst = e.lenst&(1<<24-1) | uint32(s)<<24 }
+func (e *Entry) SetState(s State) { e.lengthState = e.lengthState&(1<<24-1) | uint32(s)<<24 }
 
 const (
-	partBits  = 6
-	parts     = 1 << partBits
-	sizeMin   = 16 // slots of a part that has any
-	overflow  = 64 // slots beyond the last home
-	loadTenth = 8  // a part grows when so many tenths of its homes are taken
+	partBits      = 6
+	parts         = 1 << partBits
+	sizeMin       = 16 // slots of a part that has any
+	overflow      = 64 // slots beyond the last home
+	maxLoadTenths = 8  // a part grows when so many tenths of its homes are taken
 )
 
 // Table is the index in memory. The zero value is empty and ready. All methods may be
 // called concurrently.
 type Table struct {
-	maybes [parts]atomic.Pointer[maybes] // of each part
-	_      [64]byte                      // what all readers look at is not on a line with what is written
-	parts  [parts]part
-	count  atomic.Int64
+	filters [parts]atomic.Pointer[partFilter] // of each part
+	_       [64]byte                          // what all readers look at is not on a line with what is written
+	parts   [parts]part
+	count   atomic.Int64
 }
 
 type part struct {
-	mu    sync.RWMutex
-	maybe *maybes
-	slots []Entry // lenst 0: empty
-	bits  uint    // homes: 1 << bits
-	used  int
-	_     [64]byte // no two locks on one cache line
+	mu     sync.RWMutex
+	filter *partFilter
+	slots  []Entry // lenst 0: empty
+	bits   uint    // homes: 1 << bits
+	used   int
+	_      [64]byte // no two locks on one cache line
 }
 
 func split(h uint64) (int, uint64) { return int(h >> (64 - partBits)), h << partBits }
@@ -105,7 +105,7 @@ func (p *part) find(h uint64, id object.BlobID) (slot int, found bool) {
 	}
 	for i := p.home(h); i < len(p.slots); i++ {
 		e := &p.slots[i]
-		if e.lenst == 0 {
+		if e.lengthState == 0 {
 			return i, false
 		}
 		if e.ID == id {
@@ -123,13 +123,13 @@ func less(a, b object.BlobID) bool { return string(a[:]) < string(b[:]) }
 // Get finds the entry of id. For most ids that are not there it takes no lock.
 func (t *Table) Get(id object.BlobID) (e Entry, found bool) {
 	h := id.Hash()
-	found = t.may(h) && t.get(h, &id, &e)
+	found = t.mayContain(h) && t.get(h, &id, &e)
 	return e, found
 }
 
-// may says that an entry with this hash may be there.
-func (t *Table) may(hash uint64) bool {
-	m := t.maybes[hash>>(64-partBits)].Load()
+// mayContain says that an entry with this hash may be there.
+func (t *Table) mayContain(hash uint64) bool {
+	m := t.filters[hash>>(64-partBits)].Load()
 	return m != nil && m.has(hash)
 }
 
@@ -183,19 +183,19 @@ func (t *Table) insert(slot int, hash uint64, e *Entry) {
 	p := &t.parts[n]
 	t.count.Add(1)
 	p.insert(slot, h, e)
-	p.maybe.add(hash)
-	if t.maybes[n].Load() != p.maybe {
-		t.maybes[n].Store(p.maybe)
+	p.filter.add(hash)
+	if t.filters[n].Load() != p.filter {
+		t.filters[n].Store(p.filter)
 	}
 }
 
 func (p *part) insert(slot int, h uint64, e *Entry) {
 	if p.slots == nil {
 		p.reset(bits.Len(sizeMin) - 1)
-		p.rebuilt()
+		p.rebuildFilter()
 		slot = p.home(h)
 	}
-	if p.used*10 >= (1<<p.bits)*loadTenth {
+	if p.used*10 >= (1<<p.bits)*maxLoadTenths {
 		p.grow()
 		slot, _ = p.find(h, e.ID)
 	}
@@ -209,7 +209,7 @@ func (p *part) insert(slot int, h uint64, e *Entry) {
 // the end.
 func (p *part) put(slot int, e *Entry) bool {
 	end := slot
-	for end < len(p.slots) && p.slots[end].lenst != 0 {
+	for end < len(p.slots) && p.slots[end].lengthState != 0 {
 		end++
 	}
 	if end >= len(p.slots) {
@@ -227,12 +227,12 @@ func (p *part) reset(bits int) {
 	p.used = 0
 }
 
-// rebuilt gives a part that was made anew its maybes.
-func (p *part) rebuilt() {
-	p.maybe = newMaybes(p.bits)
+// rebuildFilter gives a part that was made anew its maybes.
+func (p *part) rebuildFilter() {
+	p.filter = newPartFilter(p.bits)
 	for i := range p.slots {
-		if p.slots[i].lenst != 0 {
-			p.maybe.add(p.slots[i].ID.Hash())
+		if p.slots[i].lengthState != 0 {
+			p.filter.add(p.slots[i].ID.Hash())
 		}
 	}
 }
@@ -244,7 +244,7 @@ func (p *part) grow() {
 	for b := int(p.bits) + 1; ; b++ {
 		p.reset(b)
 		if p.refill(old) {
-			p.rebuilt()
+			p.rebuildFilter()
 			return
 		}
 	}
@@ -253,7 +253,7 @@ func (p *part) grow() {
 func (p *part) refill(old []Entry) bool {
 	next := 0
 	for i := range old {
-		if old[i].lenst == 0 {
+		if old[i].lengthState == 0 {
 			continue
 		}
 		_, h := split(old[i].ID.Hash())
@@ -294,7 +294,7 @@ func (t *Table) Delete(id object.BlobID, segment uint32) bool {
 	}
 	// Entries behind it that are not at home move one back.
 	i := slot
-	for ; i+1 < len(p.slots) && p.slots[i+1].lenst != 0; i++ {
+	for ; i+1 < len(p.slots) && p.slots[i+1].lengthState != 0; i++ {
 		if _, h := split(p.slots[i+1].ID.Hash()); p.home(h) == i+1 {
 			break
 		}
@@ -314,8 +314,8 @@ func (t *Table) Reserve(n int64) {
 		p := &t.parts[i]
 		p.mu.Lock()
 		if p.used == 0 {
-			p.reset(bits.Len64(uint64(each * 10 / loadTenth)))
-			p.rebuilt()
+			p.reset(bits.Len64(uint64(each * 10 / maxLoadTenths)))
+			p.rebuildFilter()
 		}
 		p.mu.Unlock()
 	}
@@ -363,7 +363,7 @@ func (p *part) scan(from bool, h uint64, after object.BlobID, visit func(*Entry)
 		}
 	}
 	for ; i < len(p.slots); i++ {
-		if p.slots[i].lenst != 0 && !visit(&p.slots[i]) {
+		if p.slots[i].lengthState != 0 && !visit(&p.slots[i]) {
 			return false
 		}
 	}
@@ -376,7 +376,7 @@ func (e *Entry) AppendTo(b []byte) []byte {
 	b = append(b, e.ID[:]...)
 	b = binary.LittleEndian.AppendUint32(b, e.Segment)
 	b = binary.LittleEndian.AppendUint32(b, e.Unit)
-	b = binary.LittleEndian.AppendUint32(b, e.lenst)
+	b = binary.LittleEndian.AppendUint32(b, e.lengthState)
 	return binary.LittleEndian.AppendUint32(b, e.Epoch)
 }
 
@@ -397,6 +397,6 @@ var littleEndian = binary.NativeEndian.Uint16([]byte{1, 0}) == 1
 func ParseEntry(b []byte) Entry {
 	return Entry{
 		ID: object.BlobID(b[:16]), Segment: binary.LittleEndian.Uint32(b[16:]), Unit: binary.LittleEndian.Uint32(b[20:]),
-		lenst: binary.LittleEndian.Uint32(b[24:]), Epoch: binary.LittleEndian.Uint32(b[28:]),
+		lengthState: binary.LittleEndian.Uint32(b[24:]), Epoch: binary.LittleEndian.Uint32(b[28:]),
 	}
 }

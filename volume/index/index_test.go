@@ -22,13 +22,13 @@ func check(t interface{ Fatalf(string, ...any) }, tab *Table) {
 		p := &tab.parts[n]
 		last, used := -1, 0
 		for i := range p.slots {
-			if p.slots[i].lenst == 0 {
+			if p.slots[i].lengthState == 0 {
 				continue
 			}
 			used++
 			_, h := split(p.slots[i].ID.Hash())
 			for j := p.home(h); j < i; j++ {
-				if p.slots[j].lenst == 0 {
+				if p.slots[j].lengthState == 0 {
 					t.Fatalf("part %d: slot %d empty between home %d and %d", n, j, p.home(h), i)
 				}
 			}

@@ -47,15 +47,15 @@ func (x *Index) isDead(segment uint32) bool {
 func (x *Index) Get(id object.BlobID) (e Entry, found bool, err error) {
 	found, err = x.levels.Load().get(&id, &e)
 	if found && x.isDead(e.Segment) {
-		return x.moved(id)
+		return x.getAfterMove(id)
 	}
 	return e, found, err
 }
 
-// moved is Get of an id that was found in a dropped segment. It may have been moved elsewhere
-// before that was dropped, but after its entry was read: the lock keeps further segments from being
-// dropped, and what was moved out of dropped ones is seen now.
-func (x *Index) moved(id object.BlobID) (e Entry, found bool, err error) {
+// getAfterMove is Get of an id that was found in a dropped segment. It may have been moved
+// elsewhere before that was dropped, but after its entry was read: the lock keeps further segments
+// from being dropped, and what was moved out of dropped ones is seen now.
+func (x *Index) getAfterMove(id object.BlobID) (e Entry, found bool, err error) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	found, err = x.levels.Load().get(&id, &e)
@@ -67,22 +67,22 @@ func (x *Index) moved(id object.BlobID) (e Entry, found bool, err error) {
 
 func (l *levels) get(id *object.BlobID, e *Entry) (found bool, err error) {
 	k := keyOf(id)
-	if l.overlay.may(k.h) && l.overlay.get(k.h, id, e) {
+	if l.overlay.mayContain(k.h) && l.overlay.get(k.h, id, e) {
 		return true, nil
 	}
-	if l.frozen != nil && l.frozen.may(k.h) && l.frozen.get(k.h, id, e) {
+	if l.frozen != nil && l.frozen.mayContain(k.h) && l.frozen.get(k.h, id, e) {
 		return true, nil
 	}
 	return l.base.get(k, e)
 }
 
-// below looks under the overlay, without the filter of the base.
-func (l *levels) below(id object.BlobID) (e Entry, found bool, err error) {
+// getBelowOverlay looks under the overlay, without the filter of the base.
+func (l *levels) getBelowOverlay(id object.BlobID) (e Entry, found bool, err error) {
 	k := keyOf(&id)
-	if l.frozen != nil && l.frozen.may(k.h) && l.frozen.get(k.h, &id, &e) {
+	if l.frozen != nil && l.frozen.mayContain(k.h) && l.frozen.get(k.h, &id, &e) {
 		return e, true, nil
 	}
-	found, err = l.base.sure(k, &e)
+	found, err = l.base.getUnfiltered(k, &e)
 	return e, found, err
 }
 
@@ -95,7 +95,7 @@ func (x *Index) Sure(id object.BlobID) (Entry, bool, error) {
 	e, found := l.overlay.Get(id)
 	var err error
 	if !found {
-		e, found, err = l.below(id)
+		e, found, err = l.getBelowOverlay(id)
 	}
 	if found && x.isDead(e.Segment) {
 		return Entry{}, false, nil
@@ -124,7 +124,7 @@ func (x *Index) Add(entries []Entry, known []bool) {
 	for i := range entries {
 		e := &entries[i]
 		hash := e.ID.Hash()
-		known[i] = l.frozen != nil && l.frozen.may(hash) || !l.overlay.add(hash, e)
+		known[i] = l.frozen != nil && l.frozen.mayContain(hash) || !l.overlay.add(hash, e)
 	}
 }
 
@@ -137,7 +137,7 @@ func (x *Index) Move(e Entry) (old, now Entry, replaced bool, err error) {
 	now = e
 	old, replaced = l.overlay.move(&now, func() (o Entry, ok bool) {
 		k := keyOf(&e.ID)
-		if l.frozen != nil && l.frozen.may(k.h) && l.frozen.get(k.h, &e.ID, &o) {
+		if l.frozen != nil && l.frozen.mayContain(k.h) && l.frozen.get(k.h, &e.ID, &o) {
 			return o, true
 		}
 		ok, err = l.base.get(k, &o)
@@ -153,7 +153,7 @@ func (x *Index) Update(id object.BlobID, change func(e *Entry)) (found bool, err
 	defer x.mu.RUnlock()
 	l := x.levels.Load()
 	l.overlay.modify(id, func() (e Entry, ok bool) {
-		e, ok, err = l.below(id)
+		e, ok, err = l.getBelowOverlay(id)
 		return e, ok
 	}, func(e *Entry) {
 		if found = !x.isDead(e.Segment); found {
@@ -284,19 +284,19 @@ func (m *Merge) Replace(base *Base) {
 // missed; all others are visited once.
 func (x *Index) Scan(from object.BlobID, visit func(*Entry) bool) error {
 	l := x.levels.Load()
-	var lost error
+	var lookupErr error
 	err := visitMerged(l.base.cursor(from), l.overlay, l.frozen, from, func(e *Entry) bool {
 		if !x.isDead(e.Segment) {
 			return visit(e)
 		}
-		now, found, err := x.moved(e.ID)
-		lost = err
+		now, found, err := x.getAfterMove(e.ID)
+		lookupErr = err
 		if err != nil {
 			return false
 		}
 		return !found || visit(&now)
 	})
-	return cmp.Or(lost, err)
+	return cmp.Or(lookupErr, err)
 }
 
 // visitMerged visits the entries of base from a cursor on, and of up to two tables, upper before
@@ -307,7 +307,7 @@ func visitMerged(c *cursor, upper, lower *Table, from object.BlobID, visit func(
 		first = 0
 	}
 	for n := first; n < parts; n++ {
-		over := overPart(upper, lower, n, from)
+		over := mergedPart(upper, lower, n, from)
 		for i := range over {
 			h := over[i].ID.Hash()
 			for {
@@ -337,13 +337,13 @@ func visitMerged(c *cursor, upper, lower *Table, from object.BlobID, visit func(
 	}
 }
 
-// overPart is part n of two tables, entries after from only, merged.
-func overPart(upper, lower *Table, n int, from object.BlobID) []Entry {
-	a := upper.parts[n].after(from)
+// mergedPart is part n of two tables, entries after from only, merged.
+func mergedPart(upper, lower *Table, n int, from object.BlobID) []Entry {
+	a := upper.parts[n].entriesAfter(from)
 	if lower == nil {
 		return a
 	}
-	b := lower.parts[n].after(from)
+	b := lower.parts[n].entriesAfter(from)
 	if len(b) == 0 {
 		return a
 	}
@@ -360,14 +360,14 @@ func overPart(upper, lower *Table, n int, from object.BlobID) []Entry {
 	return slices.CompactFunc(all, func(x, y Entry) bool { return x.ID == y.ID })
 }
 
-// after copies the entries of the part after from, all for the zero id.
-func (p *part) after(from object.BlobID) []Entry {
+// entriesAfter copies the entries of the part after from, all for the zero id.
+func (p *part) entriesAfter(from object.BlobID) []Entry {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	entries := make([]Entry, 0, p.used)
 	h := from.Hash()
 	for i := range p.slots {
-		if e := &p.slots[i]; e.lenst != 0 && (from == (object.BlobID{}) || after(e.ID, h, from)) {
+		if e := &p.slots[i]; e.lengthState != 0 && (from == (object.BlobID{}) || after(e.ID, h, from)) {
 			entries = append(entries, *e)
 		}
 	}

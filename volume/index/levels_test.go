@@ -14,8 +14,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// written writes what a merge visits to a file in fs and opens it.
-func written(t interface{ Fatal(...any) }, fs vfs.FS, name string, entries int64, visit func(func(*Entry) bool) error) *Base {
+// writeBase writes what a merge visits to a file in fs and opens it.
+func writeBase(t interface{ Fatal(...any) }, fs vfs.FS, name string, entries int64, visit func(func(*Entry) bool) error) *Base {
 	f, err := vfs.OpenFile(fs, name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func written(t interface{ Fatal(...any) }, fs vfs.FS, name string, entries int64
 
 func merge(t interface{ Fatal(...any) }, fs vfs.FS, name string, x *Index) {
 	m := x.Freeze()
-	m.Replace(written(t, fs, name, m.Entries(), m.Visit))
+	m.Replace(writeBase(t, fs, name, m.Entries(), m.Visit))
 }
 
 // TestLevelsAgainstAMap: overlay, frozen overlay and base together are a map.
@@ -113,7 +113,7 @@ func TestLevelsAgainstAMap(t *testing.T) {
 			},
 			"replace": func(t *rapid.T) {
 				if frozen != nil {
-					frozen.Replace(written(t, fs, "/base", frozen.Entries(), frozen.Visit))
+					frozen.Replace(writeBase(t, fs, "/base", frozen.Entries(), frozen.Visit))
 					frozen = nil
 				}
 			},
@@ -170,8 +170,9 @@ func TestLevelsAgainstAMap(t *testing.T) {
 	})
 }
 
-// TestAdd: what the levels in memory know is not put again; what comes with it is.
-func TestAdd(t *testing.T) {
+// TestAddSkipsIDsKnownInMemory: what the levels in memory know is not put again; what comes with it
+// is.
+func TestAddSkipsIDsKnownInMemory(t *testing.T) {
 	x := New(nil)
 	entry := func(n uint64, segment uint32) Entry { return MakeEntry(testID(n), segment, 8, 5, Committed, 1) }
 	add := func(want []bool, entries ...Entry) {
@@ -247,15 +248,15 @@ func TestMovedEntriesStayVisible(t *testing.T) {
 	}
 }
 
-// TestBaseDamage: every flipped bit of slots or sums is an error for who looks there, and never a
-// wrong entry or a miss.
-func TestBaseDamage(t *testing.T) {
+// TestDamagedBaseReturnsErrors: every flipped bit of slots or sums is an error for who looks there,
+// and never a wrong entry or a miss.
+func TestDamagedBaseReturnsErrors(t *testing.T) {
 	fs, x := vfs.NewMem(), New(nil)
 	for n := range uint64(300) {
 		x.Put(MakeEntry(testID(n), 1, 8*int64(n), 5, Prepared, 1))
 	}
 	m := x.Freeze()
-	good := written(t, fs, "/base", m.Entries(), m.Visit)
+	good := writeBase(t, fs, "/base", m.Entries(), m.Visit)
 	image := append(append([]byte{}, good.slots...), good.sums...)
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 2000 {
@@ -285,15 +286,15 @@ func TestBaseDamage(t *testing.T) {
 	}
 }
 
-// TestDamageAfterTheFirstUse: a page that was verified is read again from a bad sector. Its blobs
-// must not pass for absent, and no scan may carry the damage into the next index.
-func TestDamageAfterTheFirstUse(t *testing.T) {
+// TestDamageAfterFirstVerificationIsDetected: a page that was verified is read again from a bad
+// sector. Its blobs must not pass for absent, and no scan may carry the damage into the next index.
+func TestDamageAfterFirstVerificationIsDetected(t *testing.T) {
 	x := New(nil)
 	for n := range uint64(300) {
 		x.Put(MakeEntry(testID(n), 1, 8*int64(n), 5, Prepared, 1))
 	}
 	m := x.Freeze()
-	good := written(t, vfs.NewMem(), "/base", m.Entries(), m.Visit)
+	good := writeBase(t, vfs.NewMem(), "/base", m.Entries(), m.Visit)
 	image := append(append([]byte{}, good.slots...), good.sums...)
 	b, err := OpenBase(image, int64(len(good.slots)/EntryLen), good.homes, good.entries, 99, nil)
 	if err == nil {
@@ -313,8 +314,8 @@ func TestDamageAfterTheFirstUse(t *testing.T) {
 	}
 }
 
-// TestBaseFault: a base whose file is cut short gives errors, not crashes.
-func TestBaseFault(t *testing.T) {
+// TestTruncatedBaseReturnsErrors: a base whose file is cut short gives errors, not crashes.
+func TestTruncatedBaseReturnsErrors(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "base")
 	x := New(nil)
 	for n := range uint64(5000) {

@@ -22,11 +22,11 @@ const (
 	tagHighs   = 0x8080808080808080
 	tagNibbles = 0x0f0f0f0f0f0f0f0f
 	tagReach   = 16
-	// tagHere has, at each of the eight slots from a home on, what the upper half of the tag of
-	// an entry with that home is; tagThere of the next eight, where the last cannot be told
-	// from the one before.
-	tagHere  = 0x0807060504030201
-	tagThere = 0x0f0f0e0d0c0b0a09
+	// tagDistancesFirst has, at each of the eight slots from a home on, what the upper half of the tag
+	// of an entry with that home is; tagDistancesSecond of the next eight, where the last cannot be
+	// told from the one before.
+	tagDistancesFirst  = 0x0807060504030201
+	tagDistancesSecond = 0x0f0f0e0d0c0b0a09
 )
 
 // newTags are for so many slots; behind them are empty ones.
@@ -35,26 +35,26 @@ func newTags(slots int64) tags { return make(tags, slots+tagReach) }
 // find looks for an entry with the home and hash in the tagReach slots from there on: at is
 // how far behind the home one is that may be it, -1 if there is none; over says that none can
 // be in later slots either.
-func (t tags) find(home, hash uint64) (at int, over bool) {
-	if at, over = t.look(home, hash, tagHere); at >= 0 || over {
-		return at, over
+func (t tags) find(home, hash uint64) (at int, conclusive bool) {
+	if at, conclusive = t.findInWord(home, hash, tagDistancesFirst); at >= 0 || conclusive {
+		return at, conclusive
 	}
-	if at, over = t.look(home+tagSlots, hash, tagThere); at >= 0 {
+	if at, conclusive = t.findInWord(home+tagSlots, hash, tagDistancesSecond); at >= 0 {
 		return at + tagSlots, false
 	}
-	return -1, over
+	return -1, conclusive
 }
 
-// look is find in eight slots, of which here has what the upper half of the tag of an
+// findInWord is find in eight slots, of which here has what the upper half of the tag of an
 // entry with that home is.
 //
 // Entries are in the order of their homes. So one that is n slots behind the home of k is of the
 // same home if its distance is n, of an earlier one if it is more, and of a later one if it is less
 // or the slot is empty: then none of k's home follows.
-func (t tags) look(slot, hash, here uint64) (at int, over bool) {
+func (t tags) findInWord(slot, hash, distances uint64) (at int, conclusive bool) {
 	w := binary.LittleEndian.Uint64(t[slot : slot+tagSlots])
-	less := ((w>>4)&tagNibbles | tagHighs) - here // the highest bit of a byte stays unless the tag's half is lower
-	x := w ^ (here<<4 | (hash&15)*tagLows)
+	less := ((w>>4)&tagNibbles | tagHighs) - distances // the highest bit of a byte stays unless the tag's half is lower
+	x := w ^ (distances<<4 | (hash&15)*tagLows)
 	same := ^((x&^tagHighs + ^uint64(tagHighs)) | x) & tagHighs // the highest bit of each byte that is zero in x
 	if same != 0 {
 		return bits.TrailingZeros64(same) / 8, false

@@ -54,8 +54,8 @@ func TestTags(t *testing.T) {
 	}
 }
 
-// TestTagsOfABase: those that check makes are as far from home as the entries are.
-func TestTagsOfABase(t *testing.T) {
+// TestTagsResolveMostLookups: those that check makes are as far from home as the entries are.
+func TestTagsResolveMostLookups(t *testing.T) {
 	x := New(nil)
 	for n := range uint64(5000) {
 		x.Put(MakeEntry(testID(n), 1, 8, 5, Prepared, 1))
