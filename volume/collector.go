@@ -30,7 +30,7 @@ type InDoubt struct {
 	At     time.Time // when they were counted; zero: not since the volume was opened
 }
 
-func (d *InDoubt) see(epoch uint64) {
+func (d *InDoubt) add(epoch uint64) {
 	if d.Blobs == 0 || epoch < d.Oldest {
 		d.Oldest = epoch
 	}
@@ -39,7 +39,7 @@ func (d *InDoubt) see(epoch uint64) {
 
 // InDoubt is what the collector's last round counted.
 func (s *Server) InDoubt() InDoubt {
-	if d := s.doubt.Load(); d != nil {
+	if d := s.inDoubt.Load(); d != nil {
 		return *d
 	}
 	return InDoubt{}
@@ -84,20 +84,20 @@ func (s *Server) Collect(ctx context.Context, runs Runs) (done Collected, err er
 		return done, errs.Wrap(op, err)
 	}
 	s.SetHorizon(horizon)
-	if done, err = s.sweep(ctx, runs, horizon); err != nil {
+	if done, err = s.sweepCommitted(ctx, runs, horizon); err != nil {
 		return done, errs.Wrap(op, err)
 	}
 	below := max(horizon, s.NewestEpoch()+1-min(s.cfg.RelearnAfter, s.NewestEpoch()+1))
 	var after object.BlobID
 	doubt := InDoubt{At: time.Now()}
 	for {
-		page, err := s.TallyPrepared(after, pageBlobs, below, doubt.see)
+		page, err := s.TallyPrepared(after, pageBlobs, below, doubt.add)
 		if err != nil {
 			return done, errs.Wrap(op, err)
 		}
 		if len(page) > 0 {
 			after = page[len(page)-1].ID
-			some, err := s.settle(ctx, runs, page, &doubt)
+			some, err := s.resolve(ctx, runs, page, &doubt)
 			done.Asked += some.Asked
 			done.Dropped += some.Dropped
 			done.Relearned += some.Relearned
@@ -106,34 +106,34 @@ func (s *Server) Collect(ctx context.Context, runs Runs) (done Collected, err er
 			}
 		}
 		if len(page) < pageBlobs {
-			s.doubt.Store(&doubt)
+			s.inDoubt.Store(&doubt)
 			return done, nil
 		}
 	}
 }
 
-// sweep asks about one page of committed blobs below the horizon: a prepare and its hint that came
-// late, after the run was deleted, leave a blob that nobody else asks about.
-func (s *Server) sweep(ctx context.Context, runs Runs, horizon uint64) (done Collected, err error) {
-	s.sweeping.Lock()
-	defer s.sweeping.Unlock()
-	page, err := s.ListCommitted(s.swept, pageBlobs, horizon)
+// sweepCommitted asks about one page of committed blobs below the horizon: a prepare and its hint
+// that came late, after the run was deleted, leave a blob that nobody else asks about.
+func (s *Server) sweepCommitted(ctx context.Context, runs Runs, horizon uint64) (done Collected, err error) {
+	s.sweepMu.Lock()
+	defer s.sweepMu.Unlock()
+	page, err := s.ListCommitted(s.sweepCursor, pageBlobs, horizon)
 	if err != nil {
 		return done, err
 	}
 	if len(page) == 0 {
-		s.swept = object.BlobID{}
+		s.sweepCursor = object.BlobID{}
 		return done, nil
 	}
-	if done, err = s.settle(ctx, runs, page, &InDoubt{}); err == nil {
-		s.swept = page[len(page)-1].ID
+	if done, err = s.resolve(ctx, runs, page, &InDoubt{}); err == nil {
+		s.sweepCursor = page[len(page)-1].ID
 	}
 	return done, err
 }
 
-// settle asks about a page of blobs and does what follows. left gets those of which nothing
+// resolve asks about a page of blobs and does what follows. left gets those of which nothing
 // follows.
-func (s *Server) settle(ctx context.Context, runs Runs, page []object.BlobInfo, left *InDoubt) (done Collected, err error) {
+func (s *Server) resolve(ctx context.Context, runs Runs, page []object.BlobInfo, left *InDoubt) (done Collected, err error) {
 	bases := basesOf(page)
 	states, horizon, err := runs.RunStates(ctx, bases)
 	if err != nil {
@@ -158,7 +158,7 @@ func (s *Server) settle(ctx context.Context, runs Runs, page []object.BlobInfo, 
 		case len(d) > 0 && d[0] == b.ID:
 			d = d[1:]
 		default:
-			left.see(b.Epochs.Cluster)
+			left.add(b.Epochs.Cluster)
 		}
 	}
 	done = Collected{int64(len(page)), int64(len(drop)), int64(len(commit))}

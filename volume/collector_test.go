@@ -24,15 +24,15 @@ func must(t testing.TB, err error) {
 
 func run(n byte) object.RunBase { return object.NewRunBase(0, [12]byte{n}) }
 
-// leader answers from a map.
-type leader struct {
+// fakeLeader answers from a map.
+type fakeLeader struct {
 	runs    map[object.RunBase]object.RunState
 	horizon uint64
 	err     error
 	asked   chan struct{} // if not nil: told of every question
 }
 
-func (l *leader) RunStates(_ context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error) {
+func (l *fakeLeader) RunStates(_ context.Context, bases []object.RunBase) (states []object.RunState, horizon uint64, err error) {
 	if l.asked != nil {
 		l.asked <- struct{}{}
 	}
@@ -70,7 +70,7 @@ func TestCollector(t *testing.T) {
 	alive := func(ranges ...object.CounterRange) object.RunState {
 		return object.RunState{Life: object.RunAlive, Ranges: ranges}
 	}
-	l := &leader{horizon: 50, runs: map[object.RunBase]object.RunState{
+	l := &fakeLeader{horizon: 50, runs: map[object.RunBase]object.RunState{
 		run(1): alive(object.CounterRange{First: 0, Count: 2}, object.CounterRange{First: 5, Count: 1}),
 		run(2): {Life: object.RunDying, Ranges: []object.CounterRange{{First: 0, Count: 1}}},
 	}}
@@ -143,14 +143,14 @@ func TestCollectorPages(t *testing.T) {
 	for i := range uint32(n) {
 		prepare(t, s, run(byte(i%7)).Blob(i), 1)
 	}
-	got, err := s.Collect(ctx, &leader{horizon: 2, runs: map[object.RunBase]object.RunState{run(0): {Life: object.RunAlive, Ranges: []object.CounterRange{{First: 0, Count: n}}}}})
+	got, err := s.Collect(ctx, &fakeLeader{horizon: 2, runs: map[object.RunBase]object.RunState{run(0): {Life: object.RunAlive, Ranges: []object.CounterRange{{First: 0, Count: n}}}}})
 	must(t, err)
 	if d := s.InDoubt(); d.Blobs != 0 || d.Oldest != 0 {
 		t.Errorf("in doubt: %+v; want none", d)
 	}
 	prepare(t, s, run(1).Blob(n), 7)
 	prepare(t, s, run(1).Blob(n+1), 8)
-	if _, err := s.Collect(ctx, &leader{horizon: 2}); err != nil || s.InDoubt().Blobs != 2 || s.InDoubt().Oldest != 7 {
+	if _, err := s.Collect(ctx, &fakeLeader{horizon: 2}); err != nil || s.InDoubt().Blobs != 2 || s.InDoubt().Oldest != 7 {
 		t.Errorf("in doubt: %+v, %v; want 2 since epoch 7", s.InDoubt(), err)
 	}
 	if got.Asked != n || got.Relearned != (n+6)/7 || got.Dropped != n-(n+6)/7 {
@@ -162,7 +162,7 @@ func TestCollectorLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, vfs.NewMem())
 		prepare(t, s, run(1).Blob(0), 1)
-		l := &leader{horizon: 2, asked: make(chan struct{}, 100)}
+		l := &fakeLeader{horizon: 2, asked: make(chan struct{}, 100)}
 		s.Start(l)
 		s.Start(l) // once is enough
 		time.Sleep(29 * time.Second)
@@ -188,7 +188,7 @@ func TestCollectorLoop(t *testing.T) {
 // committed blobs of living and dying runs and of epochs at the horizon stay.
 func TestSweepDropsLateCommits(t *testing.T) {
 	all := []object.CounterRange{{First: 0, Count: 9}}
-	l := &leader{horizon: 50, runs: map[object.RunBase]object.RunState{
+	l := &fakeLeader{horizon: 50, runs: map[object.RunBase]object.RunState{
 		run(1): {Life: object.RunAlive, Ranges: all}, run(2): {Life: object.RunDying, Ranges: all},
 	}}
 	s := open(t, vfs.NewMem())

@@ -15,7 +15,7 @@ import (
 // TestDropForgotten (I7): a blob whose write may still be decided stays.
 func TestDropForgotten(t *testing.T) {
 	one := []object.CounterRange{{First: 0, Count: 1}}
-	l := &leader{horizon: 50, runs: map[object.RunBase]object.RunState{
+	l := &fakeLeader{horizon: 50, runs: map[object.RunBase]object.RunState{
 		run(1): {Life: object.RunAlive, Ranges: one}, run(2): {Life: object.RunDying, Ranges: one},
 	}}
 	s := open(t, vfs.NewMem())
@@ -36,7 +36,7 @@ func TestDropForgotten(t *testing.T) {
 }
 
 // Erase rewrites the open segment that has a dead blob, and leaves the others alone.
-func TestEraseRewritesOnlyWhatItMust(t *testing.T) {
+func TestEraseRewritesOnlySegmentsWithDeadBlobs(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	defer s.Close()

@@ -38,11 +38,11 @@ func (s *Server) Evict(ctx context.Context, p Placement) (int, error) {
 	if len(p.Epochs) != len(p.Mine) || p.Members != nil && len(p.Members) != len(p.Mine) {
 		return 0, errs.E(op, errs.Invalid, "%d epochs of %d shards", len(p.Epochs), len(p.Mine))
 	}
-	fences, err := s.fences.size(uint32(len(p.Mine)))
+	fences, err := s.fences.setShardCount(uint32(len(p.Mine)))
 	if err != nil {
 		return 0, errs.Wrap(op, err)
 	}
-	silent := map[uint32]bool{}
+	unresponsive := map[uint32]bool{}
 	evicted := 0
 	var after object.BlobID
 	for {
@@ -50,36 +50,36 @@ func (s *Server) Evict(ctx context.Context, p Placement) (int, error) {
 		if err != nil {
 			return evicted, errs.Wrap(op, err)
 		}
-		strays := map[uint32][]object.BlobID{}
-		var unproven []stray
+		toEvict := map[uint32][]object.BlobID{}
+		var needCheck []stray
 		for _, b := range page {
 			decided := b.Epochs.Cluster < p.Horizon || p.Short && b.State == object.BlobCommitted
 			shard := b.ID.Shard(uint32(len(p.Mine)))
 			switch place, elsewhere := p.Slots[shard]; {
 			case !decided:
 			case elsewhere:
-				unproven = append(unproven, stray{b, []uint32{place.Member}})
+				needCheck = append(needCheck, stray{b, []uint32{place.Member}})
 			case b.ID.Coded() || p.Mine[shard]:
 			case p.Members != nil:
-				unproven = append(unproven, stray{b, p.Members[shard]})
+				needCheck = append(needCheck, stray{b, p.Members[shard]})
 			default:
-				strays[shard] = append(strays[shard], b.ID)
+				toEvict[shard] = append(toEvict[shard], b.ID)
 			}
 		}
-		dead, living, err := splitDead(ctx, &p, unproven)
+		dead, living, err := splitDead(ctx, &p, needCheck)
 		if err != nil {
 			return evicted, errs.Wrap(op, err)
 		}
-		for _, id := range append(dead, heldElsewhere(ctx, &p, living, silent)...) {
+		for _, id := range append(dead, heldElsewhere(ctx, &p, living, unresponsive)...) {
 			shard := id.Shard(uint32(len(p.Mine)))
-			strays[shard] = append(strays[shard], id)
+			toEvict[shard] = append(toEvict[shard], id)
 		}
-		for shard, ids := range strays {
+		for shard, ids := range toEvict {
 			epoch := p.Slots[shard].Epoch
 			if int(shard) < len(p.Epochs) {
 				epoch = p.Epochs[shard]
 			}
-			_, err := s.fences.at(fences, shard).still(epoch, func() error {
+			_, err := s.fences.at(fences, shard).runIfIdle(epoch, func() error {
 				n, err := s.Store.Evict(ctx, ids...)
 				evicted += n
 				return err
@@ -124,13 +124,14 @@ func splitDead(ctx context.Context, p *Placement, strays []stray) (dead []object
 	return dead, living, nil
 }
 
-// proofBytes bounds what a member reads for one question, so that it answers within siblingTimeout.
-const proofBytes = 16 << 20
+// deepCheckBytes bounds what a member reads for one question, so that it answers within
+// siblingTimeout.
+const deepCheckBytes = 16 << 20
 
 // heldElsewhere returns the strays that a majority of their members has good. Any other may be the
 // only copy, for example after the restore of an older layout. A sole member must read and verify
 // its bytes. Members that do not answer are added to silent, and are not asked again.
-func heldElsewhere(ctx context.Context, p *Placement, strays []stray, silent map[uint32]bool) (held []object.BlobID) {
+func heldElsewhere(ctx context.Context, p *Placement, strays []stray, unresponsive map[uint32]bool) (held []object.BlobID) {
 	type question struct {
 		member uint32
 		deep   bool
@@ -144,15 +145,15 @@ func heldElsewhere(ctx context.Context, p *Placement, strays []stray, silent map
 	}
 	good := map[object.BlobID]int{}
 	for q, blobs := range questions {
-		for len(blobs) > 0 && p.Check != nil && !silent[q.member] {
+		for len(blobs) > 0 && p.Check != nil && !unresponsive[q.member] {
 			c := object.Check{Deep: q.deep}
-			for size := int64(0); len(blobs) > 0 && (!q.deep || size < proofBytes); blobs = blobs[1:] {
+			for size := int64(0); len(blobs) > 0 && (!q.deep || size < deepCheckBytes); blobs = blobs[1:] {
 				c.IDs, c.Lengths, size = append(c.IDs, blobs[0].ID), append(c.Lengths, uint32(blobs[0].Length)), size+blobs[0].Length
 			}
 			call, cancel := context.WithTimeout(ctx, siblingTimeout)
 			got, err := p.Check(call, q.member, c)
 			cancel()
-			if silent[q.member] = err != nil || len(got.Verdicts) != len(c.IDs); silent[q.member] {
+			if unresponsive[q.member] = err != nil || len(got.Verdicts) != len(c.IDs); unresponsive[q.member] {
 				break
 			}
 			for i, verdict := range got.Verdicts {

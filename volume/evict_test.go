@@ -12,9 +12,9 @@ import (
 	"minikv/volume/store"
 )
 
-// TestEvictsWhatIsNotItsOwn: only blobs of below the horizon, of shards of other volumes, and none
-// of a shard of which a later epoch is known; they can come back.
-func TestEvictsWhatIsNotItsOwn(t *testing.T) {
+// TestEvictForgetsOldBlobsOfForeignShards: only blobs of below the horizon, of shards of other
+// volumes, and none of a shard of which a later epoch is known; they can come back.
+func TestEvictForgetsOldBlobsOfForeignShards(t *testing.T) {
 	const shards = 4
 	s, err := Open("/v", Config{Store: store.Options{FS: vfs.NewMem(), Tidy: -1, Ballast: -1}})
 	require.NoError(t, err)

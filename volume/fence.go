@@ -15,8 +15,8 @@ import (
 // promise rests on it (a decision checks the epoch of the shard's row); it keeps a move's list of
 // what is to be copied from growing behind the mover's back.
 type fences struct {
-	of atomic.Pointer[[]*fence] // by shard; nil: the number of shards is not known yet
-	mu sync.Mutex               // for setting of
+	byShard atomic.Pointer[[]*fence] // by shard; nil: the number of shards is not known yet
+	mu      sync.Mutex               // for setting of
 
 	slots sync.Map // *fence by the number of a slot, made when it is first used
 }
@@ -28,14 +28,14 @@ type fence struct {
 	ended   chan struct{}  // closed when one of them ends, if someone waits
 }
 
-// size is told how many shards there are; it never changes.
-func (f *fences) size(shards uint32) ([]*fence, error) {
+// setShardCount is told how many shards there are; it never changes.
+func (f *fences) setShardCount(shards uint32) ([]*fence, error) {
 	if shards == 0 || shards > object.ShardsMax {
 		return nil, errs.E("volume.Fence", errs.Invalid, "%d shards", shards)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if all := f.of.Load(); all != nil {
+	if all := f.byShard.Load(); all != nil {
 		if len(*all) != int(shards) {
 			return nil, errs.E("volume.Fence", errs.Conflict, "%d shards; there were %d", shards, len(*all))
 		}
@@ -45,7 +45,7 @@ func (f *fences) size(shards uint32) ([]*fence, error) {
 	for i := range all {
 		all[i] = &fence{running: map[uint64]int{}}
 	}
-	f.of.Store(&all)
+	f.byShard.Store(&all)
 	return all, nil
 }
 
@@ -67,7 +67,7 @@ func (f *fences) at(all []*fence, shard uint32) *fence {
 // begin lets a prepare run unless it is of an older epoch than the shard's; call the
 // result when it has ended.
 func (f *fences) begin(id object.BlobID, epoch uint64) (end func(), err error) {
-	all := f.of.Load()
+	all := f.byShard.Load()
 	if all == nil {
 		return func() {}, nil
 	}
@@ -106,7 +106,7 @@ func (x *fence) raise(ctx context.Context, epoch uint64) error {
 		return errs.E("volume.Fence", errs.StaleShardEpoch, "the shard is at epoch %d, not %d", x.epoch, epoch)
 	}
 	x.epoch = epoch
-	for x.olderRun(epoch) {
+	for x.hasOlderPrepares(epoch) {
 		if x.ended == nil {
 			x.ended = make(chan struct{})
 		}
@@ -124,7 +124,7 @@ func (x *fence) raise(ctx context.Context, epoch uint64) error {
 	return nil
 }
 
-func (x *fence) olderRun(epoch uint64) bool {
+func (x *fence) hasOlderPrepares(epoch uint64) bool {
 	for e := range x.running {
 		if e < epoch {
 			return true
@@ -133,9 +133,9 @@ func (x *fence) olderRun(epoch uint64) bool {
 	return false
 }
 
-// still does something while no prepare begins, unless the shard is at a later epoch
+// runIfIdle does something while no prepare begins, unless the shard is at a later epoch
 // or prepares of it run.
-func (x *fence) still(epoch uint64, do func() error) (done bool, err error) {
+func (x *fence) runIfIdle(epoch uint64, do func() error) (done bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.epoch > epoch || len(x.running) > 0 {
@@ -148,7 +148,7 @@ func (x *fence) still(epoch uint64, do func() error) (done bool, err error) {
 // returns when those that ran have ended. errs.StaleShardEpoch: it has heard of a later one.
 func (s *Server) Fence(ctx context.Context, shard, shards uint32, epoch uint64) error {
 	const op = "volume.Fence"
-	all, err := s.fences.size(shards)
+	all, err := s.fences.setShardCount(shards)
 	if err != nil {
 		return err
 	}

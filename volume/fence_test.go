@@ -24,9 +24,9 @@ func TestFence(t *testing.T) {
 		require.NoError(t, err)
 		end() // before the number of shards is known, nothing is counted
 
-		all, err := f.size(shards)
+		all, err := f.setShardCount(shards)
 		require.NoError(t, err)
-		_, err = f.size(8)
+		_, err = f.setShardCount(8)
 		require.Equal(t, errs.Conflict, errs.KindOf(err))
 		x := all[shard]
 		end1, err := f.begin(id, 1)
@@ -43,7 +43,7 @@ func TestFence(t *testing.T) {
 		end1()
 		synctest.Wait()
 		require.Empty(t, up)
-		done, err := x.still(2, func() error { return nil })
+		done, err := x.runIfIdle(2, func() error { return nil })
 		require.False(t, done)
 		require.NoError(t, err)
 		end2()
@@ -51,9 +51,9 @@ func TestFence(t *testing.T) {
 		end3()
 		require.NoError(t, x.raise(t.Context(), 2), "again")
 		require.Equal(t, errs.StaleShardEpoch, errs.KindOf(x.raise(t.Context(), 1)))
-		done, _ = x.still(1, func() error { return nil })
+		done, _ = x.runIfIdle(1, func() error { return nil })
 		require.False(t, done, "a later epoch is known")
-		done, _ = x.still(2, func() error { return nil })
+		done, _ = x.runIfIdle(2, func() error { return nil })
 		require.True(t, done)
 
 		end4, err := f.begin(id, 5) // a gateway knew first

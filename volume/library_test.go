@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestExampleIsForOtherModules: they may not import internal packages.
-func TestExampleIsForOtherModules(t *testing.T) {
+// TestExampleImportsNoInternalPackages: they may not import internal packages.
+func TestExampleImportsNoInternalPackages(t *testing.T) {
 	f, err := parser.ParseFile(token.NewFileSet(), "example_test.go", nil, parser.ImportsOnly)
 	if err != nil {
 		t.Fatal(err)

@@ -48,8 +48,8 @@ func (s *Server) rebuild(ctx context.Context, w *object.Want, source func(uint32
 		slots = slots[len(batch):]
 		var wg sync.WaitGroup
 		for _, slot := range batch {
-			buf := whole(w.Length)
-			defer wholes.Put(buf)
+			buf := blobBuffer(w.Length)
+			defer blobBufferPool.Put(buf)
 			wg.Go(func() {
 				call, cancel := context.WithTimeout(ctx, siblingTimeout)
 				defer cancel()

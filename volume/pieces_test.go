@@ -39,15 +39,15 @@ func TestRebuild(t *testing.T) {
 			if bad>>slot&1 != 0 {
 				continue
 			}
-			all := map[uint32]other{}
+			all := map[uint32]fakeSource{}
 			for i, p := range pieces {
 				switch kind := (counter + uint32(i)) % 3; {
 				case bad>>i&1 == 0:
-					all[uint32(i+1)] = other{data: p}
+					all[uint32(i+1)] = fakeSource{data: p}
 				case kind == 0:
-					all[uint32(i+1)] = other{err: errs.E("test", errs.BlobMissing, "gone")}
+					all[uint32(i+1)] = fakeSource{err: errs.E("test", errs.BlobMissing, "gone")}
 				case kind == 1:
-					all[uint32(i+1)] = other{data: append([]byte{^p[0]}, p[1:]...)}
+					all[uint32(i+1)] = fakeSource{data: append([]byte{^p[0]}, p[1:]...)}
 				}
 			}
 			counter++
@@ -72,10 +72,10 @@ func TestWrongParityUnderGoodChecksums(t *testing.T) {
 	s, pieces := open(t, vfs.NewMem()), testPieces()
 	const part = 1000
 	pieces[3][0] ^= 1
-	all := map[uint32]other{}
+	all := map[uint32]fakeSource{}
 	for i, p := range pieces {
 		binary.LittleEndian.PutUint32(p[part+4*3:], crc32c.Checksum(pieces[3][:part]))
-		all[uint32(i+1)] = other{data: p}
+		all[uint32(i+1)] = fakeSource{data: p}
 	}
 	for slot, want := range map[int]object.FetchOutcome{3: object.FetchFailed, 4: object.FetchHad} {
 		w := wantPiece(run(1).Piece(testCode, 0, slot), pieces)
@@ -102,7 +102,7 @@ func TestPieceThatContradictsItsChecksums(t *testing.T) {
 	require.Equal(t, object.Damaged, check())
 	w := wantPiece(id, pieces)
 	w[0].From = []uint32{2}
-	require.Equal(t, object.FetchCopied, s.Fetch(ctx, w, sources(map[uint32]other{2: {data: pieces[1]}}))[0].Outcome)
+	require.Equal(t, object.FetchCopied, s.Fetch(ctx, w, sources(map[uint32]fakeSource{2: {data: pieces[1]}}))[0].Outcome)
 	require.Equal(t, object.Good, check())
 }
 

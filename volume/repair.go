@@ -22,10 +22,10 @@ type Source interface {
 const fetchesMax = 4
 
 // whole buffers hold the largest blob that was met.
-var wholes = sync.Pool{New: func() any { return new([]byte) }}
+var blobBufferPool = sync.Pool{New: func() any { return new([]byte) }}
 
-func whole(n int64) *[]byte {
-	b := wholes.Get().(*[]byte)
+func blobBuffer(n int64) *[]byte {
+	b := blobBufferPool.Get().(*[]byte)
 	if int64(cap(*b)) < n {
 		*b = make([]byte, n)
 	}
@@ -62,11 +62,11 @@ func (s *Server) fetch(ctx context.Context, w *object.Want, source func(number u
 		}
 		return f
 	}
-	buf := whole(w.Length)
-	defer wholes.Put(buf)
+	buf := blobBuffer(w.Length)
+	defer blobBufferPool.Put(buf)
 	var v object.Verdict
 	var err error
-	s.WhileLanded(w.ID, func() { v, err = s.verdict(ctx, w.ID, *buf) })
+	s.WhileLanded(w.ID, func() { v, err = s.readAndVerify(ctx, w.ID, *buf) })
 	switch {
 	case v == object.Good:
 		return object.Fetched{Outcome: object.FetchHad}
@@ -77,7 +77,7 @@ func (s *Server) fetch(ctx context.Context, w *object.Want, source func(number u
 	for _, number := range w.From {
 		err := s.read(ctx, w.ID, *buf, number, source)
 		if err == nil {
-			return s.replace(ctx, w, *buf, f)
+			return s.storeFetched(ctx, w, *buf, f)
 		}
 		f.Err = errs.Wrap(op, err)
 		if lacks(err) {
@@ -97,7 +97,7 @@ func (s *Server) fetch(ctx context.Context, w *object.Want, source func(number u
 		f.Err = errs.Wrap(op, err)
 		return f
 	}
-	return s.replace(ctx, w, piece, f)
+	return s.storeFetched(ctx, w, piece, f)
 }
 
 // read fills buf with the whole blob of another volume.
@@ -116,8 +116,8 @@ func (s *Server) read(ctx context.Context, id object.BlobID, buf []byte, number 
 	return err
 }
 
-// replace stores what was read.
-func (s *Server) replace(ctx context.Context, w *object.Want, data []byte, f object.Fetched) object.Fetched {
+// storeFetched stores what was read.
+func (s *Server) storeFetched(ctx context.Context, w *object.Want, data []byte, f object.Fetched) object.Fetched {
 	if w.Replacing {
 		ctx = store.IntoReserve(ctx)
 	}
@@ -142,9 +142,9 @@ func (s *Server) blobMax() int {
 
 const blobMaxDefault = 8 << 20 // store.Options.BlobMax
 
-// verdict reads the whole blob into buf, which is as long as it should be. An error says that no
-// verdict is possible.
-func (s *Server) verdict(ctx context.Context, id object.BlobID, buf []byte) (object.Verdict, error) {
+// readAndVerify reads the whole blob into buf, which is as long as it should be. An error says that
+// no verdict is possible.
+func (s *Server) readAndVerify(ctx context.Context, id object.BlobID, buf []byte) (object.Verdict, error) {
 	length, _, err := s.Held(id)
 	if err == nil && length != int64(len(buf)) {
 		return object.OtherLength, nil
@@ -200,7 +200,7 @@ func (s *Server) Check(ctx context.Context, c object.Check) (object.Checked, err
 		if c.Deep {
 			out.Verdicts[i], err = s.checkDeep(ctx, id, c.Lengths[i], algorithm, out.Sums, i)
 		} else {
-			out.Verdicts[i], err = s.glance(id, int64(c.Lengths[i]))
+			out.Verdicts[i], err = s.checkShallow(id, int64(c.Lengths[i]))
 		}
 		if err == nil && i%1024 == 0 {
 			err = ctx.Err()
@@ -212,8 +212,8 @@ func (s *Server) Check(ctx context.Context, c object.Check) (object.Checked, err
 	return out, nil
 }
 
-// glance is a verdict from memory.
-func (s *Server) glance(id object.BlobID, want int64) (object.Verdict, error) {
+// checkShallow is a verdict from memory.
+func (s *Server) checkShallow(id object.BlobID, want int64) (object.Verdict, error) {
 	length, bad, err := s.Held(id)
 	switch {
 	case errs.Is(err, errs.BlobMissing):
@@ -232,9 +232,9 @@ func (s *Server) checkDeep(ctx context.Context, id object.BlobID, length uint32,
 	if int64(length) > int64(s.blobMax()) {
 		return object.OtherLength, nil
 	}
-	buf := whole(int64(length))
-	defer wholes.Put(buf)
-	v, err := s.verdict(ctx, id, *buf)
+	buf := blobBuffer(int64(length))
+	defer blobBufferPool.Put(buf)
+	v, err := s.readAndVerify(ctx, id, *buf)
 	if v == object.Good && sums != nil {
 		sum := digest.Of(a, *buf)
 		sums[i] = sum.Bytes()

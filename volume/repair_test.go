@@ -14,17 +14,17 @@ import (
 	"minikv/internal/vfs"
 )
 
-// other is a volume elsewhere.
-type other struct {
+// fakeSource is a volume elsewhere.
+type fakeSource struct {
 	data []byte
 	err  error
 }
 
-func (o other) ReadAt(_ context.Context, _ object.BlobID, dst []byte, _ int64) (int, error) {
+func (o fakeSource) ReadAt(_ context.Context, _ object.BlobID, dst []byte, _ int64) (int, error) {
 	return copy(dst, o.data), o.err
 }
 
-func sources(all map[uint32]other) func(uint32) (Source, error) {
+func sources(all map[uint32]fakeSource) func(uint32) (Source, error) {
 	return func(n uint32) (Source, error) {
 		o, ok := all[n]
 		if !ok {
@@ -34,8 +34,8 @@ func sources(all map[uint32]other) func(uint32) (Source, error) {
 	}
 }
 
-// spoil flips a byte in the middle of what the segments hold of data.
-func spoil(t *testing.T, fs vfs.FS, data []byte) {
+// flipStoredByte flips a byte in the middle of what the segments hold of data.
+func flipStoredByte(t *testing.T, fs vfs.FS, data []byte) {
 	t.Helper()
 	names, err := fs.List("/v")
 	must(t, err)
@@ -60,21 +60,21 @@ func spoil(t *testing.T, fs vfs.FS, data []byte) {
 	t.Fatal("the bytes are in no segment")
 }
 
-// TestWhatCanBeReadAgainIsGood: a blob that could not be read for a moment is not bad,
+// TestReadableAgainBlobLeavesRepairList: a blob that could not be read for a moment is not bad,
 // and reported, for ever.
-func TestWhatCanBeReadAgainIsGood(t *testing.T) {
+func TestReadableAgainBlobLeavesRepairList(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	id, data := run(1).Blob(0), bytes.Repeat([]byte("0123456789abcdef"), 20_000)
 	_, err := s.Prepare(ctx, id, object.Epochs{Cluster: 1}, [][]byte{data})
 	must(t, err)
-	spoil(t, mem, data)
+	flipStoredByte(t, mem, data)
 	if _, err := s.ReadAt(ctx, id, make([]byte, len(data)), 0); !errs.Is(err, errs.Corrupt) {
 		t.Fatal(err)
 	}
 	spoiled := bytes.Clone(data)
 	spoiled[len(data)/2] ^= 1
-	spoil(t, mem, spoiled) // back
+	flipStoredByte(t, mem, spoiled) // back
 	if _, err := s.ReadAt(ctx, id, make([]byte, 10), 5); err != nil || len(s.Repairs()) != 1 {
 		t.Fatal("a piece is not the whole", err, s.Repairs())
 	}
@@ -95,13 +95,13 @@ func TestFetch(t *testing.T) {
 	id := run(1).Blob(0)
 	data := bytes.Repeat([]byte("0123456789abcdef"), 20_000) // several blocks
 	want := []object.Want{{ID: id, Length: int64(len(data)), Epochs: object.Epochs{Cluster: 3}, From: []uint32{9, 1, 2, 3, 4}}}
-	good := map[uint32]other{
+	good := map[uint32]fakeSource{
 		1: {err: errs.E("test", errs.Corrupt, "rot")}, 2: {data: data[:7]}, 3: {data: data}, 4: {err: errors.New("not asked")},
 	}
-	fetch := func(all map[uint32]other) object.Fetched { return s.Fetch(ctx, want, sources(all))[0] }
+	fetch := func(all map[uint32]fakeSource) object.Fetched { return s.Fetch(ctx, want, sources(all))[0] }
 
 	// Without a good source it fails, and says whose fault it is.
-	got := fetch(map[uint32]other{1: good[1], 2: good[2]})
+	got := fetch(map[uint32]fakeSource{1: good[1], 2: good[2]})
 	if got.Outcome != object.FetchFailed || got.Own || len(got.Lacking) != 2 || len(got.Away) != 3 {
 		t.Fatalf("%+v", got)
 	}
@@ -114,7 +114,7 @@ func TestFetch(t *testing.T) {
 	}
 	must(t, s.Commit(ctx, id))
 
-	spoil(t, mem, data)
+	flipStoredByte(t, mem, data)
 	if got = fetch(nil); got.Outcome != object.FetchFailed || got.Own || len(s.Repairs()) != 1 {
 		t.Fatalf("%+v, repairs %v", got, s.Repairs())
 	}
@@ -136,7 +136,7 @@ func TestFetch(t *testing.T) {
 
 	// A failure of its own: other bytes are here under the id.
 	want[0].Length = 5
-	if got = fetch(map[uint32]other{9: {data: data[:5]}}); got.Outcome != object.FetchFailed || !got.Own || !errs.Is(got.Err, errs.Conflict) {
+	if got = fetch(map[uint32]fakeSource{9: {data: data[:5]}}); got.Outcome != object.FetchFailed || !got.Own || !errs.Is(got.Err, errs.Conflict) {
 		t.Fatalf("%+v", got)
 	}
 	want[0].Length = 1 << 40
@@ -146,20 +146,20 @@ func TestFetch(t *testing.T) {
 	must(t, s.Close())
 }
 
-// TestFetchDamagedBeforeTheStart: a record that rotted while the volume was closed is not known as
-// bad, and replaced all the same.
-func TestFetchDamagedBeforeTheStart(t *testing.T) {
+// TestFetchReplacesBlobDamagedWhileClosed: a record that rotted while the volume was closed is not
+// known as bad, and replaced all the same.
+func TestFetchReplacesBlobDamagedWhileClosed(t *testing.T) {
 	mem := vfs.NewMem()
 	s := open(t, mem)
 	id, data := run(1).Blob(0), bytes.Repeat([]byte("fedcba9876543210"), 20_000)
 	_, err := s.Prepare(ctx, id, object.Epochs{Cluster: 3}, [][]byte{data})
 	must(t, err)
 	must(t, s.Close())
-	spoil(t, mem, data)
+	flipStoredByte(t, mem, data)
 	s = open(t, mem)
 	defer s.Close()
 	want := []object.Want{{ID: id, Length: int64(len(data)), Epochs: object.Epochs{Cluster: 4}, From: []uint32{1}}}
-	if got := s.Fetch(ctx, want, sources(map[uint32]other{1: {data: data}}))[0]; got.Outcome != object.FetchCopied {
+	if got := s.Fetch(ctx, want, sources(map[uint32]fakeSource{1: {data: data}}))[0]; got.Outcome != object.FetchCopied {
 		t.Fatalf("%+v", got)
 	}
 	b := make([]byte, len(data))
@@ -182,7 +182,7 @@ func TestCheck(t *testing.T) {
 	}
 	n := uint32(len(text) + 1)
 	c := object.Check{IDs: append(ids, run(9).Blob(0)), Lengths: []uint32{n, n + 1, n, n}}
-	spoil(t, mem, append([]byte{2}, text...))
+	flipStoredByte(t, mem, append([]byte{2}, text...))
 	expect := func(want ...object.Verdict) object.Checked {
 		t.Helper()
 		got, err := s.Check(ctx, c)

@@ -74,12 +74,12 @@ type Server struct {
 	cancel  context.CancelFunc // of the collector, while it runs
 	stopped chan struct{}
 
-	totals totals
-	doubt  atomic.Pointer[InDoubt] // nil: not counted yet
-	fences fences
+	totals  totals
+	inDoubt atomic.Pointer[InDoubt] // nil: not counted yet
+	fences  fences
 
-	sweeping pace.Mutex    // guards below
-	swept    object.BlobID // committed blobs up to here were asked about in this sweep
+	sweepMu     pace.Mutex    // guards below
+	sweepCursor object.BlobID // committed blobs up to here were asked about in this sweep
 }
 
 // Open opens the volume in dir, or makes one; see store.Open. The collector rests until Start.
@@ -99,7 +99,7 @@ func Open(dir string, cfg Config) (*Server, error) {
 
 // Shards tells the volume how many shards there are, so that it counts the prepares of each.
 func (s *Server) Shards(n uint32) error {
-	_, err := s.fences.size(n)
+	_, err := s.fences.setShardCount(n)
 	return err
 }
 
@@ -107,7 +107,7 @@ func (s *Server) Shards(n uint32) error {
 func (s *Server) Prepare(ctx context.Context, id object.BlobID, ep object.Epochs, data [][]byte) (durable bool, err error) {
 	ctx, span := tracing.Start(ctx, "volume.prepare")
 	defer func() { span.End(err) }()
-	if id.Code().Valid() && s.fences.of.Load() != nil { // in a cluster, this is a piece
+	if id.Code().Valid() && s.fences.byShard.Load() != nil { // in a cluster, this is a piece
 		if err := s.RaiseFormat(); err != nil {
 			return false, err
 		}

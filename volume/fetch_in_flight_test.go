@@ -12,10 +12,10 @@ import (
 	"minikv/internal/vfs"
 )
 
-// TestFetchWaitsForWhatIsOnItsWay: a blob that is being written, and can be read before it is on
+// TestFetchWaitsForInFlightPrepare: a blob that is being written, and can be read before it is on
 // disk, is not there yet: the leader would strike it off the list of what is missing, and a
 // failed sync takes it back.
-func TestFetchWaitsForWhatIsOnItsWay(t *testing.T) {
+func TestFetchWaitsForInFlightPrepare(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			const many = 20
