@@ -103,7 +103,7 @@ func TestPayloads(t *testing.T) {
 	}
 }
 
-func TestNewerTypesAreNamed(t *testing.T) {
+func TestUnknownTypesAndFlagsParseButFailCheck(t *testing.T) {
 	for _, h := range []Header{{Type: typeEnd}, {Type: Blob, Flags: 4}} {
 		var b [HeaderLen]byte
 		h.Put(b[:], 1, 2)
