@@ -18,7 +18,7 @@ func (s *coordinatorServer) admin(ctx context.Context, ss grpc.ServerStream) err
 	const op = "rpc.Admin"
 	var q coordpb.AdminRequest
 	if err := ss.RecvMsg(&q); err != nil {
-		return brokenOff(op, err)
+		return recvError(op, err)
 	}
 	spec, ok := ops.Find(q.Operation)
 	switch {
@@ -60,8 +60,8 @@ func (c *CoordinatorClient) Operate(ctx context.Context, op ops.Spec, request []
 	ctx, cancel := context.WithTimeout(ctx, op.Timeout)
 	defer cancel()
 	var last error
-	for range c.find.attempts() {
-		addr, err := c.find.leader(ctx)
+	for range c.finder.attempts() {
+		addr, err := c.finder.leader(ctx)
 		if err != nil {
 			if last != nil {
 				err = last
@@ -73,16 +73,16 @@ func (c *CoordinatorClient) Operate(ctx context.Context, op ops.Spec, request []
 		switch {
 		case err == nil:
 			return answer, nil
-		case a.r.ran && a.r.kind == errs.NotLeader && !a.begun:
-			c.find.hint(addr, a.r.leader)
+		case a.status.ran && a.status.kind == errs.NotLeader && !a.accepted:
+			c.finder.hint(addr, a.status.leader)
 			err = errs.WrapKind(op.Name, errs.NotProposed, err)
-		case a.r.ran && !op.Repeatable() && (a.r.kind == errs.Timeout || a.r.kind == errs.Canceled):
+		case a.status.ran && !op.Repeatable() && (a.status.kind == errs.Timeout || a.status.kind == errs.Canceled):
 			return nil, errs.WrapKind(op.Name, errs.IndeterminateResult, err) // its deadline is ours, and its word of that came first
-		case a.r.ran || a.sinkFailed:
+		case a.status.ran || a.sinkFailed:
 			return nil, errs.Wrap(op.Name, err)
 		default:
-			c.find.suspect(addr)
-			if a.gave || (a.sent && !op.Repeatable()) {
+			c.finder.suspect(addr)
+			if a.gotOutput || (a.sent && !op.Repeatable()) {
 				return nil, errs.WrapKind(op.Name, errs.IndeterminateResult, err)
 			}
 			err = errs.WrapKind(op.Name, errs.NotProposed, err)
@@ -101,44 +101,44 @@ type adminCall struct {
 	op   ops.Spec
 	sink ops.Sink
 
-	r          remote
+	status     callStatus
 	sent       bool // the request may have reached it
-	begun      bool // it was taken on
-	gave       bool // events or bytes came
+	accepted   bool // it was taken on
+	gotOutput  bool // events or bytes came
 	sinkFailed bool
 }
 
 func (a *adminCall) run(ctx context.Context, addr string, request []byte) ([]byte, error) {
 	p, err := a.c.peer(addr)
 	if err != nil {
-		a.r = remote{kind: errs.KindOf(err)}
+		a.status = callStatus{kind: errs.KindOf(err)}
 		return nil, err
 	}
 	k, err := p.start(ctx, methodAdmin, adminDesc)
 	if err != nil {
-		a.r = remote{kind: errs.KindOf(err)}
+		a.status = callStatus{kind: errs.KindOf(err)}
 		return nil, err
 	}
 	// A frozen coordinator takes connections and never answers: the first message must come soon.
-	late := time.AfterFunc(a.c.cfg.AttemptMax, k.cancel)
-	defer late.Stop()
+	firstReply := time.AfterFunc(a.c.cfg.AttemptMax, k.cancel)
+	defer firstReply.Stop()
 	a.sent = true
 	if err = k.send(&coordpb.AdminRequest{Operation: a.op.Name, Body: request}); err == nil {
 		err = k.stream.CloseSend()
 	}
 	var answer []byte
 	if err == nil || err == io.EOF {
-		answer, err = a.receive(k, late)
+		answer, err = a.receive(k, firstReply)
 	}
 	if a.sinkFailed {
 		k.finish(nil)
 		return nil, err
 	}
-	a.r, err = k.finish(err)
+	a.status, err = k.finish(err)
 	return answer, err
 }
 
-func (a *adminCall) receive(k *call, late *time.Timer) ([]byte, error) {
+func (a *adminCall) receive(k *call, firstReply *time.Timer) ([]byte, error) {
 	for {
 		var m coordpb.AdminReply
 		if err := k.stream.RecvMsg(&m); err != nil {
@@ -147,15 +147,15 @@ func (a *adminCall) receive(k *call, late *time.Timer) ([]byte, error) {
 			}
 			return nil, err
 		}
-		late.Stop()
-		a.begun = true
+		firstReply.Stop()
+		a.accepted = true
 		var err error
 		switch s := m.Step.(type) {
 		case *coordpb.AdminReply_Event:
-			a.gave = true
+			a.gotOutput = true
 			err = a.sink.Event(s.Event)
 		case *coordpb.AdminReply_Chunk:
-			a.gave = true
+			a.gotOutput = true
 			err = a.sink.Chunk(s.Chunk)
 		case *coordpb.AdminReply_Result:
 			return s.Result, nil

@@ -14,9 +14,9 @@ import (
 	"minikv/internal/errs"
 )
 
-// gate decides who may call what (R1). It stands where a stream begins, before any
+// authGate decides who may call what (R1). It stands where a stream begins, before any
 // message of it is read.
-type gate struct{ log *Refusals }
+type authGate struct{ log *Refusals }
 
 // unknownMethod refuses a method without a row. Callers recognize an older node by this text.
 const unknownMethod = "no one may call this method"
@@ -30,8 +30,8 @@ func Caller(ctx context.Context) (certs.Identity, bool) {
 }
 
 // tap lets a stream begin, with its caller in ctx.
-func (g gate) tap(ctx context.Context, info *tap.Info) (context.Context, error) {
-	id, err := g.decide(ctx, info)
+func (g authGate) tap(ctx context.Context, info *tap.Info) (context.Context, error) {
+	id, err := g.authorize(ctx, info)
 	if err != nil {
 		where := ""
 		if p, ok := peer.FromContext(ctx); ok {
@@ -44,7 +44,7 @@ func (g gate) tap(ctx context.Context, info *tap.Info) (context.Context, error) 
 	return context.WithValue(ctx, callerKey{}, id), nil
 }
 
-func (g gate) decide(ctx context.Context, info *tap.Info) (certs.Identity, error) {
+func (g authGate) authorize(ctx context.Context, info *tap.Info) (certs.Identity, error) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
 		return certs.Identity{}, status.Error(codes.Unauthenticated, "no connection")
@@ -68,8 +68,9 @@ func (g gate) decide(ctx context.Context, info *tap.Info) (certs.Identity, error
 	return a.session.Peer, nil
 }
 
-// begin is what every handler starts with: the gate was passed, and there is a deadline (R2).
-func begin(ctx context.Context, method string) (context.Context, context.CancelFunc, error) {
+// handlerContext is what every handler starts with: the gate was passed, and there is a deadline
+// (R2).
+func handlerContext(ctx context.Context, method string) (context.Context, context.CancelFunc, error) {
 	if _, ok := Caller(ctx); !ok {
 		return nil, nil, status.Error(codes.Unauthenticated, "the call was not authenticated")
 	}
@@ -82,7 +83,7 @@ func begin(ctx context.Context, method string) (context.Context, context.CancelF
 }
 
 func unaryServer(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	ctx, cancel, err := begin(ctx, info.FullMethod)
+	ctx, cancel, err := handlerContext(ctx, info.FullMethod)
 	if err != nil {
 		return nil, err
 	}
@@ -91,24 +92,24 @@ func unaryServer(ctx context.Context, req any, info *grpc.UnaryServerInfo, handl
 }
 
 func streamServer(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	ctx, cancel, err := begin(ss.Context(), info.FullMethod)
+	ctx, cancel, err := handlerContext(ss.Context(), info.FullMethod)
 	if err != nil {
 		return err
 	}
 	defer cancel()
-	return handler(srv, stream{ss, ctx})
+	return handler(srv, contextStream{ss, ctx})
 }
 
-// stream is a server stream with another context.
-type stream struct {
+// contextStream is a server stream with another context.
+type contextStream struct {
 	grpc.ServerStream
 	ctx context.Context
 }
 
-func (s stream) Context() context.Context { return s.ctx }
+func (s contextStream) Context() context.Context { return s.ctx }
 
-// recovered makes a panic of a handler an error: one broken request must not end the node.
-func recovered(log *zap.Logger, method string, err *error) {
+// recoverPanic makes a panic of a handler an error: one broken request must not end the node.
+func recoverPanic(log *zap.Logger, method string, err *error) {
 	if r := recover(); r != nil {
 		log.Error("a handler panicked", zap.String("method", method), zap.Any("panic", r), zap.Stack("stack"))
 		*err = encode(errs.E(opOf(method), errs.Other, "the handler panicked"), "")

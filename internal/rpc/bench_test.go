@@ -44,20 +44,20 @@ func perGB(b *testing.B, size int, run func() error) {
 	b.ReportMetric(used.Seconds()/(float64(b.N)*float64(size)/1e9), "cpu-s/GB")
 }
 
-// sink takes blobs and keeps nothing; it reads zeros.
-type sink struct{ *memVolume }
+// discardVolume takes blobs and keeps nothing; it reads zeros.
+type discardVolume struct{ *memVolume }
 
-func (sink) Prepare(context.Context, object.BlobID, object.Epochs, [][]byte) (bool, error) {
+func (discardVolume) Prepare(context.Context, object.BlobID, object.Epochs, [][]byte) (bool, error) {
 	return true, nil
 }
 
-func (sink) ReadAt(_ context.Context, _ object.BlobID, dst []byte, _ int64) (int, error) {
+func (discardVolume) ReadAt(_ context.Context, _ object.BlobID, dst []byte, _ int64) (int, error) {
 	return len(dst), nil
 }
 
 func benchVolume(b *testing.B, ca *testCA) *VolumeClient {
 	v := newMemVolume().local()
-	v.Volume = sink{newMemVolume()}
+	v.Volume = discardVolume{newMemVolume()}
 	addr := serve(b, ServerConfig{Security: node(b, ca, "v1", volume)}, func(s *Server) { RegisterVolumes(s, v) })
 	c, err := NewVolumeClient(newPool(b, node(b, ca, "g1", gateway)), addr, "", VolumeRef{Number: 1})
 	if err != nil {

@@ -37,7 +37,7 @@ func TestReadsCarryTheCallersTerm(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, now, alone.Index)
 
-				all := make([]*sharedRead, 2*readsInTurn+1)
+				all := make([]*sharedRead, 2*readsPerGoroutine+1)
 				for i := range all {
 					all[i] = &sharedRead{q: query}
 				}

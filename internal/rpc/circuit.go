@@ -45,9 +45,9 @@ func (c *circuit) allow() bool {
 type outcome int
 
 const (
-	answered   outcome = iota // whatever the answer was
-	unanswered                // broken, refused or too late
-	unknown                   // the caller gave up
+	answered     outcome = iota // whatever the answer was
+	unanswered                  // broken, refused or too late
+	inconclusive                // the caller gave up
 )
 
 func (c *circuit) done(o outcome) {
@@ -66,8 +66,8 @@ func (c *circuit) done(o outcome) {
 	}
 }
 
-// open says whether calls fail at once now.
-func (c *circuit) open() bool {
+// isOpen says whether calls fail at once now.
+func (c *circuit) isOpen() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.until.IsZero() && c.now().Before(c.until)

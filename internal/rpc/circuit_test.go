@@ -13,19 +13,19 @@ func TestCircuit(t *testing.T) {
 	fail := func() { require.True(t, c.allow()); c.done(unanswered) }
 	fail()
 	fail()
-	require.False(t, c.open())
+	require.False(t, c.isOpen())
 	require.True(t, c.allow())
 	c.done(answered) // in between: counting begins anew
 	fail()
 	fail()
 	fail()
-	require.True(t, c.open())
+	require.True(t, c.isOpen())
 	require.False(t, c.allow())
 
 	now = now.Add(circuitMin)
 	require.True(t, c.allow(), "one probe")
 	require.False(t, c.allow(), "only one")
-	c.done(unknown)
+	c.done(inconclusive)
 	require.True(t, c.allow(), "a probe that was given up says nothing")
 	c.done(unanswered)
 	now = now.Add(circuitMin)
@@ -38,7 +38,7 @@ func TestCircuit(t *testing.T) {
 	}
 	require.True(t, c.allow(), "never longer than circuitMax")
 	c.done(answered)
-	require.False(t, c.open())
+	require.False(t, c.isOpen())
 	require.True(t, c.allow())
 	require.True(t, c.allow())
 }

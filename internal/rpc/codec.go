@@ -30,8 +30,8 @@ func newOutFrame(n int) outFrame { return outFrame{buffers.Get(frameHeaderLen + 
 // data is where the bytes go.
 func (f outFrame) data() []byte { return (*f.buf)[frameHeaderLen:] }
 
-// seal writes the header around the first n bytes of data, whose checksum is crc.
-func (f outFrame) seal(h frameHeader, n int, crc uint32) {
+// setHeader writes the header around the first n bytes of data, whose checksum is crc.
+func (f outFrame) setHeader(h frameHeader, n int, crc uint32) {
 	*f.buf = (*f.buf)[:frameHeaderLen+n]
 	h.length, h.crc = uint32(n), crc
 	h.put((*f.buf)[:frameHeaderLen])

@@ -30,9 +30,9 @@ type CoordinatorConfig struct {
 // CoordinatorClient is the coordinators of other nodes, of which it finds the one that
 // leads. For concurrent use.
 type CoordinatorClient struct {
-	pool *Pool
-	cfg  CoordinatorConfig
-	find finder
+	pool   *Pool
+	cfg    CoordinatorConfig
+	finder leaderFinder
 
 	currentTerm atomic.Pointer[func() (string, uint64)] // nil: this node has no coordinator
 
@@ -46,13 +46,13 @@ func NewCoordinatorClient(p *Pool, cfg CoordinatorConfig, addrs ...string) *Coor
 		cfg.AttemptMax = attemptMax
 	}
 	c := &CoordinatorClient{pool: p, cfg: cfg}
-	c.find.ask, c.find.times = c.StatusOf, findUsually
-	c.find.set(addrs)
+	c.finder.getStatus, c.finder.times = c.StatusOf, defaultFindTimes
+	c.finder.set(addrs)
 	return c
 }
 
 // Addresses are the coordinators' host:port.
-func (c *CoordinatorClient) Addresses() []string { return c.find.all() }
+func (c *CoordinatorClient) Addresses() []string { return c.finder.all() }
 
 func (c *CoordinatorClient) peer(addr string) (*Peer, error) {
 	return c.pool.Peer(addr, secure.Expect{Roles: certs.Roles(certs.Coordinator)})
@@ -72,32 +72,32 @@ func (c *CoordinatorClient) Propose(ctx context.Context, cmd *metapb.Command) (*
 
 func (c *CoordinatorClient) proposeAlone(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	var last error
-	for range c.find.attempts() {
-		addr, err := c.find.leader(ctx)
+	for range c.finder.attempts() {
+		addr, err := c.finder.leader(ctx)
 		if err != nil {
-			return nil, errs.WrapKind(opOf(methodPropose), notProposed(last, err), err)
+			return nil, errs.WrapKind(opOf(methodPropose), noLeaderKind(last, err), err)
 		}
 		var result metapb.Result
-		attempt, cancel := c.find.attempt(ctx, addr, c.cfg.AttemptMax)
-		r, sent, err := c.once(attempt, addr, methodPropose, cmd, &result)
+		attempt, cancel := c.finder.attempt(ctx, addr, c.cfg.AttemptMax)
+		r, sent, err := c.callOnce(attempt, addr, methodPropose, cmd, &result)
 		cancel()
 		switch {
 		case err == nil:
 			return &result, nil
 		case r.ran && r.kind == errs.NotLeader:
-			c.find.hint(addr, r.leader)
+			c.finder.hint(addr, r.leader)
 		case r.ran && r.kind == errs.Unsupported:
 			return nil, errs.E(opOf(methodPropose), errs.Outdated, "the coordinator at %s runs an older version: upgrade it first: %s", addr, errs.Message(err))
 		case r.ran:
-			if k := answerKind(r.kind); k != r.kind {
+			if k := proposalErrorKind(r.kind); k != r.kind {
 				err = errs.WrapKind(opOf(methodPropose), k, err)
 			}
 			return nil, err
 		case !sent || r.kind == errs.AccessDenied || r.kind == errs.Unsupported:
-			c.find.suspect(addr)
+			c.finder.suspect(addr)
 			err = errs.WrapKind(opOf(methodPropose), errs.NotProposed, err)
 		default:
-			c.find.suspect(addr)
+			c.finder.suspect(addr)
 			return nil, errs.WrapKind(opOf(methodPropose), errs.IndeterminateResult, err)
 		}
 		last = err
@@ -108,38 +108,39 @@ func (c *CoordinatorClient) proposeAlone(ctx context.Context, cmd *metapb.Comman
 	return nil, last
 }
 
-// notProposed is the kind of a proposal that found no leader.
-func notProposed(last, err error) errs.Kind {
+// noLeaderKind is the kind of a proposal that found no leader.
+func noLeaderKind(last, err error) errs.Kind {
 	if errs.Is(err, errs.NotLeader) || (last != nil && errs.Is(last, errs.NotLeader)) {
 		return errs.NotLeader
 	}
 	return errs.NotProposed
 }
 
-func (c *CoordinatorClient) once(ctx context.Context, addr, method string, req, resp proto.Message) (remote, bool, error) {
+func (c *CoordinatorClient) callOnce(ctx context.Context, addr, method string, req, resp proto.Message) (callStatus, bool, error) {
 	p, err := c.peer(addr)
 	if err != nil {
-		return remote{kind: errs.KindOf(err)}, false, err
+		return callStatus{kind: errs.KindOf(err)}, false, err
 	}
 	if method == methodRead || method == methodReadSome {
 		ctx = c.withTerm(ctx)
 	}
-	return p.once(ctx, method, req, resp)
+	return p.callOnce(ctx, method, req, resp)
 }
 
-// ask has the leader answer; it may be asked again, so it is, wherever the leader may be by now.
-func (c *CoordinatorClient) ask(ctx context.Context, method string, req, resp proto.Message) error {
+// callLeader has the leader answer; it may be asked again, so it is, wherever the leader may be by
+// now.
+func (c *CoordinatorClient) callLeader(ctx context.Context, method string, req, resp proto.Message) error {
 	var last error
-	for range c.find.attempts() {
-		addr, err := c.find.leader(ctx)
+	for range c.finder.attempts() {
+		addr, err := c.finder.leader(ctx)
 		if err != nil {
 			if last != nil {
 				return last
 			}
 			return errs.Wrap(opOf(method), err)
 		}
-		attempt, cancel := c.find.attempt(ctx, addr, c.cfg.AttemptMax)
-		r, _, err := c.once(attempt, addr, method, req, resp)
+		attempt, cancel := c.finder.attempt(ctx, addr, c.cfg.AttemptMax)
+		r, _, err := c.callOnce(attempt, addr, method, req, resp)
 		cancel()
 		switch {
 		case err == nil:
@@ -147,9 +148,9 @@ func (c *CoordinatorClient) ask(ctx context.Context, method string, req, resp pr
 		case (r.kind == errs.Timeout || r.kind == errs.Canceled) && ctx.Err() == nil:
 			// The attempt ended, not the caller's context. The coordinator has the same deadline, and
 			// may report it first: that happens when it waits for voters that hold an election.
-			c.find.suspect(addr)
+			c.finder.suspect(addr)
 			err = errs.WrapKind(opOf(method), errs.Unavailable, err)
-		case !c.doubt(addr, r):
+		case !c.recordLeaderFailure(addr, r):
 			return err
 		}
 		last = err
@@ -161,15 +162,16 @@ func (c *CoordinatorClient) ask(ctx context.Context, method string, req, resp pr
 	return last
 }
 
-// doubt notes what the end of a call says of who leads. False: nothing, the leader has answered.
-func (c *CoordinatorClient) doubt(addr string, r remote) bool {
+// recordLeaderFailure notes what the end of a call says of who leads. False: nothing, the leader
+// has answered.
+func (c *CoordinatorClient) recordLeaderFailure(addr string, r callStatus) bool {
 	switch {
 	case r.ran && r.kind == errs.NotLeader:
-		c.find.hint(addr, r.leader)
+		c.finder.hint(addr, r.leader)
 	case r.ran && r.kind != errs.Unavailable:
 		return false
 	default:
-		c.find.suspect(addr) // it does not answer, or has lost its quorum, perhaps to another leader
+		c.finder.suspect(addr) // it does not answer, or has lost its quorum, perhaps to another leader
 	}
 	return true
 }
@@ -184,7 +186,7 @@ func (c *CoordinatorClient) Read(ctx context.Context, q *metapb.Query) (*metapb.
 
 func (c *CoordinatorClient) readAlone(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	a := &metapb.Answer{}
-	if err := c.ask(ctx, methodRead, q, a); err != nil {
+	if err := c.callLeader(ctx, methodRead, q, a); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -197,7 +199,7 @@ func (c *CoordinatorClient) RunStates(ctx context.Context, bases []object.RunBas
 		q.Bases[i] = bases[i][:]
 	}
 	a := &metapb.RunStatesAnswer{}
-	if err := c.ask(ctx, methodRunStates, q, a); err != nil {
+	if err := c.callLeader(ctx, methodRunStates, q, a); err != nil {
 		return nil, err
 	}
 	if len(a.States) != len(bases) {
@@ -209,7 +211,7 @@ func (c *CoordinatorClient) RunStates(ctx context.Context, bases []object.RunBas
 // Join makes a node a member.
 func (c *CoordinatorClient) Join(ctx context.Context, r *coordpb.JoinRequest) (*coordpb.JoinReply, error) {
 	a := &coordpb.JoinReply{}
-	if err := c.ask(ctx, methodJoin, r, a); err != nil {
+	if err := c.callLeader(ctx, methodJoin, r, a); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -218,7 +220,7 @@ func (c *CoordinatorClient) Join(ctx context.Context, r *coordpb.JoinRequest) (*
 // Heartbeat tells the leader how the node's volumes are.
 func (c *CoordinatorClient) Heartbeat(ctx context.Context, r *coordpb.HeartbeatRequest) (*coordpb.HeartbeatReply, error) {
 	a := &coordpb.HeartbeatReply{}
-	if err := c.ask(ctx, methodHeartbeat, r, a); err != nil {
+	if err := c.callLeader(ctx, methodHeartbeat, r, a); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -227,7 +229,7 @@ func (c *CoordinatorClient) Heartbeat(ctx context.Context, r *coordpb.HeartbeatR
 // Nodes asks the leader which nodes it has heard of.
 func (c *CoordinatorClient) Nodes(ctx context.Context) (*coordpb.NodesReply, error) {
 	a := &coordpb.NodesReply{}
-	if err := c.ask(ctx, methodNodes, &coordpb.NodesRequest{}, a); err != nil {
+	if err := c.callLeader(ctx, methodNodes, &coordpb.NodesRequest{}, a); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -236,7 +238,7 @@ func (c *CoordinatorClient) Nodes(ctx context.Context) (*coordpb.NodesReply, err
 // Report tells the leader of replicas that are bad, and of volumes that have started.
 func (c *CoordinatorClient) Report(ctx context.Context, r *coordpb.ReportRequest) (*coordpb.ReportReply, error) {
 	a := &coordpb.ReportReply{}
-	if err := c.ask(ctx, methodReport, r, a); err != nil {
+	if err := c.callLeader(ctx, methodReport, r, a); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -251,7 +253,7 @@ func (c *CoordinatorClient) StatusOf(ctx context.Context, addr string) (*coordpb
 	}
 	a := &coordpb.StatusReply{}
 	_, err = p.unary(ctx, methodStatus, &coordpb.StatusRequest{}, a)
-	if err == nil && knowsAnother(a, addr) && p.way.moved(ctx) {
+	if err == nil && isWrongIncarnation(a, addr) && p.resolver.recheck(ctx) {
 		proto.Reset(a)
 		_, err = p.unary(ctx, methodStatus, &coordpb.StatusRequest{}, a)
 	}
@@ -261,14 +263,14 @@ func (c *CoordinatorClient) StatusOf(ctx context.Context, addr string) (*coordpb
 	return a, nil
 }
 
-func knowsAnother(a *coordpb.StatusReply, addr string) bool {
+func isWrongIncarnation(a *coordpb.StatusReply, addr string) bool {
 	return slices.ContainsFunc(a.Servers, func(s *coordpb.Server) bool { return s.Address == addr && s.Incarnation != a.Incarnation })
 }
 
 // Mistaken says that another node than the one meant answers at addr: its name is looked up again.
 func (c *CoordinatorClient) Mistaken(addr string) {
 	if p, err := c.peer(addr); err == nil {
-		p.way.doubt()
+		p.resolver.recheckAsync()
 	}
 }
 
@@ -279,6 +281,6 @@ func (c *CoordinatorClient) Confirm(ctx context.Context, addr, incarnation strin
 	if err != nil {
 		return err
 	}
-	_, _, err = p.once(ctx, methodConfirm, &coordpb.ConfirmRequest{Incarnation: incarnation, Term: term}, &coordpb.ConfirmReply{})
+	_, _, err = p.callOnce(ctx, methodConfirm, &coordpb.ConfirmRequest{Incarnation: incarnation, Term: term}, &coordpb.ConfirmReply{})
 	return err
 }

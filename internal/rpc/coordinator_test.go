@@ -66,7 +66,7 @@ func (c *trio) client(t *testing.T, addrs ...string) *CoordinatorClient {
 		addrs = c.addrs[:]
 	}
 	client := NewCoordinatorClient(newPool(t, node(t, nil, "g1", gateway|volume|coordinator)), CoordinatorConfig{AttemptMax: time.Minute}, addrs...)
-	client.find.times = findTimes{time.Minute, time.Minute, time.Minute, time.Minute, time.Minute} // whoever lives answers, on a busy machine too
+	client.finder.times = findTimes{time.Minute, time.Minute, time.Minute, time.Minute, time.Minute} // whoever lives answers, on a busy machine too
 	return client
 }
 
@@ -98,7 +98,7 @@ func TestNoLeader(t *testing.T) {
 	require.True(t, errs.Is(err, errs.NotLeader), "%v", err)
 }
 
-func TestNoOneAnswers(t *testing.T) {
+func TestCallsFailWhenNoCoordinatorResponds(t *testing.T) {
 	c := newTrio(t)
 	l := listen(t)
 	dead := l.Addr().String()
@@ -112,13 +112,13 @@ func TestNoOneAnswers(t *testing.T) {
 	}
 }
 
-// TestOfTwoLeadersTheNewerIsAsked: an old leader in a minority still thinks that it leads.
-func TestOfTwoLeadersTheNewerIsAsked(t *testing.T) {
+// TestLeaderWithHigherTermIsPicked: an old leader in a minority still thinks that it leads.
+func TestLeaderWithHigherTermIsPicked(t *testing.T) {
 	answers := make(chan foundStatus, 3)
 	answers <- foundStatus{"old", &coordpb.StatusReply{Ready: true, Term: 4}, nil}
 	answers <- foundStatus{"other", &coordpb.StatusReply{Term: 5}, nil}
 	answers <- foundStatus{"new", &coordpb.StatusReply{Ready: true, Term: 5}, nil}
-	leader, _, err := findUsually.pick(answers, make([]string, 3), map[string]uint64{})
+	leader, _, err := defaultFindTimes.pick(answers, make([]string, 3), map[string]uint64{})
 	require.NoError(t, err)
 	require.Equal(t, "new", leader)
 }
@@ -127,14 +127,14 @@ func TestOfTwoLeadersTheNewerIsAsked(t *testing.T) {
 // over; it must not be proposed again from here (I3).
 func TestALostAnswerIsIndeterminate(t *testing.T) {
 	for name, lost := range map[string]struct {
-		most time.Duration // of an attempt
-		end  func(ctx context.Context, conns *cutter)
+		attemptMax time.Duration // of an attempt
+		end        func(ctx context.Context, conns *connCutter)
 	}{
-		"broken": {time.Minute, func(ctx context.Context, conns *cutter) { conns.cut(); <-ctx.Done() }},
-		"late":   {300 * time.Millisecond, func(ctx context.Context, _ *cutter) { <-ctx.Done() }},
+		"broken": {time.Minute, func(ctx context.Context, conns *connCutter) { conns.cut(); <-ctx.Done() }},
+		"late":   {300 * time.Millisecond, func(ctx context.Context, _ *connCutter) { <-ctx.Done() }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			conns := &cutter{}
+			conns := &connCutter{}
 			m := &memCoordinator{}
 			var proposed [50]atomic.Int64 // by command
 			m.propose = func(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
@@ -145,7 +145,7 @@ func TestALostAnswerIsIndeterminate(t *testing.T) {
 			addr := serve(t, ServerConfig{Security: node(t, nil, "c", coordinator)}, func(s *Server) { RegisterCoordinator(s, m.local()) })
 			p := newPool(t, node(t, nil, "g1", gateway))
 			conns.wrap(p)
-			client := NewCoordinatorClient(p, CoordinatorConfig{AttemptMax: lost.most}, addr, addr, addr)
+			client := NewCoordinatorClient(p, CoordinatorConfig{AttemptMax: lost.attemptMax}, addr, addr, addr)
 			arrived := false
 			for i := 0; i < len(proposed) && !arrived; i++ { // on a busy machine a short attempt may end before it has arrived
 				_, err := client.Propose(context.Background(), &metapb.Command{Sequence: uint64(i)})
@@ -162,9 +162,9 @@ func TestALostAnswerIsIndeterminate(t *testing.T) {
 	}
 }
 
-// toldOf are the kinds with which a coordinator may answer to a proposal, and those that are told
-// of them: only a few say that nothing was proposed.
-var toldOf = map[errs.Kind]errs.Kind{
+// proposalErrorKinds are the kinds with which a coordinator may answer to a proposal, and those
+// that are told of them: only a few say that nothing was proposed.
+var proposalErrorKinds = map[errs.Kind]errs.Kind{
 	errs.NotLeader: errs.NotLeader, errs.NotProposed: errs.NotProposed, errs.StorageFull: errs.StorageFull,
 	errs.Invalid: errs.Invalid, errs.LimitExceeded: errs.LimitExceeded, errs.Unsupported: errs.Outdated, errs.Outdated: errs.Outdated,
 	errs.IndeterminateResult: errs.IndeterminateResult,
@@ -175,9 +175,9 @@ var toldOf = map[errs.Kind]errs.Kind{
 	errs.Conflict:            errs.IndeterminateResult, // no coordinator of ours says so
 }
 
-// TestAnAnswerThatLeavesItOpenIsIndeterminate, whatever its kind.
-func TestAnAnswerThatLeavesItOpenIsIndeterminate(t *testing.T) {
-	for kind, told := range toldOf {
+// TestAmbiguousProposalErrorsAreIndeterminate, whatever its kind.
+func TestAmbiguousProposalErrorsAreIndeterminate(t *testing.T) {
+	for kind, want := range proposalErrorKinds {
 		t.Run(kind.String(), func(t *testing.T) {
 			m := &memCoordinator{}
 			m.propose = func(context.Context, *metapb.Command) (*metapb.Result, error) { return nil, errs.E("test", kind, "no") }
@@ -187,14 +187,14 @@ func TestAnAnswerThatLeavesItOpenIsIndeterminate(t *testing.T) {
 			client := NewCoordinatorClient(newPool(t, node(t, nil, "g1", gateway)), CoordinatorConfig{AttemptMax: time.Minute}, addr)
 			_, err := client.Propose(t.Context(), &metapb.Command{})
 			require.Error(t, err)
-			require.Equal(t, told, errs.KindOf(err), "%v", err)
+			require.Equal(t, want, errs.KindOf(err), "%v", err)
 			require.Equal(t, kind == errs.NotLeader, asked.Load())
 		})
 	}
 }
 
 func TestIdempotentCallsAreRepeatedOnce(t *testing.T) {
-	conns := &cutter{}
+	conns := &connCutter{}
 	v := newMemVolume()
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v", volume)}, func(s *Server) { RegisterVolumes(s, v.local()) })
 	p := newPool(t, node(t, nil, "g1", gateway))
@@ -218,14 +218,14 @@ func TestIdempotentCallsAreRepeatedOnce(t *testing.T) {
 	require.NoError(t, c.Commit(context.Background(), blobID(1)))
 	require.Equal(t, 6, n)
 
-	broken := remote{kind: errs.Unavailable}
-	require.True(t, worthAnother(context.Background(), methodRead, io.EOF, broken))
-	require.False(t, worthAnother(context.Background(), methodPropose, io.EOF, broken))
-	require.False(t, worthAnother(context.Background(), methodRead, io.EOF, remote{kind: errs.Unavailable, ran: true}))
+	broken := callStatus{kind: errs.Unavailable}
+	require.True(t, shouldRetry(context.Background(), methodRead, io.EOF, broken))
+	require.False(t, shouldRetry(context.Background(), methodPropose, io.EOF, broken))
+	require.False(t, shouldRetry(context.Background(), methodRead, io.EOF, callStatus{kind: errs.Unavailable, ran: true}))
 }
 
-// TestAPeerThatFailsIsLeftAloneAWhile and is found again when it is back.
-func TestAPeerThatFailsIsLeftAloneAWhile(t *testing.T) {
+// TestCircuitOpensForFailingPeerAndRecovers and is found again when it is back.
+func TestCircuitOpensForFailingPeerAndRecovers(t *testing.T) {
 	v := newMemVolume()
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v", volume)}, func(s *Server) { RegisterVolumes(s, v.local()) })
 	p := newPool(t, node(t, nil, "g1", gateway))
@@ -257,7 +257,7 @@ func TestAPeerThatFailsIsLeftAloneAWhile(t *testing.T) {
 	require.False(t, c.Peer().Open())
 }
 
-func TestOtherCallsOfCoordinators(t *testing.T) {
+func TestCoordinatorMembershipAndStatusCalls(t *testing.T) {
 	c := newTrio(t)
 	client := c.client(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -280,8 +280,8 @@ func TestOtherCallsOfCoordinators(t *testing.T) {
 	require.Equal(t, c.addrs[0], s.LeaderAddress)
 }
 
-// TestAPanicEndsTheCallOnly and is told as an internal error.
-func TestAPanicEndsTheCallOnly(t *testing.T) {
+// TestHandlerPanicFailsOnlyItsCall and is told as an internal error.
+func TestHandlerPanicFailsOnlyItsCall(t *testing.T) {
 	m := &memCoordinator{}
 	m.read = func(context.Context, *metapb.Query) (*metapb.Answer, error) { panic("oh") }
 	addr := serve(t, ServerConfig{Security: node(t, nil, "c", coordinator)}, func(s *Server) { RegisterCoordinator(s, m.local()) })
@@ -301,9 +301,9 @@ func TestHandlersHaveDeadlines(t *testing.T) {
 		left = time.Until(d)
 		return &metapb.Answer{}, nil
 	}
-	g := newGuarded(t, nil)
+	g := newCountingServer(t, nil)
 	g.co.read = m.read
-	conn := stranger{cfg: node(t, nil, "g", gateway), proof: callProof{}}.dial(t, g.addr)
+	conn := rawClient{cfg: node(t, nil, "g", gateway), proof: callProof{}}.dial(t, g.addr)
 	require.NoError(t, conn.Invoke(context.Background(), methodRead, &metapb.Query{}, &metapb.Answer{}))
 	require.Positive(t, left)
 	require.LessOrEqual(t, left, rules[methodRead].timeout)
@@ -355,7 +355,7 @@ func TestMembersAreLearned(t *testing.T) {
 	require.Subset(t, client.Addresses(), c.addrs[:])
 	client = c.client(t, c.addrs[0], c.addrs[0])
 	c.leads.Store(2) // only the hint of a follower tells
-	client.find.hint("", c.addrs[0])
+	client.finder.hint("", c.addrs[0])
 	a, err := client.Read(context.Background(), &metapb.Query{})
 	require.NoError(t, err)
 	require.EqualValues(t, 2, a.Index)
@@ -385,8 +385,8 @@ func randomKey(n int) []byte {
 	return b
 }
 
-// TestALeaderThatWasNotNamedIsFound: of those that we were told of, one follows and one is gone.
-func TestALeaderThatWasNotNamedIsFound(t *testing.T) {
+// TestUnconfiguredLeaderIsFound: of those that we were told of, one follows and one is gone.
+func TestUnconfiguredLeaderIsFound(t *testing.T) {
 	c := newTrio(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

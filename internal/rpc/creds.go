@@ -24,21 +24,21 @@ func (authInfo) AuthType() string { return "minikv" }
 
 // creds makes gRPC use our handshake.
 type creds struct {
-	cfg      *secure.Config
-	expect   secure.Expect   // client
-	told     func(err error) // client: how the last handshake ended
-	features *atomic.Uint32  // client: gets what the server announced; may be nil
-	log      *Refusals       // server
-	data     *dataServer     // server: gets the connections of its protocol
-	door     *secure.Door    // server
-	without  secure.Features // server: not announced
+	cfg          *secure.Config
+	expect       secure.Expect   // client
+	onHandshake  func(err error) // client: how the last handshake ended
+	features     *atomic.Uint32  // client: gets what the server announced; may be nil
+	log          *Refusals       // server
+	data         *dataServer     // server: gets the connections of its protocol
+	door         *secure.Door    // server
+	omitFeatures secure.Features // server: not announced
 }
 
 var _ credentials.TransportCredentials = (*creds)(nil)
 
 func (c *creds) ClientHandshake(ctx context.Context, _ string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	out, session, err := c.cfg.Client(ctx, conn, secure.GRPC, c.expect)
-	c.told(err)
+	c.onHandshake(err)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -54,7 +54,7 @@ func (c *creds) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, 
 	if err != nil {
 		return nil, nil, err
 	}
-	accept := secure.Accept{Also: secure.Data, Features: secure.FeatureCallStreams &^ c.without}
+	accept := secure.Accept{Also: secure.Data, Features: secure.FeatureCallStreams &^ c.omitFeatures}
 	if tracing.Enabled() {
 		accept.Features |= secure.FeatureTraces
 	}
@@ -68,7 +68,7 @@ func (c *creds) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, 
 	}
 	if session.Protocol == secure.Data {
 		guest.Leave()
-		c.data.take(out, session)
+		c.data.serveConn(out, session)
 		return nil, nil, credentials.ErrConnDispatched
 	}
 	return out, newAuthInfo(session, guest), nil

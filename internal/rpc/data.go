@@ -66,7 +66,7 @@ const (
 
 // dataRequest is a request's content.
 type dataRequest struct {
-	what   byte
+	kind   byte
 	traced bool // version 2
 	millis uint32
 	ref    VolumeRef
@@ -79,14 +79,14 @@ type dataRequest struct {
 // dataMethods are all requests that there are, and the methods whose rules hold for them.
 var dataMethods = map[byte]string{dataPrepare: methodPrepare, dataRead: methodReadAt}
 
-func (q *dataRequest) method() string { return dataMethods[q.what] }
+func (q *dataRequest) method() string { return dataMethods[q.kind] }
 
 // put writes the request to b, which has dataRequestLen bytes. The incarnation has at
 // most incarnationLen.
 func (q *dataRequest) put(b []byte) {
 	le := binary.LittleEndian
 	clear(b[:dataRequestLen])
-	b[0], b[1] = dataVersion, q.what
+	b[0], b[1] = dataVersion, q.kind
 	if q.traced {
 		b[0] = dataVersionTraced
 	}
@@ -120,7 +120,7 @@ func parseDataRequest(b []byte) (dataRequest, error) {
 		incarnation = incarnation[:len(incarnation)-1]
 	}
 	q := dataRequest{
-		what: b[1], traced: b[0] == dataVersionTraced, millis: le.Uint32(b[4:]), ref: VolumeRef{le.Uint32(b[8:]), string(incarnation)}, length: le.Uint32(b[12:]),
+		kind: b[1], traced: b[0] == dataVersionTraced, millis: le.Uint32(b[4:]), ref: VolumeRef{le.Uint32(b[8:]), string(incarnation)}, length: le.Uint32(b[12:]),
 		id: object.BlobID(b[16:32]), epochs: object.Epochs{Cluster: le.Uint64(b[32:]), Shard: le.Uint64(b[40:])}, offset: le.Uint64(b[48:]),
 	}
 	if q.length == 0 || q.length > BlobMax || q.offset > BlobMax {
@@ -132,13 +132,13 @@ func parseDataRequest(b []byte) (dataRequest, error) {
 // pieceHeader is a piece's length and sum.
 type pieceHeader struct{ length, crc uint32 }
 
-// headerOf is that of the bytes at an offset of a blob.
-func headerOf(id object.BlobID, off uint64, b []byte) pieceHeader {
-	return pieceHeader{uint32(len(b)), updateCRC(seedOf(id, off, len(b)), b)}
+// newPieceHeader is that of the bytes at an offset of a blob.
+func newPieceHeader(id object.BlobID, off uint64, b []byte) pieceHeader {
+	return pieceHeader{uint32(len(b)), updateCRC(pieceCRCSeed(id, off, len(b)), b)}
 }
 
-// seedOf is the sum of what comes before a piece's n bytes.
-func seedOf(id object.BlobID, off uint64, n int) uint32 {
+// pieceCRCSeed is the sum of what comes before a piece's n bytes.
+func pieceCRCSeed(id object.BlobID, off uint64, n int) uint32 {
 	var b [28]byte
 	copy(b[:], id[:])
 	binary.LittleEndian.PutUint64(b[16:], off)
@@ -157,14 +157,14 @@ func parsePieceHeader(b []byte) pieceHeader {
 
 // check says whether the bytes came as they left, and are those at the offset of the blob.
 func (h pieceHeader) check(id object.BlobID, off uint64, b []byte) error {
-	if headerOf(id, off, b) != h {
+	if newPieceHeader(id, off, b) != h {
 		return errs.E("rpc.data", errs.Corrupt, "blob %s was corrupted in transit", id)
 	}
 	return nil
 }
 
-// pieceAt is how many of left bytes a piece at offset off has.
-func pieceAt(off uint64, left int) int { return min(left, pieceMax-int(off%pieceMax)) }
+// pieceLen is how many of left bytes a piece at offset off has.
+func pieceLen(off uint64, left int) int { return min(left, pieceMax-int(off%pieceMax)) }
 
 // appendAnswer appends an answer; err is one that encode made, or nil.
 func appendAnswer(dst []byte, durable bool, err error) []byte {

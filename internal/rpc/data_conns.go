@@ -34,43 +34,43 @@ const (
 // dataConn is a data connection of a client.
 type dataConn struct {
 	net.Conn
-	traces bool // the server accepts requests of version 2
-	used   bool // by an earlier call: the peer may have closed it since
-	since  time.Time
-	age    int // dataConns.age when it was made
+	traces     bool // the server accepts requests of version 2
+	used       bool // by an earlier call: the peer may have closed it since
+	idleSince  time.Time
+	generation int // dataConns.age when it was made
 }
 
 // dataConns are the data connections to one peer: those that are free, the one used last at the
 // end. Nothing on them tells whether a peer lives that is silent, so they last as long as gRPC's
 // connection to the peer, which is kept alive by pings.
 type dataConns struct {
-	connect func(ctx context.Context) (net.Conn, error) // shakes hands, too
-	ready   func() bool                                 // gRPC has a connection
-	await   func()                                      // returns when it has none any more
-	dialMax time.Duration                               // 0: dataDialMax
-	now     func() time.Time
+	connect         func(ctx context.Context) (net.Conn, error) // shakes hands, too
+	ready           func() bool                                 // gRPC has a connection
+	awaitDisconnect func()                                      // returns when it has none any more
+	dialMax         time.Duration                               // 0: dataDialMax
+	now             func() time.Time
 
 	watches sync.WaitGroup
 
-	mu       sync.Mutex // guards what follows
-	free     []*dataConn
-	all      map[*dataConn]struct{}
-	making   int
-	not      time.Time     // none is made before
-	pause    time.Duration // the last one
-	sweep    *time.Timer
-	watching bool
-	age      int // rises when gRPC's connection is lost
-	late     *time.Timer
-	closed   bool
+	mu         sync.Mutex // guards what follows
+	free       []*dataConn
+	all        map[*dataConn]struct{}
+	dialing    int
+	nextDial   time.Time     // none is made before
+	pause      time.Duration // the last one
+	sweep      *time.Timer
+	watching   bool
+	generation int // rises when gRPC's connection is lost
+	drainTimer *time.Timer
+	closed     bool
 }
 
 // newDataConns are those to the peer that conn connects to.
 func newDataConns(conn *grpc.ClientConn, connect func(ctx context.Context) (net.Conn, error)) *dataConns {
 	return &dataConns{
 		connect: connect, now: time.Now,
-		ready: func() bool { return conn.GetState() == connectivity.Ready },
-		await: func() { conn.WaitForStateChange(context.Background(), connectivity.Ready) }, // Close is a change
+		ready:           func() bool { return conn.GetState() == connectivity.Ready },
+		awaitDisconnect: func() { conn.WaitForStateChange(context.Background(), connectivity.Ready) }, // Close is a change
 	}
 }
 
@@ -83,36 +83,36 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 		d.mu.Unlock()
 		return c, true
 	}
-	if d.closed || len(d.all)+d.making >= dataConnsMax || d.now().Before(d.not) || !d.watch() || d.making > 0 && len(d.all) == 0 {
+	if d.closed || len(d.all)+d.dialing >= dataConnsMax || d.now().Before(d.nextDial) || !d.watch() || d.dialing > 0 && len(d.all) == 0 {
 		d.mu.Unlock() // the last of these: the first one shows whether the peer speaks the protocol
 		return nil, false
 	}
-	d.making++
-	age := d.age
+	d.dialing++
+	generation := d.generation
 	d.mu.Unlock()
 
-	mctx, cancel := context.WithTimeout(ctx, cmp.Or(d.dialMax, dataDialMax))
-	conn, err := d.connect(mctx)
+	dialCtx, cancel := context.WithTimeout(ctx, cmp.Or(d.dialMax, dataDialMax))
+	conn, err := d.connect(dialCtx)
 	cancel()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.making--
+	d.dialing--
 	switch {
-	case err == nil && (d.closed || d.age != age):
-		hangUp(conn) // nothing was sent
+	case err == nil && (d.closed || d.generation != generation):
+		closeNow(conn) // nothing was sent
 		return nil, false
-	case err != nil && d.age != age:
+	case err != nil && d.generation != generation:
 		return nil, false // that was another one
 	case errs.Is(err, errs.AccessDenied), errs.Is(err, errs.Conflict):
-		d.wait(dataPauseMax)
+		d.backOff(dataPauseMax)
 		return nil, false
 	case err != nil:
 		if ctx.Err() == nil {
-			d.wait(dataPauseMin)
+			d.backOff(dataPauseMin)
 		}
 		return nil, false
 	}
-	c := &dataConn{Conn: conn, age: age}
+	c := &dataConn{Conn: conn, generation: generation}
 	if marked, ok := conn.(acceptsTraces); ok {
 		c.Conn, c.traces = marked.Conn, true
 	}
@@ -123,12 +123,12 @@ func (d *dataConns) get(ctx context.Context) (*dataConn, bool) {
 	return c, true
 }
 
-// wait has no connections made for a while, longer each time until one is good or the peer is
+// backOff has no connections made for a while, longer each time until one is good or the peer is
 // another one: it may be of a version that does not know them, and logs each. The caller holds mu.
-func (d *dataConns) wait(least time.Duration) {
-	if now := d.now(); !now.Before(d.not) {
+func (d *dataConns) backOff(least time.Duration) {
+	if now := d.now(); !now.Before(d.nextDial) {
 		d.pause = pace.Backoff{First: least, Max: dataPauseMax}.Next(d.pause)
-		d.not = now.Add(d.pause)
+		d.nextDial = now.Add(d.pause)
 	}
 }
 
@@ -138,33 +138,33 @@ func (d *dataConns) watch() bool {
 	if !d.watching && d.ready() {
 		d.watching = true
 		d.watches.Go(func() {
-			d.await()
-			d.lost()
+			d.awaitDisconnect()
+			d.onDisconnect()
 		})
 	}
 	return d.watching
 }
 
-// lost closes what is free, and what is in use after some time: the peer is gone,
+// onDisconnect closes what is free, and what is in use after some time: the peer is gone,
 // silent, or about to stop.
-func (d *dataConns) lost() {
+func (d *dataConns) onDisconnect() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.watching = false
-	d.age++
-	d.not, d.pause = time.Time{}, 0
+	d.generation++
+	d.nextDial, d.pause = time.Time{}, 0
 	d.dropFree()
 	if len(d.all) > 0 && !d.closed {
-		age := d.age
-		d.late = time.AfterFunc(dataDrain, func() { d.dropOlder(age) })
+		generation := d.generation
+		d.drainTimer = time.AfterFunc(dataDrain, func() { d.dropOlder(generation) })
 	}
 }
 
-func (d *dataConns) dropOlder(age int) {
+func (d *dataConns) dropOlder(generation int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for c := range d.all {
-		if c.age < age {
+		if c.generation < generation {
 			d.drop(c)
 		}
 	}
@@ -182,40 +182,40 @@ func (d *dataConns) dropFree() {
 func (d *dataConns) put(c *dataConn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.closed || c.age != d.age {
+	if d.closed || c.generation != d.generation {
 		d.drop(c)
 		return
 	}
-	c.used, c.since, d.pause = true, time.Now(), 0
+	c.used, c.idleSince, d.pause = true, time.Now(), 0
 	d.free = append(d.free, c)
 	if d.sweep == nil {
 		d.sweep = time.AfterFunc(dataIdleMax, d.expire)
 	}
 }
 
-// lose closes a connection that broke or whose call was given up, and with one that was idle before
-// all that were, too: the peer may have been started anew.
-func (d *dataConns) lose(c *dataConn, broken bool) {
+// discard closes a connection that broke or whose call was given up, and with one that was idle
+// before all that were, too: the peer may have been started anew.
+func (d *dataConns) discard(c *dataConn, broken bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.drop(c)
 	switch {
 	case broken && c.used:
 		d.dropFree()
-	case broken && c.age == d.age: // the peer takes no more of them
-		d.wait(dataPauseMin)
+	case broken && c.generation == d.generation: // the peer takes no more of them
+		d.backOff(dataPauseMin)
 	}
 }
 
 // drop closes a connection. The caller holds mu.
 func (d *dataConns) drop(c *dataConn) {
 	delete(d.all, c)
-	hangUp(c.Conn)
+	closeNow(c.Conn)
 }
 
-// hangUp closes a connection without TLS's goodbye, for which Close would wait 5 s if
+// closeNow closes a connection without TLS's goodbye, for which Close would wait 5 s if
 // the peer does not read.
-func hangUp(c net.Conn) {
+func closeNow(c net.Conn) {
 	if marked, ok := c.(acceptsTraces); ok {
 		c = marked.Conn
 	}
@@ -231,7 +231,7 @@ func (d *dataConns) expire() {
 	defer d.mu.Unlock()
 	d.sweep = nil
 	old := 0
-	for old < len(d.free) && time.Since(d.free[old].since) >= dataIdleMax {
+	for old < len(d.free) && time.Since(d.free[old].idleSince) >= dataIdleMax {
 		d.drop(d.free[old])
 		old++
 	}
@@ -245,7 +245,7 @@ func (d *dataConns) expire() {
 func (d *dataConns) close() {
 	d.mu.Lock()
 	d.closed = true
-	for _, t := range []*time.Timer{d.sweep, d.late} {
+	for _, t := range []*time.Timer{d.sweep, d.drainTimer} {
 		if t != nil {
 			t.Stop()
 		}

@@ -16,13 +16,13 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// heard is a connection from which bytes come.
-type heard struct {
+// readerConn is a connection from which bytes come.
+type readerConn struct {
 	net.Conn
 	in *bytes.Reader
 }
 
-func (h heard) Read(p []byte) (int, error) { return h.in.Read(p) }
+func (h readerConn) Read(p []byte) (int, error) { return h.in.Read(p) }
 
 // FuzzDataAnswer: no answer makes the reader take more than its bound, or panic; what it takes
 // for a success says so.
@@ -32,7 +32,7 @@ func FuzzDataAnswer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var scratch [dataAnswerLen]byte
 		in := bytes.NewReader(b)
-		durable, err := readAnswer(heard{in: in}, &scratch)
+		durable, err := readAnswer(readerConn{in: in}, &scratch)
 		if taken := len(b) - in.Len(); taken > dataAnswerLen+failureMax {
 			t.Fatalf("%d bytes", taken)
 		}
@@ -45,28 +45,28 @@ func FuzzDataAnswer(f *testing.F) {
 	})
 }
 
-// answering is a connection that swallows answers.
-type answering struct {
-	heard
+// discardingConn is a connection that swallows answers.
+type discardingConn struct {
+	readerConn
 	out int
 }
 
-func (a *answering) Write(p []byte) (int, error) { a.out += len(p); return len(p), nil }
-func (a *answering) Close() error                { return nil }
-func (a *answering) RemoteAddr() net.Addr        { return &net.TCPAddr{} }
+func (a *discardingConn) Write(p []byte) (int, error) { a.out += len(p); return len(p), nil }
+func (a *discardingConn) Close() error                { return nil }
+func (a *discardingConn) RemoteAddr() net.Addr        { return &net.TCPAddr{} }
 
 // FuzzDataServer: whatever comes after a good handshake, nothing panics, what is stored is whole,
 // and all of the budget comes back.
 func FuzzDataServer(f *testing.F) {
 	request := func(what byte, length int) []byte {
 		b := make([]byte, dataRequestLen)
-		q := dataRequest{what: what, millis: 1000, length: uint32(length), id: blobID(1)}
+		q := dataRequest{kind: what, millis: 1000, length: uint32(length), id: blobID(1)}
 		q.put(b)
 		return b
 	}
 	blob := []byte("a blob")
 	head := make([]byte, pieceHeaderLen)
-	headerOf(blobID(1), 0, blob).put(head)
+	newPieceHeader(blobID(1), 0, blob).put(head)
 	whole := slices.Concat(request(dataPrepare, len(blob)), head, blob)
 	f.Add(whole)
 	f.Add(slices.Concat(whole, request(dataRead, 100), whole))
@@ -80,11 +80,11 @@ func FuzzDataServer(f *testing.F) {
 		vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
 		d := newDataServer(zap.NewNop(), NewRefusals(zap.NewNop()))
 		defer d.kill()
-		conn := &answering{heard: heard{in: bytes.NewReader(b)}}
+		conn := &discardingConn{readerConn: readerConn{in: bytes.NewReader(b)}}
 		session := &secure.Session{Proved: true, Peer: certs.Identity{Node: "g1", Roles: gateway}}
-		c := &served{d: d, v: vs, conn: conn, session: session, late: time.AfterFunc(time.Hour, func() {})}
-		defer c.late.Stop()
-		for c.next() {
+		c := &dataServerConn{d: d, v: vs, conn: conn, session: session, closeTimer: time.AfterFunc(time.Hour, func() {})}
+		defer c.closeTimer.Stop()
+		for c.serveNext() {
 		}
 		for id, data := range v.blobs {
 			if !bytes.Contains(b, data) && len(data) <= pieceMax {

@@ -23,16 +23,16 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// dataOf is how many data connections a client has, and how many of them are free.
-func dataOf(c *VolumeClient) (all, free int) {
+// countDataConns is how many data connections a client has, and how many of them are free.
+func countDataConns(c *VolumeClient) (all, free int) {
 	d := c.peer.data
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.all), len(d.free)
 }
 
-// reach has gRPC connect, without which there are no data connections.
-func reach(t *testing.T, c *VolumeClient) {
+// connectGRPC has gRPC connect, without which there are no data connections.
+func connectGRPC(t *testing.T, c *VolumeClient) {
 	t.Helper()
 	c.peer.data.dialMax = time.Minute
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -43,21 +43,21 @@ func reach(t *testing.T, c *VolumeClient) {
 	require.Eventually(t, c.peer.data.ready, time.Minute, time.Millisecond)
 }
 
-// TestLargeBlobsGoOverOneConnection: one after the other, also after calls that failed
+// TestLargeBlobsReuseOneDataConn: one after the other, also after calls that failed
 // by the volume's word.
-func TestLargeBlobsGoOverOneConnection(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+func TestLargeBlobsReuseOneDataConn(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		v, c := volumePair(t, ca)
 		ctx := context.Background()
-		reach(t, c)
+		connectGRPC(t, c)
 		data := randomBytes(3*FrameMax + 17)
 		v.refuse = map[object.BlobID]error{blobID(2): errs.E("test", errs.StorageFull, "full")}
-		_, err := c.Prepare(ctx, blobID(2), object.Epochs{}, cut(data))
+		_, err := c.Prepare(ctx, blobID(2), object.Epochs{}, splitUnevenly(data))
 		require.True(t, errs.Is(err, errs.StorageFull), "%v", err)
 		other := &VolumeClient{peer: c.peer, ref: VolumeRef{Number: 2}}
-		_, err = other.Prepare(ctx, blobID(1), object.Epochs{}, cut(data)) // refused before its bytes were read
+		_, err = other.Prepare(ctx, blobID(1), object.Epochs{}, splitUnevenly(data)) // refused before its bytes were read
 		require.True(t, errs.Is(err, errs.Unavailable), "%v", err)
-		_, err = c.Prepare(ctx, blobID(1), object.Epochs{}, cut(data))
+		_, err = c.Prepare(ctx, blobID(1), object.Epochs{}, splitUnevenly(data))
 		require.NoError(t, err)
 		_, err = c.ReadAt(ctx, blobID(3), make([]byte, FrameMax), 0)
 		require.True(t, errs.Is(err, errs.BlobMissing), "%v", err)
@@ -68,22 +68,22 @@ func TestLargeBlobsGoOverOneConnection(t *testing.T) {
 			want := data[min(off, len(data)):]
 			require.True(t, bytes.Equal(want[:min(len(want), len(dst))], dst[:n]), "from %d", off)
 		}
-		all, free := dataOf(c)
+		all, free := countDataConns(c)
 		require.Equal(t, []int{1, 1}, []int{all, free})
 	})
 }
 
-// TestTheBudgetOfDataComesBack is TestTheBudgetComesBack for data connections.
-func TestTheBudgetOfDataComesBack(t *testing.T) {
+// TestDataConnReleasesReceiveBudget is TestFailedPrepareReleasesReceiveBudget for data connections.
+func TestDataConnReleasesReceiveBudget(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) {
 		s.register(&volumeDesc, vs)
-		s.data.serve(vs)
+		s.data.setVolumes(vs)
 	})
 	c, err := NewVolumeClient(newPool(t, node(t, nil, "g1", gateway)), addr, "", VolumeRef{})
 	require.NoError(t, err)
-	reach(t, c)
+	connectGRPC(t, c)
 	for i, fail := range []func(context.Context) error{
 		func(context.Context) error { return errs.E("test", errs.StorageFull, "full") },
 		func(context.Context) error { panic("on purpose") },
@@ -97,12 +97,12 @@ func TestTheBudgetOfDataComesBack(t *testing.T) {
 		require.True(t, vs.budget.TryAcquire(BlobMax))
 		vs.budget.Release(BlobMax)
 	}
-	all, _ := dataOf(c)
+	all, _ := countDataConns(c)
 	require.Equal(t, 1, all)
 }
 
-// TestAPeerThatWasStartedAnew: connections of before are no news of the peer of now.
-func TestAPeerThatWasStartedAnew(t *testing.T) {
+// TestPrepareSucceedsAfterPeerRestart: connections of before are no news of the peer of now.
+func TestPrepareSucceedsAfterPeerRestart(t *testing.T) {
 	v := newMemVolume()
 	l := listen(t)
 	addr := l.Addr().String()
@@ -123,10 +123,10 @@ func TestAPeerThatWasStartedAnew(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	data := [][]byte{randomBytes(FrameMax)}
-	reach(t, c)
+	connectGRPC(t, c)
 	_, err = c.Prepare(ctx, blobID(1), object.Epochs{}, data)
 	require.NoError(t, err)
-	all, _ := dataOf(c)
+	all, _ := countDataConns(c)
 	require.Equal(t, 1, all)
 	stop()
 	if l, err = net.Listen("tcp", addr); err != nil {
@@ -154,10 +154,10 @@ func rawData(t *testing.T, cfg *secure.Config, addr string) (net.Conn, error) {
 	return c, err
 }
 
-// TestDataConnectionsAreGuarded: as methods are (R1).
-func TestDataConnectionsAreGuarded(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
-		g := newGuarded(t, ca)
+// TestDataConnsRequireAuthentication: as methods are (R1).
+func TestDataConnsRequireAuthentication(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
+		g := newCountingServer(t, ca)
 		right := node(t, ca, "x", certs.AllRoles)
 		wrong := map[string]*secure.Config{"another secret": {Self: right.Self, TLS: right.TLS, Secret: secretOf(t, "another secret, long enough")}}
 		if ca != nil {
@@ -183,7 +183,7 @@ func TestDataConnectionsAreGuarded(t *testing.T) {
 		_, _ = out.Write(append(hello, 'x'))
 		_, _ = out.Write(make([]byte, 32)) // no proof
 		var b [dataRequestLen]byte
-		q := dataRequest{what: dataRead, millis: 1000, length: 1, id: blobID(1)}
+		q := dataRequest{kind: dataRead, millis: 1000, length: 1, id: blobID(1)}
 		q.put(b[:])
 		_, _ = out.Write(b[:])
 		answer, _ := io.ReadAll(out)
@@ -201,15 +201,15 @@ func rawTLS(t *testing.T, ca *testCA, conn net.Conn) (net.Conn, error) {
 	return c, c.HandshakeContext(context.Background())
 }
 
-// TestBrokenDataIsRefused: what was changed on the way, or makes no sense, is not stored.
-func TestBrokenDataIsRefused(t *testing.T) {
-	g := newGuarded(t, nil)
+// TestCorruptDataRequestIsRefused: what was changed on the way, or makes no sense, is not stored.
+func TestCorruptDataRequestIsRefused(t *testing.T) {
+	g := newCountingServer(t, nil)
 	data := randomBytes(1000)
 	good := func() []byte {
 		b := make([]byte, dataRequestLen+pieceHeaderLen)
-		q := dataRequest{what: dataPrepare, millis: 60_000, length: 1000, id: blobID(1)}
+		q := dataRequest{kind: dataPrepare, millis: 60_000, length: 1000, id: blobID(1)}
 		q.put(b)
-		headerOf(q.id, 0, data).put(b[dataRequestLen:])
+		newPieceHeader(q.id, 0, data).put(b[dataRequestLen:])
 		return append(b, data...)
 	}
 	for name, breaks := range map[string]func([]byte){
@@ -242,8 +242,8 @@ func TestBrokenDataIsRefused(t *testing.T) {
 	require.Equal(t, data, g.vol.blobs[blobID(1)])
 }
 
-// TestAnswersTravel: a failure of any length arrives as a status.
-func TestAnswersTravel(t *testing.T) {
+// TestDataResponseRoundTrip: a failure of any length arrives as a status.
+func TestDataResponseRoundTrip(t *testing.T) {
 	server, client := tcpPair(t)
 	defer server.Close()
 	defer client.Close()
@@ -263,7 +263,7 @@ func TestAnswersTravel(t *testing.T) {
 
 func FuzzDataRequest(f *testing.F) {
 	var b [dataRequestLen]byte
-	q := dataRequest{what: dataPrepare, millis: 7, ref: VolumeRef{3, "0123456789abcdef0123456789abcdef"}, length: BlobMax, id: blobID(9), epochs: object.Epochs{Cluster: 1, Shard: 2}}
+	q := dataRequest{kind: dataPrepare, millis: 7, ref: VolumeRef{3, "0123456789abcdef0123456789abcdef"}, length: BlobMax, id: blobID(9), epochs: object.Epochs{Cluster: 1, Shard: 2}}
 	q.put(b[:])
 	f.Add(b[:])
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -287,9 +287,9 @@ func FuzzDataRequest(f *testing.F) {
 	})
 }
 
-// TestDataConnectionsEndWithGRPCs, whose pings tell that a silent peer is gone: what is free at
+// TestDataConnsCloseWithGRPCConn, whose pings tell that a silent peer is gone: what is free at
 // once, what is in use after a while, and what was on its way is not used.
-func TestDataConnectionsEndWithGRPCs(t *testing.T) {
+func TestDataConnsCloseWithGRPCConn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lost chan struct{}
 		up := true
@@ -308,7 +308,7 @@ func TestDataConnectionsEndWithGRPCs(t *testing.T) {
 				lost = make(chan struct{})
 				return up
 			},
-			await: func() { <-lost },
+			awaitDisconnect: func() { <-lost },
 		}
 		closed := func(c *dataConn) bool {
 			_ = c.SetReadDeadline(time.Now())
@@ -356,8 +356,8 @@ func TestAnIdleDataConnectionIsClosed(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) {
-		s.data.idle = time.Millisecond
-		s.data.serve(vs)
+		s.data.idleTimeout = time.Millisecond
+		s.data.setVolumes(vs)
 	})
 	for range 50 {
 		c, err := rawData(t, node(t, nil, "g1", gateway), addr)

@@ -17,11 +17,11 @@
 // Small prepares, metadata reads and proposals to one peer share calls. When a shared prepare or
 // read fails, each member is repeated alone. Each proposal has its own outcome, and a lost answer
 // leaves all of them unknown. A read joins only calls that begin after it arrived.
-// TestOneOfManyGoesAway, TestAllGoAway
+// TestSharedCallSurvivesOneCancellation, TestSharedCallEndsWhenAllCallersCancel
 //
 // Frequent calls reuse long-lived gRPC streams, one call at a time, if the peer announces that it
-// can; see stream.go. TestRetiredStreamsLoseAndRepeatNothing, TestAStreamThatEndsDuringAProposal,
-// TestAPeerWithoutReusedStreams
+// can; see stream.go. TestRetiredStreamsLoseAndRepeatNothing,
+// TestProposalOnBrokenStreamIsIndeterminate, TestPeerWithoutCallStreamsGetsOrdinaryCalls
 //
 // These guards have tests that fail without them:
 //
@@ -30,16 +30,16 @@
 //   - A reused stream proves the secret when it opens, and each call on it is checked for the
 //     caller's role before its request is decoded: TestEveryCallOnAStreamIsGuarded.
 //   - A caller that proves nothing gets little memory and little time: TestADoorIsBounded,
-//     TestStrangersDoNotStay, TestACrowdKeepsNobodyOut, TestACrowdKeepsNoCoordinatorOut,
-//     TestStopWaitsForNoStranger, TestACrowdDoesNotFillTheLog.
+//     TestUnauthenticatedConnsTimeOut, TestSilentConnsDoNotLockOutPeers, TestACrowdKeepsNoCoordinatorOut,
+//     TestStopDoesNotWaitForUnauthenticatedConns, TestRefusalLogIsRateLimited.
 //   - Connections for large blobs check the same, and each request names the incarnation that it is
-//     for: TestDataConnectionsAreGuarded, TestEveryDataRequestIsGuarded,
-//     TestDataForAnIncarnationThatIsGone. They end with the peer's gRPC connection, whose pings show
-//     that it lives: TestDataConnectionsEndWithGRPCs.
-//   - Checksums on these connections cover the blob's id and the offset: TestBrokenDataIsRefused,
-//     TestABodyIsOfItsBlob, TestNoBitOfAnAnswerMayChange.
+//     for: TestDataConnsRequireAuthentication, TestEveryDataRequestChecksRole,
+//     TestDataRequestForOldIncarnationIsRefused. They end with the peer's gRPC connection, whose pings show
+//     that it lives: TestDataConnsCloseWithGRPCConn.
+//   - Checksums on these connections cover the blob's id and the offset: TestCorruptDataRequestIsRefused,
+//     TestReadRejectsMisplacedPieces, TestBitFlipInDataResponseIsDetected.
 //   - A peer that refuses such connections is called over gRPC, and asked again after 1 s, then ever
-//     more rarely, at least every 10 minutes: TestAPeerOfBefore, TestAPeerThatTakesNoMore.
+//     more rarely, at least every 10 minutes: TestDataDialsToOldPeerBackOff, TestRefusedDataConnFallsBackToGRPC.
 //   - All senders share 256 MiB, so one that stops within a blob is cut off after 5 s:
-//     TestAFrozenSenderHoldsNoBudget.
+//     TestStalledSenderLosesReceiveBudget.
 package rpc

@@ -13,10 +13,10 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestAReadOutlastsItsAttempt: a leader that waits for its voters during an election may report the
-// attempt's deadline before the caller's timer fires. The read goes on to the next leader, or ends
-// with a kind that gateways retry.
-func TestAReadOutlastsItsAttempt(t *testing.T) {
+// TestReadIsRetriedAfterAttemptTimeout: a leader that waits for its voters during an election may
+// report the attempt's deadline before the caller's timer fires. The read goes on to the next
+// leader, or ends with a kind that gateways retry.
+func TestReadIsRetriedAfterAttemptTimeout(t *testing.T) {
 	for _, ended := range []error{context.DeadlineExceeded, context.Canceled} {
 		for _, next := range []int64{1, -1} {
 			c := newTrio(t)
@@ -40,14 +40,14 @@ func TestMajorityUp(t *testing.T) {
 	servers := []*coordpb.Server{{Incarnation: "a", Voter: true}, {Incarnation: "b", Voter: true}, {Incarnation: "c", Voter: true}, {Incarnation: "d"}}
 	for answering, want := range map[string]bool{"ab": true, "abc": true, "a": false, "aa": false, "ad": false} {
 		c := NewCoordinatorClient(nil, CoordinatorConfig{})
-		c.find.times = findTimes{max: time.Minute, late: time.Minute}
-		c.find.ask = func(_ context.Context, addr string) (*coordpb.StatusReply, error) {
+		c.finder.times = findTimes{max: time.Minute, stragglers: time.Minute}
+		c.finder.getStatus = func(_ context.Context, addr string) (*coordpb.StatusReply, error) {
 			if addr == "down" {
 				return nil, errs.E("test", errs.Unavailable, "down")
 			}
 			return &coordpb.StatusReply{Incarnation: addr, Servers: servers}, nil
 		}
-		c.find.look(&findRound{done: make(chan struct{})}, append(strings.Split(answering, ""), "down"))
+		c.finder.runRound(&findRound{done: make(chan struct{})}, append(strings.Split(answering, ""), "down"))
 		require.Equal(t, want, c.MajorityUp(), answering)
 	}
 }

@@ -122,16 +122,16 @@ func clip(s string) string {
 	return strings.ToValidUTF8(s, "")
 }
 
-// remote is an error as it came over the wire.
-type remote struct {
+// callStatus is an error as it came over the wire.
+type callStatus struct {
 	kind   errs.Kind
 	ran    bool // a handler of ours answered
 	leader string
 }
 
-// stranger says that the answer may be another node's than the one meant at addr: it has no such
-// service, volume or incarnation, or says that the leader is where it was asked itself.
-func (r remote) stranger(addr string) bool {
+// maybeWrongNode says that the answer may be another node's than the one meant at addr: it has no
+// such service, volume or incarnation, or says that the leader is where it was asked itself.
+func (r callStatus) maybeWrongNode(addr string) bool {
 	if !r.ran {
 		return r.kind == errs.Unsupported
 	}
@@ -139,15 +139,15 @@ func (r remote) stranger(addr string) bool {
 }
 
 // decode turns a call's error into one of our kinds. ctx is the caller's: its end is told as such.
-func decode(ctx context.Context, method, peer string, err error) (remote, error) {
+func decode(ctx context.Context, method, peer string, err error) (callStatus, error) {
 	if err == nil {
-		return remote{ran: true}, nil
+		return callStatus{ran: true}, nil
 	}
 	op := opOf(method)
 	s, ok := status.FromError(err)
 	if !ok {
 		k := errs.KindOf(err)
-		return remote{kind: k}, errs.Wrap(op, err)
+		return callStatus{kind: k}, errs.Wrap(op, err)
 	}
 	for _, d := range s.Details() {
 		f, ok := d.(*rpcpb.Failure)
@@ -159,11 +159,11 @@ func decode(ctx context.Context, method, peer string, err error) (remote, error)
 		if f.Message == "" && f.Cause != "" {
 			cause.Cause = errors.New(f.Cause)
 		}
-		return remote{kind: kind, ran: true, leader: f.Leader}, errs.WrapKind(op+" "+peer, kind, cause)
+		return callStatus{kind: kind, ran: true, leader: f.Leader}, errs.WrapKind(op+" "+peer, kind, cause)
 	}
 	kind := kindOf(s.Code())
 	if ctx.Err() != nil {
-		return remote{kind: errs.KindOf(ctx.Err())}, errs.Wrap(op+" "+peer, ctx.Err())
+		return callStatus{kind: errs.KindOf(ctx.Err())}, errs.Wrap(op+" "+peer, ctx.Err())
 	}
-	return remote{kind: kind}, errs.E(op+" "+peer, kind, "%s", s.Message())
+	return callStatus{kind: kind}, errs.E(op+" "+peer, kind, "%s", s.Message())
 }

@@ -23,7 +23,7 @@ func kinds() []errs.Kind {
 	return out
 }
 
-func TestEveryKindTravels(t *testing.T) {
+func TestEveryErrorKindRoundTrips(t *testing.T) {
 	require.Greater(t, len(kinds()), 40)
 	for _, k := range kinds() {
 		require.Contains(t, codeOf, k, "%s has no row in the table", k)
@@ -43,12 +43,12 @@ func TestEveryKindTravels(t *testing.T) {
 	require.Len(t, codeOf, len(kinds()))
 }
 
-func TestKindsOfTomorrowTravel(t *testing.T) {
+func TestUnknownErrorKindRoundTrips(t *testing.T) {
 	_, got := decode(context.Background(), methodRead, "h", encode(errs.E("op", errs.Kind(999), "new"), ""))
 	require.Equal(t, errs.Kind(999), errs.KindOf(got))
 }
 
-func TestForeignErrorsAndTextsTravel(t *testing.T) {
+func TestForeignAndLongErrorsRoundTrip(t *testing.T) {
 	_, got := decode(context.Background(), methodRead, "h", encode(errors.New("disk \xff on fire"), ""))
 	require.Equal(t, errs.Other, errs.KindOf(got))
 	require.Contains(t, got.Error(), "on fire")
@@ -57,7 +57,7 @@ func TestForeignErrorsAndTextsTravel(t *testing.T) {
 	require.Less(t, len(got.Error()), 4*causeMax)
 }
 
-func TestStatusesOfTheTransport(t *testing.T) {
+func TestTransportStatusesMapToKinds(t *testing.T) {
 	for code, kind := range map[codes.Code]errs.Kind{
 		codes.Unavailable: errs.Unavailable, codes.Unauthenticated: errs.AccessDenied, codes.PermissionDenied: errs.AccessDenied,
 		codes.DeadlineExceeded: errs.Timeout, codes.Canceled: errs.Canceled, codes.Unimplemented: errs.Unsupported,

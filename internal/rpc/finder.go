@@ -12,43 +12,43 @@ import (
 
 // findTimes are those of looking for the leader.
 type findTimes struct {
-	max   time.Duration // of one round of questions
-	grace time.Duration // for the others, once one says that it leads: an old leader may not know yet
-	late  time.Duration // for the others, once one has answered at all: a frozen one must not delay the rest
-	aside time.Duration // a leader that takes longer to answer may have been replaced: the others are asked meanwhile,
-	again time.Duration // and again after so long
+	max        time.Duration // of one round of questions
+	grace      time.Duration // for the others, once one says that it leads: an old leader may not know yet
+	stragglers time.Duration // for the others, once one has answered at all: a frozen one must not delay the rest
+	probeAfter time.Duration // a leader that takes longer to answer may have been replaced: the others are asked meanwhile,
+	probeEvery time.Duration // and again after so long
 }
 
-var findUsually = findTimes{
-	max: time.Second, grace: 20 * time.Millisecond, late: 250 * time.Millisecond,
-	aside: 500 * time.Millisecond, again: 200 * time.Millisecond,
+var defaultFindTimes = findTimes{
+	max: time.Second, grace: 20 * time.Millisecond, stragglers: 250 * time.Millisecond,
+	probeAfter: 500 * time.Millisecond, probeEvery: 200 * time.Millisecond,
 }
 
 // findAddrsMax bounds the coordinators that are asked at once.
 const findAddrsMax = 32
 
-// finder knows which coordinator leads, as far as anyone here has heard. All who wait for an answer
-// share one round of questions.
-type finder struct {
-	ask   func(ctx context.Context, addr string) (*coordpb.StatusReply, error)
-	times findTimes
+// leaderFinder knows which coordinator leads, as far as anyone here has heard. All who wait for an
+// answer share one round of questions.
+type leaderFinder struct {
+	getStatus func(ctx context.Context, addr string) (*coordpb.StatusReply, error)
+	times     findTimes
 
-	mu      sync.Mutex // guards what follows
-	seeds   []string   // as configured; always asked
-	addrs   []string   // seeds and whom they named
-	current string     // who leads; empty: unknown
-	round   *findRound
-	quorum  time.Time // when a majority of the voters last answered a round
+	mu           sync.Mutex // guards what follows
+	seeds        []string   // as configured; always asked
+	addrs        []string   // seeds and whom they named
+	current      string     // who leads; empty: unknown
+	round        *findRound
+	majoritySeen time.Time // when a majority of the voters last answered a round
 }
 
 type findRound struct {
-	done   chan struct{}
-	leader string            // once done
-	ready  map[string]uint64 // terms of those who said themselves that they lead
-	err    error
+	done        chan struct{}
+	leader      string            // once done
+	leaderTerms map[string]uint64 // terms of those who said themselves that they lead
+	err         error
 }
 
-func (f *finder) set(addrs []string) {
+func (f *leaderFinder) set(addrs []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.seeds, f.addrs = slices.Clone(addrs), slices.Clone(addrs)
@@ -57,7 +57,7 @@ func (f *finder) set(addrs []string) {
 	}
 }
 
-func (f *finder) all() []string {
+func (f *leaderFinder) all() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.addrs)
@@ -65,14 +65,14 @@ func (f *finder) all() []string {
 
 // attempts is how often one call turns to a leader: each coordinator once, and once more for one
 // that has just begun to lead.
-func (f *finder) attempts() int {
+func (f *leaderFinder) attempts() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.addrs) + 1
 }
 
 // leader is the address to ask. errs.NotLeader: there is none; errs.Unavailable: no one answers.
-func (f *finder) leader(ctx context.Context) (string, error) {
+func (f *leaderFinder) leader(ctx context.Context) (string, error) {
 	f.mu.Lock()
 	if f.current != "" {
 		defer f.mu.Unlock()
@@ -82,16 +82,16 @@ func (f *finder) leader(ctx context.Context) (string, error) {
 		defer f.mu.Unlock()
 		return f.addrs[0], nil
 	}
-	r := f.running()
+	r := f.joinRound()
 	f.mu.Unlock()
 	return r.wait(ctx)
 }
 
-// running is the round of questions that is on its way, or a new one. The caller holds mu.
-func (f *finder) running() *findRound {
+// joinRound is the round of questions that is on its way, or a new one. The caller holds mu.
+func (f *leaderFinder) joinRound() *findRound {
 	if f.round == nil {
 		f.round = &findRound{done: make(chan struct{})}
-		go f.look(f.round, slices.Clone(f.addrs))
+		go f.runRound(f.round, slices.Clone(f.addrs))
 	}
 	return f.round
 }
@@ -107,19 +107,19 @@ func (r *findRound) wait(ctx context.Context) (string, error) {
 
 // attempt bounds a call to the coordinator at addr. Should it not answer soon, the others are asked
 // whether one of them leads; if one does, the attempt ends. Cancel it when the call has ended.
-func (f *finder) attempt(ctx context.Context, addr string, most time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, most)
-	aside := time.AfterFunc(f.times.aside, func() {
-		if f.replaced(ctx, addr) {
+func (f *leaderFinder) attempt(ctx context.Context, addr string, timeout time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	probe := time.AfterFunc(f.times.probeAfter, func() {
+		if f.awaitReplacement(ctx, addr) {
 			cancel()
 		}
 	})
-	return ctx, func() { aside.Stop(); cancel() }
+	return ctx, func() { probe.Stop(); cancel() }
 }
 
-// replaced asks until another coordinator than addr leads, or ctx ends.
-func (f *finder) replaced(ctx context.Context, addr string) bool {
-	t := time.NewTicker(f.times.again)
+// awaitReplacement asks until another coordinator than addr leads, or ctx ends.
+func (f *leaderFinder) awaitReplacement(ctx context.Context, addr string) bool {
+	t := time.NewTicker(f.times.probeEvery)
 	defer t.Stop()
 	for {
 		f.mu.Lock()
@@ -127,7 +127,7 @@ func (f *finder) replaced(ctx context.Context, addr string) bool {
 			f.mu.Unlock()
 			return false
 		}
-		r := f.running()
+		r := f.joinRound()
 		f.mu.Unlock()
 		if leader, err := r.wait(ctx); err == nil && r.deposed(addr) {
 			f.move(addr, leader)
@@ -144,13 +144,13 @@ func (f *finder) replaced(ctx context.Context, addr string) bool {
 // deposed says that another one leads, by its own word, and that addr did not say so of a term as
 // high: a leader may be slow, and it may have several addresses.
 func (r *findRound) deposed(addr string) bool {
-	theirs, sure := r.ready[r.leader]
-	own, leads := r.ready[addr]
-	return sure && r.leader != addr && (!leads || own < theirs)
+	newTerm, claimed := r.leaderTerms[r.leader]
+	oldTerm, leads := r.leaderTerms[addr]
+	return claimed && r.leader != addr && (!leads || oldTerm < newTerm)
 }
 
 // move says that another coordinator says that it leads, in the place of one that does not answer.
-func (f *finder) move(from, to string) {
+func (f *leaderFinder) move(from, to string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.current == from || f.current == "" {
@@ -159,7 +159,7 @@ func (f *finder) move(from, to string) {
 }
 
 // suspect says that addr did not answer as a leader should.
-func (f *finder) suspect(addr string) {
+func (f *leaderFinder) suspect(addr string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.current == addr {
@@ -169,7 +169,7 @@ func (f *finder) suspect(addr string) {
 
 // hint says that addr does not lead and whom it takes for the leader, one that we may not have
 // heard of. Whoever is asked next proves that it is a coordinator.
-func (f *finder) hint(addr, leader string) {
+func (f *leaderFinder) hint(addr, leader string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.current == addr || f.current == "" {
@@ -186,16 +186,16 @@ type foundStatus struct {
 	err  error
 }
 
-// look asks all coordinators at once. Of several that say they lead, the one of the
+// runRound asks all coordinators at once. Of several that say they lead, the one of the
 // highest term is right.
-func (f *finder) look(r *findRound, addrs []string) {
+func (f *leaderFinder) runRound(r *findRound, addrs []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), f.times.max)
 	answers := make(chan foundStatus, len(addrs))
 	var wg sync.WaitGroup
 	replies := make([]*coordpb.StatusReply, len(addrs))
 	for i, a := range addrs {
 		wg.Go(func() {
-			s, err := f.ask(ctx, a)
+			s, err := f.getStatus(ctx, a)
 			if err == nil {
 				replies[i] = s
 			}
@@ -203,8 +203,8 @@ func (f *finder) look(r *findRound, addrs []string) {
 		})
 	}
 	var members []string
-	r.ready = map[string]uint64{}
-	r.leader, members, r.err = f.times.pick(answers, addrs, r.ready)
+	r.leaderTerms = map[string]uint64{}
+	r.leader, members, r.err = f.times.pick(answers, addrs, r.leaderTerms)
 	cancel()
 	f.mu.Lock()
 	f.round = nil
@@ -217,7 +217,7 @@ func (f *finder) look(r *findRound, addrs []string) {
 	wg.Wait()
 	if majorityAmong(replies) {
 		f.mu.Lock()
-		f.quorum = time.Now()
+		f.majoritySeen = time.Now()
 		f.mu.Unlock()
 	}
 }
@@ -245,14 +245,14 @@ const quorumFresh = 2 * time.Second
 // MajorityUp says that most voters answered a recent search for the leader. If none of them leads,
 // they are holding an election.
 func (c *CoordinatorClient) MajorityUp() bool {
-	c.find.mu.Lock()
-	defer c.find.mu.Unlock()
-	return time.Since(c.find.quorum) < quorumFresh
+	c.finder.mu.Lock()
+	defer c.finder.mu.Unlock()
+	return time.Since(c.finder.majoritySeen) < quorumFresh
 }
 
 // learn adds the members that the leader names; seeds stay, they may be reachable when those are
 // not.
-func (f *finder) learn(members []string) {
+func (f *leaderFinder) learn(members []string) {
 	if len(members) == 0 {
 		return
 	}
@@ -267,12 +267,12 @@ func (f *finder) learn(members []string) {
 // pick gives the leader's address and those of the members that it names. When none of those that
 // were asked leads, the one that knows best says who does: we may have been told of followers only.
 // The terms of those who lead go into ready.
-func (t findTimes) pick(answers <-chan foundStatus, asked []string, ready map[string]uint64) (leader string, members []string, err error) {
+func (t findTimes) pick(answers <-chan foundStatus, asked []string, leaderTerms map[string]uint64) (leader string, members []string, err error) {
 	const op = "rpc.leader"
 	var best, follower foundStatus
 	var cause error
-	var late <-chan time.Time
-	heard := false
+	var timeout <-chan time.Time
+	anyReply := false
 wait:
 	for range asked {
 		select {
@@ -282,29 +282,29 @@ wait:
 				continue
 			}
 			if a.s.Ready {
-				ready[a.addr] = a.s.Term
+				leaderTerms[a.addr] = a.s.Term
 			}
 			if a.s.Ready && (best.s == nil || a.s.Term > best.s.Term) {
 				if best.s == nil {
-					late = time.After(t.grace)
+					timeout = time.After(t.grace)
 				}
 				best = a
 			}
 			if !a.s.Ready && (follower.s == nil || a.s.Term > follower.s.Term) {
 				follower = a
 			}
-			if !heard && late == nil {
-				late = time.After(t.late)
+			if !anyReply && timeout == nil {
+				timeout = time.After(t.stragglers)
 			}
-			heard = true
-		case <-late:
+			anyReply = true
+		case <-timeout:
 			break wait
 		}
 	}
 	switch {
 	case best.s != nil:
 		return best.addr, addressesOf(best.s), nil
-	case heard:
+	case anyReply:
 		members = addressesOf(follower.s)
 		if l := follower.s.LeaderAddress; l != "" && !slices.Contains(asked, l) {
 			return l, members, nil

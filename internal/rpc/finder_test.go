@@ -10,11 +10,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// patient is a client that waits for one coordinator longer than the tests last.
-func (c *trio) patient(t *testing.T, addrs ...string) *CoordinatorClient {
+// patientClient is a client that waits for one coordinator longer than the tests last.
+func (c *trio) patientClient(t *testing.T, addrs ...string) *CoordinatorClient {
 	client := NewCoordinatorClient(newPool(t, node(t, nil, "g1", gateway)), CoordinatorConfig{AttemptMax: time.Minute}, addrs...)
-	client.find.times.max, client.find.times.late = time.Minute, time.Minute // whoever lives answers, on a busy machine too
-	client.find.hint("", addrs[0])
+	client.finder.times.max, client.finder.times.stragglers = time.Minute, time.Minute // whoever lives answers, on a busy machine too
+	client.finder.hint("", addrs[0])
 	return client
 }
 
@@ -31,9 +31,9 @@ func TestAReplacedLeaderIsNotWaitedFor(t *testing.T) {
 		func(client *CoordinatorClient) error { _, err := client.Read(ctx, &metapb.Query{}); return err },
 		func(client *CoordinatorClient) error { _, err := client.Propose(ctx, &metapb.Command{}); return err },
 	} {
-		client := c.patient(t, frozen.Addr().String(), c.addrs[1], c.addrs[2])
+		client := c.patientClient(t, frozen.Addr().String(), c.addrs[1], c.addrs[2])
 		require.NoError(t, ask(client))
-		addr, err := client.find.leader(ctx)
+		addr, err := client.finder.leader(ctx)
 		require.NoError(t, err)
 		require.Equal(t, c.addrs[1], addr)
 	}
@@ -46,24 +46,24 @@ func TestASlowLeaderIsWaitedFor(t *testing.T) {
 	m := c.nodes[1]
 	m.read = func(ctx context.Context, _ *metapb.Query) (*metapb.Answer, error) {
 		select {
-		case <-time.After(findUsually.aside + 3*findUsually.again):
+		case <-time.After(defaultFindTimes.probeAfter + 3*defaultFindTimes.probeEvery):
 			return &metapb.Answer{}, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
 	alias := serve(t, ServerConfig{Security: node(t, nil, "c", coordinator)}, func(s *Server) { RegisterCoordinator(s, m.local()) })
-	client := c.patient(t, c.addrs[1], alias, c.addrs[2])
-	client.find.times.grace = time.Minute
+	client := c.patientClient(t, c.addrs[1], alias, c.addrs[2])
+	client.finder.times.grace = time.Minute
 	_, err := client.Read(t.Context(), &metapb.Query{})
 	require.NoError(t, err)
-	addr, err := client.find.leader(t.Context())
+	addr, err := client.finder.leader(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, c.addrs[1], addr)
 }
 
-// TestWhoIsDeposed is who may be left for another one.
-func TestWhoIsDeposed(t *testing.T) {
+// TestFindRoundDetectsDeposedLeader is who may be left for another one.
+func TestFindRoundDetectsDeposedLeader(t *testing.T) {
 	for _, x := range []struct {
 		what   string
 		leader string
@@ -77,7 +77,7 @@ func TestWhoIsDeposed(t *testing.T) {
 		{"nobody", "", map[string]uint64{}, false},
 		{"somebody says so of another one", "b", map[string]uint64{}, false},
 	} {
-		r := &findRound{leader: x.leader, ready: x.ready}
+		r := &findRound{leader: x.leader, leaderTerms: x.ready}
 		require.Equal(t, x.want, r.deposed("a"), x.what)
 	}
 }

@@ -56,8 +56,8 @@ func streamOf[S any](do func(s S, ctx context.Context, ss grpc.ServerStream) err
 	}
 }
 
-// brokenOff classifies why a handler got no message: the caller has gone, or sends nonsense.
-func brokenOff(op string, err error) error {
+// recvError classifies why a handler got no message: the caller has gone, or sends nonsense.
+func recvError(op string, err error) error {
 	switch status.Code(err) {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Unavailable:
 		return errs.WrapKind(op, errs.Canceled, err)

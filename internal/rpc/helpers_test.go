@@ -365,13 +365,13 @@ func clientTLS(t testing.TB, ca *testCA) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true, NextProtos: []string{"h2"}}
 }
 
-// cutter breaks the connections that a pool has made.
-type cutter struct {
+// connCutter breaks the connections that a pool has made.
+type connCutter struct {
 	mu    sync.Mutex
 	conns []net.Conn
 }
 
-func (c *cutter) wrap(p *Pool) {
+func (c *connCutter) wrap(p *Pool) {
 	dial := p.dial
 	p.dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, addr)
@@ -384,7 +384,7 @@ func (c *cutter) wrap(p *Pool) {
 	}
 }
 
-func (c *cutter) cut() {
+func (c *connCutter) cut() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, conn := range c.conns {

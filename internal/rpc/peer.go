@@ -83,7 +83,7 @@ func (p *Pool) Peer(addr string, e secure.Expect) (*Peer, error) {
 	if peer := p.peers[k]; peer != nil {
 		return peer, nil
 	}
-	peer := &Peer{addr: addr, way: newWay(addr, p.lookup), circuit: circuit{now: time.Now}, observe: p.Observe}
+	peer := &Peer{addr: addr, resolver: newHostResolver(addr, p.lookup), circuit: circuit{now: time.Now}, observe: p.Observe}
 	conn, err := grpc.NewClient("passthrough:///"+addr, p.options(peer, e)...)
 	if err != nil {
 		return nil, errs.WrapKind(op, errs.Invalid, err)
@@ -108,16 +108,16 @@ func (p *Pool) connectData(ctx context.Context, addr string, e secure.Expect) (n
 }
 
 func (p *Pool) options(peer *Peer, e secure.Expect) []grpc.DialOption {
-	told := func(err error) {
+	onHandshake := func(err error) {
 		if !errs.Is(err, errs.AccessDenied) {
 			err = nil
 		}
-		peer.refused.Store(&err)
+		peer.authErr.Store(&err)
 	}
 	return []grpc.DialOption{
-		grpc.WithTransportCredentials(&creds{cfg: p.security, expect: e, told: told, features: &peer.features}),
+		grpc.WithTransportCredentials(&creds{cfg: p.security, expect: e, onHandshake: onHandshake, features: &peer.features}),
 		grpc.WithPerRPCCredentials(callProof{}),
-		grpc.WithContextDialer(peer.way.through(p.dial)),
+		grpc.WithContextDialer(peer.resolver.wrapDial(p.dial)),
 		grpc.WithNoProxy(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithDisableHealthCheck(),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallRecvMsgSize(answerMax), grpc.MaxCallSendMsgSize(requestMax)),
 		grpc.WithStaticStreamWindowSize(windowStream), grpc.WithStaticConnWindowSize(windowConn),
@@ -143,7 +143,7 @@ func (p *Pool) Close() error {
 			first = err
 		}
 		peer.data.close()
-		peer.way.close()
+		peer.resolver.close()
 		delete(p.peers, k)
 	}
 	return errs.Wrap("rpc.Close", first)
@@ -151,21 +151,21 @@ func (p *Pool) Close() error {
 
 // Peer is a node that is called.
 type Peer struct {
-	addr    string
-	way     *way
-	conn    *grpc.ClientConn
-	circuit circuit
-	observe func(peer, method string, took time.Duration, err error, traceID string)
-	refused atomic.Pointer[error] // how the last handshake ended, if in distrust
-	silent  atomic.Pointer[error] // how the last call without an answer failed
-	data    *dataConns
+	addr     string
+	resolver *hostResolver
+	conn     *grpc.ClientConn
+	circuit  circuit
+	observe  func(peer, method string, took time.Duration, err error, traceID string)
+	authErr  atomic.Pointer[error] // how the last handshake ended, if in distrust
+	lastErr  atomic.Pointer[error] // how the last call without an answer failed
+	data     *dataConns
 
 	features atomic.Uint32 // secure.Features of the latest connection
 	streams  streamPool
 }
 
 func (p *Peer) lastFailure() string {
-	if err := p.silent.Load(); err != nil && *err != nil {
+	if err := p.lastErr.Load(); err != nil && *err != nil {
 		return ": " + errs.Message(*err)
 	}
 	return ""
@@ -179,12 +179,12 @@ func (p *Peer) Addr() string { return p.addr }
 const SilentText = "the peer has not responded recently"
 
 // Open says that the peer has not answered of late: calls fail at once.
-func (p *Peer) Open() bool { return p.circuit.open() }
+func (p *Peer) Open() bool { return p.circuit.isOpen() }
 
-// distrust is the error of a call that was not sent if the last handshake ended in distrust, else
+// authError is the error of a call that was not sent if the last handshake ended in distrust, else
 // nil: a wrong secret or certificate is named, also while the peer is left alone.
-func (p *Peer) distrust(method string) error {
-	if why := p.refused.Load(); why != nil && *why != nil {
+func (p *Peer) authError(method string) error {
+	if why := p.authErr.Load(); why != nil && *why != nil {
 		return errs.WrapKind(opOf(method)+" "+p.addr, errs.AccessDenied, *why)
 	}
 	return nil
@@ -226,7 +226,7 @@ func (p *Peer) admit(ctx context.Context, method string) (*call, error) {
 		return nil, errs.Wrap(opOf(method), err)
 	}
 	if !p.circuit.allow() {
-		if why := p.distrust(method); why != nil {
+		if why := p.authError(method); why != nil {
 			return nil, why
 		}
 		return nil, errs.E(opOf(method)+" "+p.addr, errs.Unavailable, "%s%s", SilentText, p.lastFailure())
@@ -251,32 +251,32 @@ func (c *call) send(m any) error {
 }
 
 // finish ends the call with what gRPC said and gives the error as ours.
-func (c *call) finish(err error) (remote, error) {
+func (c *call) finish(err error) (callStatus, error) {
 	if err == io.EOF {
 		err = nil
 	}
 	r, out := decode(c.ctx, c.method, c.p.addr, err)
 	// What was sent went over an earlier connection, to whom it was meant for.
 	if !c.sent && !r.ran && r.kind == errs.Unavailable {
-		if why := c.p.distrust(c.method); why != nil {
+		if why := c.p.authError(c.method); why != nil {
 			r.kind, out = errs.AccessDenied, why
 		}
 	}
-	c.done(r, out, false)
+	c.recordResult(r, out, false)
 	return r, out
 }
 
-// done books how a call ended. A call over a stale connection tells nothing of the peer.
-func (c *call) done(r remote, err error, stale bool) {
-	if r.stranger(c.p.addr) {
-		c.p.way.doubt()
+// recordResult books how a call ended. A call over a stale connection tells nothing of the peer.
+func (c *call) recordResult(r callStatus, err error, stale bool) {
+	if r.maybeWrongNode(c.p.addr) {
+		c.p.resolver.recheckAsync()
 	}
 	o := c.outcome(r)
 	if stale {
-		o = unknown
+		o = inconclusive
 	}
 	if o == unanswered {
-		c.p.silent.Store(&err)
+		c.p.lastErr.Store(&err)
 	}
 	c.p.circuit.done(o)
 	c.cancel()
@@ -285,26 +285,26 @@ func (c *call) done(r remote, err error, stale bool) {
 	}
 }
 
-func (c *call) outcome(r remote) outcome {
+func (c *call) outcome(r callStatus) outcome {
 	switch {
 	case r.ran:
 		return answered
 	case r.kind == errs.Unavailable, r.kind == errs.Timeout && time.Since(c.began) >= slowMin:
 		return unanswered
 	case r.kind == errs.Timeout, r.kind == errs.Canceled:
-		return unknown
+		return inconclusive
 	}
 	return answered // the transport answered for the peer: it lives
 }
 
 var unaryDesc = &grpc.StreamDesc{}
 
-// once makes a call with one request and one reply. sent says whether the request may have reached
-// the peer. req may be marshaled twice.
-func (p *Peer) once(ctx context.Context, method string, req any, resp proto.Message) (r remote, sent bool, err error) {
+// callOnce makes a call with one request and one reply. sent says whether the request may have
+// reached the peer. req may be marshaled twice.
+func (p *Peer) callOnce(ctx context.Context, method string, req any, resp proto.Message) (r callStatus, sent bool, err error) {
 	c, err := p.admit(ctx, method)
 	if err != nil {
-		return remote{kind: errs.KindOf(err)}, false, err
+		return callStatus{kind: errs.KindOf(err)}, false, err
 	}
 	done := false
 	if c.reusesStream(req) {
@@ -322,16 +322,16 @@ func (p *Peer) once(ctx context.Context, method string, req any, resp proto.Mess
 }
 
 // unary makes a unary call, and once more if the connection broke and the table allows it (R4).
-func (p *Peer) unary(ctx context.Context, method string, req, resp proto.Message) (remote, error) {
-	r, _, err := p.once(ctx, method, req, resp)
-	if worthAnother(ctx, method, err, r) {
+func (p *Peer) unary(ctx context.Context, method string, req, resp proto.Message) (callStatus, error) {
+	r, _, err := p.callOnce(ctx, method, req, resp)
+	if shouldRetry(ctx, method, err, r) {
 		proto.Reset(resp)
-		r, _, err = p.once(ctx, method, req, resp)
+		r, _, err = p.callOnce(ctx, method, req, resp)
 	}
 	return r, err
 }
 
-// worthAnother says whether a call may be made a second time at once.
-func worthAnother(ctx context.Context, method string, err error, r remote) bool {
+// shouldRetry says whether a call may be made a second time at once.
+func shouldRetry(ctx context.Context, method string, err error, r callStatus) bool {
 	return err != nil && !r.ran && r.kind == errs.Unavailable && rules[method].idempotent && ctx.Err() == nil
 }

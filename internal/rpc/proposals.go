@@ -113,19 +113,19 @@ func (c *CoordinatorClient) callProposals(ctx context.Context, end context.Cance
 	end()
 	c.proposals.Ended()
 	for i, o := range all {
-		told := w
+		word := w
 		o.err = err
 		if w == wordDecided {
-			o.result, told, o.err = outcomeOf(results[i])
+			o.result, word, o.err = parseProposalResult(results[i])
 		}
-		o.Tell(told)
+		o.Tell(word)
 	}
 }
 
 // proposeSome asks the leader once, and says what became of the commands: all but wordDecided is
 // said of each of them.
 func (c *CoordinatorClient) proposeSome(ctx context.Context, all []*sharedProposal) ([]*metapb.Result, share.Word, error) {
-	addr, err := c.find.leader(ctx)
+	addr, err := c.finder.leader(ctx)
 	if err != nil {
 		return nil, wordProposeAlone, err
 	}
@@ -133,25 +133,25 @@ func (c *CoordinatorClient) proposeSome(ctx context.Context, all []*sharedPropos
 	for i, p := range all {
 		req.Commands[i], req.Traces = p.cmd, appendTrace(req.Traces, i, p.trace)
 	}
-	attempt, cancel := c.find.attempt(ctx, addr, c.cfg.AttemptMax)
+	attempt, cancel := c.finder.attempt(ctx, addr, c.cfg.AttemptMax)
 	defer cancel()
 	var reply coordpb.ProposeSomeReply
-	r, sent, err := c.once(attempt, addr, methodPropSome, req, &reply)
+	r, sent, err := c.callOnce(attempt, addr, methodPropSome, req, &reply)
 	switch {
 	case err == nil && len(reply.Results) == len(req.Commands):
 		return reply.Results, wordDecided, nil
 	case err == nil:
 		return nil, wordFailed, errs.E(opOf(methodPropSome), errs.IndeterminateResult, "%d results of %d commands", len(reply.Results), len(req.Commands))
 	}
-	c.doubt(addr, r)
-	if !sent || r.ran && surelyNone(r.kind) || r.kind == errs.AccessDenied || r.kind == errs.Unsupported {
+	c.recordLeaderFailure(addr, r)
+	if !sent || r.ran && neverProposed(r.kind) || r.kind == errs.AccessDenied || r.kind == errs.Unsupported {
 		return nil, wordProposeAlone, err
 	}
 	return nil, wordFailed, errs.WrapKind(opOf(methodPropSome), errs.IndeterminateResult, err)
 }
 
-// outcomeOf reads one result of an answer.
-func outcomeOf(r *metapb.Result) (*metapb.Result, share.Word, error) {
+// parseProposalResult reads one result of an answer.
+func parseProposalResult(r *metapb.Result) (*metapb.Result, share.Word, error) {
 	if r.Index > 0 || !r.Failed {
 		return r, wordDecided, nil
 	}
@@ -159,24 +159,24 @@ func outcomeOf(r *metapb.Result) (*metapb.Result, share.Word, error) {
 	if kind == errs.NotLeader || kind == errs.NotProposed || kind == errs.Unsupported {
 		return nil, wordProposeAlone, nil
 	}
-	return nil, wordFailed, errs.E(opOf(methodPropSome), answerKind(kind), "%s", r.Message)
+	return nil, wordFailed, errs.E(opOf(methodPropSome), proposalErrorKind(kind), "%s", r.Message)
 }
 
-// notDecided is the result of a command that failed: no entry has the index 0.
-func notDecided(err error) *metapb.Result {
+// failureResult is the result of a command that failed: no entry has the index 0.
+func failureResult(err error) *metapb.Result {
 	return &metapb.Result{Failed: true, Kind: uint32(errs.KindOf(err)), Message: clip(errs.Message(err))}
 }
 
-// surelyNone kinds say that a proposal never was and never will be made.
-func surelyNone(k errs.Kind) bool {
+// neverProposed kinds say that a proposal never was and never will be made.
+func neverProposed(k errs.Kind) bool {
 	return k == errs.NotLeader || k == errs.NotProposed || k == errs.StorageFull
 }
 
-// answerKind is what a coordinator's answer of kind k says of a command: what does not say that it
-// was refused before it was proposed leaves that open. A handler's deadline is its caller's, and
-// its word of that may come before the caller's own clock has struck.
-func answerKind(k errs.Kind) errs.Kind {
-	if surelyNone(k) || k == errs.Invalid || k == errs.LimitExceeded || k == errs.Unsupported || k == errs.Outdated {
+// proposalErrorKind is what a coordinator's answer of kind k says of a command: what does not say
+// that it was refused before it was proposed leaves that open. A handler's deadline is its
+// caller's, and its word of that may come before the caller's own clock has struck.
+func proposalErrorKind(k errs.Kind) errs.Kind {
+	if neverProposed(k) || k == errs.Invalid || k == errs.LimitExceeded || k == errs.Unsupported || k == errs.Outdated {
 		return k
 	}
 	return errs.IndeterminateResult
@@ -205,9 +205,9 @@ func (s *coordinatorServer) proposeSome(ctx context.Context, m *coordpb.ProposeS
 	wg.Wait()
 	proposed := false
 	for i, err := range failed {
-		proposed = proposed || err == nil || !surelyNone(errs.KindOf(err))
+		proposed = proposed || err == nil || !neverProposed(errs.KindOf(err))
 		if err != nil {
-			reply.Results[i] = notDecided(err)
+			reply.Results[i] = failureResult(err)
 		}
 	}
 	if !proposed {

@@ -15,19 +15,19 @@ import (
 	"minikv/proto/metapb"
 )
 
-// proposers is a coordinator whose proposals wait for the gate, and its client.
-type proposers struct {
-	t    *testing.T
-	m    *memCoordinator
-	c    *CoordinatorClient
-	gate chan struct{}
-	fail atomic.Pointer[func(sequence uint64) error]
-	some atomic.Int64 // calls of ProposeSome
-	hang atomic.Bool  // commands that come behind the first break the connection and wait for the end of their context
+// proposalRig is a coordinator whose proposals wait for the gate, and its client.
+type proposalRig struct {
+	t           *testing.T
+	m           *memCoordinator
+	c           *CoordinatorClient
+	gate        chan struct{}
+	fail        atomic.Pointer[func(sequence uint64) error]
+	sharedCalls atomic.Int64 // calls of ProposeSome
+	hang        atomic.Bool  // commands that come behind the first break the connection and wait for the end of their context
 }
 
-func newProposers(t *testing.T) *proposers {
-	p, conns := &proposers{t: t, m: &memCoordinator{}, gate: make(chan struct{})}, &cutter{}
+func newProposalRig(t *testing.T) *proposalRig {
+	p, conns := &proposalRig{t: t, m: &memCoordinator{}, gate: make(chan struct{})}, &connCutter{}
 	p.m.propose = func(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
 		select {
 		case <-p.gate:
@@ -51,15 +51,15 @@ func newProposers(t *testing.T) *proposers {
 	conns.wrap(pool)
 	pool.Observe = func(_, method string, _ time.Duration, _ error, _ string) {
 		if method == methodPropSome {
-			p.some.Add(1)
+			p.sharedCalls.Add(1)
 		}
 	}
 	p.c = NewCoordinatorClient(pool, CoordinatorConfig{AttemptMax: time.Minute}, addr)
 	return p
 }
 
-// shared proposes sequences 1 to 30, of which all but the first gather, and gives their ends.
-func (p *proposers) shared() map[uint64]error {
+// proposeBatch proposes sequences 1 to 30, of which all but the first gather, and gives their ends.
+func (p *proposalRig) proposeBatch() map[uint64]error {
 	var mu sync.Mutex
 	ends := map[uint64]error{}
 	var wg sync.WaitGroup
@@ -93,21 +93,21 @@ func (p *proposers) shared() map[uint64]error {
 
 // TestProposalsShareCalls, each with its own result.
 func TestProposalsShareCalls(t *testing.T) {
-	p := newProposers(t)
-	for i, err := range p.shared() {
+	p := newProposalRig(t)
+	for i, err := range p.proposeBatch() {
 		require.NoError(t, err, "command %d", i)
 	}
-	require.Positive(t, p.some.Load())
+	require.Positive(t, p.sharedCalls.Load())
 	require.EqualValues(t, 30, p.m.proposed.Load(), "each was proposed once")
 }
 
-// TestASharedProposalFailsByItself: a command that fails says nothing of those beside it. Were they
-// in doubt with it, deletes would not go on beside puts that a full disk refuses, and those would
-// not be refused as such.
-func TestASharedProposalFailsByItself(t *testing.T) {
-	for kind, told := range toldOf {
+// TestSharedProposalsFailIndependently: a command that fails says nothing of those beside it. Were
+// they in doubt with it, deletes would not go on beside puts that a full disk refuses, and those
+// would not be refused as such.
+func TestSharedProposalsFailIndependently(t *testing.T) {
+	for kind, want := range proposalErrorKinds {
 		t.Run(kind.String(), func(t *testing.T) {
-			p := newProposers(t)
+			p := newProposalRig(t)
 			fail := func(sequence uint64) error {
 				if sequence%7 == 0 {
 					return errs.E("test", kind, "not this one")
@@ -115,23 +115,23 @@ func TestASharedProposalFailsByItself(t *testing.T) {
 				return nil
 			}
 			p.fail.Store(&fail)
-			for i, err := range p.shared() {
+			for i, err := range p.proposeBatch() {
 				if i%7 != 0 {
 					require.NoError(t, err, "command %d", i)
 					continue
 				}
 				require.Error(t, err, "command %d", i)
-				require.Equal(t, told, errs.KindOf(err), "command %d", i)
+				require.Equal(t, want, errs.KindOf(err), "command %d", i)
 			}
-			require.Positive(t, p.some.Load())
+			require.Positive(t, p.sharedCalls.Load())
 		})
 	}
 }
 
-// TestWhoLeadsASharedProposalGoesAway: its call goes on, else all the others were in doubt whenever
-// some client hangs up.
-func TestWhoLeadsASharedProposalGoesAway(t *testing.T) {
-	p := newProposers(t)
+// TestSharedProposalSurvivesCancellationOfSender: its call goes on, else all the others were in
+// doubt whenever some client hangs up.
+func TestSharedProposalSurvivesCancellationOfSender(t *testing.T) {
+	p := newProposalRig(t)
 	inCall := make(chan struct{}, 64)
 	propose := p.m.propose
 	p.m.propose = func(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
@@ -178,13 +178,13 @@ func TestWhoLeadsASharedProposalGoesAway(t *testing.T) {
 	require.EqualValues(t, 12, p.m.proposed.Load(), "each was proposed once")
 }
 
-// TestASharedProposalInDoubt: the answer of a call is lost, so no one may hear that it
-// surely was not proposed.
-func TestASharedProposalInDoubt(t *testing.T) {
-	p := newProposers(t)
+// TestLostSharedProposalResponseIsIndeterminate: the answer of a call is lost, so no one may hear
+// that it surely was not proposed.
+func TestLostSharedProposalResponseIsIndeterminate(t *testing.T) {
+	p := newProposalRig(t)
 	p.hang.Store(true)
 	doubtful := 0
-	for i, err := range p.shared() {
+	for i, err := range p.proposeBatch() {
 		if i > share.Max {
 			require.Equal(t, errs.IndeterminateResult, errs.KindOf(err), "command %d", i)
 			doubtful++
@@ -193,19 +193,19 @@ func TestASharedProposalInDoubt(t *testing.T) {
 	require.GreaterOrEqual(t, doubtful, 20, "all of the shared call")
 }
 
-// TestASharedProposalThatSurelyWasNot goes on alone, and ends as one alone does.
-func TestASharedProposalThatSurelyWasNot(t *testing.T) {
-	p := newProposers(t)
+// TestRefusedSharedProposalIsRetriedAlone goes on alone, and ends as one alone does.
+func TestRefusedSharedProposalIsRetriedAlone(t *testing.T) {
+	p := newProposalRig(t)
 	fail := func(uint64) error { return errs.E("test", errs.StorageFull, "full") }
 	p.fail.Store(&fail)
-	for i, err := range p.shared() {
+	for i, err := range p.proposeBatch() {
 		require.Equal(t, errs.StorageFull, errs.KindOf(err), "command %d", i)
 	}
 }
 
-// TestABrokenCallMayHaveRun, even if the peer was found to be another one since: that says nothing
-// of a command that was sent before.
-func TestABrokenCallMayHaveRun(t *testing.T) {
+// TestBrokenProposalIsIndeterminateDespiteAuthError, even if the peer was found to be another one
+// since: that says nothing of a command that was sent before.
+func TestBrokenProposalIsIndeterminateDespiteAuthError(t *testing.T) {
 	m := &memCoordinator{}
 	entered := make(chan struct{})
 	m.propose = func(ctx context.Context, _ *metapb.Command) (*metapb.Result, error) {
@@ -236,7 +236,7 @@ func TestABrokenCallMayHaveRun(t *testing.T) {
 			return
 		}
 		refused := errs.E("test", errs.AccessDenied, "another cluster's")
-		peer.refused.Store(&refused)
+		peer.authErr.Store(&refused)
 		if err := (<-conns).Close(); err != nil {
 			t.Error(err)
 		}
@@ -248,8 +248,8 @@ func TestABrokenCallMayHaveRun(t *testing.T) {
 
 // A command for which all coordinators are asked first, one of which may not answer,
 // keeps no others waiting.
-func TestRaisingTheLevelHoldsNobodyUp(t *testing.T) {
-	p := newProposers(t)
+func TestRaiseLevelDoesNotBlockOtherProposals(t *testing.T) {
+	p := newProposalRig(t)
 	decide := p.m.propose
 	p.m.propose = func(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
 		if c.GetRaiseLevel() != nil {

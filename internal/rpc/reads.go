@@ -14,9 +14,10 @@ import (
 // readsMax bounds the queries of one ReadSome.
 const readsMax = 64
 
-// readsInTurn is how many queries one goroutine answers if they wait for no round. A goroutine
-// costs more than a query in the cache does, but queries that need the disk should overlap.
-const readsInTurn = 8
+// readsPerGoroutine is how many queries one goroutine answers if they wait for no round. A
+// goroutine costs more than a query in the cache does, but queries that need the disk should
+// overlap.
+const readsPerGoroutine = 8
 
 // sharedRead is a small query that waits for a place in a call.
 type sharedRead struct {
@@ -103,7 +104,7 @@ func (c *CoordinatorClient) callReads(ctx context.Context, end context.CancelFun
 
 // readSome asks the leader once.
 func (c *CoordinatorClient) readSome(ctx context.Context, all []*sharedRead) ([]*metapb.Answer, error) {
-	addr, err := c.find.leader(ctx)
+	addr, err := c.finder.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -111,12 +112,12 @@ func (c *CoordinatorClient) readSome(ctx context.Context, all []*sharedRead) ([]
 	for i, r := range all {
 		req.Queries[i], req.Traces = r.q, appendTrace(req.Traces, i, r.trace)
 	}
-	attempt, cancel := c.find.attempt(ctx, addr, c.cfg.AttemptMax)
+	attempt, cancel := c.finder.attempt(ctx, addr, c.cfg.AttemptMax)
 	defer cancel()
 	var reply coordpb.ReadSomeReply
-	if r, _, err := c.once(attempt, addr, methodReadSome, req, &reply); err != nil {
+	if r, _, err := c.callOnce(attempt, addr, methodReadSome, req, &reply); err != nil {
 		if ctx.Err() == nil {
-			c.doubt(addr, r)
+			c.recordLeaderFailure(addr, r)
 		}
 		return nil, err
 	}
@@ -142,7 +143,7 @@ func (s *coordinatorServer) readSome(ctx context.Context, m *coordpb.ReadSomeReq
 	ctx, confirmed := s.confirmedByCaller(ctx)
 	each := 1
 	if confirmed {
-		each = readsInTurn
+		each = readsPerGoroutine
 	}
 	read := func(from int) {
 		for i := from; i < min(n, from+each); i++ {
@@ -155,5 +156,5 @@ func (s *coordinatorServer) readSome(ctx context.Context, m *coordpb.ReadSomeReq
 	}
 	read(0)
 	wg.Wait()
-	return reply, firstOf(failed)
+	return reply, firstError(failed)
 }

@@ -18,18 +18,18 @@ func bucketQuery(name string) *metapb.Query {
 	return &metapb.Query{Q: &metapb.Query_GetBucket{GetBucket: &metapb.GetBucketQuery{Name: name}}}
 }
 
-// readers is a coordinator whose reads wait for the gate, and its client.
-type readers struct {
-	t    *testing.T
-	m    *memCoordinator
-	c    *CoordinatorClient
-	gate chan struct{}
-	mu   sync.Mutex
-	some int // calls of ReadSome
+// readRig is a coordinator whose reads wait for the gate, and its client.
+type readRig struct {
+	t           *testing.T
+	m           *memCoordinator
+	c           *CoordinatorClient
+	gate        chan struct{}
+	mu          sync.Mutex
+	sharedCalls int // calls of ReadSome
 }
 
-func newReaders(t *testing.T) *readers {
-	r := &readers{t: t, m: &memCoordinator{}, gate: make(chan struct{})}
+func newReadRig(t *testing.T) *readRig {
+	r := &readRig{t: t, m: &memCoordinator{}, gate: make(chan struct{})}
 	r.m.read = func(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 		select {
 		case <-r.gate:
@@ -48,14 +48,14 @@ func newReaders(t *testing.T) *readers {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if method == methodReadSome {
-			r.some++
+			r.sharedCalls++
 		}
 	}
 	r.c = NewCoordinatorClient(pool, CoordinatorConfig{AttemptMax: time.Minute}, addr)
 	return r
 }
 
-func (r *readers) waiting(n int) {
+func (r *readRig) awaitQueued(n int) {
 	r.t.Helper()
 	require.Eventually(r.t, func() bool {
 		queued, _ := r.c.reads.Count()
@@ -66,7 +66,7 @@ func (r *readers) waiting(n int) {
 // TestReadsShareCalls, each with its own answer; the one that fails fails alone.
 func TestReadsShareCalls(t *testing.T) {
 	for _, bad := range []int{-1, 17} {
-		r := newReaders(t)
+		r := newReadRig(t)
 		var wg sync.WaitGroup
 		read := func(i int) {
 			name := fmt.Sprint(i)
@@ -86,18 +86,18 @@ func TestReadsShareCalls(t *testing.T) {
 		for i := share.Max; i < 30; i++ {
 			wg.Go(func() { read(i) })
 		}
-		r.waiting(30 - share.Max)
+		r.awaitQueued(30 - share.Max)
 		close(r.gate)
 		wg.Wait()
-		require.Positive(t, r.some)
+		require.Positive(t, r.sharedCalls)
 		_, calls := r.c.reads.Count()
 		require.Zero(t, calls)
 	}
 }
 
-// TestWaitingForASharedReadEnds with the context.
-func TestWaitingForASharedReadEnds(t *testing.T) {
-	r := newReaders(t)
+// TestQueuedReadCanBeCanceled with the context.
+func TestQueuedReadCanBeCanceled(t *testing.T) {
+	r := newReadRig(t)
 	var wg sync.WaitGroup
 	for range share.Max {
 		wg.Go(func() { _, _ = r.c.Read(context.Background(), bucketQuery("b")) })
@@ -109,10 +109,10 @@ func TestWaitingForASharedReadEnds(t *testing.T) {
 		_, err := r.c.Read(ctx, bucketQuery("b"))
 		done <- err
 	}()
-	r.waiting(1)
+	r.awaitQueued(1)
 	cancel()
 	require.Equal(t, errs.Canceled, errs.KindOf(<-done))
-	r.waiting(0)
+	r.awaitQueued(0)
 	close(r.gate)
 	wg.Wait()
 	_, calls := r.c.reads.Count()

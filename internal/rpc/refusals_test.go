@@ -12,9 +12,9 @@ import (
 	"minikv/internal/certs"
 )
 
-// TestACrowdDoesNotFillTheLog: of many who are refused some are told, and of the
+// TestRefusalLogIsRateLimited: of many who are refused some are told, and of the
 // others how many they were.
-func TestACrowdDoesNotFillTheLog(t *testing.T) {
+func TestRefusalLogIsRateLimited(t *testing.T) {
 	core, lines := observer.New(zap.DebugLevel)
 	r := NewRefusals(zap.New(core))
 	at := time.Now()
@@ -23,7 +23,7 @@ func TestACrowdDoesNotFillTheLog(t *testing.T) {
 		r.Warn("refused")
 	}
 	require.Equal(t, refusalLines, lines.Len())
-	at = at.Add(refusalSpan)
+	at = at.Add(refusalWindow)
 	r.Warn("refused")
 	r.Warn("refused")
 	all := lines.All()
@@ -46,6 +46,6 @@ func TestRefusedHellosDoNotFillTheLog(t *testing.T) {
 		_ = conn.Close()
 	}
 	require.NotZero(t, lines.Len())
-	spans := 1 + int(time.Since(began)/refusalSpan) // more than one on a machine that stalls
+	spans := 1 + int(time.Since(began)/refusalWindow) // more than one on a machine that stalls
 	require.LessOrEqual(t, lines.Len(), (1+spans)*refusalLines, "of %d spans", spans)
 }

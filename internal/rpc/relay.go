@@ -28,11 +28,11 @@ type Relay struct {
 	closed <-chan struct{}
 
 	mu       sync.Mutex
-	gateways map[string]*relayed
+	gateways map[string]*relayedGateway
 	waiting  map[relayKey]chan *coordpb.NodeAnswer
 }
 
-type relayed struct {
+type relayedGateway struct {
 	calls chan *coordpb.NodeCall
 	polls int       // that are waiting now
 	seen  time.Time // when the last poll ended
@@ -45,10 +45,10 @@ type relayKey struct {
 
 // NewRelay returns a Relay whose polls end with ctx, so that they do not delay a shutdown.
 func NewRelay(ctx context.Context) *Relay {
-	return &Relay{closed: ctx.Done(), gateways: map[string]*relayed{}, waiting: map[relayKey]chan *coordpb.NodeAnswer{}}
+	return &Relay{closed: ctx.Done(), gateways: map[string]*relayedGateway{}, waiting: map[relayKey]chan *coordpb.NodeAnswer{}}
 }
 
-func (g *relayed) silent() time.Duration {
+func (g *relayedGateway) sinceLastPoll() time.Duration {
 	if g.polls > 0 {
 		return 0
 	}
@@ -59,9 +59,9 @@ func (g *relayed) silent() time.Duration {
 func (r *Relay) Gateways() (all []*coordpb.KnownNode) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.gateways, func(_ string, g *relayed) bool { return g.silent() > relayForget })
+	maps.DeleteFunc(r.gateways, func(_ string, g *relayedGateway) bool { return g.sinceLastPoll() > relayForget })
 	for _, name := range slices.Sorted(maps.Keys(r.gateways)) {
-		all = append(all, &coordpb.KnownNode{Node: name, SilentMs: r.gateways[name].silent().Milliseconds()})
+		all = append(all, &coordpb.KnownNode{Node: name, SilentMs: r.gateways[name].sinceLastPoll().Milliseconds()})
 	}
 	return all
 }
@@ -73,7 +73,7 @@ func (r *Relay) forward(ctx context.Context, c *coordpb.NodeCall) (*coordpb.Node
 	key, answer := relayKey{c.Node, rand.Uint64() | 1}, make(chan *coordpb.NodeAnswer, 1)
 	r.mu.Lock()
 	g := r.gateways[c.Node]
-	if g == nil || g.silent() > pollGapMax {
+	if g == nil || g.sinceLastPoll() > pollGapMax {
 		r.mu.Unlock()
 		return nil, ErrNotConnected
 	}
@@ -121,7 +121,7 @@ func (n *LocalNode) poll(ctx context.Context, _ *coordpb.PollRequest) (*coordpb.
 		return nil, errs.E("rpc.Poll", errs.LimitExceeded, "this coordinator already relays calls to %d gateways", relayedMax)
 	}
 	if g == nil {
-		g = &relayed{calls: make(chan *coordpb.NodeCall)}
+		g = &relayedGateway{calls: make(chan *coordpb.NodeCall)}
 		r.gateways[caller.Node] = g
 	}
 	g.polls++

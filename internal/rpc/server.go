@@ -28,15 +28,15 @@ const (
 
 // Times and bounds of the transport.
 const (
-	keepaliveEvery   = 10 * time.Second // gRPC's least
-	keepaliveTimeout = 5 * time.Second
-	keepaliveServer  = 30 * time.Second
-	connectionAge    = 5 * time.Minute // then clients connect anew, and look names up; calls that run end first
-	streamsMaxConn   = 1024            // running calls of one connection
-	stopGrace        = 10 * time.Second
-	strangersMax     = 512 // connections that have proved nothing; many calls at once make many for blobs
-	strangersFor     = 10 * time.Second
-	stopLate         = 5 * time.Second
+	keepaliveEvery     = 10 * time.Second // gRPC's least
+	keepaliveTimeout   = 5 * time.Second
+	keepaliveServer    = 30 * time.Second
+	connectionAge      = 5 * time.Minute // then clients connect anew, and look names up; calls that run end first
+	streamsMaxConn     = 1024            // running calls of one connection
+	stopGrace          = 10 * time.Second
+	unauthenticatedMax = 512 // connections that have proved nothing; many calls at once make many for blobs
+	authTimeout        = 10 * time.Second
+	stopKillWait       = 5 * time.Second
 )
 
 // ServerConfig of a Server. Security must be set.
@@ -45,9 +45,9 @@ type ServerConfig struct {
 	Log        *zap.Logger // nil: none
 	StreamsMax uint32      // running calls of one connection; 0: 1,024
 
-	strangersFor  time.Duration   // of tests; 0: 10 s
+	authTimeout   time.Duration   // of tests; 0: 10 s
 	connectionAge time.Duration   // of tests; 0: 5 min
-	without       secure.Features // of tests: not announced, as by an older program
+	omitFeatures  secure.Features // of tests: not announced, as by an older program
 }
 
 // Server answers calls of other nodes.
@@ -78,14 +78,14 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if cfg.StreamsMax == 0 {
 		cfg.StreamsMax = streamsMaxConn
 	}
-	if cfg.strangersFor == 0 {
-		cfg.strangersFor = strangersFor
+	if cfg.authTimeout == 0 {
+		cfg.authTimeout = authTimeout
 	}
 	if cfg.connectionAge == 0 {
 		cfg.connectionAge = connectionAge
 	}
 	refusals := NewRefusals(cfg.Log)
-	s := &Server{cfg: cfg, data: newDataServer(cfg.Log, refusals), door: secure.NewDoor(strangersMax, cfg.strangersFor)}
+	s := &Server{cfg: cfg, data: newDataServer(cfg.Log, refusals), door: secure.NewDoor(unauthenticatedMax, cfg.authTimeout)}
 	stopping, stop := context.WithCancel(context.Background())
 	s.refusals, s.handlers, s.stopping, s.beginStop = refusals, map[string]streamedHandler{}, stopping.Done(), stop
 	s.grpc = grpc.NewServer(s.options(refusals)...)
@@ -94,19 +94,19 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 }
 
 func (s *Server) interceptUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, h grpc.UnaryHandler) (resp any, err error) {
-	defer recovered(s.cfg.Log, info.FullMethod, &err)
+	defer recoverPanic(s.cfg.Log, info.FullMethod, &err)
 	return unaryServer(ctx, req, info, h)
 }
 
 func (s *Server) interceptStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, h grpc.StreamHandler) (err error) {
-	defer recovered(s.cfg.Log, info.FullMethod, &err)
+	defer recoverPanic(s.cfg.Log, info.FullMethod, &err)
 	return streamServer(srv, ss, info, h)
 }
 
 func (s *Server) options(refusals *Refusals) []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.Creds(&creds{cfg: s.cfg.Security, log: refusals, data: s.data, door: s.door, without: s.cfg.without}),
-		grpc.InTapHandle(gate{refusals}.tap),
+		grpc.Creds(&creds{cfg: s.cfg.Security, log: refusals, data: s.data, door: s.door, omitFeatures: s.cfg.omitFeatures}),
+		grpc.InTapHandle(authGate{refusals}.tap),
 		grpc.UnaryInterceptor(s.interceptUnary),
 		grpc.StreamInterceptor(s.interceptStream),
 		grpc.ForceServerCodecV2(codec{}),
@@ -155,12 +155,12 @@ func (s *Server) Stop(ctx context.Context) error {
 	}
 	s.data.kill()
 	go s.grpc.Stop()
-	late := time.NewTimer(stopLate)
-	defer late.Stop()
+	timeout := time.NewTimer(stopKillWait)
+	defer timeout.Stop()
 	select {
 	case <-done:
 		return nil
-	case <-late.C:
+	case <-timeout.C:
 		return errs.E("rpc.Stop", errs.Timeout, "an RPC handler did not return")
 	}
 }

@@ -123,7 +123,7 @@ func (c *VolumeClient) callSmall(ctx context.Context, end context.CancelFunc, al
 // putTo writes the blob's frame to the front of dst and gives its length.
 func (b *smallBlob) putTo(dst []byte) int {
 	n := int(b.h.total)
-	in := pieces{data: b.data}
+	in := sliceReader{data: b.data}
 	h := b.h
 	h.length, h.crc = b.h.total, in.copyTo(dst[frameHeaderLen:frameHeaderLen+n])
 	h.put(dst[:frameHeaderLen])
@@ -136,11 +136,11 @@ func (c *VolumeClient) prepareSmall(ctx context.Context, f outFrame) (bool, erro
 }
 
 // prepareOnce sends a call of one message, and releases f.
-func (c *VolumeClient) prepareOnce(ctx context.Context, method string, f outFrame) (bool, remote, error) {
+func (c *VolumeClient) prepareOnce(ctx context.Context, method string, f outFrame) (bool, callStatus, error) {
 	frames := mem.NewBuffer(f.buf, &buffers)
 	defer frames.Free()
 	var reply volumepb.PrepareReply
-	r, _, err := c.peer.once(c.ref.outgoing(ctx), method, frames, &reply)
+	r, _, err := c.peer.callOnce(c.ref.outgoing(ctx), method, frames, &reply)
 	return reply.Durable && err == nil, r, err
 }
 

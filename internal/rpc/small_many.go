@@ -37,14 +37,14 @@ func (c *VolumeClient) PrepareMany(ctx context.Context, ids []object.BlobID, epo
 	return c.prepareInCalls(ctx, smallBlobsMax, ids, epochs, data)
 }
 
-func (c *VolumeClient) prepareInCalls(ctx context.Context, most int, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
+func (c *VolumeClient) prepareInCalls(ctx context.Context, blobsPerCall int, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (bool, error) {
 	calls, ctx := errgroup.WithContext(ctx)
 	calls.SetLimit(manyCallsMax)
 	durable := make([]bool, len(ids)) // of the call that begins with a blob
 	var firsts []int
 	for next := 0; next < len(ids); {
 		first, bytes := next, 0
-		for ; next < len(ids) && next-first < most && (next == first || bytes+frameHeaderLen+len(data[next]) <= smallBytesMax); next++ {
+		for ; next < len(ids) && next-first < blobsPerCall && (next == first || bytes+frameHeaderLen+len(data[next]) <= smallBytesMax); next++ {
 			bytes += frameHeaderLen + len(data[next])
 		}
 		end := next

@@ -13,13 +13,13 @@ import (
 
 func (s *volumeServer) prepareSmallStream(ctx context.Context, ss grpc.ServerStream) error {
 	const op = "rpc.PrepareSmall"
-	v, err := s.meant(ctx)
+	v, err := s.targetVolume(ctx)
 	if err != nil {
 		return err
 	}
 	var in inFrames
 	if err := ss.RecvMsg(&in); err != nil {
-		return brokenOff(op, err)
+		return recvError(op, err)
 	}
 	defer in.free()
 	durable, err := s.prepareSmall(ctx, v, in.frames)
@@ -67,10 +67,10 @@ func (s *volumeServer) prepareSmall(ctx context.Context, v *LocalVolume, frames 
 	for _, d := range durables {
 		durable = durable && d
 	}
-	return durable, firstOf(failed)
+	return durable, firstError(failed)
 }
 
-func firstOf(all []error) error {
+func firstError(all []error) error {
 	for _, err := range all {
 		if err != nil {
 			return err

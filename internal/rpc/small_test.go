@@ -50,7 +50,7 @@ func newSmallPair(t *testing.T) *smallPair {
 	return p
 }
 
-func (p *smallPair) waiting(n int) {
+func (p *smallPair) awaitQueued(n int) {
 	p.t.Helper()
 	require.Eventually(p.t, func() bool {
 		queued, _ := p.c.small.Count()
@@ -63,7 +63,7 @@ func (p *smallPair) start(from, to int, each func(i int, durable bool, err error
 	var wg sync.WaitGroup
 	for i := from; i < to; i++ {
 		wg.Go(func() {
-			durable, err := p.c.Prepare(context.Background(), blobID(byte(i)), object.Epochs{Cluster: uint64(i)}, cut(randomBytes(i*100)))
+			durable, err := p.c.Prepare(context.Background(), blobID(byte(i)), object.Epochs{Cluster: uint64(i)}, splitUnevenly(randomBytes(i*100)))
 			each(i, durable, err)
 		})
 	}
@@ -81,7 +81,7 @@ func TestSmallBlobsShareCalls(t *testing.T) {
 	first := p.start(0, share.Max, good)
 	require.Eventually(t, func() bool { return p.v.calls.Load() == share.Max }, time.Minute, time.Millisecond)
 	rest := p.start(share.Max, 40, good)
-	p.waiting(40 - share.Max)
+	p.awaitQueued(40 - share.Max)
 	close(p.gate)
 	first()
 	rest()
@@ -97,9 +97,9 @@ func TestSmallBlobsShareCalls(t *testing.T) {
 	require.Zero(t, calls)
 }
 
-// TestASharedCallThatFails says nothing of its blobs: each is prepared alone and gets its own
-// answer.
-func TestASharedCallThatFails(t *testing.T) {
+// TestFailedSharedPrepareIsRetriedPerBlob says nothing of its blobs: each is prepared alone and
+// gets its own answer.
+func TestFailedSharedPrepareIsRetriedPerBlob(t *testing.T) {
 	p := newSmallPair(t)
 	var mu sync.Mutex
 	got := map[int]error{}
@@ -111,7 +111,7 @@ func TestASharedCallThatFails(t *testing.T) {
 	first := p.start(0, share.Max, note)
 	require.Eventually(t, func() bool { return p.v.calls.Load() == share.Max }, time.Minute, time.Millisecond)
 	rest := p.start(share.Max, 20, note)
-	p.waiting(20 - share.Max)
+	p.awaitQueued(20 - share.Max)
 	p.v.mu.Lock()
 	p.v.refuse = map[object.BlobID]error{blobID(7): errs.E("mem", errs.StaleShardEpoch, "old")}
 	p.v.mu.Unlock()
@@ -128,9 +128,9 @@ func TestASharedCallThatFails(t *testing.T) {
 	require.Len(t, got, 20)
 }
 
-// TestWaitingForASharedCallEnds with the context, and the caller's memory is its own again
+// TestQueuedPrepareCanBeCanceled with the context, and the caller's memory is its own again
 // (R6); the others go on.
-func TestWaitingForASharedCallEnds(t *testing.T) {
+func TestQueuedPrepareCanBeCanceled(t *testing.T) {
 	p := newSmallPair(t)
 	good := func(i int, _ bool, err error) {
 		if err != nil {
@@ -145,12 +145,12 @@ func TestWaitingForASharedCallEnds(t *testing.T) {
 		_, err := p.c.Prepare(ctx, blobID(100), object.Epochs{}, [][]byte{randomBytes(10)})
 		done <- err
 	}()
-	p.waiting(1)
+	p.awaitQueued(1)
 	rest := p.start(share.Max, 10, good)
-	p.waiting(1 + 10 - share.Max)
+	p.awaitQueued(1 + 10 - share.Max)
 	cancel()
 	require.Equal(t, errs.Canceled, errs.KindOf(<-done))
-	p.waiting(10 - share.Max)
+	p.awaitQueued(10 - share.Max)
 	close(p.gate)
 	first()
 	rest()

@@ -33,13 +33,13 @@ type streamRig struct {
 	server *Server
 	client *CoordinatorClient
 	peer   *Peer
-	cutter cutter
+	cutter connCutter
 }
 
 func newStreamRig(t *testing.T, without secure.Features, co LocalCoordinator, roles certs.Roles) *streamRig {
 	t.Helper()
 	r := &streamRig{}
-	addr := serve(t, ServerConfig{Security: node(t, nil, "c1", coordinator), without: without}, func(s *Server) {
+	addr := serve(t, ServerConfig{Security: node(t, nil, "c1", coordinator), omitFeatures: without}, func(s *Server) {
 		r.server = s
 		RegisterCoordinator(s, co)
 	})
@@ -99,14 +99,14 @@ func TestCallsReuseAStream(t *testing.T) {
 
 // TestEveryCallOnAStreamIsGuarded (R1): opening a stream allows no method by itself.
 func TestEveryCallOnAStreamIsGuarded(t *testing.T) {
-	g := newGuarded(t, nil)
+	g := newCountingServer(t, nil)
 	for _, role := range []certs.Role{certs.Gateway, certs.Coordinator, certs.Volume} {
-		conn := stranger{cfg: node(t, nil, "r", certs.RolesOf(role)), proof: callProof{}}.dial(t, g.addr)
+		conn := rawClient{cfg: node(t, nil, "r", certs.RolesOf(role)), proof: callProof{}}.dial(t, g.addr)
 		for _, m := range append(g.methods, "/no.such.Service/Method", "") {
 			ss, err := conn.NewStream(t.Context(), &callsStreamDesc, methodCalls, grpc.ForceCodecV2(codec{}))
 			require.NoError(t, err)
 			before := g.ran()
-			code := knockWith(ss, &outCall{method: m, timeout: time.Minute, request: requestFor(m)})
+			code := sendAndGetCode(ss, &outCall{method: m, timeout: time.Minute, request: requestFor(m)})
 			if rules[m].streamed && rules[m].roles.Has(role) {
 				require.Equal(t, before+1, g.ran(), "%s as %s: %s", m, role, code)
 				continue
@@ -144,7 +144,7 @@ func TestRetiredStreamsLoseAndRepeatNothing(t *testing.T) {
 }
 
 // A proposal that was sent is never sent again, and its handler does not outlive its caller (I3).
-func TestAStreamThatEndsDuringAProposal(t *testing.T) {
+func TestProposalOnBrokenStreamIsIndeterminate(t *testing.T) {
 	for _, how := range []string{"the connection breaks", "the caller gives up"} {
 		t.Run(how, func(t *testing.T) {
 			running, ended := make(chan bool, 2), make(chan struct{}, 2)
@@ -174,7 +174,7 @@ func TestAStreamThatEndsDuringAProposal(t *testing.T) {
 }
 
 // An idle stream to a server that has stopped does not make a proposal's outcome unknown.
-func TestAnIdleStreamToAStoppedServer(t *testing.T) {
+func TestProposalToStoppedServerIsNotProposed(t *testing.T) {
 	co := &memCoordinator{}
 	r := newStreamRig(t, 0, co.local(), gateway)
 	require.NoError(t, r.propose(t.Context(), 1))
@@ -186,7 +186,7 @@ func TestAnIdleStreamToAStoppedServer(t *testing.T) {
 }
 
 // A peer without Calls.Run gets ordinary calls, also if the connection before this one had it.
-func TestAPeerWithoutReusedStreams(t *testing.T) {
+func TestPeerWithoutCallStreamsGetsOrdinaryCalls(t *testing.T) {
 	co := &memCoordinator{propose: func(ctx context.Context, _ *metapb.Command) (*metapb.Result, error) {
 		assert.False(t, onReusedStream(ctx))
 		return &metapb.Result{Index: 1}, nil

@@ -17,10 +17,10 @@ import (
 
 // These tests assert upper bounds on real time, so they belong to `make e2e`.
 
-// TestStopWaitsForNoStranger: a connection on which nothing is said does not delay the end of a
-// node.
-func TestStopWaitsForNoStranger(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+// TestStopDoesNotWaitForUnauthenticatedConns: a connection on which nothing is said does not delay
+// the end of a node.
+func TestStopDoesNotWaitForUnauthenticatedConns(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		s, err := NewServer(ServerConfig{Security: node(t, ca, "n1", certs.AllRoles)})
 		require.NoError(t, err)
 		l := listen(t)
@@ -45,15 +45,15 @@ func TestStopWaitsForNoStranger(t *testing.T) {
 	})
 }
 
-// TestACrowdKeepsNobodyOut (S5): however many say nothing, a peer gets in, and of them there are
-// never more than the bound.
-func TestACrowdKeepsNobodyOut(t *testing.T) {
+// TestSilentConnsDoNotLockOutPeers (S5): however many say nothing, a peer gets in, and of them
+// there are never more than the bound.
+func TestSilentConnsDoNotLockOutPeers(t *testing.T) {
 	const over = 88
-	g := newGuarded(t, nil)
-	ended := make(chan struct{}, strangersMax+over)
+	g := newCountingServer(t, nil)
+	ended := make(chan struct{}, unauthenticatedMax+over)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for range strangersMax + over {
+	for range unauthenticatedMax + over {
 		conn, err := net.Dial("tcp", g.addr)
 		require.NoError(t, err)
 		defer conn.Close()
@@ -65,15 +65,16 @@ func TestACrowdKeepsNobodyOut(t *testing.T) {
 	began := time.Now()
 	c, err := NewVolumeClient(newPool(t, node(t, nil, "x", certs.AllRoles)), g.addr, "", VolumeRef{})
 	require.NoError(t, err)
-	reach(t, c)
+	connectGRPC(t, c)
 	for range over {
 		<-ended
 	}
-	require.Less(t, time.Since(began), strangersFor/2, "they were turned out, not too late")
+	require.Less(t, time.Since(began), authTimeout/2, "they were turned out, not too late")
 }
 
-// TestAFrozenCoordinatorDelaysLittle: it takes connections, as its kernel does, and never answers.
-func TestAFrozenCoordinatorDelaysLittle(t *testing.T) {
+// TestFrozenCoordinatorDelaysCallsBriefly: it takes connections, as its kernel does, and never
+// answers.
+func TestFrozenCoordinatorDelaysCallsBriefly(t *testing.T) {
 	c := newTrio(t)
 	c.leads.Store(1)
 	frozen := listen(t)
@@ -91,8 +92,8 @@ func TestAFrozenCoordinatorDelaysLittle(t *testing.T) {
 	read, proposal := time.Hour, time.Hour
 	for i := 0; i < 20 && (read >= 2*time.Second || proposal >= 500*time.Millisecond); i++ { // on a busy machine one of several is quick
 		client := c.client(t, frozen.Addr().String(), c.addrs[1], c.addrs[2])
-		client.cfg.AttemptMax, client.find.times = attempt, findUsually
-		client.find.hint("", frozen.Addr().String()) // it led until a moment ago
+		client.cfg.AttemptMax, client.finder.times = attempt, defaultFindTimes
+		client.finder.hint("", frozen.Addr().String()) // it led until a moment ago
 		read = min(read, took(func() error { _, err := client.Read(context.Background(), &metapb.Query{}); return err }))
 		proposal = min(proposal, took(func() error { _, err := client.Propose(context.Background(), &metapb.Command{}); return err }))
 	}

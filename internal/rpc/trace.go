@@ -72,7 +72,7 @@ const dataTraceLen = len(tracing.Ref{}) + 4
 // for a piece header after the result.
 func (k *dataCall) head(b *dataHead, q *dataRequest) []byte {
 	r := tracing.RefOf(k.ctx)
-	q.traced = k.d.traces && r.Valid()
+	q.traced = k.conn.traces && r.Valid()
 	head := b[:dataRequestLen]
 	q.put(head)
 	if q.traced {

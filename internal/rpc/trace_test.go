@@ -30,7 +30,7 @@ func testRef(n byte) tracing.Ref { return tracing.Ref{0: n, 23: n} }
 // sampled one makes the call.
 func TestEachMemberOfASharedCallKeepsItsTrace(t *testing.T) {
 	enableTracing(t)
-	withCompanions(t, func(t *testing.T, c *companions) {
+	forEachSharedCall(t, func(t *testing.T, c *sharedCallRig) {
 		const members = 21
 		var mu sync.Mutex
 		var want, got []tracing.Ref
@@ -94,8 +94,8 @@ func TestOnlySampledRequestsAddBytes(t *testing.T) {
 			v, client := volumePair(t, nil)
 			var last atomic.Pointer[context.Context]
 			v.before = func(ctx context.Context) error { last.Store(&ctx); return nil }
-			reach(t, client)
-			_, err := client.Prepare(t.Context(), blobID(1), object.Epochs{}, cut(randomBytes(size)))
+			connectGRPC(t, client)
+			_, err := client.Prepare(t.Context(), blobID(1), object.Epochs{}, splitUnevenly(randomBytes(size)))
 			require.NoError(t, err)
 			var written atomic.Int64
 			conn := client.peer.data.free[0]
@@ -105,12 +105,12 @@ func TestOnlySampledRequestsAddBytes(t *testing.T) {
 			}
 			ctx := tracing.WithRemote(t.Context(), c.ref)
 
-			_, err = client.Prepare(ctx, blobID(2), object.Epochs{}, cut(randomBytes(size)))
+			_, err = client.Prepare(ctx, blobID(2), object.Epochs{}, splitUnevenly(randomBytes(size)))
 			require.NoError(t, err)
 			require.EqualValues(t, c.bytes, written.Load())
 			require.Equal(t, c.bytes > plain, tracing.RefOf(*last.Load()) == testRef(1))
 
-			_, err = client.Prepare(ctx, blobID(3), object.Epochs{}, cut(randomBytes(10)))
+			_, err = client.Prepare(ctx, blobID(3), object.Epochs{}, splitUnevenly(randomBytes(10)))
 			require.NoError(t, err)
 			require.Equal(t, c.header, tracing.RefOf(*last.Load()) == testRef(1))
 			if !c.header {

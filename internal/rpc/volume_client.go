@@ -63,45 +63,45 @@ func (c *VolumeClient) Prepare(ctx context.Context, id object.BlobID, ep object.
 }
 
 func (c *VolumeClient) prepareAlone(ctx context.Context, h frameHeader, data [][]byte) (bool, error) {
-	durable, r, err, direct := false, remote{}, error(nil), false
+	durable, r, err, usedDataConn := false, callStatus{}, error(nil), false
 	if h.total > sharedMax {
-		durable, r, err, direct = c.prepareData(ctx, h, data)
+		durable, r, err, usedDataConn = c.prepareData(ctx, h, data)
 	}
-	if !direct {
+	if !usedDataConn {
 		durable, r, err = c.prepare(ctx, h, data)
 	}
-	if worthAnother(ctx, methodPrepare, err, r) {
+	if shouldRetry(ctx, methodPrepare, err, r) {
 		durable, _, err = c.prepare(ctx, h, data)
 	}
 	return durable, err
 }
 
-func (c *VolumeClient) prepare(ctx context.Context, h frameHeader, data [][]byte) (bool, remote, error) {
-	in := pieces{data: data}
+func (c *VolumeClient) prepare(ctx context.Context, h frameHeader, data [][]byte) (bool, callStatus, error) {
+	in := sliceReader{data: data}
 	if n := int(h.total); n <= smallMax {
 		f := newOutFrame(n)
-		f.seal(h, n, in.copyTo(f.data()))
+		f.setHeader(h, n, in.copyTo(f.data()))
 		return c.prepareOnce(ctx, methodPrepare, f)
 	}
 	k, err := c.peer.start(c.ref.outgoing(ctx), methodPrepare, prepareDesc)
 	if err != nil {
-		return false, remote{kind: errs.KindOf(err)}, err
+		return false, callStatus{kind: errs.KindOf(err)}, err
 	}
 	for left := int(h.total); err == nil; {
 		n := min(left, FrameMax)
 		f := newOutFrame(n)
-		f.seal(h, n, in.copyTo(f.data()))
+		f.setHeader(h, n, in.copyTo(f.data()))
 		err = k.send(f)
 		left, h.offset = left-n, h.offset+uint64(n)
 		if left == 0 {
 			break
 		}
 	}
-	return k.prepared(err)
+	return k.finishPrepare(err)
 }
 
-// prepared ends the sending, unless err did, and takes the answer.
-func (k *call) prepared(err error) (bool, remote, error) {
+// finishPrepare ends the sending, unless err did, and takes the answer.
+func (k *call) finishPrepare(err error) (bool, callStatus, error) {
 	var reply volumepb.PrepareReply
 	if err == nil {
 		err = k.stream.CloseSend()
@@ -113,12 +113,12 @@ func (k *call) prepared(err error) (bool, remote, error) {
 	return reply.Durable && err == nil, r, err
 }
 
-// pieces reads the concatenation of slices.
+// sliceReader reads the concatenation of slices.
 //
 // The bytes are copied, not lent to gRPC: it keeps references to what is on its way and, when a
 // connection dies, forgets to say that it is done with them, so that nobody could tell when the
 // caller's memory is free again (R6). The copy and the checksum are one pass.
-type pieces struct {
+type sliceReader struct {
 	data [][]byte
 	off  int // bytes of data[0] that were taken
 }
@@ -126,7 +126,7 @@ type pieces struct {
 const copyStep = 32 << 10 // fits the first-level cache
 
 // copyTo fills dst and returns the CRC32C of it.
-func (p *pieces) copyTo(dst []byte) uint32 {
+func (p *sliceReader) copyTo(dst []byte) uint32 {
 	crc := uint32(0)
 	for len(dst) > 0 {
 		from := p.data[0][p.off:]
@@ -150,23 +150,23 @@ func (c *VolumeClient) ReadAt(ctx context.Context, id object.BlobID, dst []byte,
 	if len(dst) > BlobMax {
 		dst = dst[:BlobMax]
 	}
-	n, r, err, direct := 0, remote{}, error(nil), false
+	n, r, err, usedDataConn := 0, callStatus{}, error(nil), false
 	if len(dst) > smallMax {
-		n, r, err, direct = c.readData(ctx, id, dst, off)
+		n, r, err, usedDataConn = c.readData(ctx, id, dst, off)
 	}
-	if !direct {
+	if !usedDataConn {
 		n, r, err = c.readAt(ctx, id, dst, off)
 	}
-	if worthAnother(ctx, methodReadAt, err, r) {
+	if shouldRetry(ctx, methodReadAt, err, r) {
 		n, _, err = c.readAt(ctx, id, dst, off)
 	}
 	return n, err
 }
 
-func (c *VolumeClient) readAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, remote, error) {
+func (c *VolumeClient) readAt(ctx context.Context, id object.BlobID, dst []byte, off int64) (int, callStatus, error) {
 	k, err := c.peer.start(c.ref.outgoing(ctx), methodReadAt, readDesc)
 	if err != nil {
-		return 0, remote{kind: errs.KindOf(err)}, err
+		return 0, callStatus{kind: errs.KindOf(err)}, err
 	}
 	if err = k.send(&volumepb.ReadRequest{Id: id[:], Offset: uint64(off), Length: uint32(len(dst))}); err == nil {
 		err = k.stream.CloseSend()
@@ -191,7 +191,7 @@ func (c *VolumeClient) readAt(ctx context.Context, id object.BlobID, dst []byte,
 	}
 	if bad != nil {
 		k.finish(nil)
-		return 0, remote{kind: errs.KindOf(bad), ran: true}, errs.Wrap(opOf(methodReadAt)+" "+c.peer.addr, bad)
+		return 0, callStatus{kind: errs.KindOf(bad), ran: true}, errs.Wrap(opOf(methodReadAt)+" "+c.peer.addr, bad)
 	}
 	r, err := k.finish(err)
 	if err != nil {
@@ -202,21 +202,21 @@ func (c *VolumeClient) readAt(ctx context.Context, id object.BlobID, dst []byte,
 
 // Commit tells the volume that the blobs are referenced: a hint.
 func (c *VolumeClient) Commit(ctx context.Context, ids ...object.BlobID) error {
-	return c.each(ctx, methodCommit, ids)
+	return c.sendIDs(ctx, methodCommit, ids)
 }
 
 // Abort drops prepared blobs that were never proposed, or surely refused.
 func (c *VolumeClient) Abort(ctx context.Context, ids ...object.BlobID) error {
-	return c.each(ctx, methodAbort, ids)
+	return c.sendIDs(ctx, methodAbort, ids)
 }
 
 // Delete returns nil when the volume durably lacks all the blobs.
 func (c *VolumeClient) Delete(ctx context.Context, ids ...object.BlobID) error {
-	return c.each(ctx, methodDelete, ids)
+	return c.sendIDs(ctx, methodDelete, ids)
 }
 
-// each sends the ids, all of them even if some fail, and gives the first error.
-func (c *VolumeClient) each(ctx context.Context, method string, ids []object.BlobID) error {
+// sendIDs sends the ids, all of them even if some fail, and gives the first error.
+func (c *VolumeClient) sendIDs(ctx context.Context, method string, ids []object.BlobID) error {
 	var first error
 	ctx = c.ref.outgoing(ctx)
 	for len(ids) > 0 {

@@ -2,9 +2,9 @@ package rpc
 
 import "testing"
 
-// TestVolumeIsMeant: a volume answers to its number and its incarnation, and before it knows its
-// number to its incarnation alone.
-func TestVolumeIsMeant(t *testing.T) {
+// TestLocalVolumeMatchesRef: a volume answers to its number and its incarnation, and before it
+// knows its number to its incarnation alone.
+func TestLocalVolumeMatchesRef(t *testing.T) {
 	for _, x := range []struct {
 		number uint32
 		ref    VolumeRef
@@ -22,7 +22,7 @@ func TestVolumeIsMeant(t *testing.T) {
 		{0, VolumeRef{Number: 3}, false},
 	} {
 		v := LocalVolume{Incarnation: "a", Number: func() uint32 { return x.number }}
-		if got := v.is(x.ref); got != x.want {
+		if got := v.matches(x.ref); got != x.want {
 			t.Errorf("volume %d a, asked for %+v: %v", x.number, x.ref, got)
 		}
 	}

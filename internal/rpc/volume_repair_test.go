@@ -65,7 +65,7 @@ func (v *memVolume) Compact(ctx context.Context, dead float64) (object.Compacted
 	return object.Compacted{Segments: 1, CopiedBytes: 2, FreedBytes: int64(100 * dead)}, v.enter(ctx)
 }
 
-func TestCareTravels(t *testing.T) {
+func TestRepairCallsRoundTrip(t *testing.T) {
 	v := newMemVolume()
 	local := v.local()
 	addr := serve(t, ServerConfig{Security: node(t, nil, "n1", certs.AllRoles)}, func(s *Server) { RegisterVolumes(s, local) })
@@ -119,7 +119,7 @@ func TestCareTravels(t *testing.T) {
 	require.Equal(t, before, v.calls.Load())
 }
 
-func TestReportsTravel(t *testing.T) {
+func TestReportsRoundTrip(t *testing.T) {
 	m := &memCoordinator{}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "n1", certs.AllRoles)}, func(s *Server) { RegisterCoordinator(s, m.local()) })
 	c := NewCoordinatorClient(newPool(t, node(t, nil, "n2", certs.AllRoles)), CoordinatorConfig{AttemptMax: time.Minute}, addr)

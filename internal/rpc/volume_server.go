@@ -37,7 +37,7 @@ func fixedVolumes(volumes ...LocalVolume) func() []LocalVolume {
 func RegisterChangingVolumes(s *Server, volumes func() []LocalVolume) {
 	v := &volumeServer{volumes: volumes, budget: semaphore.NewWeighted(receiveBudget)}
 	s.register(&volumeDesc, v)
-	s.data.serve(v)
+	s.data.setVolumes(v)
 }
 
 type volumeServer struct {
@@ -69,8 +69,8 @@ var volumeDesc = grpc.ServiceDesc{
 	},
 }
 
-// meant gives the volume that a call by gRPC is meant for.
-func (s *volumeServer) meant(ctx context.Context) (*LocalVolume, error) {
+// targetVolume gives the volume that a call by gRPC is meant for.
+func (s *volumeServer) targetVolume(ctx context.Context) (*LocalVolume, error) {
 	ref, err := incomingRef(ctx)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (s *volumeServer) find(ref VolumeRef) (*LocalVolume, error) {
 	volumes := s.volumes()
 	for i := range volumes {
 		v := &volumes[i]
-		if v.is(ref) {
+		if v.matches(ref) {
 			if ref == (VolumeRef{}) && len(volumes) > 1 {
 				return nil, errs.E(op, errs.Invalid, "this node has several volumes: specify one")
 			}
@@ -94,9 +94,9 @@ func (s *volumeServer) find(ref VolumeRef) (*LocalVolume, error) {
 	return nil, errs.E(op, errs.Unavailable, "volume %d %s is not on this node", ref.Number, ref.Incarnation)
 }
 
-// is says whether the volume is meant. One that was just made a member and did not hear its number
-// yet is known by its incarnation.
-func (v *LocalVolume) is(ref VolumeRef) bool {
+// matches says whether the volume is meant. One that was just made a member and did not hear its
+// number yet is known by its incarnation.
+func (v *LocalVolume) matches(ref VolumeRef) bool {
 	if ref.Incarnation != "" {
 		return ref.Incarnation == v.Incarnation && (ref.Number == 0 || v.number() == 0 || v.number() == ref.Number)
 	}
@@ -110,22 +110,22 @@ func (v *LocalVolume) number() uint32 {
 	return v.Number()
 }
 
-// receiving is what one Prepare holds.
-type receiving struct {
+// prepareBuffers is what one Prepare holds.
+type prepareBuffers struct {
 	frames []*inFrame
 	data   [][]byte
 }
 
-var receivings = sync.Pool{New: func() any { return new(receiving) }}
+var prepareBuffersPool = sync.Pool{New: func() any { return new(prepareBuffers) }}
 
-func (r *receiving) free() {
+func (r *prepareBuffers) free() {
 	for _, f := range r.frames {
 		f.free()
 	}
 	clear(r.frames)
 	clear(r.data)
 	r.frames, r.data = r.frames[:0], r.data[:0]
-	receivings.Put(r)
+	prepareBuffersPool.Put(r)
 }
 
 func (s *volumeServer) prepareStream(ctx context.Context, ss grpc.ServerStream) error {
@@ -138,17 +138,17 @@ func (s *volumeServer) prepareStream(ctx context.Context, ss grpc.ServerStream) 
 
 func (s *volumeServer) prepare(ctx context.Context, ss grpc.ServerStream) (*volumepb.PrepareReply, error) {
 	const op = "rpc.Prepare"
-	v, err := s.meant(ctx)
+	v, err := s.targetVolume(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := receivings.Get().(*receiving)
+	r := prepareBuffersPool.Get().(*prepareBuffers)
 	defer r.free()
 	var total, got uint32
 	for {
 		f := &inFrame{}
 		if err := ss.RecvMsg(f); err != nil {
-			return nil, brokenOff(op, err)
+			return nil, recvError(op, err)
 		}
 		r.frames = append(r.frames, f)
 		first := r.frames[0]
@@ -176,9 +176,9 @@ func (s *volumeServer) readAt(ctx context.Context, ss grpc.ServerStream) error {
 	const op = "rpc.ReadAt"
 	var req volumepb.ReadRequest
 	if err := ss.RecvMsg(&req); err != nil {
-		return brokenOff(op, err)
+		return recvError(op, err)
 	}
-	v, err := s.meant(ctx)
+	v, err := s.targetVolume(ctx)
 	if err != nil {
 		return err
 	}
@@ -213,15 +213,15 @@ func sendPiece(ctx context.Context, ss grpc.ServerStream, v Volume, h frameHeade
 		f.drop()
 		return n, err
 	}
-	f.seal(h, n, checksum(f.data()[:n]))
+	f.setHeader(h, n, checksum(f.data()[:n]))
 	if err := ss.SendMsg(f); err != nil {
 		return n, errs.WrapKind("rpc.ReadAt", errs.Canceled, err)
 	}
 	return n, nil
 }
 
-func (s *volumeServer) each(ctx context.Context, m *volumepb.BlobIDs, do func(Volume) func(context.Context, ...object.BlobID) error) (*volumepb.Done, error) {
-	v, err := s.meant(ctx)
+func (s *volumeServer) applyToIDs(ctx context.Context, m *volumepb.BlobIDs, do func(Volume) func(context.Context, ...object.BlobID) error) (*volumepb.Done, error) {
+	v, err := s.targetVolume(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -233,19 +233,19 @@ func (s *volumeServer) each(ctx context.Context, m *volumepb.BlobIDs, do func(Vo
 }
 
 func (s *volumeServer) commit(ctx context.Context, m *volumepb.BlobIDs) (*volumepb.Done, error) {
-	return s.each(ctx, m, func(v Volume) func(context.Context, ...object.BlobID) error { return v.Commit })
+	return s.applyToIDs(ctx, m, func(v Volume) func(context.Context, ...object.BlobID) error { return v.Commit })
 }
 
 func (s *volumeServer) abort(ctx context.Context, m *volumepb.BlobIDs) (*volumepb.Done, error) {
-	return s.each(ctx, m, func(v Volume) func(context.Context, ...object.BlobID) error { return v.Abort })
+	return s.applyToIDs(ctx, m, func(v Volume) func(context.Context, ...object.BlobID) error { return v.Abort })
 }
 
 func (s *volumeServer) delete(ctx context.Context, m *volumepb.BlobIDs) (*volumepb.Done, error) {
-	return s.each(ctx, m, func(v Volume) func(context.Context, ...object.BlobID) error { return v.Delete })
+	return s.applyToIDs(ctx, m, func(v Volume) func(context.Context, ...object.BlobID) error { return v.Delete })
 }
 
 func (s *volumeServer) list(ctx context.Context, m *volumepb.ListRequest) (*volumepb.ListPage, error) {
-	v, err := s.meant(ctx)
+	v, err := s.targetVolume(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -276,7 +276,7 @@ func listPage(v Volume, m *volumepb.ListRequest, after object.BlobID) ([]object.
 }
 
 func (s *volumeServer) fence(ctx context.Context, m *volumepb.FenceRequest) (*volumepb.Done, error) {
-	v, err := s.meant(ctx)
+	v, err := s.targetVolume(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -284,7 +284,7 @@ func (s *volumeServer) fence(ctx context.Context, m *volumepb.FenceRequest) (*vo
 }
 
 func (s *volumeServer) stat(ctx context.Context, m *volumepb.StatRequest) (*volumepb.StatReply, error) {
-	v, err := s.meant(ctx)
+	v, err := s.targetVolume(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -300,7 +300,7 @@ func (s *volumeServer) stat(ctx context.Context, m *volumepb.StatRequest) (*volu
 }
 
 func (s *volumeServer) stats(ctx context.Context, _ *volumepb.StatsRequest) (*volumepb.StatsReply, error) {
-	v, err := s.meant(ctx)
+	v, err := s.targetVolume(ctx)
 	if err != nil {
 		return nil, err
 	}

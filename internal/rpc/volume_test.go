@@ -17,7 +17,7 @@ import (
 	"minikv/internal/object"
 )
 
-func bothWays(t *testing.T, run func(t *testing.T, ca *testCA)) {
+func withAndWithoutTLS(t *testing.T, run func(t *testing.T, ca *testCA)) {
 	t.Run("plaintext", func(t *testing.T) { run(t, nil) })
 	t.Run("tls", func(t *testing.T) { run(t, newTestCA(t)) })
 }
@@ -40,8 +40,8 @@ func randomBytes(n int) []byte {
 	return b
 }
 
-// cut splits b in pieces of odd lengths, empty ones among them.
-func cut(b []byte) [][]byte {
+// splitUnevenly splits b in pieces of odd lengths, empty ones among them.
+func splitUnevenly(b []byte) [][]byte {
 	out := [][]byte{nil}
 	for n := 1; len(b) > 0; n = n*3 + 1 {
 		k := min(n, len(b))
@@ -51,14 +51,14 @@ func cut(b []byte) [][]byte {
 	return out
 }
 
-func TestBlobsTravel(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+func TestBlobsRoundTrip(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		v, c := volumePair(t, ca)
 		ctx := context.Background()
 		for i, size := range []int{0, 1, 63, 64 << 10, FrameMax - 1, FrameMax, FrameMax + 1, 3*FrameMax + 17, BlobMax} {
 			id, ep := blobID(byte(i)), object.Epochs{Cluster: uint64(i), Shard: 1 << 40}
 			data := randomBytes(size)
-			durable, err := c.Prepare(ctx, id, ep, cut(data))
+			durable, err := c.Prepare(ctx, id, ep, splitUnevenly(data))
 			require.NoError(t, err)
 			require.True(t, durable)
 			require.True(t, bytes.Equal(data, v.blobs[id]), "size %d", size)
@@ -82,7 +82,7 @@ func TestBlobsTravel(t *testing.T) {
 	})
 }
 
-func TestSmallCallsOfVolumes(t *testing.T) {
+func TestVolumeListCommitDeleteAndStats(t *testing.T) {
 	v, c := volumePair(t, nil)
 	ctx := context.Background()
 	id := blobID(1)
@@ -132,10 +132,10 @@ func TestAnotherVolumeAtTheAddressIsUnavailable(t *testing.T) {
 	}
 }
 
-func TestBytesChangedOnTheWayAreNoticed(t *testing.T) {
+func TestCorruptFrameIsDetected(t *testing.T) {
 	f := newOutFrame(100)
 	copy(f.data(), randomBytes(100))
-	f.seal(frameHeader{id: blobID(1), total: 100}, 100, checksum(f.data()))
+	f.setHeader(frameHeader{id: blobID(1), total: 100}, 100, checksum(f.data()))
 	wire := *f.buf
 	for i := range wire {
 		bad := bytes.Clone(wire)
@@ -200,9 +200,9 @@ func TestCancelInMidStream(t *testing.T) {
 	require.True(t, errs.Is(err, errs.Canceled), "%v", err)
 }
 
-// TestLentBytesMayChangeAfterPrepare: whoever lends bytes to a call that failed may overwrite them
-// at once (R6); -race looks.
-func TestLentBytesMayChangeAfterPrepare(t *testing.T) {
+// TestCallerMayReuseBufferAfterPrepare: whoever lends bytes to a call that failed may overwrite
+// them at once (R6); -race looks.
+func TestCallerMayReuseBufferAfterPrepare(t *testing.T) {
 	v, c := volumePair(t, nil)
 	v.before = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 	data := randomBytes(BlobMax)
@@ -214,8 +214,8 @@ func TestLentBytesMayChangeAfterPrepare(t *testing.T) {
 	}
 }
 
-func TestManyAtOnce(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+func TestConcurrentPreparesAndReads(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		_, c := volumePair(t, ca)
 		var wg sync.WaitGroup
 		for w := range 8 {
@@ -223,7 +223,7 @@ func TestManyAtOnce(t *testing.T) {
 				data := randomBytes(1<<20 + w*1000)
 				for i := range 8 {
 					id := object.NewRunBase(2, [12]byte{byte(w)}).Blob(uint32(i))
-					if _, err := c.Prepare(context.Background(), id, object.Epochs{}, cut(data)); err != nil {
+					if _, err := c.Prepare(context.Background(), id, object.Epochs{}, splitUnevenly(data)); err != nil {
 						t.Error(err)
 						return
 					}
@@ -238,9 +238,9 @@ func TestManyAtOnce(t *testing.T) {
 	})
 }
 
-// TestTheBudgetComesBack: prepares that fail, at any point, give back what they took of the memory
-// for blobs on their way.
-func TestTheBudgetComesBack(t *testing.T) {
+// TestFailedPrepareReleasesReceiveBudget: prepares that fail, at any point, give back what they
+// took of the memory for blobs on their way.
+func TestFailedPrepareReleasesReceiveBudget(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { s.register(&volumeDesc, vs) })

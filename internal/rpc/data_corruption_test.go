@@ -15,9 +15,9 @@ import (
 	"minikv/internal/object"
 )
 
-// badWay is a way to a server on which data connections, and they alone, lose or change bytes,
+// faultyProxy is a way to a server on which data connections, and they alone, lose or change bytes,
 // after the handshake.
-type badWay struct {
+type faultyProxy struct {
 	to   string
 	mu   sync.Mutex // guards r
 	r    *rand.Rand
@@ -27,17 +27,17 @@ type badWay struct {
 
 const handshakeBytes = 16 + 32 + 2 + 32 // of a client without a target, whose name has two letters
 
-func (w *badWay) serve(l net.Listener) {
+func (w *faultyProxy) serve(l net.Listener) {
 	for {
 		conn, err := l.Accept()
 		if err != nil {
 			return
 		}
-		w.wg.Go(func() { w.carry(conn) })
+		w.wg.Go(func() { w.forward(conn) })
 	}
 }
 
-func (w *badWay) carry(near net.Conn) {
+func (w *faultyProxy) forward(near net.Conn) {
 	defer near.Close()
 	far, err := net.Dial("tcp", w.to)
 	if err != nil {
@@ -51,14 +51,14 @@ func (w *badWay) carry(near net.Conn) {
 	if _, err := far.Write(hello); err != nil {
 		return
 	}
-	out, in := spoiler{dst: far, at: -1}, spoiler{dst: near, at: -1}
+	out, in := corruptingWriter{dst: far, at: -1}, corruptingWriter{dst: near, at: -1}
 	if hello[9] == 4 {
 		w.mu.Lock()
 		s := &out
 		if w.r.IntN(2) == 0 {
 			s = &in
 		}
-		*s = spoiler{dst: s.dst, skip: handshakeBytes, at: w.r.IntN(3 << 20), cut: w.r.IntN(2) == 0, hits: &w.hits}
+		*s = corruptingWriter{dst: s.dst, skip: handshakeBytes, at: w.r.IntN(3 << 20), cut: w.r.IntN(2) == 0, hits: &w.hits}
 		if w.r.IntN(3) == 0 {
 			s.at = w.r.IntN(400) // within the first request or answer
 		}
@@ -77,8 +77,8 @@ func (w *badWay) carry(near net.Conn) {
 	<-done
 }
 
-// spoiler changes a bit of the byte at a place, or ends there.
-type spoiler struct {
+// corruptingWriter changes a bit of the byte at a place, or ends there.
+type corruptingWriter struct {
 	dst  net.Conn
 	skip int // bytes that are let through before
 	at   int // after them; negative: never
@@ -87,7 +87,7 @@ type spoiler struct {
 	hits *atomic.Int64
 }
 
-func (s *spoiler) Write(b []byte) (int, error) {
+func (s *corruptingWriter) Write(b []byte) (int, error) {
 	place := s.skip + s.at - s.seen
 	s.seen += len(b)
 	if s.at < 0 || place < 0 || place >= len(b) {
@@ -104,12 +104,12 @@ func (s *spoiler) Write(b []byte) (int, error) {
 	return s.dst.Write(b)
 }
 
-// TestNothingSpoiledIsTakenForWhole (I1, I10): connections that end or change a bit anywhere.
+// TestCorruptionInTransitIsNeverAccepted (I1, I10): connections that end or change a bit anywhere.
 // What is stored is what was sent, what is read is what was stored, and most calls succeed,
 // since gRPC carries on.
-func TestNothingSpoiledIsTakenForWhole(t *testing.T) {
+func TestCorruptionInTransitIsNeverAccepted(t *testing.T) {
 	v := newMemVolume()
-	way := &badWay{r: rand.New(rand.NewPCG(1, 2))}
+	way := &faultyProxy{r: rand.New(rand.NewPCG(1, 2))}
 	way.to = serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { RegisterVolumes(s, v.local()) })
 	l := listen(t)
 	way.wg.Go(func() { way.serve(l) })
@@ -117,17 +117,17 @@ func TestNothingSpoiledIsTakenForWhole(t *testing.T) {
 	t.Cleanup(func() { l.Close() })
 	c, err := NewVolumeClient(newPool(t, node(t, nil, "g1", gateway)), l.Addr().String(), "", VolumeRef{})
 	require.NoError(t, err)
-	reach(t, c)
+	connectGRPC(t, c)
 	ctx, failed := context.Background(), 0
 	const rounds = 60
 	for i := range rounds {
 		d := c.peer.data
 		d.mu.Lock()
-		d.not = d.now() // ask again at once
+		d.nextDial = d.now() // ask again at once
 		d.mu.Unlock()
 		id := blobID(byte(i))
 		data := randomBytes(smallMax + 1 + i*7919%(FrameMax))
-		if _, err := c.Prepare(ctx, id, object.Epochs{}, cut(data)); err != nil {
+		if _, err := c.Prepare(ctx, id, object.Epochs{}, splitUnevenly(data)); err != nil {
 			failed++
 			continue
 		}

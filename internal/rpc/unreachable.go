@@ -11,9 +11,9 @@ import (
 )
 
 var (
-	// dialed is what gRPC puts around the failure of a connection.
-	dialed = regexp.MustCompile(`desc = ("(?:[^"\\]|\\.)*")`)
-	passed = regexp.MustCompile(`^(transport: |Error while dialing: |authentication handshake failed: |[a-z]+\.[A-Za-z]+: |access denied: |unavailable: )+`)
+	// grpcDescPattern is what gRPC puts around the failure of a connection.
+	grpcDescPattern    = regexp.MustCompile(`desc = ("(?:[^"\\]|\\.)*")`)
+	errorPrefixPattern = regexp.MustCompile(`^(transport: |Error while dialing: |authentication handshake failed: |[a-z]+\.[A-Za-z]+: |access denied: |unavailable: )+`)
 )
 
 // WhySilent tells in a few words why a node could not be asked; empty: it could.
@@ -32,12 +32,12 @@ func WhySilent(err error) string {
 	if text == errs.Timeout.String() {
 		return "timed out"
 	}
-	if m := dialed.FindStringSubmatch(text); m != nil {
+	if m := grpcDescPattern.FindStringSubmatch(text); m != nil {
 		if inner, err := strconv.Unquote(m[1]); err == nil {
 			text = inner
 		}
 	}
-	text = passed.ReplaceAllString(text, "")
+	text = errorPrefixPattern.ReplaceAllString(text, "")
 	switch {
 	case text == "EOF", strings.Contains(text, "does not speak minikv's handshake"):
 		return "it does not use minikv's RPC protocol: check that this is its rpc port, and that cluster-tls is set on both nodes or on neither"

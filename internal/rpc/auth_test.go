@@ -26,8 +26,8 @@ import (
 	"minikv/proto/volumepb"
 )
 
-// TestServicesAreThoseOfTheProtoFiles: the descriptions of services are written by hand.
-func TestServicesAreThoseOfTheProtoFiles(t *testing.T) {
+// TestServicesMatchProtoFiles: the descriptions of services are written by hand.
+func TestServicesMatchProtoFiles(t *testing.T) {
 	declared := map[string]bool{}
 	for _, f := range []protoreflect.FileDescriptor{volumepb.File_volume_proto, coordpb.File_coordinator_proto, rpcpb.File_rpc_proto} {
 		for i := range f.Services().Len() {
@@ -57,8 +57,8 @@ func TestServicesAreThoseOfTheProtoFiles(t *testing.T) {
 	require.Equal(t, declared, ruled)
 }
 
-// guarded is a server of everything, TLS or not, which counts the handlers that run.
-type guarded struct {
+// countingServer is a server of everything, TLS or not, which counts the handlers that run.
+type countingServer struct {
 	addr string
 	ca   *testCA
 	vol  *memVolume
@@ -70,9 +70,9 @@ type guarded struct {
 
 const rogueService = "minikv.rogue.v1.Rogue"
 
-func newGuarded(t *testing.T, ca *testCA) *guarded {
+func newCountingServer(t *testing.T, ca *testCA) *countingServer {
 	t.Helper()
-	g := &guarded{ca: ca, vol: newMemVolume(), co: &memCoordinator{}}
+	g := &countingServer{ca: ca, vol: newMemVolume(), co: &memCoordinator{}}
 	g.addr = serve(t, ServerConfig{Security: node(t, ca, "n1", certs.AllRoles)}, func(s *Server) {
 		RegisterVolumes(s, g.vol.local())
 		RegisterCoordinator(s, g.co.local())
@@ -98,11 +98,11 @@ func newGuarded(t *testing.T, ca *testCA) *guarded {
 	return g
 }
 
-func (g *guarded) ran() int64 { return g.vol.calls.Load() + g.co.calls.Load() + g.rogue.Load() }
+func (g *countingServer) ran() int64 { return g.vol.calls.Load() + g.co.calls.Load() + g.rogue.Load() }
 
-// knock calls a method as a stranger's gRPC would, with a message that every method can
+// callMethodCode calls a method as a stranger's gRPC would, with a message that every method can
 // parse, and gives the code.
-func knock(t *testing.T, conn *grpc.ClientConn, method string) codes.Code {
+func callMethodCode(t *testing.T, conn *grpc.ClientConn, method string) codes.Code {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -110,7 +110,7 @@ func knock(t *testing.T, conn *grpc.ClientConn, method string) codes.Code {
 	if err != nil {
 		return status.Code(err)
 	}
-	return knockWith(ss, requestFor(method))
+	return sendAndGetCode(ss, requestFor(method))
 }
 
 func requestFor(method string) any {
@@ -120,7 +120,7 @@ func requestFor(method string) any {
 		m = &rpcpb.Call{Method: methodRead, TimeoutNs: uint64(time.Minute)}
 	case methodPrepare, methodSmall:
 		f := newOutFrame(0)
-		f.seal(frameHeader{id: blobID(1)}, 0, 0)
+		f.setHeader(frameHeader{id: blobID(1)}, 0, 0)
 		m = f
 	case methodReadAt, methodStat:
 		id := blobID(1)
@@ -137,7 +137,7 @@ func requestFor(method string) any {
 	return m
 }
 
-func knockWith(ss grpc.ClientStream, m any) codes.Code {
+func sendAndGetCode(ss grpc.ClientStream, m any) codes.Code {
 	ss.SendMsg(m)
 	ss.CloseSend()
 	for {
@@ -148,17 +148,17 @@ func knockWith(ss grpc.ClientStream, m any) codes.Code {
 	}
 }
 
-// stranger is a client built of parts that Pool would refuse to put together.
-type stranger struct {
+// rawClient is a client built of parts that Pool would refuse to put together.
+type rawClient struct {
 	cfg   *secure.Config
 	creds credentials.TransportCredentials // nil: ours
 	proof credentials.PerRPCCredentials    // nil: none
 }
 
-func (s stranger) dial(t *testing.T, addr string) *grpc.ClientConn {
+func (s rawClient) dial(t *testing.T, addr string) *grpc.ClientConn {
 	t.Helper()
 	if s.creds == nil {
-		s.creds = &creds{cfg: s.cfg, told: func(error) {}}
+		s.creds = &creds{cfg: s.cfg, onHandshake: func(error) {}}
 	}
 	o := []grpc.DialOption{grpc.WithTransportCredentials(s.creds)}
 	if s.proof != nil {
@@ -196,24 +196,24 @@ func (stolenProof) RequireTransportSecurity() bool { return false }
 // TestEveryMethodIsGuarded walks all methods that a server of everything has, and all ways not to
 // be allowed to call them (I16).
 func TestEveryMethodIsGuarded(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
-		g := newGuarded(t, ca)
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
+		g := newCountingServer(t, ca)
 		require.Len(t, g.methods, len(rules)+1)
 		all := node(t, ca, "x", certs.AllRoles)
 		wrongSecret := *all
 		wrongSecret.Secret = secretOf(t, "another secret, long enough")
 		strangers := map[string]struct {
-			stranger
+			rawClient
 			code codes.Code
 		}{
-			"no proof of the secret":       {stranger{cfg: all}, codes.Unauthenticated},
-			"an empty proof":               {stranger{cfg: all, proof: fixedProof("")}, codes.Unauthenticated},
-			"a proof of zeros":             {stranger{cfg: all, proof: fixedProof(make([]byte, 32))}, codes.Unauthenticated},
-			"the proof of another method":  {stranger{cfg: all, proof: stolenProof{methodRead}}, codes.Unauthenticated},
-			"no secret":                    {stranger{creds: careless{insecureCreds(), clientTLS(t, ca)}, proof: fixedProof(randomBytes(32))}, codes.Unauthenticated},
-			"no secret and no proof":       {stranger{creds: careless{insecureCreds(), clientTLS(t, ca)}}, codes.Unauthenticated},
-			"another secret, and it looks": {stranger{cfg: &wrongSecret, proof: callProof{}}, codes.Unavailable},
-			"gRPC without our handshake":   {stranger{creds: insecureCreds()}, codes.Unavailable},
+			"no proof of the secret":       {rawClient{cfg: all}, codes.Unauthenticated},
+			"an empty proof":               {rawClient{cfg: all, proof: fixedProof("")}, codes.Unauthenticated},
+			"a proof of zeros":             {rawClient{cfg: all, proof: fixedProof(make([]byte, 32))}, codes.Unauthenticated},
+			"the proof of another method":  {rawClient{cfg: all, proof: stolenProof{methodRead}}, codes.Unauthenticated},
+			"no secret":                    {rawClient{creds: unverifiedCreds{insecureCreds(), clientTLS(t, ca)}, proof: fixedProof(randomBytes(32))}, codes.Unauthenticated},
+			"no secret and no proof":       {rawClient{creds: unverifiedCreds{insecureCreds(), clientTLS(t, ca)}}, codes.Unauthenticated},
+			"another secret, and it looks": {rawClient{cfg: &wrongSecret, proof: callProof{}}, codes.Unavailable},
+			"gRPC without our handshake":   {rawClient{creds: insecureCreds()}, codes.Unavailable},
 		}
 		if ca != nil {
 			other := newTestCA(t)
@@ -222,33 +222,33 @@ func TestEveryMethodIsGuarded(t *testing.T) {
 			noCert := *all
 			noCert.TLS = nil
 			strangers["another CA"] = struct {
-				stranger
+				rawClient
 				code codes.Code
-			}{stranger{cfg: &wrongCA, proof: callProof{}}, codes.Unavailable}
+			}{rawClient{cfg: &wrongCA, proof: callProof{}}, codes.Unavailable}
 			strangers["no TLS"] = struct {
-				stranger
+				rawClient
 				code codes.Code
-			}{stranger{cfg: &noCert, proof: callProof{}}, codes.Unavailable}
+			}{rawClient{cfg: &noCert, proof: callProof{}}, codes.Unavailable}
 			strangers["no certificate"] = struct {
-				stranger
+				rawClient
 				code codes.Code
-			}{stranger{creds: careless{insecureCreds(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}}}, codes.Unavailable}
+			}{rawClient{creds: unverifiedCreds{insecureCreds(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}}}, codes.Unavailable}
 		}
 		for name, s := range strangers {
 			t.Run(name, func(t *testing.T) {
 				conn := s.dial(t, g.addr)
 				for _, m := range append(g.methods, "/no.such.Service/Method", "/"+volumeService+"/NoSuch") {
-					require.Equal(t, s.code, knock(t, conn, m), m)
+					require.Equal(t, s.code, callMethodCode(t, conn, m), m)
 				}
 				require.Zero(t, g.ran())
 			})
 		}
 		for _, role := range []certs.Role{certs.Gateway, certs.Coordinator, certs.Volume} {
 			t.Run("role "+role.String(), func(t *testing.T) {
-				conn := stranger{cfg: node(t, ca, "r", certs.RolesOf(role)), proof: callProof{}}.dial(t, g.addr)
+				conn := rawClient{cfg: node(t, ca, "r", certs.RolesOf(role)), proof: callProof{}}.dial(t, g.addr)
 				for _, m := range g.methods {
 					before := g.ran()
-					code := knock(t, conn, m)
+					code := callMethodCode(t, conn, m)
 					if rules[m].roles.Has(role) {
 						require.Equal(t, before+1, g.ran(), "%s: %s", m, code)
 						continue
@@ -262,14 +262,14 @@ func TestEveryMethodIsGuarded(t *testing.T) {
 	})
 }
 
-// careless is a client that does not know the secret and does not care who the server is: it says
-// hello as the documentation draws it and goes on whatever the answer is.
-type careless struct {
+// unverifiedCreds is a client that does not know the secret and does not care who the server is: it
+// says hello as the documentation draws it and goes on whatever the answer is.
+type unverifiedCreds struct {
 	credentials.TransportCredentials
 	tls *tls.Config
 }
 
-func (c careless) ClientHandshake(ctx context.Context, _ string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (c unverifiedCreds) ClientHandshake(ctx context.Context, _ string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if c.tls != nil {
 		t := tls.Client(conn, c.tls)
 		if err := t.HandshakeContext(ctx); err != nil {
@@ -285,13 +285,13 @@ func (c careless) ClientHandshake(ctx context.Context, _ string, conn net.Conn) 
 	return conn, credentials.TLSInfo{}, err
 }
 
-func (c careless) Clone() credentials.TransportCredentials { return c }
+func (c unverifiedCreds) Clone() credentials.TransportCredentials { return c }
 
-// TestDistrustIsToldFromAbsence: who dials learns that it is not trusted, not only
-// that nothing answers.
-func TestDistrustIsToldFromAbsence(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
-		g := newGuarded(t, ca)
+// TestFailedAuthenticationIsReportedAsAccessDenied: who dials learns that it is not trusted, not
+// only that nothing answers.
+func TestFailedAuthenticationIsReportedAsAccessDenied(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
+		g := newCountingServer(t, ca)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		cfg := *node(t, ca, "x", certs.AllRoles)
@@ -331,7 +331,7 @@ func TestPlaintextStaysOnLoopback(t *testing.T) {
 	require.NoError(t, withTLS.CheckListener(l.Addr()))
 }
 
-func TestNoSecurityNoServer(t *testing.T) {
+func TestServerAndPoolRequireSecurityConfig(t *testing.T) {
 	for _, cfg := range []*secure.Config{nil, {}, {Self: certs.Identity{Node: "n", Roles: certs.AllRoles}}, {Secret: secretOf(t, goodSecret)}} {
 		_, err := NewServer(ServerConfig{Security: cfg})
 		require.True(t, errs.Is(err, errs.Invalid), "%v", err)

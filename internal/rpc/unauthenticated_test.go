@@ -20,9 +20,9 @@ func helloGRPC() []byte {
 	return append(append([]byte("mkvhello\x01\x01\x07\x01\x00\x00\x00\x00"), make([]byte, 32)...), 'x')
 }
 
-// settle begins HTTP/2 on a connection without knowing the secret, as far as a server lets it, and
-// answers all pings from then on. It gives what ended the connection.
-func settle(t *testing.T, ca *testCA, addr string) error {
+// idleWithoutProof begins HTTP/2 on a connection without knowing the secret, as far as a server
+// lets it, and answers all pings from then on. It gives what ended the connection.
+func idleWithoutProof(t *testing.T, ca *testCA, addr string) error {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
 	require.NoError(t, err)
@@ -55,14 +55,14 @@ func settle(t *testing.T, ca *testCA, addr string) error {
 	}
 }
 
-// TestStrangersDoNotStay (S5): who has shaken hands for gRPC and proves nothing by a call is sent
-// away, though it answers pings; a peer that has proved the secret once stays. On a machine that
-// stalls a peer may be sent away, too, before it could prove anything.
-func TestStrangersDoNotStay(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+// TestUnauthenticatedConnsTimeOut (S5): who has shaken hands for gRPC and proves nothing by a call
+// is sent away, though it answers pings; a peer that has proved the secret once stays. On a machine
+// that stalls a peer may be sent away, too, before it could prove anything.
+func TestUnauthenticatedConnsTimeOut(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		var err error
 		for _, patience := range []time.Duration{200 * time.Millisecond, time.Second, 5 * time.Second} {
-			if err = strangersLeave(t, ca, patience); err == nil {
+			if err = checkAuthTimeout(t, ca, patience); err == nil {
 				return
 			}
 			t.Logf("with a patience of %v: %v", patience, err)
@@ -71,12 +71,12 @@ func TestStrangersDoNotStay(t *testing.T) {
 	})
 }
 
-// strangersLeave is an error if a stranger was not sent away in good order, or a peer was.
-func strangersLeave(t *testing.T, ca *testCA, patience time.Duration) error {
-	addr := serve(t, ServerConfig{Security: node(t, ca, "n1", certs.AllRoles), strangersFor: patience}, func(s *Server) {
+// checkAuthTimeout is an error if a stranger was not sent away in good order, or a peer was.
+func checkAuthTimeout(t *testing.T, ca *testCA, patience time.Duration) error {
+	addr := serve(t, ServerConfig{Security: node(t, ca, "n1", certs.AllRoles), authTimeout: patience}, func(s *Server) {
 		RegisterVolumes(s, newMemVolume().local())
 	})
-	var dialed cutter
+	var dialed connCutter
 	p := newPool(t, node(t, ca, "x", certs.AllRoles))
 	dialed.wrap(p)
 	c, err := NewVolumeClient(p, addr, "", VolumeRef{})
@@ -89,7 +89,7 @@ func strangersLeave(t *testing.T, ca *testCA, patience time.Duration) error {
 	}
 	read := func() error { _, err := c.ReadAt(ctx, blobID(1), make([]byte, FrameMax), 0); return err }
 	stranger := func() error {
-		if err := settle(t, ca, addr); err != io.EOF {
+		if err := idleWithoutProof(t, ca, addr); err != io.EOF {
 			return fmt.Errorf("a stranger: %w", err)
 		}
 		return nil

@@ -15,9 +15,9 @@ import (
 	"minikv/proto/coordpb"
 )
 
-// TestANameThatMovesIsFollowed: nodes that have come back under each other's addresses are found
-// once their names are right, though the connections to the wrong ones work.
-func TestANameThatMovesIsFollowed(t *testing.T) {
+// TestClientReconnectsWhenHostNameMoves: nodes that have come back under each other's addresses are
+// found once their names are right, though the connections to the wrong ones work.
+func TestClientReconnectsWhenHostNameMoves(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	_, port, err := net.SplitHostPort(l.Addr().String())
@@ -56,8 +56,8 @@ func TestANameThatMovesIsFollowed(t *testing.T) {
 	require.Equal(t, "n2", s.Node)
 }
 
-// TestConnectionsAge: the end of an old connection costs no call.
-func TestConnectionsAge(t *testing.T) {
+// TestConnectionAgeLimitFailsNoCall: the end of an old connection costs no call.
+func TestConnectionAgeLimitFailsNoCall(t *testing.T) {
 	v := newMemVolume()
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v", volume), connectionAge: 20 * time.Millisecond}, func(s *Server) { RegisterVolumes(s, v.local()) })
 	p := newPool(t, node(t, nil, "g1", gateway))

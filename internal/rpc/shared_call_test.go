@@ -13,8 +13,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// companions make calls that share one, over whatever is shared.
-type companions struct {
+// sharedCallRig make calls that share one, over whatever is shared.
+type sharedCallRig struct {
 	t       *testing.T
 	gate    chan struct{}
 	running *atomic.Int64               // in the peer
@@ -24,8 +24,8 @@ type companions struct {
 	observe func(context.Context) // sees each one in the peer; may be nil
 }
 
-// inPeer counts what runs there until the gate opens or the call ends.
-func (c *companions) inPeer(ctx context.Context) error {
+// blockInPeer counts what runs there until the gate opens or the call ends.
+func (c *sharedCallRig) blockInPeer(ctx context.Context) error {
 	if c.observe != nil {
 		c.observe(ctx)
 	}
@@ -40,41 +40,41 @@ func (c *companions) inPeer(ctx context.Context) error {
 	}
 }
 
-func (c *companions) queued() int {
+func (c *sharedCallRig) queued() int {
 	n, _ := c.count()
 	return n
 }
 
-func (c *companions) calls() int {
+func (c *sharedCallRig) calls() int {
 	_, n := c.count()
 	return n
 }
 
-func (c *companions) eventually(what string, is func() bool) {
+func (c *sharedCallRig) eventually(what string, is func() bool) {
 	c.t.Helper()
 	require.Eventually(c.t, is, time.Minute, time.Millisecond, what)
 }
 
-// withCompanions runs a test for each kind of call that is shared. c.call i=0 holds the turn until
-// the gate lets it; those that follow gather.
-func withCompanions(t *testing.T, test func(t *testing.T, c *companions)) {
-	some := func(t *testing.T) *companions {
-		return &companions{t: t, gate: make(chan struct{}), running: new(atomic.Int64), ran: new(atomic.Int64)}
+// forEachSharedCall runs a test for each kind of call that is shared. c.call i=0 holds the turn
+// until the gate lets it; those that follow gather.
+func forEachSharedCall(t *testing.T, test func(t *testing.T, c *sharedCallRig)) {
+	some := func(t *testing.T) *sharedCallRig {
+		return &sharedCallRig{t: t, gate: make(chan struct{}), running: new(atomic.Int64), ran: new(atomic.Int64)}
 	}
 	t.Run("prepares", func(t *testing.T) {
 		c, p := some(t), newSmallPair(t)
-		p.v.before = c.inPeer
+		p.v.before = c.blockInPeer
 		c.count = p.c.small.Count
 		c.call = func(ctx context.Context, i int) error {
-			_, err := p.c.Prepare(ctx, blobID(byte(i)), object.Epochs{}, cut(randomBytes(100)))
+			_, err := p.c.Prepare(ctx, blobID(byte(i)), object.Epochs{}, splitUnevenly(randomBytes(100)))
 			return err
 		}
 		test(t, c)
 	})
 	t.Run("reads", func(t *testing.T) {
-		c, r := some(t), newReaders(t)
+		c, r := some(t), newReadRig(t)
 		r.m.read = func(ctx context.Context, _ *metapb.Query) (*metapb.Answer, error) {
-			return &metapb.Answer{}, c.inPeer(ctx)
+			return &metapb.Answer{}, c.blockInPeer(ctx)
 		}
 		c.count = r.c.reads.Count
 		c.call = func(ctx context.Context, _ int) error {
@@ -84,9 +84,9 @@ func withCompanions(t *testing.T, test func(t *testing.T, c *companions)) {
 		test(t, c)
 	})
 	t.Run("proposals", func(t *testing.T) {
-		c, p := some(t), newProposers(t)
+		c, p := some(t), newProposalRig(t)
 		p.m.propose = func(ctx context.Context, _ *metapb.Command) (*metapb.Result, error) {
-			if err := c.inPeer(ctx); err != nil {
+			if err := c.blockInPeer(ctx); err != nil {
 				return nil, errs.WrapKind("test", errs.IndeterminateResult, err)
 			}
 			return &metapb.Result{Index: 1}, nil
@@ -100,9 +100,9 @@ func withCompanions(t *testing.T, test func(t *testing.T, c *companions)) {
 	})
 }
 
-// share has n companions in one call, the first of which leads it. It gives who ends
+// startSharedCall has n companions in one call, the first of which leads it. It gives who ends
 // them, and their ends.
-func (c *companions) share(n int) (cancels []context.CancelFunc, ends []chan error) {
+func (c *sharedCallRig) startSharedCall(n int) (cancels []context.CancelFunc, ends []chan error) {
 	c.t.Helper()
 	before := make(chan error, 1)
 	go func() { before <- c.call(context.Background(), 0) }()
@@ -120,14 +120,14 @@ func (c *companions) share(n int) (cancels []context.CancelFunc, ends []chan err
 	return cancels, ends
 }
 
-// TestOneOfManyGoesAway, the one that leads or another: it does not wait, and the call of the
-// others goes on; nothing is done twice.
-func TestOneOfManyGoesAway(t *testing.T) {
-	withCompanions(t, func(t *testing.T, c *companions) {
+// TestSharedCallSurvivesOneCancellation, the one that leads or another: it does not wait, and the
+// call of the others goes on; nothing is done twice.
+func TestSharedCallSurvivesOneCancellation(t *testing.T) {
+	forEachSharedCall(t, func(t *testing.T, c *sharedCallRig) {
 		const n = 10
 		for round, who := range []int{0, 4, n - 1} {
 			c.ran.Store(0)
-			cancels, ends := c.share(n)
+			cancels, ends := c.startSharedCall(n)
 			cancels[who]()
 			require.ErrorIs(t, <-ends[who], context.Canceled, "while the call is on its way")
 			require.EqualValues(t, n, c.running.Load())
@@ -146,10 +146,10 @@ func TestOneOfManyGoesAway(t *testing.T) {
 	})
 }
 
-// TestAllGoAway: what nobody waits for ends, at the peer too.
-func TestAllGoAway(t *testing.T) {
-	withCompanions(t, func(t *testing.T, c *companions) {
-		cancels, ends := c.share(5)
+// TestSharedCallEndsWhenAllCallersCancel: what nobody waits for ends, at the peer too.
+func TestSharedCallEndsWhenAllCallersCancel(t *testing.T) {
+	forEachSharedCall(t, func(t *testing.T, c *sharedCallRig) {
+		cancels, ends := c.startSharedCall(5)
 		for i := range cancels {
 			require.EqualValues(t, 5, c.running.Load())
 			cancels[i]()

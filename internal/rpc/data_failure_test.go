@@ -20,10 +20,10 @@ import (
 	"minikv/internal/rpc/secure"
 )
 
-// TestAFrozenPeerHoldsNoLock: closing a connection to a peer that reads nothing takes no time, with
-// TLS either, which would say goodbye.
-func TestAFrozenPeerHoldsNoLock(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+// TestClosingDataConnToFrozenPeerDoesNotBlock: closing a connection to a peer that reads nothing
+// takes no time, with TLS either, which would say goodbye.
+func TestClosingDataConnToFrozenPeerDoesNotBlock(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		synctest.Test(t, func(t *testing.T) {
 			if ca != nil {
 				ca = newTestCA(t) // of the time of the bubble
@@ -39,22 +39,22 @@ func TestAFrozenPeerHoldsNoLock(t *testing.T) {
 			gone := make(chan struct{})
 			defer close(gone)
 			d := &dataConns{
-				connect: func(ctx context.Context) (net.Conn, error) { return p.connectData(ctx, "", secure.Expect{}) },
-				ready:   func() bool { return true },
-				await:   func() { <-gone },
-				now:     time.Now,
+				connect:         func(ctx context.Context) (net.Conn, error) { return p.connectData(ctx, "", secure.Expect{}) },
+				ready:           func() bool { return true },
+				awaitDisconnect: func() { <-gone },
+				now:             time.Now,
 			}
 			c, ok := d.get(context.Background())
 			require.True(t, ok)
 			began := time.Now()
-			d.lose(c, false)
+			d.discard(c, false)
 			require.Zero(t, time.Since(began))
 		})
 	})
 }
 
-// counted counts the connections that a pool makes.
-func counted(p *Pool) func() int {
+// countDials counts the connections that a pool makes.
+func countDials(p *Pool) func() int {
 	var mu sync.Mutex
 	n, dial := 0, p.dial
 	p.dial = func(ctx context.Context, addr string) (net.Conn, error) {
@@ -66,19 +66,19 @@ func counted(p *Pool) func() int {
 	return func() int { mu.Lock(); defer mu.Unlock(); return n }
 }
 
-// TestAPeerThatTakesNoMore data connections, since it has too many of them, is called by gRPC: no
-// call fails, none tells that the peer is dead, and it is not asked again for each.
-func TestAPeerThatTakesNoMore(t *testing.T) {
+// TestRefusedDataConnFallsBackToGRPC data connections, since it has too many of them, is called by
+// gRPC: no call fails, none tells that the peer is dead, and it is not asked again for each.
+func TestRefusedDataConnFallsBackToGRPC(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(receiveBudget)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) { s.register(&volumeDesc, vs) })
 	p := newPool(t, node(t, nil, "g1", gateway))
-	dials := counted(p)
+	dials := countDials(p)
 	c, err := NewVolumeClient(p, addr, "", VolumeRef{})
 	require.NoError(t, err)
 	at := time.Now()
 	c.peer.data.now = func() time.Time { return at }
-	reach(t, c)
+	connectGRPC(t, c)
 	for range 10 {
 		_, err := c.Prepare(context.Background(), blobID(1), object.Epochs{}, [][]byte{randomBytes(FrameMax)})
 		require.NoError(t, err)
@@ -89,9 +89,9 @@ func TestAPeerThatTakesNoMore(t *testing.T) {
 	require.Equal(t, 2, dials(), "one for calls, one that was refused")
 }
 
-// TestAPeerOfBefore, which hangs up on hellos of data connections and logs each, is asked ever more
-// rarely, until it is another one; of calls at the same time one asks.
-func TestAPeerOfBefore(t *testing.T) {
+// TestDataDialsToOldPeerBackOff, which hangs up on hellos of data connections and logs each, is
+// asked ever more rarely, until it is another one; of calls at the same time one asks.
+func TestDataDialsToOldPeerBackOff(t *testing.T) {
 	at := time.Now()
 	var asked atomic.Int64
 	up, lost := make(chan struct{}), make(chan struct{})
@@ -102,9 +102,9 @@ func TestAPeerOfBefore(t *testing.T) {
 			}
 			return nil, errs.E("test", errs.Unavailable, "EOF")
 		},
-		ready: func() bool { return true },
-		await: func() { <-lost },
-		now:   func() time.Time { return at },
+		ready:           func() bool { return true },
+		awaitDisconnect: func() { <-lost },
+		now:             func() time.Time { return at },
 	}
 	first := make(chan bool, 1)
 	go func() {
@@ -134,19 +134,20 @@ func TestAPeerOfBefore(t *testing.T) {
 	require.Equal(t, before+1, asked.Load(), "a peer that was started anew is asked at once")
 }
 
-// TestAFrozenSenderHoldsNoBudget for as long as its calls may take: the room is for those who send.
-func TestAFrozenSenderHoldsNoBudget(t *testing.T) {
+// TestStalledSenderLosesReceiveBudget for as long as its calls may take: the room is for those who
+// send.
+func TestStalledSenderLosesReceiveBudget(t *testing.T) {
 	v := newMemVolume()
 	vs := &volumeServer{volumes: fixedVolumes(v.local()), budget: semaphore.NewWeighted(BlobMax)}
 	addr := serve(t, ServerConfig{Security: node(t, nil, "v1", volume)}, func(s *Server) {
-		s.data.progress = 100 * time.Millisecond
-		s.data.serve(vs)
+		s.data.pieceTimeout = 100 * time.Millisecond
+		s.data.setVolumes(vs)
 		s.register(&volumeDesc, vs)
 	})
 	frozen, err := rawData(t, node(t, nil, "g1", gateway), addr)
 	require.NoError(t, err)
 	b := make([]byte, dataRequestLen+pieceHeaderLen+1000)
-	q := dataRequest{what: dataPrepare, millis: 600_000, length: BlobMax, id: blobID(1)}
+	q := dataRequest{kind: dataPrepare, millis: 600_000, length: BlobMax, id: blobID(1)}
 	q.put(b)
 	pieceHeader{pieceMax, 0}.put(b[dataRequestLen:])
 	_, err = frozen.Write(b)
@@ -170,7 +171,7 @@ func TestAFrozenSenderHoldsNoBudget(t *testing.T) {
 	}, time.Minute, time.Millisecond, "it has the budget")
 	c, err := NewVolumeClient(newPool(t, node(t, nil, "g2", gateway)), addr, "", VolumeRef{})
 	require.NoError(t, err)
-	reach(t, c)
+	connectGRPC(t, c)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	_, err = c.Prepare(ctx, blobID(2), object.Epochs{}, [][]byte{randomBytes(BlobMax)})
@@ -179,9 +180,9 @@ func TestAFrozenSenderHoldsNoBudget(t *testing.T) {
 	require.Zero(t, len(v.blobs[blobID(1)]))
 }
 
-// TestNoBitOfAnAnswerMayChange: not that what was refused is stored, nor that what is stored is
-// durable.
-func TestNoBitOfAnAnswerMayChange(t *testing.T) {
+// TestBitFlipInDataResponseIsDetected: not that what was refused is stored, nor that what is stored
+// is durable.
+func TestBitFlipInDataResponseIsDetected(t *testing.T) {
 	for _, answer := range [][]byte{
 		appendAnswer(nil, false, nil), appendAnswer(nil, true, nil),
 		appendAnswer(nil, false, encode(errs.E("test", errs.StorageFull, "full"), "")),
@@ -190,7 +191,7 @@ func TestNoBitOfAnAnswerMayChange(t *testing.T) {
 			b := append([]byte(nil), answer...)
 			b[i/8] ^= 1 << (i % 8)
 			var scratch [dataAnswerLen]byte
-			durable, err := readAnswer(heard{in: bytes.NewReader(b)}, &scratch)
+			durable, err := readAnswer(readerConn{in: bytes.NewReader(b)}, &scratch)
 			require.False(t, durable, "bit %d", i)
 			require.Error(t, err, "bit %d", i)
 			r, _ := decode(context.Background(), methodPrepare, "", err)
@@ -199,21 +200,21 @@ func TestNoBitOfAnAnswerMayChange(t *testing.T) {
 	}
 }
 
-// readsFrom is what a client takes of an answer to a read of n bytes of a blob from off on.
-func readsFrom(b []byte, id object.BlobID, off uint64, n int) ([]byte, error) {
-	k := &dataCall{call: &call{method: methodReadAt}, d: &dataConn{Conn: heard{in: bytes.NewReader(b)}}}
+// parseReadResponse is what a client takes of an answer to a read of n bytes of a blob from off on.
+func parseReadResponse(b []byte, id object.BlobID, off uint64, n int) ([]byte, error) {
+	k := &dataCall{call: &call{method: methodReadAt}, conn: &dataConn{Conn: readerConn{in: bytes.NewReader(b)}}}
 	dst := make([]byte, n)
 	got, err := k.receive(id, off, dst)
 	return dst[:got], err
 }
 
-// TestABodyIsOfItsBlob: pieces of another blob, from elsewhere in it, or an end too soon are no
-// answer (I10), whatever led to them.
-func TestABodyIsOfItsBlob(t *testing.T) {
+// TestReadRejectsMisplacedPieces: pieces of another blob, from elsewhere in it, or an end too soon
+// are no answer (I10), whatever led to them.
+func TestReadRejectsMisplacedPieces(t *testing.T) {
 	id, data := blobID(1), randomBytes(2*pieceMax)
 	piece := func(id object.BlobID, off uint64, b []byte) []byte {
 		out := make([]byte, pieceHeaderLen)
-		headerOf(id, off, b).put(out)
+		newPieceHeader(id, off, b).put(out)
 		return append(out, b...)
 	}
 	answer := func(pieces ...[]byte) []byte {
@@ -225,7 +226,7 @@ func TestABodyIsOfItsBlob(t *testing.T) {
 	}
 	first, second := data[:pieceMax], data[pieceMax:]
 	end := piece(id, 2*pieceMax, nil)
-	got, err := readsFrom(answer(piece(id, 0, first), piece(id, pieceMax, second), end), id, 0, len(data))
+	got, err := parseReadResponse(answer(piece(id, 0, first), piece(id, pieceMax, second), end), id, 0, len(data))
 	require.NoError(t, err)
 	require.Equal(t, data, got)
 	for name, b := range map[string][]byte{
@@ -238,34 +239,34 @@ func TestABodyIsOfItsBlob(t *testing.T) {
 		"the end is cut":  answer(piece(id, 0, first), piece(id, pieceMax, second), end)[:2*(pieceMax+pieceHeaderLen)+pieceHeaderLen+3],
 		"another request": answer(piece(id, pieceMax, second), end),
 	} {
-		_, err := readsFrom(b, id, 0, len(data))
+		_, err := parseReadResponse(b, id, 0, len(data))
 		require.Error(t, err, name)
 	}
 	binary.LittleEndian.PutUint32(end, 1)
-	_, err = readsFrom(answer(piece(id, 0, first), piece(id, pieceMax, second), end), id, 0, 3*pieceMax)
+	_, err = parseReadResponse(answer(piece(id, 0, first), piece(id, pieceMax, second), end), id, 0, 3*pieceMax)
 	require.Error(t, err)
 }
 
-// TestEveryDataRequestIsGuarded is TestEveryMethodIsGuarded for all that a data connection may ask:
-// by whoever has not the role, nothing runs.
-func TestEveryDataRequestIsGuarded(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
-		g := newGuarded(t, ca)
+// TestEveryDataRequestChecksRole is TestEveryMethodIsGuarded for all that a data connection may
+// ask: by whoever has not the role, nothing runs.
+func TestEveryDataRequestChecksRole(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
+		g := newCountingServer(t, ca)
 		ask := func(what byte, roles certs.Roles) (errs.Kind, int64) {
 			before := g.ran()
 			c, err := rawData(t, node(t, ca, "x", roles), g.addr)
 			require.NoError(t, err)
 			defer c.Close()
 			b := make([]byte, dataRequestLen)
-			q := dataRequest{what: what, millis: 60_000, length: 1, id: blobID(1)}
+			q := dataRequest{kind: what, millis: 60_000, length: 1, id: blobID(1)}
 			q.put(b)
 			if what == dataPrepare {
 				b = append(b, make([]byte, pieceHeaderLen+1)...)
-				headerOf(q.id, 0, []byte{0}).put(b[dataRequestLen:])
+				newPieceHeader(q.id, 0, []byte{0}).put(b[dataRequestLen:])
 			}
 			_, err = c.Write(b)
 			require.NoError(t, err)
-			k := &dataCall{call: &call{method: methodReadAt, ctx: context.Background()}, d: &dataConn{Conn: c}}
+			k := &dataCall{call: &call{method: methodReadAt, ctx: context.Background()}, conn: &dataConn{Conn: c}}
 			if what == dataRead {
 				_, err = k.receive(q.id, 0, make([]byte, 1))
 			} else {
@@ -306,16 +307,16 @@ func TestEveryDataRequestIsGuarded(t *testing.T) {
 	})
 }
 
-// TestDataForAnIncarnationThatIsGone is refused, whatever the number says.
-func TestDataForAnIncarnationThatIsGone(t *testing.T) {
+// TestDataRequestForOldIncarnationIsRefused is refused, whatever the number says.
+func TestDataRequestForOldIncarnationIsRefused(t *testing.T) {
 	v, c := volumePair(t, nil)
-	reach(t, c)
+	connectGRPC(t, c)
 	old := &VolumeClient{peer: c.peer, ref: VolumeRef{Number: 1, Incarnation: "bb"}}
 	_, err := old.Prepare(context.Background(), blobID(1), object.Epochs{}, [][]byte{randomBytes(FrameMax)})
 	require.True(t, errs.Is(err, errs.Unavailable), "%v", err)
 	_, err = old.ReadAt(context.Background(), blobID(1), make([]byte, FrameMax), 0)
 	require.True(t, errs.Is(err, errs.Unavailable), "%v", err)
-	all, _ := dataOf(c)
+	all, _ := countDataConns(c)
 	require.Equal(t, 1, all, "they went over it")
 	require.EqualValues(t, 1, v.calls.Load(), "the one that tells how it is")
 }

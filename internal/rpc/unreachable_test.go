@@ -10,7 +10,7 @@ import (
 	"minikv/internal/errs"
 )
 
-func TestWhyANodeIsSilent(t *testing.T) {
+func TestWhySilent(t *testing.T) {
 	expired := x509.CertificateInvalidError{Reason: x509.Expired, Detail: "it was yesterday"}
 	for want, err := range map[string]error{
 		"":          nil,
