@@ -15,8 +15,8 @@ import (
 // that comes: a peer's handshake takes milliseconds, and a crowd that is silent keeps nobody
 // out. For concurrent use.
 type Door struct {
-	max      int
-	patience time.Duration
+	max     int
+	timeout time.Duration
 
 	mu     sync.Mutex // guards what follows
 	guests list.List  // of *Guest, in the order in which they came
@@ -24,15 +24,15 @@ type Door struct {
 }
 
 // NewDoor makes a door for at most max connections.
-func NewDoor(max int, patience time.Duration) *Door { return &Door{max: max, patience: patience} }
+func NewDoor(max int, patience time.Duration) *Door { return &Door{max: max, timeout: patience} }
 
 // Guest is a connection whose peer has not proved the secret yet.
 type Guest struct {
-	door *Door
-	conn net.Conn
-	late *time.Timer
-	at   *list.Element
-	gone atomic.Bool
+	door    *Door
+	conn    net.Conn
+	timer   *time.Timer
+	elem    *list.Element
+	removed atomic.Bool
 }
 
 // Enter books a connection, which is closed unless Leave follows in time. errs.Unavailable: the
@@ -45,43 +45,43 @@ func (d *Door) Enter(conn net.Conn) (*Guest, error) {
 		return nil, errs.E("secure.Enter", errs.Unavailable, "closed")
 	}
 	if d.guests.Len() >= d.max {
-		d.turnOut(d.guests.Front().Value.(*Guest))
+		d.evict(d.guests.Front().Value.(*Guest))
 	}
 	g := &Guest{door: d, conn: conn}
-	g.at = d.guests.PushBack(g)
-	g.late = time.AfterFunc(d.patience, g.expire)
+	g.elem = d.guests.PushBack(g)
+	g.timer = time.AfterFunc(d.timeout, g.expire)
 	return g, nil
 }
 
 // Leave says that the peer has proved the secret, or is gone.
 func (g *Guest) Leave() {
-	if g.gone.Load() {
+	if g.removed.Load() {
 		return
 	}
 	g.door.mu.Lock()
 	defer g.door.mu.Unlock()
-	g.forget()
+	g.remove()
 }
 
 func (g *Guest) expire() {
 	g.door.mu.Lock()
 	defer g.door.mu.Unlock()
-	if !g.gone.Load() {
-		g.door.turnOut(g)
+	if !g.removed.Load() {
+		g.door.evict(g)
 	}
 }
 
-// forget takes a guest off the list. The caller holds mu.
-func (g *Guest) forget() {
-	if !g.gone.Swap(true) {
-		g.late.Stop()
-		g.door.guests.Remove(g.at)
+// remove takes a guest off the list. The caller holds mu.
+func (g *Guest) remove() {
+	if !g.removed.Swap(true) {
+		g.timer.Stop()
+		g.door.guests.Remove(g.elem)
 	}
 }
 
-// turnOut closes a guest's connection. The caller holds mu.
-func (d *Door) turnOut(g *Guest) {
-	g.forget()
+// evict closes a guest's connection. The caller holds mu.
+func (d *Door) evict(g *Guest) {
+	g.remove()
 	_ = g.conn.Close()
 }
 
@@ -91,6 +91,6 @@ func (d *Door) Close() {
 	defer d.mu.Unlock()
 	d.closed = true
 	for d.guests.Len() > 0 {
-		d.turnOut(d.guests.Front().Value.(*Guest))
+		d.evict(d.guests.Front().Value.(*Guest))
 	}
 }

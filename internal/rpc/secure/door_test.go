@@ -12,8 +12,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// knocks is a connection and whether its far end was closed.
-func knocks(t *testing.T) (near net.Conn, closed func() bool) {
+// newPipeConn is a connection and whether its far end was closed.
+func newPipeConn(t *testing.T) (near net.Conn, closed func() bool) {
 	t.Helper()
 	near, far := net.Pipe()
 	t.Cleanup(func() { near.Close(); far.Close() })
@@ -24,15 +24,16 @@ func knocks(t *testing.T) (near net.Conn, closed func() bool) {
 	}
 }
 
-// TestADoorIsBounded (S5): in number, where the first to come is the first to go, and in time.
-func TestADoorIsBounded(t *testing.T) {
+// TestDoorLimitsCountAndTime (S5): in number, where the first to come is the first to go, and in
+// time.
+func TestDoorLimitsCountAndTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := NewDoor(3, time.Second)
 		waiting := func() int { d.mu.Lock(); defer d.mu.Unlock(); return d.guests.Len() }
 		var guests []*Guest
 		var closed []func() bool
 		come := func() {
-			conn, is := knocks(t)
+			conn, is := newPipeConn(t)
 			g, err := d.Enter(conn)
 			require.NoError(t, err)
 			guests, closed = append(guests, g), append(closed, is)
@@ -63,7 +64,7 @@ func TestADoorIsBounded(t *testing.T) {
 		d.Close()
 		d.Close()
 		require.True(t, closed[5]())
-		conn, gone := knocks(t)
+		conn, gone := newPipeConn(t)
 		_, err := d.Enter(conn)
 		require.True(t, errs.Is(err, errs.Unavailable), "%v", err)
 		require.True(t, gone())

@@ -34,9 +34,9 @@ func (p Protocol) alpn() string {
 	return "h2"
 }
 
-// alone says that the secret is proved once, when the connection begins; on GRPC each call proves
-// it.
-func (p Protocol) alone() bool { return p != GRPC }
+// provesOnce says that the secret is proved once, when the connection begins; on GRPC each call
+// proves it.
+func (p Protocol) provesOnce() bool { return p != GRPC }
 
 // Bytes of the hellos.
 const (
@@ -70,7 +70,7 @@ type Config struct {
 // Check refuses a configuration that could not protect anything.
 func (c *Config) Check() error {
 	const op = "secure.Check"
-	if !c.Secret.set() {
+	if !c.Secret.isSet() {
 		return errs.E(op, errs.Invalid, "no cluster secret")
 	}
 	if !c.Self.Roles.Valid() {
@@ -115,7 +115,7 @@ type Expect struct {
 // errs.Unavailable: the connection broke.
 func (c *Config) Client(ctx context.Context, conn net.Conn, p Protocol, e Expect) (_ net.Conn, _ *Session, err error) {
 	const op = "secure.Client"
-	defer guard(ctx, conn, &err)()
+	defer boundHandshake(ctx, conn, &err)()
 	s := &Session{}
 	out := conn
 	var exported []byte
@@ -123,9 +123,9 @@ func (c *Config) Client(ctx context.Context, conn net.Conn, p Protocol, e Expect
 		raw := &gatherConn{Conn: conn}
 		t := tls.Client(raw, c.TLS.clientConfig(p, e, &s.Peer))
 		if err := t.HandshakeContext(ctx); err != nil {
-			return nil, nil, refusal(op, err)
+			return nil, nil, handshakeError(op, err)
 		}
-		if exported, err = export(t); err != nil {
+		if exported, err = exportKeyingMaterial(t); err != nil {
 			return nil, nil, errs.Wrap(op, err)
 		}
 		s.TLS, out = true, TLSConn{t, raw}
@@ -137,16 +137,16 @@ func (c *Config) Client(ctx context.Context, conn net.Conn, p Protocol, e Expect
 		return nil, nil, errs.Wrap(op, err)
 	}
 	if _, err := out.Write(hello); err != nil {
-		return nil, nil, refusal(op, err)
+		return nil, nil, handshakeError(op, err)
 	}
 	answer := make([]byte, serverHelloLen)
 	if _, err := io.ReadFull(out, answer); err != nil {
-		return nil, nil, refusal(op, err)
+		return nil, nil, handshakeError(op, err)
 	}
 	if err := s.checkServer(c, hello, answer, exported); err != nil {
 		return nil, nil, err
 	}
-	if p.alone() {
+	if p.provesOnce() {
 		if err := s.proveOnce(out); err != nil {
 			return nil, nil, err
 		}
@@ -196,11 +196,11 @@ func (s *Session) proveOnce(conn net.Conn) error {
 	const op = "secure.Client"
 	p := s.proofs.client()
 	if _, err := conn.Write(p[:]); err != nil {
-		return refusal(op, err)
+		return handshakeError(op, err)
 	}
 	var verdict [1]byte
 	if _, err := io.ReadFull(conn, verdict[:]); err != nil {
-		return refusal(op, err)
+		return handshakeError(op, err)
 	}
 	if verdict[0] != verdictOK {
 		return errs.E(op, errs.AccessDenied, "the server refuses the proof")
@@ -221,7 +221,7 @@ type Accept struct {
 // Server does the server's side over conn, which it closes on failure.
 func (c *Config) Server(ctx context.Context, conn net.Conn, p Protocol, a Accept) (_ net.Conn, _ *Session, err error) {
 	const op = "secure.Server"
-	defer guard(ctx, conn, &err)()
+	defer boundHandshake(ctx, conn, &err)()
 	defer func() {
 		if err != nil {
 			linger(conn)
@@ -234,9 +234,9 @@ func (c *Config) Server(ctx context.Context, conn net.Conn, p Protocol, a Accept
 		raw := &gatherConn{Conn: conn}
 		t := tls.Server(raw, c.TLS.serverConfig(&s.Peer, p, a.Also))
 		if err := t.HandshakeContext(ctx); err != nil {
-			return nil, nil, refusal(op, err)
+			return nil, nil, handshakeError(op, err)
 		}
-		if exported, err = export(t); err != nil {
+		if exported, err = exportKeyingMaterial(t); err != nil {
 			return nil, nil, errs.Wrap(op, err)
 		}
 		s.TLS, out = true, TLSConn{t, raw}
@@ -263,13 +263,13 @@ func (c *Config) Server(ctx context.Context, conn net.Conn, p Protocol, a Accept
 	if target != a.Incarnation && (target != "" || a.NeedTarget) {
 		verdict = verdictTarget
 	}
-	if err := s.answer(c, out, hello, exported, verdict); err != nil {
+	if err := s.sendServerHello(c, out, hello, exported, verdict); err != nil {
 		return nil, nil, err
 	}
 	if verdict != verdictOK {
 		return nil, nil, errs.E(op, errs.Conflict, "%s expects a different incarnation", s.Peer)
 	}
-	if s.Protocol.alone() {
+	if s.Protocol.provesOnce() {
 		if err := s.demandProof(out); err != nil {
 			return nil, nil, err
 		}
@@ -282,9 +282,9 @@ func readHello(conn net.Conn, p, also Protocol) (hello []byte, claimed certs.Ide
 	const op = "secure.Server"
 	hello = make([]byte, clientHelloLen, clientHelloLen+certs.NodeMax+targetMax)
 	if _, err := io.ReadFull(conn, hello[:16]); err != nil {
-		return nil, claimed, "", refusal(op, err)
+		return nil, claimed, "", handshakeError(op, err)
 	}
-	if string(hello[:8]) != helloMagic || hello[8] != helloVersion || !spoken(Protocol(hello[9]), p, also) || hello[13]|hello[14]|hello[15] != 0 {
+	if string(hello[:8]) != helloMagic || hello[8] != helloVersion || !acceptsProtocol(Protocol(hello[9]), p, also) || hello[13]|hello[14]|hello[15] != 0 {
 		return nil, claimed, "", errs.E(op, errs.AccessDenied, "unexpected handshake for this port")
 	}
 	nodeLen, targetLen := int(hello[11]), int(hello[12])
@@ -293,7 +293,7 @@ func readHello(conn net.Conn, p, also Protocol) (hello []byte, claimed certs.Ide
 	}
 	hello = hello[:clientHelloLen+nodeLen+targetLen]
 	if _, err := io.ReadFull(conn, hello[16:]); err != nil {
-		return nil, claimed, "", refusal(op, err)
+		return nil, claimed, "", handshakeError(op, err)
 	}
 	claimed = certs.Identity{Node: string(hello[clientHelloLen : clientHelloLen+nodeLen]), Roles: certs.Roles(hello[10])}
 	if err := certs.CheckNode(claimed.Node); err != nil || !claimed.Roles.Valid() {
@@ -302,24 +302,26 @@ func readHello(conn net.Conn, p, also Protocol) (hello []byte, claimed certs.Ide
 	return hello, claimed, string(hello[clientHelloLen+nodeLen:]), nil
 }
 
-func spoken(said, p, also Protocol) bool { return said == p || also != 0 && said == also }
+func acceptsProtocol(requested, p, also Protocol) bool {
+	return requested == p || also != 0 && requested == also
+}
 
-func (s *Session) answer(c *Config, conn net.Conn, hello, exported []byte, verdict byte) error {
+func (s *Session) sendServerHello(c *Config, conn net.Conn, hello, exported []byte, verdict byte) error {
 	b := make([]byte, 16+nonceLen, serverHelloLen)
 	copy(b, helloMagic)
 	b[8], b[9], b[10] = helloVersion, verdict, byte(s.Features)
 	rand.Read(b[16:])
-	s.proofs.session = sessionKey(c.shared(hello[16:16+nonceLen]), hello, b[16:16+nonceLen], exported)
+	s.proofs.session = sessionKey(c.sharedSecret(hello[16:16+nonceLen]), hello, b[16:16+nonceLen], exported)
 	proof := s.proofs.server(verdict)
 	_, err := conn.Write(append(b, proof[:]...))
-	return refusal("secure.Server", err)
+	return handshakeError("secure.Server", err)
 }
 
 func (s *Session) demandProof(conn net.Conn) error {
 	const op = "secure.Server"
 	var got [proofLen]byte
 	if _, err := io.ReadFull(conn, got[:]); err != nil {
-		return refusal(op, err)
+		return handshakeError(op, err)
 	}
 	want := s.proofs.client()
 	if !hmac.Equal(want[:], got[:]) {
@@ -328,7 +330,7 @@ func (s *Session) demandProof(conn net.Conn) error {
 	}
 	s.Proved = true
 	_, err := conn.Write([]byte{verdictOK})
-	return refusal(op, err)
+	return handshakeError(op, err)
 }
 
 func sessionKey(secret Secret, hello, serverNonce, exported []byte) [proofLen]byte {
@@ -338,7 +340,7 @@ func sessionKey(secret Secret, hello, serverNonce, exported []byte) [proofLen]by
 	return mac(secret.master, h.Sum(nil), exported)
 }
 
-func export(t *tls.Conn) ([]byte, error) {
+func exportKeyingMaterial(t *tls.Conn) ([]byte, error) {
 	state := t.ConnectionState()
 	return state.ExportKeyingMaterial("EXPORTER-minikv-handshake", nil, 32)
 }
@@ -359,9 +361,9 @@ func linger(conn net.Conn) {
 // handshakeMax bounds a handshake whose context has no deadline.
 const handshakeMax = 10 * time.Second
 
-// guard gives conn a deadline, ends the handshake when ctx does, and closes conn if
+// boundHandshake gives conn a deadline, ends the handshake when ctx does, and closes conn if
 // the handshake failed.
-func guard(ctx context.Context, conn net.Conn, err *error) func() {
+func boundHandshake(ctx context.Context, conn net.Conn, err *error) func() {
 	deadline, ok := ctx.Deadline()
 	if m := time.Now().Add(handshakeMax); !ok || deadline.After(m) {
 		deadline = m

@@ -32,7 +32,7 @@ func (s Secret) GoString() string { return "secret" }
 // MarshalText keeps the key out of whatever encodes a structure that holds it.
 func (s Secret) MarshalText() ([]byte, error) { return []byte("secret"), nil }
 
-func (s Secret) set() bool { return len(s.master) > 0 }
+func (s Secret) isSet() bool { return len(s.master) > 0 }
 
 // FingerprintLen is the length of a Fingerprint in bytes.
 const FingerprintLen = 16

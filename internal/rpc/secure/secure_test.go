@@ -71,7 +71,7 @@ func (ca *testCA) node(t *testing.T, name string, roles certs.Roles) *Config {
 	return c
 }
 
-type end struct {
+type handshakeResult struct {
 	conn    net.Conn
 	session *Session
 	err     error
@@ -90,31 +90,31 @@ func tcpPair(t *testing.T) (server, client net.Conn) {
 	return server, client
 }
 
-// shake lets both ends shake hands over TCP.
-func shake(t *testing.T, server, client *Config, p Protocol, a Accept, e Expect) (s, c end) {
+// handshake lets both ends shake hands over TCP.
+func handshake(t *testing.T, server, client *Config, p Protocol, a Accept, e Expect) (s, c handshakeResult) {
 	t.Helper()
 	sc, cc := tcpPair(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	done := make(chan end)
+	done := make(chan handshakeResult)
 	go func() {
 		conn, session, err := server.Server(ctx, sc, p, a)
-		done <- end{conn, session, err}
+		done <- handshakeResult{conn, session, err}
 	}()
 	c.conn, c.session, c.err = client.Client(ctx, cc, p, e)
 	return <-done, c
 }
 
-func bothWays(t *testing.T, run func(t *testing.T, ca *testCA)) {
+func withAndWithoutTLS(t *testing.T, run func(t *testing.T, ca *testCA)) {
 	t.Run("plaintext", func(t *testing.T) { run(t, nil) })
 	t.Run("tls", func(t *testing.T) { run(t, newTestCA(t)) })
 }
 
 func TestHandshake(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		server, client := ca.node(t, "c1", certs.RolesOf(certs.Coordinator)), ca.node(t, "g1", certs.RolesOf(certs.Gateway, certs.Volume))
 		for _, p := range []Protocol{GRPC, Raft} {
-			s, c := shake(t, server, client, p, Accept{Incarnation: "abc"}, Expect{Target: "abc"})
+			s, c := handshake(t, server, client, p, Accept{Incarnation: "abc"}, Expect{Target: "abc"})
 			require.NoError(t, s.err)
 			require.NoError(t, c.err)
 			require.Equal(t, client.Self, s.session.Peer)
@@ -134,11 +134,11 @@ func TestHandshake(t *testing.T) {
 	})
 }
 
-func TestProofsAreOfOneConnection(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+func TestProofsAreBoundToConnection(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		n := ca.node(t, "n", certs.AllRoles)
-		s1, c1 := shake(t, n, n, GRPC, Accept{}, Expect{})
-		s2, c2 := shake(t, n, n, GRPC, Accept{}, Expect{})
+		s1, c1 := handshake(t, n, n, GRPC, Accept{}, Expect{})
+		s2, c2 := handshake(t, n, n, GRPC, Accept{}, Expect{})
 		require.True(t, s1.session.CheckCall("/m", c1.session.CallProof("/m")))
 		require.False(t, s1.session.CheckCall("/m", c2.session.CallProof("/m")))
 		require.False(t, s2.session.CheckCall("/m", c1.session.CallProof("/m")))
@@ -146,7 +146,7 @@ func TestProofsAreOfOneConnection(t *testing.T) {
 }
 
 func TestHandshakeRefused(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		coordinators := certs.RolesOf(certs.Coordinator)
 		server, client := ca.node(t, "c1", coordinators), ca.node(t, "c2", coordinators)
 		with := func(c *Config, change func(c *Config)) *Config { d := *c; change(&d); return &d }
@@ -192,7 +192,7 @@ func TestHandshakeRefused(t *testing.T) {
 				continue
 			}
 			t.Run(x.name, func(t *testing.T) {
-				s, c := shake(t, server, x.client, Raft, x.accept, x.expect)
+				s, c := handshake(t, server, x.client, Raft, x.accept, x.expect)
 				require.Error(t, s.err)
 				require.Error(t, c.err)
 				require.Nil(t, s.session)
@@ -213,8 +213,8 @@ func TestHandshakeRefused(t *testing.T) {
 	})
 }
 
-// TestReplay: what a client said once, said again, proves nothing.
-func TestReplay(t *testing.T) {
+// TestReplayedHandshakeIsRefused: what a client said once, said again, proves nothing.
+func TestReplayedHandshakeIsRefused(t *testing.T) {
 	n := (*testCA)(nil).node(t, "n", certs.AllRoles)
 	sc, cc := tcpPair(t)
 	var said bytes.Buffer
@@ -240,9 +240,10 @@ func (r recorder) Write(b []byte) (int, error) {
 	return r.Conn.Write(b)
 }
 
-// TestSilence: who says nothing holds nothing for longer than the context lasts.
-func TestSilence(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+// TestHandshakeWithSilentPeerTimesOut: who says nothing holds nothing for longer than the context
+// lasts.
+func TestHandshakeWithSilentPeerTimesOut(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		n := ca.node(t, "n", certs.AllRoles)
 		for name, run := range map[string]func(ctx context.Context, conn net.Conn) error{
 			"server": func(ctx context.Context, conn net.Conn) error {
@@ -293,15 +294,15 @@ func (fakeConn) SetReadDeadline(time.Time) error { return nil }
 func (fakeConn) LocalAddr() net.Addr             { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
 func (fakeConn) RemoteAddr() net.Addr            { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
 
-type farConn struct{ fakeConn }
+type remoteConn struct{ fakeConn }
 
-func (farConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)} }
+func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)} }
 
 func TestPlaintextOffLoopbackIsRefused(t *testing.T) {
 	n := (*testCA)(nil).node(t, "n", certs.AllRoles)
 	hello, err := n.clientHello(GRPC, "")
 	require.NoError(t, err)
-	far := func() net.Conn { return farConn{fakeConn{r: bytes.NewReader(hello)}} }
+	far := func() net.Conn { return remoteConn{fakeConn{r: bytes.NewReader(hello)}} }
 	_, _, err = n.Server(context.Background(), far(), GRPC, Accept{})
 	require.True(t, errs.Is(err, errs.AccessDenied), "%v", err)
 	_, _, err = n.Client(context.Background(), far(), GRPC, Expect{})
@@ -311,7 +312,7 @@ func TestPlaintextOffLoopbackIsRefused(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestSecretsStaySecret(t *testing.T) {
+func TestSecretIsNeverPrinted(t *testing.T) {
 	_, err := NewSecret([]byte("short"))
 	require.True(t, errs.Is(err, errs.Invalid))
 	require.NotContains(t, err.Error(), "short")
@@ -331,8 +332,8 @@ func TestReload(t *testing.T) {
 	ca := newTestCA(t)
 	id := certs.Identity{Node: "n1", Roles: certs.RolesOf(certs.Volume)}
 	files := ca.files(t, certs.Request{Identity: id})
-	var told error
-	s, err := OpenSource(files, func(err error) { told = err })
+	var reported error
+	s, err := OpenSource(files, func(err error) { reported = err })
 	require.NoError(t, err)
 	now := time.Now()
 	s.now = func() time.Time { return now }
@@ -346,12 +347,12 @@ func TestReload(t *testing.T) {
 	require.Equal(t, id, s.Identity(), "not looked at again so soon")
 	now = now.Add(reloadEvery)
 	require.Equal(t, id, s.Identity())
-	require.Error(t, told)
-	told = nil
+	require.Error(t, reported)
+	reported = nil
 	require.NoError(t, os.WriteFile(files.Key, p.Key, 0o600))
 	now = now.Add(reloadEvery)
 	require.Equal(t, more, s.Identity())
-	require.NoError(t, told)
+	require.NoError(t, reported)
 
 	// A certificate of another node is not ours, and that is told once.
 	stranger, err := ca.Issue(certs.Request{Identity: certs.Identity{Node: "n9", Roles: certs.AllRoles}})
@@ -365,11 +366,11 @@ func TestReload(t *testing.T) {
 	}
 	now = now.Add(reloadEvery)
 	require.Equal(t, more, s.Identity())
-	require.ErrorContains(t, told, "n9")
-	told = nil
+	require.ErrorContains(t, reported, "n9")
+	reported = nil
 	now = now.Add(reloadEvery)
 	require.Equal(t, more, s.Identity())
-	require.NoError(t, told)
+	require.NoError(t, reported)
 	require.NoError(t, os.WriteFile(files.Cert, p.Cert, 0o600))
 	require.NoError(t, os.WriteFile(files.Key, p.Key, 0o600))
 	now = now.Add(reloadEvery)
@@ -378,7 +379,7 @@ func TestReload(t *testing.T) {
 	// A new CA shuts out what the old one signed.
 	n := &Config{Self: more, Secret: secretOf(t, goodSecret), TLS: s}
 	peer := ca.node(t, "n2", certs.AllRoles)
-	sv, c := shake(t, n, peer, GRPC, Accept{}, Expect{})
+	sv, c := handshake(t, n, peer, GRPC, Accept{}, Expect{})
 	require.NoError(t, errors.Join(sv.err, c.err))
 	other := newTestCA(t)
 	b, err := os.ReadFile(filepath.Join(other.dir, certs.CACertFile))
@@ -386,30 +387,30 @@ func TestReload(t *testing.T) {
 	require.NoError(t, os.WriteFile(files.CA, b, 0o600))
 	require.NoError(t, os.Chtimes(files.CA, now, now.Add(time.Hour)))
 	now = now.Add(reloadEvery)
-	sv, _ = shake(t, n, peer, GRPC, Accept{}, Expect{})
+	sv, _ = handshake(t, n, peer, GRPC, Accept{}, Expect{})
 	require.True(t, errs.Is(sv.err, errs.AccessDenied), "%v", sv.err)
 }
 
-// TestAnImpostorIsNotBelieved: a server that does not know the secret, for protocols in which the
-// client proves nothing yet.
-func TestAnImpostorIsNotBelieved(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *testCA) {
+// TestServerWithoutSecretIsRefused: a server that does not know the secret, for protocols in which
+// the client proves nothing yet.
+func TestServerWithoutSecretIsRefused(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *testCA) {
 		server, client := ca.node(t, "s", certs.AllRoles), ca.node(t, "c", certs.AllRoles)
 		server.Secret = secretOf(t, "another secret, long enough")
-		_, c := shake(t, server, client, GRPC, Accept{}, Expect{})
+		_, c := handshake(t, server, client, GRPC, Accept{}, Expect{})
 		require.True(t, errs.Is(c.err, errs.AccessDenied), "%v", c.err)
 	})
 }
 
-// TestARelayIsNotBelieved: a node with a good certificate but without the secret stands between two
-// that know it, and passes on what both say. Their proofs are bound to two different TLS
+// TestManInTheMiddleIsRefused: a node with a good certificate but without the secret stands between
+// two that know it, and passes on what both say. Their proofs are bound to two different TLS
 // connections. Where nodes make their own certificates, anybody has one.
-func TestARelayIsNotBelieved(t *testing.T) {
+func TestManInTheMiddleIsRefused(t *testing.T) {
 	t.Run("signed", func(t *testing.T) {
 		ca := newTestCA(t)
 		relay(t, ca.node(t, "s", certs.AllRoles), ca.node(t, "c", certs.AllRoles), ca.node(t, "m", certs.AllRoles))
 	})
-	t.Run("own", func(t *testing.T) { relay(t, ownNode(t, "s"), ownNode(t, "c"), ownNode(t, "m")) })
+	t.Run("own", func(t *testing.T) { relay(t, selfSignedNode(t, "s"), selfSignedNode(t, "c"), selfSignedNode(t, "m")) })
 }
 
 func relay(t *testing.T, server, client, middle *Config) {
@@ -435,7 +436,7 @@ func relay(t *testing.T, server, client, middle *Config) {
 	wg.Wait()
 }
 
-func ownNode(t *testing.T, name string) *Config {
+func selfSignedNode(t *testing.T, name string) *Config {
 	t.Helper()
 	c := (*testCA)(nil).node(t, name, certs.AllRoles)
 	var err error
@@ -444,22 +445,22 @@ func ownNode(t *testing.T, name string) *Config {
 	return c
 }
 
-// TestNodesWithTheirOwnCertificates: the secret decides who belongs to the cluster, and a client
-// still learns whom it has reached.
-func TestNodesWithTheirOwnCertificates(t *testing.T) {
-	server, client := ownNode(t, "c1"), ownNode(t, "g1")
+// TestHandshakeWithSelfSignedCertificates: the secret decides who belongs to the cluster, and a
+// client still learns whom it has reached.
+func TestHandshakeWithSelfSignedCertificates(t *testing.T) {
+	server, client := selfSignedNode(t, "c1"), selfSignedNode(t, "g1")
 	for _, p := range []Protocol{GRPC, Raft} {
-		s, c := shake(t, server, client, p, Accept{}, Expect{Node: "c1"})
+		s, c := handshake(t, server, client, p, Accept{}, Expect{Node: "c1"})
 		require.NoError(t, errors.Join(s.err, c.err))
 		require.True(t, c.session.TLS && c.session.Proved)
 		require.Equal(t, client.Self, s.session.Peer)
-		_, c = shake(t, server, client, p, Accept{}, Expect{Node: "c2"})
+		_, c = handshake(t, server, client, p, Accept{}, Expect{Node: "c2"})
 		require.ErrorContains(t, c.err, "not c2")
 	}
 	client.Secret = secretOf(t, "another secret of that length")
-	_, c := shake(t, server, client, Raft, Accept{}, Expect{})
+	_, c := handshake(t, server, client, Raft, Accept{}, Expect{})
 	require.True(t, errs.Is(c.err, errs.AccessDenied), "%v", c.err)
 	signed := newTestCA(t).node(t, "g2", certs.AllRoles)
-	_, c = shake(t, server, signed, Raft, Accept{}, Expect{})
+	_, c = handshake(t, server, signed, Raft, Accept{}, Expect{})
 	require.True(t, errs.Is(c.err, errs.AccessDenied), "%v", c.err)
 }

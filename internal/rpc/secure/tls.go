@@ -27,21 +27,21 @@ const reloadEvery = time.Second
 // Source holds a node's certificate and CA, and notices changed files: they are looked at when a
 // handshake begins. Files that can't be used leave the old ones in force.
 type Source struct {
-	files   Files
-	onError func(error)
-	own     bool // made by OwnSource: there are no files, and nobody signs certificates
+	files      Files
+	onError    func(error)
+	selfSigned bool // made by OwnSource: there are no files, and nobody signs certificates
 
-	mu     sync.Mutex // guards what follows
-	looked time.Time
-	stamps [3]stamp
-	now    func() time.Time
-	cert   tls.Certificate
-	pool   *x509.CertPool
-	node   string // in the certificate: a changed one must name the same
-	failed string // what onError heard last
+	mu        sync.Mutex // guards what follows
+	lastCheck time.Time
+	stamps    [3]fileStamp
+	now       func() time.Time
+	cert      tls.Certificate
+	pool      *x509.CertPool
+	node      string // in the certificate: a changed one must name the same
+	lastErr   string // what onError heard last
 }
 
-type stamp struct {
+type fileStamp struct {
 	mod  time.Time
 	size int64
 }
@@ -53,17 +53,17 @@ func OpenSource(f Files, onError func(error)) (*Source, error) {
 	if s.onError == nil {
 		s.onError = func(error) {}
 	}
-	s.stamps, s.looked = s.stat(), s.now()
+	s.stamps, s.lastCheck = s.stat(), s.now()
 	if err := s.load(); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *Source) stat() (out [3]stamp) {
+func (s *Source) stat() (out [3]fileStamp) {
 	for i, name := range []string{s.files.Cert, s.files.Key, s.files.CA} {
 		if fi, err := os.Stat(name); err == nil {
-			out[i] = stamp{fi.ModTime(), fi.Size()}
+			out[i] = fileStamp{fi.ModTime(), fi.Size()}
 		}
 	}
 	return out
@@ -104,8 +104,8 @@ func (s *Source) load() error {
 func (s *Source) current() (tls.Certificate, *x509.CertPool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now := s.now(); !s.own && now.Sub(s.looked) >= reloadEvery {
-		s.looked = now
+	if now := s.now(); !s.selfSigned && now.Sub(s.lastCheck) >= reloadEvery {
+		s.lastCheck = now
 		if st := s.stat(); st != s.stamps {
 			s.reload(st)
 		}
@@ -115,13 +115,13 @@ func (s *Source) current() (tls.Certificate, *x509.CertPool) {
 
 // reload takes changed files. What can't be used is looked at again, since a certificate may be
 // there before its key, but told once.
-func (s *Source) reload(st [3]stamp) {
+func (s *Source) reload(st [3]fileStamp) {
 	err := s.load()
 	switch {
 	case err == nil:
-		s.stamps, s.failed = st, ""
-	case err.Error() != s.failed:
-		s.failed = err.Error()
+		s.stamps, s.lastErr = st, ""
+	case err.Error() != s.lastErr:
+		s.lastErr = err.Error()
 		s.onError(err)
 	}
 }
@@ -192,7 +192,7 @@ func (s *Source) verify(st tls.ConnectionState, usage x509.ExtKeyUsage) (certs.I
 		o.Intermediates.AddCert(c)
 	}
 	leaf := st.PeerCertificates[0]
-	if s.own {
+	if s.selfSigned {
 		return certs.IdentityOf(leaf)
 	}
 	if _, err := leaf.Verify(o); err != nil {
@@ -201,9 +201,9 @@ func (s *Source) verify(st tls.ConnectionState, usage x509.ExtKeyUsage) (certs.I
 	return certs.IdentityOf(leaf)
 }
 
-// refusal classifies what ended a handshake: a broken or silent connection is Unavailable,
+// handshakeError classifies what ended a handshake: a broken or silent connection is Unavailable,
 // all else is distrust.
-func refusal(op string, err error) error {
+func handshakeError(op string, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -22,7 +22,7 @@ func OwnSource(id certs.Identity) (*Source, error) {
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	s := &Source{own: true, node: id.Node, now: time.Now}
+	s := &Source{selfSigned: true, node: id.Node, now: time.Now}
 	s.cert, err = tls.X509KeyPair(pair.Cert, pair.Key)
 	return s, errs.Wrap(op, err)
 }

@@ -17,7 +17,7 @@ const (
 
 // secrets are those that this node takes, the best first.
 func (c *Config) secrets() []Secret {
-	if c.Old.set() {
+	if c.Old.isSet() {
 		return []Secret{c.Secret, c.Old}
 	}
 	return []Secret{c.Secret}
@@ -36,8 +36,8 @@ func (s Secret) hint(nonce []byte) []byte {
 	return m[:hintLen]
 }
 
-// shared is the secret to prove to a client with this nonce.
-func (c *Config) shared(nonce []byte) Secret {
+// sharedSecret is the secret to prove to a client with this nonce.
+func (c *Config) sharedSecret(nonce []byte) Secret {
 	all := c.secrets()
 	if len(all) == 1 {
 		return all[0]

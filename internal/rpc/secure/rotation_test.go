@@ -9,9 +9,9 @@ import (
 	"minikv/internal/certs"
 )
 
-// TestTwoSecretsAreValid (S6): nodes of all stages of a change trust each other, whoever calls. One
-// that knows none of the secrets stays out.
-func TestTwoSecretsAreValid(t *testing.T) {
+// TestNodesConnectDuringSecretRotation (S6): nodes of all stages of a change trust each other,
+// whoever calls. One that knows none of the secrets stays out.
+func TestNodesConnectDuringSecretRotation(t *testing.T) {
 	before, after := secretOf(t, goodSecret), secretOf(t, "the secret that comes after it")
 	older, other := secretOf(t, "the secret from before that"), secretOf(t, "the secret of other people")
 	node := func(s, old Secret) *Config {
@@ -27,7 +27,7 @@ func TestTwoSecretsAreValid(t *testing.T) {
 			for j, client := range nodes {
 				for _, p := range []Protocol{GRPC, Raft, Data} {
 					t.Run(fmt.Sprint(name, " ", i, j, p), func(t *testing.T) {
-						s, c := shake(t, server, client, p, Accept{}, Expect{})
+						s, c := handshake(t, server, client, p, Accept{}, Expect{})
 						require.NoError(t, c.err)
 						require.NoError(t, s.err)
 						require.True(t, s.session.CheckCall("/m", c.session.CallProof("/m")))
@@ -35,20 +35,20 @@ func TestTwoSecretsAreValid(t *testing.T) {
 				}
 			}
 			stranger := node(other, older)
-			if server.Old.set() && string(server.Old.master) == string(older.master) {
+			if server.Old.isSet() && string(server.Old.master) == string(older.master) {
 				stranger = node(other, Secret{})
 			}
-			_, c := shake(t, server, stranger, Raft, Accept{}, Expect{})
+			_, c := handshake(t, server, stranger, Raft, Accept{}, Expect{})
 			require.ErrorContains(t, c.err, "a different cluster secret")
-			_, c = shake(t, stranger, server, Raft, Accept{}, Expect{})
+			_, c = handshake(t, stranger, server, Raft, Accept{}, Expect{})
 			require.ErrorContains(t, c.err, "a different cluster secret")
 		}
 	}
 }
 
-// TestTheLastReleaseHasTheOldSecret: its nonce says nothing.
-func TestTheLastReleaseHasTheOldSecret(t *testing.T) {
+// TestClientWithoutHintsGetsOldSecret: its nonce says nothing.
+func TestClientWithoutHintsGetsOldSecret(t *testing.T) {
 	before, after := secretOf(t, goodSecret), secretOf(t, "the secret that comes after it")
 	c := &Config{Secret: after, Old: before}
-	require.Equal(t, before.master, c.shared(make([]byte, nonceLen)).master)
+	require.Equal(t, before.master, c.sharedSecret(make([]byte, nonceLen)).master)
 }
