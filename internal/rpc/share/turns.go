@@ -27,22 +27,22 @@ type Turns[T interface{ waiting() *Waiter }] struct {
 
 // Waiter is the part of a small call by which it waits.
 type Waiter struct {
-	told chan Word // made when it begins to wait; told once for each time that it waits
-	with *company  // those whose call it shares, from when it is taken along
+	word  chan Word // made when it begins to wait; told once for each time that it waits
+	batch *batch    // those whose call it shares, from when it is taken along
 }
 
 func (w *Waiter) waiting() *Waiter { return w }
 
 // Told gives the word, once each time that it waits.
-func (w *Waiter) Told() <-chan Word { return w.told }
+func (w *Waiter) Told() <-chan Word { return w.word }
 
 // Tell ends the wait.
-func (w *Waiter) Tell(word Word) { w.told <- word }
+func (w *Waiter) Tell(word Word) { w.word <- word }
 
 // Begin gives the context of the call that the waiter makes for all it took along, with the values
 // of ctx. end must follow.
 func (w *Waiter) Begin(ctx context.Context) (call context.Context, end context.CancelFunc) {
-	return w.with.begin(ctx)
+	return w.batch.begin(ctx)
 }
 
 // Word is what a waiter is told: to make the next call, or what its user defines.
@@ -58,14 +58,14 @@ func (s *Turns[T]) Enter(x T) bool {
 		s.calls++
 		return true
 	}
-	x.waiting().told = make(chan Word, 1)
+	x.waiting().word = make(chan Word, 1)
 	s.queue = append(s.queue, x)
 	return false
 }
 
 // Take removes those that wait from the front of the queue, at most max, as long as they fit, into
 // the company of who leads; nil: there are none. Begin must follow.
-func (s *Turns[T]) Take(leads *Waiter, max int, fits func(T) bool) []T {
+func (s *Turns[T]) Take(leader *Waiter, max int, fits func(T) bool) []T {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := 0
@@ -75,11 +75,11 @@ func (s *Turns[T]) Take(leads *Waiter, max int, fits func(T) bool) []T {
 	if n == 0 {
 		return nil
 	}
-	with := &company{}
-	with.here.Store(int64(n) + 1)
-	leads.with, leads.told = with, make(chan Word, 1)
+	b := &batch{}
+	b.members.Store(int64(n) + 1)
+	leader.batch, leader.word = b, make(chan Word, 1)
 	for _, x := range s.queue[:n] {
-		x.waiting().with = with
+		x.waiting().batch = b
 	}
 	taken := append([]T(nil), s.queue[:n]...)
 	s.drop(n)
@@ -103,7 +103,7 @@ func (s *Turns[T]) Ended() {
 	}
 	next := s.queue[0]
 	s.drop(1)
-	next.waiting().told <- Lead
+	next.waiting().word <- Lead
 }
 
 // Leave gives up waiting. False: its call may be on its way, with or without others.
@@ -118,31 +118,31 @@ func (s *Turns[T]) Leave(x T) bool {
 	}
 	s.mu.Unlock()
 	select {
-	case w := <-x.waiting().told:
+	case w := <-x.waiting().word:
 		if w == Lead {
 			s.Ended()
 			return true
 		}
 	default:
-		x.waiting().with.leave()
+		x.waiting().batch.leave()
 	}
 	return false
 }
 
-// company are those who share a call. Its context ends when all of them have gone.
-type company struct {
-	here   atomic.Int64
-	cancel context.CancelFunc // set before who leads may leave, and so before the last one does
+// batch are those who share a call. Its context ends when all of them have gone.
+type batch struct {
+	members atomic.Int64
+	cancel  context.CancelFunc // set before who leads may leave, and so before the last one does
 }
 
 // begin gives the call's context, with the values of ctx. end must follow.
-func (c *company) begin(ctx context.Context) (call context.Context, end context.CancelFunc) {
+func (c *batch) begin(ctx context.Context) (call context.Context, end context.CancelFunc) {
 	call, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return call, c.cancel
 }
 
-func (c *company) leave() {
-	if c.here.Add(-1) == 0 {
+func (c *batch) leave() {
+	if c.members.Add(-1) == 0 {
 		c.cancel()
 	}
 }

@@ -10,8 +10,8 @@ type call struct {
 	Waiter
 }
 
-// TestTheFirstWhoWaitsTakesOthersAlong, as many as fit, and the next one leads after it.
-func TestTheFirstWhoWaitsTakesOthersAlong(t *testing.T) {
+// TestFirstWaiterLeadsNextBatch, as many as fit, and the next one leads after it.
+func TestFirstWaiterLeadsNextBatch(t *testing.T) {
 	var turns Turns[*call]
 	if !turns.Enter(&call{}) {
 		t.Fatal("the first call waits for others")
