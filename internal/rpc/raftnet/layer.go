@@ -20,33 +20,33 @@ import (
 const (
 	handshakesMax = 64 // running at once; the oldest makes room for the next
 	handshakeMax  = 5 * time.Second
-	patienceMax   = 5 * time.Second
+	stallTimeout  = 5 * time.Second
 	acceptPause   = 50 * time.Millisecond // after a failed accept: out of file descriptors, most likely
 )
 
-// layer is the raft.StreamLayer: it dials and accepts connections and shakes hands on them.
-type layer struct {
+// streamLayer is the raft.StreamLayer: it dials and accepts connections and shakes hands on them.
+type streamLayer struct {
 	net.Listener
-	cfg       Config
-	advertise raft.ServerAddress
-	patience  time.Duration // with a request that stops in the middle
-	door      *secure.Door
-	refusals  *rpc.Refusals
+	cfg          Config
+	advertise    raft.ServerAddress
+	stallTimeout time.Duration // with a request that stops in the middle
+	door         *secure.Door
+	refusals     *rpc.Refusals
 
 	ready  chan net.Conn
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
-	conns map[net.Conn]struct{}
-	done  bool
+	mu     sync.Mutex // guards what follows
+	conns  map[net.Conn]struct{}
+	closed bool
 }
 
-var _ raft.StreamLayer = (*layer)(nil)
+var _ raft.StreamLayer = (*streamLayer)(nil)
 
-func newLayer(l net.Listener, cfg Config) *layer {
-	s := &layer{Listener: l, cfg: cfg, refusals: rpc.NewRefusals(cfg.Log), door: secure.NewDoor(handshakesMax, handshakeMax), patience: patienceMax, ready: make(chan net.Conn), conns: map[net.Conn]struct{}{}}
+func newLayer(l net.Listener, cfg Config) *streamLayer {
+	s := &streamLayer{Listener: l, cfg: cfg, refusals: rpc.NewRefusals(cfg.Log), door: secure.NewDoor(handshakesMax, handshakeMax), stallTimeout: stallTimeout, ready: make(chan net.Conn), conns: map[net.Conn]struct{}{}}
 	s.advertise = raft.ServerAddress(cfg.Advertise)
 	if s.advertise == "" {
 		s.advertise = raft.ServerAddress(l.Addr().String())
@@ -57,7 +57,7 @@ func newLayer(l net.Listener, cfg Config) *layer {
 }
 
 // Addr is the address that others are told.
-func (s *layer) Addr() net.Addr { return address(s.advertise) }
+func (s *streamLayer) Addr() net.Addr { return address(s.advertise) }
 
 type address string
 
@@ -65,7 +65,7 @@ func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
 // listen accepts; a slow handshake delays no one else.
-func (s *layer) listen() {
+func (s *streamLayer) listen() {
 	for {
 		conn, err := s.Listener.Accept()
 		if err != nil {
@@ -77,11 +77,11 @@ func (s *layer) listen() {
 				continue
 			}
 		}
-		s.wg.Go(func() { s.welcome(conn) })
+		s.wg.Go(func() { s.handshake(conn) })
 	}
 }
 
-func (s *layer) welcome(conn net.Conn) {
+func (s *streamLayer) handshake(conn net.Conn) {
 	t := s.track(conn)
 	if t == nil {
 		return
@@ -103,7 +103,7 @@ func (s *layer) welcome(conn net.Conn) {
 		return
 	}
 	select {
-	case s.ready <- &patient{Conn: out, patience: s.patience}:
+	case s.ready <- &stallTimeoutConn{Conn: out, timeout: s.stallTimeout}:
 		s.cfg.Log.Debug("a coordinator has connected", zap.Stringer("peer", session.Peer))
 	case <-s.ctx.Done():
 		out.Close()
@@ -111,7 +111,7 @@ func (s *layer) welcome(conn net.Conn) {
 }
 
 // Accept gives the next connection that has shaken hands.
-func (s *layer) Accept() (net.Conn, error) {
+func (s *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-s.ready:
 		return conn, nil
@@ -120,13 +120,13 @@ func (s *layer) Accept() (net.Conn, error) {
 	}
 }
 
-// meant joins the incarnation that is meant to the address to dial.
-func meant(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
+// withIncarnation joins the incarnation that is meant to the address to dial.
+func withIncarnation(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "@" + addr
 }
 
 // Dial connects to incarnation@host:port.
-func (s *layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	const op = "raftnet.Dial"
 	incarnation, addr, ok := strings.Cut(string(target), "@")
 	if !ok || incarnation == "" {
@@ -162,25 +162,25 @@ func (s *layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn
 }
 
 // track remembers conn until it is closed; nil if the layer is closed, and conn with it.
-func (s *layer) track(conn net.Conn) net.Conn {
+func (s *streamLayer) track(conn net.Conn) net.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.done {
+	if s.closed {
 		conn.Close()
 		return nil
 	}
-	t := &tracked{Conn: conn, layer: s}
+	t := &trackedConn{Conn: conn, layer: s}
 	s.conns[t] = struct{}{}
 	return t
 }
 
-// tracked is a connection that Close finds.
-type tracked struct {
+// trackedConn is a connection that Close finds.
+type trackedConn struct {
 	net.Conn
-	layer *layer
+	layer *streamLayer
 }
 
-func (t *tracked) Close() error {
+func (t *trackedConn) Close() error {
 	t.layer.mu.Lock()
 	delete(t.layer.conns, t)
 	t.layer.mu.Unlock()
@@ -188,7 +188,7 @@ func (t *tracked) Close() error {
 }
 
 // CloseWrite lets a refusal linger (see package secure).
-func (t *tracked) CloseWrite() error {
+func (t *trackedConn) CloseWrite() error {
 	if c, ok := t.Conn.(interface{ CloseWrite() error }); ok {
 		return c.CloseWrite()
 	}
@@ -196,20 +196,20 @@ func (t *tracked) CloseWrite() error {
 }
 
 // Close ends everything; it is safe to call again.
-func (s *layer) Close() error {
+func (s *streamLayer) Close() error {
 	s.mu.Lock()
-	if s.done {
+	if s.closed {
 		s.mu.Unlock()
 		return nil
 	}
-	s.done = true
+	s.closed = true
 	open := s.conns
 	s.conns = map[net.Conn]struct{}{}
 	s.mu.Unlock()
 	s.cancel()
 	err := s.Listener.Close()
 	for c := range open {
-		c.(*tracked).Conn.Close()
+		c.(*trackedConn).Conn.Close()
 	}
 	s.wg.Wait()
 	return errs.Wrap("raftnet.Close", err)

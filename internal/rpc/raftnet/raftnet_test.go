@@ -66,8 +66,8 @@ func newTransport(t *testing.T, s *secure.Config, incarnation raft.ServerID) *Tr
 	return tr
 }
 
-// answer plays Raft's main loop until the test ends.
-func answer(t *testing.T, tr *Transport) {
+// respondToRPCs plays Raft's main loop until the test ends.
+func respondToRPCs(t *testing.T, tr *Transport) {
 	t.Helper()
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -89,16 +89,16 @@ func answer(t *testing.T, tr *Transport) {
 	t.Cleanup(func() { close(stop); wg.Wait() })
 }
 
-func bothWays(t *testing.T, run func(t *testing.T, ca *certs.CA)) {
+func withAndWithoutTLS(t *testing.T, run func(t *testing.T, ca *certs.CA)) {
 	t.Run("plaintext", func(t *testing.T) { run(t, nil) })
 	t.Run("tls", func(t *testing.T) { run(t, newCA(t)) })
 }
 
 func TestIncarnationsAreChecked(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *certs.CA) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *certs.CA) {
 		a := newTransport(t, security(t, ca, "c1", coordinators, secret), "incarnation-a")
 		b := newTransport(t, security(t, ca, "c2", coordinators, secret), "incarnation-b")
-		answer(t, b)
+		respondToRPCs(t, b)
 		call := func(id raft.ServerID) error {
 			var resp raft.AppendEntriesResponse
 			err := a.AppendEntries(id, b.LocalAddr(), &raft.AppendEntriesRequest{Term: 1}, &resp)
@@ -124,10 +124,10 @@ func TestIncarnationsAreChecked(t *testing.T) {
 	})
 }
 
-func TestStrangersAreRefused(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *certs.CA) {
+func TestUnauthorizedPeersAreRefused(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *certs.CA) {
 		b := newTransport(t, security(t, ca, "c2", coordinators, secret), "b")
-		answer(t, b)
+		respondToRPCs(t, b)
 		strangers := map[string]*secure.Config{
 			"another secret": security(t, ca, "c1", coordinators, "another secret, long enough"),
 			"a gateway":      security(t, ca, "g1", certs.RolesOf(certs.Gateway), secret),
@@ -151,7 +151,7 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	a := newTransport(t, security(t, nil, "c1", coordinators, secret), "a")
 	b := newTransport(t, security(t, nil, "c2", coordinators, secret), "b")
 	b.SetHeartbeatHandler(func(r raft.RPC) { r.Respond(nil, fmt.Errorf("the fast path")) })
-	answer(t, b)
+	respondToRPCs(t, b)
 	heartbeat := &raft.AppendEntriesRequest{Term: 1, RPCHeader: raft.RPCHeader{Addr: []byte("x"), ID: []byte("y")}}
 	require.NoError(t, a.AppendEntries("b", b.LocalAddr(), heartbeat, &raft.AppendEntriesResponse{}))
 	var _ raft.WithPreVote = a
@@ -234,15 +234,17 @@ func TestThreeNodesElectAndReplicate(t *testing.T) {
 	apply()
 }
 
-type co struct{ rpc.Coordinator }
+type stubCoordinator struct{ rpc.Coordinator }
 
-func (co) Read(context.Context, *metapb.Query) (*metapb.Answer, error) { return &metapb.Answer{}, nil }
+func (stubCoordinator) Read(context.Context, *metapb.Query) (*metapb.Answer, error) {
+	return &metapb.Answer{}, nil
+}
 
 func TestConfirmer(t *testing.T) {
 	s, err := rpc.NewServer(rpc.ServerConfig{Security: security(t, nil, "c1", coordinators, secret)})
 	require.NoError(t, err)
 	rpc.RegisterCoordinator(s, rpc.LocalCoordinator{
-		Coordinator: co{}, Status: func() *coordpb.StatusReply { return &coordpb.StatusReply{} },
+		Coordinator: stubCoordinator{}, Status: func() *coordpb.StatusReply { return &coordpb.StatusReply{} },
 		Confirm: func(incarnation string, term uint64) error {
 			if incarnation != "a" || term != 4 {
 				return errs.E("test", errs.NotLeader, "%s %d", incarnation, term)

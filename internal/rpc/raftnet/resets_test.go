@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// plain is Raft's transport without our handshake.
-func plain(t *testing.T, log *zap.Logger) *raft.NetworkTransport {
+// newPlainTransport is Raft's transport without our handshake.
+func newPlainTransport(t *testing.T, log *zap.Logger) *raft.NetworkTransport {
 	t.Helper()
 	tr, err := raft.NewTCPTransportWithLogger("127.0.0.1:0", nil, 1, time.Minute, newLogger(log))
 	require.NoError(t, err)
@@ -29,9 +29,9 @@ func reset(t *testing.T, c net.Conn) {
 	require.NoError(t, c.Close())
 }
 
-// TestAResetWhileRaftReads ends in Raft's codec, which hides its cause: a vote is asked for again,
-// and the log is silent.
-func TestAResetWhileRaftReads(t *testing.T) {
+// TestConnResetIsRecognizedThroughCodec ends in Raft's codec, which hides its cause: a vote is
+// asked for again, and the log is silent.
+func TestConnResetIsRecognizedThroughCodec(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
@@ -43,18 +43,18 @@ func TestAResetWhileRaftReads(t *testing.T) {
 		}
 	}()
 	failed := make(chan error, 1)
-	asking := plain(t, zap.NewNop())
+	asking := newPlainTransport(t, zap.NewNop())
 	go func() {
 		failed <- asking.RequestVote("b", raft.ServerAddress(l.Addr().String()), &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{})
 	}()
 	reset(t, <-answered)
 	err = <-failed
 	require.Error(t, err)
-	require.True(t, broken(err), "%v", err)
-	require.True(t, ended(err), "%v", err)
+	require.True(t, isBrokenConn(err), "%v", err)
+	require.True(t, isConnClosed(err), "%v", err)
 
 	core, logs := observer.New(zap.DebugLevel)
-	asked := plain(t, zap.New(core))
+	asked := newPlainTransport(t, zap.New(core))
 	c, err := net.Dial("tcp", string(asked.LocalAddr()))
 	require.NoError(t, err)
 	_, err = c.Write([]byte{0, 0x88}) // AppendEntries, a map of 8, and nothing of it
@@ -62,5 +62,5 @@ func TestAResetWhileRaftReads(t *testing.T) {
 	reset(t, c)
 	require.Eventually(t, func() bool { return logs.Len() > 0 }, time.Minute, time.Millisecond)
 	require.Equal(t, zapcore.DebugLevel, logs.All()[0].Level, "%v", logs.All())
-	require.False(t, ended(io.ErrNoProgress))
+	require.False(t, isConnClosed(io.ErrNoProgress))
 }

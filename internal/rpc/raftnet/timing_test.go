@@ -13,10 +13,10 @@ import (
 
 // These tests assert upper bounds on real time, so they belong to `make e2e`.
 
-// TestASilentConnectionDelaysNoOne: handshakes run beside each other.
-func TestASilentConnectionDelaysNoOne(t *testing.T) {
+// TestSilentConnDoesNotDelayHandshakes: handshakes run beside each other.
+func TestSilentConnDoesNotDelayHandshakes(t *testing.T) {
 	b := newTransport(t, security(t, nil, "c2", coordinators, secret), "b")
-	answer(t, b)
+	respondToRPCs(t, b)
 	took := time.Hour
 	for i := 0; i < 5 && took >= handshakeMax-time.Second; i++ { // on a busy machine one of several is quick
 		for range handshakesMax / 2 {

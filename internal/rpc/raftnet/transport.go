@@ -42,7 +42,7 @@ type Config struct {
 // else is optional survives.
 type Transport struct {
 	*raft.NetworkTransport
-	layer *layer
+	layer *streamLayer
 }
 
 var (
@@ -94,43 +94,43 @@ func (t *Transport) Close() error {
 
 // AppendEntriesPipeline is raft.Transport's.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
-	return t.NetworkTransport.AppendEntriesPipeline(id, meant(id, target))
+	return t.NetworkTransport.AppendEntriesPipeline(id, withIncarnation(id, target))
 }
 
 // AppendEntries is raft.Transport's.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	return t.NetworkTransport.AppendEntries(id, meant(id, target), args, resp)
+	return t.NetworkTransport.AppendEntries(id, withIncarnation(id, target), args, resp)
 }
 
 // RequestVote is raft.Transport's.
 func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return whole(func() error {
+	return retryBrokenConns(func() error {
 		*resp = raft.RequestVoteResponse{}
-		return t.NetworkTransport.RequestVote(id, meant(id, target), args, resp)
+		return t.NetworkTransport.RequestVote(id, withIncarnation(id, target), args, resp)
 	})
 }
 
 // RequestPreVote is raft.WithPreVote's.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return whole(func() error {
+	return retryBrokenConns(func() error {
 		*resp = raft.RequestPreVoteResponse{}
-		return t.NetworkTransport.RequestPreVote(id, meant(id, target), args, resp)
+		return t.NetworkTransport.RequestPreVote(id, withIncarnation(id, target), args, resp)
 	})
 }
 
-// whole asks for a vote until it meets a connection that is whole: those to a coordinator that was
-// restarted since stay in the pool until they are used, and an election that fails for each of them
-// waits one to two election timeouts. A vote may be asked for again.
-func whole(ask func() error) error {
+// retryBrokenConns asks for a vote until it meets a connection that is whole: those to a
+// coordinator that was restarted since stay in the pool until they are used, and an election that
+// fails for each of them waits one to two election timeouts. A vote may be asked for again.
+func retryBrokenConns(request func() error) error {
 	for range poolMax {
-		if err := ask(); err == nil || !broken(err) {
+		if err := request(); err == nil || !isBrokenConn(err) {
 			return err
 		}
 	}
-	return ask()
+	return request()
 }
 
-func broken(err error) bool {
+func isBrokenConn(err error) bool {
 	err = errs.Uncoded(err)
 	for _, x := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(err, x) {
@@ -142,12 +142,12 @@ func broken(err error) bool {
 
 // InstallSnapshot is raft.Transport's.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	return t.NetworkTransport.InstallSnapshot(id, meant(id, target), args, resp, data)
+	return t.NetworkTransport.InstallSnapshot(id, withIncarnation(id, target), args, resp, data)
 }
 
 // TimeoutNow is raft.Transport's.
 func (t *Transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return t.NetworkTransport.TimeoutNow(id, meant(id, target), args, resp)
+	return t.NetworkTransport.TimeoutNow(id, withIncarnation(id, target), args, resp)
 }
 
 // Confirmer asks other coordinators over RPC whether a term is still theirs; consensus reads wait
@@ -172,14 +172,14 @@ func (c Confirmer) Confirm(ctx context.Context, server raft.Server, term uint64)
 // newLogger gives what raft's transport says to zap, warnings and errors only.
 func newLogger(z *zap.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft-net", Output: io.Discard, Level: hclog.Warn})
-	l.RegisterSink(sink{z})
+	l.RegisterSink(zapSink{z})
 	return l
 }
 
-type sink struct{ z *zap.Logger }
+type zapSink struct{ z *zap.Logger }
 
 // Accept is hclog.SinkAdapter's.
-func (s sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
+func (s zapSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	if level < hclog.Warn {
 		return
 	}
@@ -189,16 +189,16 @@ func (s sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 		if k, ok := args[i].(string); ok {
 			fields = append(fields, zap.Any(k, args[i+1]))
 		}
-		if err, ok := args[i+1].(error); ok && ended(err) {
+		if err, ok := args[i+1].(error); ok && isConnClosed(err) {
 			to = zapcore.DebugLevel
 		}
 	}
 	s.z.Log(to, "raft-net: "+msg, fields...)
 }
 
-// ended says that a connection was closed by either side, as it is whenever a coordinator stops or
-// is killed; whoever needs the other one tells that it is gone.
-func ended(err error) bool {
+// isConnClosed says that a connection was closed by either side, as it is whenever a coordinator
+// stops or is killed; whoever needs the other one tells that it is gone.
+func isConnClosed(err error) bool {
 	err = errs.Uncoded(err)
 	return errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrTransportShutdown) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

@@ -12,10 +12,10 @@ import (
 	"minikv/internal/certs"
 )
 
-// TestVotesOfARestartedCoordinator: whoever asks it for the first time since has as many broken
-// connections as its pool holds, and hears its answer all the same, both times.
-func TestVotesOfARestartedCoordinator(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *certs.CA) {
+// TestVoteRequestsReachRestartedCoordinator: whoever asks it for the first time since has as many
+// broken connections as its pool holds, and hears its answer all the same, both times.
+func TestVoteRequestsReachRestartedCoordinator(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *certs.CA) {
 		a := newTransport(t, security(t, ca, "c1", coordinators, secret), "a")
 		sec := security(t, ca, "c2", coordinators, secret)
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -33,7 +33,7 @@ func TestVotesOfARestartedCoordinator(t *testing.T) {
 			l, err = net.Listen("tcp", string(addr))
 			require.NoError(t, err)
 			b = start()
-			stop := vote(b)
+			stop := grantVotes(b)
 			require.NoError(t, a.RequestPreVote("b", addr, &raft.RequestPreVoteRequest{}, &raft.RequestPreVoteResponse{}))
 			stop()
 			fillPool(t, a, b, addr)
@@ -41,7 +41,7 @@ func TestVotesOfARestartedCoordinator(t *testing.T) {
 			l, err = net.Listen("tcp", string(addr))
 			require.NoError(t, err)
 			b = start()
-			stop = vote(b)
+			stop = grantVotes(b)
 			require.NoError(t, a.RequestVote("b", addr, &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{}))
 			stop()
 		}
@@ -77,8 +77,8 @@ func fillPool(t *testing.T, from, to *Transport, addr raft.ServerAddress) {
 	asking.Wait()
 }
 
-// vote plays Raft's main loop in an election.
-func vote(tr *Transport) (stop func()) {
+// grantVotes plays Raft's main loop in an election.
+func grantVotes(tr *Transport) (stop func()) {
 	end := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {

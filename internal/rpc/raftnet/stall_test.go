@@ -13,13 +13,13 @@ import (
 	"minikv/internal/certs"
 )
 
-// TestACrowdKeepsNoCoordinatorOut: however many connect and say nothing, a coordinator gets in
-// (N1).
-func TestACrowdKeepsNoCoordinatorOut(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *certs.CA) {
+// TestSilentConnsDoNotLockOutCoordinators: however many connect and say nothing, a coordinator gets
+// in (N1).
+func TestSilentConnsDoNotLockOutCoordinators(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *certs.CA) {
 		a := newTransport(t, security(t, ca, "c1", coordinators, secret), "incarnation-a")
 		b := newTransport(t, security(t, ca, "c2", coordinators, secret), "incarnation-b")
-		answer(t, b)
+		respondToRPCs(t, b)
 		for range 2 * handshakesMax {
 			conn, err := net.Dial("tcp", string(b.LocalAddr()))
 			require.NoError(t, err)
@@ -31,13 +31,13 @@ func TestACrowdKeepsNoCoordinatorOut(t *testing.T) {
 	})
 }
 
-// stuck is a snapshot that stops in the middle until the test ends.
-type stuck struct {
+// stalledReader is a snapshot that stops in the middle until the test ends.
+type stalledReader struct {
 	io.Reader
 	end chan struct{}
 }
 
-func (s stuck) Read(p []byte) (int, error) {
+func (s stalledReader) Read(p []byte) (int, error) {
 	n, err := s.Reader.Read(p)
 	if err == io.EOF {
 		<-s.end
@@ -45,16 +45,16 @@ func (s stuck) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestALeaderThatFreezesInASnapshot does not hold the follower, whose main loop reads it: else it
-// could not vote for another one (N5). What comes after a pause is not read.
-func TestALeaderThatFreezesInASnapshot(t *testing.T) {
-	bothWays(t, func(t *testing.T, ca *certs.CA) {
+// TestStalledSnapshotDoesNotBlockFollower does not hold the follower, whose main loop reads it:
+// else it could not vote for another one (N5). What comes after a pause is not read.
+func TestStalledSnapshotDoesNotBlockFollower(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, ca *certs.CA) {
 		a := newTransport(t, security(t, ca, "c1", coordinators, secret), "incarnation-a")
 		b := newTransport(t, security(t, ca, "c2", coordinators, secret), "incarnation-b")
-		b.layer.patience = 100 * time.Millisecond
+		b.layer.stallTimeout = 100 * time.Millisecond
 		end, sent := make(chan struct{}), make(chan error, 1)
 		go func() {
-			half := stuck{bytes.NewReader(make([]byte, 600<<10)), end}
+			half := stalledReader{bytes.NewReader(make([]byte, 600<<10)), end}
 			sent <- a.InstallSnapshot("incarnation-b", b.LocalAddr(), &raft.InstallSnapshotRequest{Size: 1 << 20}, &raft.InstallSnapshotResponse{}, half)
 		}()
 		r := <-b.Consumer()
@@ -76,12 +76,12 @@ func TestALeaderThatFreezesInASnapshot(t *testing.T) {
 	})
 }
 
-// TestAPauseBetweenCallsIsNone: connections of the pool stay, however long nothing is said on them.
-func TestAPauseBetweenCallsIsNone(t *testing.T) {
+// TestIdleConnsStayOpen: connections of the pool stay, however long nothing is said on them.
+func TestIdleConnsStayOpen(t *testing.T) {
 	a := newTransport(t, security(t, nil, "c1", coordinators, secret), "incarnation-a")
 	b := newTransport(t, security(t, nil, "c2", coordinators, secret), "incarnation-b")
-	b.layer.patience = time.Millisecond
-	answer(t, b)
+	b.layer.stallTimeout = time.Millisecond
+	respondToRPCs(t, b)
 	for range 3 {
 		var resp raft.AppendEntriesResponse
 		require.NoError(t, a.AppendEntries("incarnation-b", b.LocalAddr(), &raft.AppendEntriesRequest{Term: 1}, &resp))
