@@ -78,7 +78,7 @@ func New(ctx context.Context, coord Coordinator, cfg Config) (*Client, error) {
 	c := &Client{coord: coord, cfg: cfg}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	setDefault(&c.cfg.OutageCertain, outageCertainDefault)
-	c.outage.certain, c.outage.log, c.outage.life, c.outage.base = c.outageCertain, c.cfg.Log, c.ctx, time.Now()
+	c.outage.failoverWait, c.outage.log, c.outage.ctx, c.outage.base = c.outageCertain, c.cfg.Log, c.ctx, time.Now()
 	c.outage.probe = func(ctx context.Context) error {
 		_, err := c.coord.Read(ctx, &metapb.Query{Q: &metapb.Query_Stats{Stats: &metapb.StatsQuery{}}})
 		return err
@@ -87,13 +87,13 @@ func New(ctx context.Context, coord Coordinator, cfg Config) (*Client, error) {
 		c.cancel()
 		return nil, errs.Wrap(op, err)
 	}
-	c.wg.Go(c.keep)
+	c.wg.Go(c.maintain)
 	return c, nil
 }
 
 func (c *Client) start(ctx context.Context) error {
 	for wait := (backoff{}); ; {
-		_, err := c.current(ctx)
+		_, err := c.currentSession(ctx)
 		if err == nil {
 			err = c.RefreshLayout(ctx)
 		}
@@ -125,9 +125,9 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// keep renews the session and the layout. It repeats a failed refresh of the layout without waiting
-// for the next regular one, because writes in an epoch below the horizon are refused.
-func (c *Client) keep() {
+// maintain renews the session and the layout. It repeats a failed refresh of the layout without
+// waiting for the next regular one, because writes in an epoch below the horizon are refused.
+func (c *Client) maintain() {
 	renew, layout := time.NewTicker(c.cfg.RenewEvery), time.NewTicker(c.cfg.LayoutEvery)
 	defer renew.Stop()
 	defer layout.Stop()
@@ -209,31 +209,31 @@ func (c *Client) Read(ctx context.Context, q *metapb.Query) (_ *metapb.Answer, e
 	ctx, span := tracing.Start(ctx, "metadata.read")
 	defer func() { span.Oneof("minikv.query", q.GetQ()).End(err) }()
 	q.Asker = asker
-	who := object.CallerOf(ctx)
-	if who == nil {
-		return c.readTries(ctx, q)
+	caller := object.CallerOf(ctx)
+	if caller == nil {
+		return c.readWithRetry(ctx, q)
 	}
-	rules := who.Rules()
+	rules := caller.Rules()
 	q.Asker = &metapb.Asker{Level: asker.Level, Caller: rules.Ref()}
-	a, err := c.readTries(ctx, q)
+	a, err := c.readWithRetry(ctx, q)
 	switch {
 	case err != nil:
 		return nil, err
 	case a.Stale:
-		return a, errs.Wrap("metaclient.Read", who.Renew(ctx, rules))
+		return a, errs.Wrap("metaclient.Read", caller.Renew(ctx, rules))
 	}
 	rules.Confirm(a.Index)
 	return a, nil
 }
 
-// readTries tries again while no coordinator leads.
-func (c *Client) readTries(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
+// readWithRetry tries again while no coordinator leads.
+func (c *Client) readWithRetry(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	a, err := c.read(ctx, q)
 	if err == nil || !worthRetrying(errs.KindOf(err)) {
 		return a, err
 	}
 	deadline := time.Now().Add(c.cfg.RetryFor)
-	for wait := (backoff{}); wait.sleep(ctx, c.ctx, c.outage.until(deadline, c.cfg.RetryFor)); {
+	for wait := (backoff{}); wait.sleep(ctx, c.ctx, c.outage.retryDeadline(deadline, c.cfg.RetryFor)); {
 		if a, err = c.read(ctx, q); err == nil || !worthRetrying(errs.KindOf(err)) {
 			return a, err
 		}
@@ -250,7 +250,7 @@ func worthRetrying(k errs.Kind) bool {
 type backoff struct{ last time.Duration }
 
 // sleep is false when the deadline, ctx or the client's own life ends first.
-func (b *backoff) sleep(ctx, life context.Context, deadline time.Time) bool {
+func (b *backoff) sleep(ctx, clientCtx context.Context, deadline time.Time) bool {
 	b.last = pace.Backoff{First: backoffMin, Max: backoffMax}.Next(b.last)
 	d := pace.Jitter(b.last)
 	if time.Now().Add(d).After(deadline) {
@@ -263,13 +263,13 @@ func (b *backoff) sleep(ctx, life context.Context, deadline time.Time) bool {
 		return true
 	case <-ctx.Done():
 		return false
-	case <-life.Done():
+	case <-clientCtx.Done():
 		return false
 	}
 }
 
-// current is the open session, opened if there is none.
-func (c *Client) current(ctx context.Context) (*session, error) {
+// currentSession is the open session, opened if there is none.
+func (c *Client) currentSession(ctx context.Context) (*session, error) {
 	for {
 		c.mu.Lock()
 		if c.session != nil {
@@ -280,7 +280,7 @@ func (c *Client) current(ctx context.Context) (*session, error) {
 		if c.opening == nil {
 			c.opening = make(chan struct{})
 			c.mu.Unlock()
-			return c.open(ctx)
+			return c.openSession(ctx)
 		}
 		wait := c.opening
 		c.mu.Unlock()
@@ -292,8 +292,8 @@ func (c *Client) current(ctx context.Context) (*session, error) {
 	}
 }
 
-// open opens a session. A lost answer costs nothing: the id is opened again, or never used.
-func (c *Client) open(ctx context.Context) (s *session, err error) {
+// openSession opens a session. A lost answer costs nothing: the id is opened again, or never used.
+func (c *Client) openSession(ctx context.Context) (s *session, err error) {
 	defer func() {
 		c.mu.Lock()
 		if err == nil {
@@ -309,13 +309,13 @@ func (c *Client) open(ctx context.Context) (s *session, err error) {
 		var r *metapb.Result
 		r, err = c.propose(ctx, &metapb.Command{Op: &metapb.Command_OpenSession{OpenSession: &metapb.OpenSession{Id: s.id}}})
 		if err == nil {
-			err = refusal("metaclient.open", r)
+			err = resultError("metaclient.open", r)
 		}
 		k := errs.KindOf(err)
 		if err == nil || !(worthRetrying(k) || k == errs.IndeterminateResult) {
 			break
 		}
-		if !wait.sleep(ctx, c.ctx, c.outage.until(deadline, c.cfg.RetryFor)) {
+		if !wait.sleep(ctx, c.ctx, c.outage.retryDeadline(deadline, c.cfg.RetryFor)) {
 			// The command that wants the session was not proposed itself.
 			return nil, errs.WrapKind("metaclient.open", errs.Unavailable, err)
 		}
@@ -323,8 +323,8 @@ func (c *Client) open(ctx context.Context) (s *session, err error) {
 	return s, err
 }
 
-// ended drops a session that the coordinator does not know.
-func (c *Client) ended(s *session) {
+// dropSession drops a session that the coordinator does not know.
+func (c *Client) dropSession(s *session) {
 	s.end()
 	c.mu.Lock()
 	if c.session == s {
@@ -335,13 +335,13 @@ func (c *Client) ended(s *session) {
 
 // renew keeps the session alive while no commands do.
 func (c *Client) renew(ctx context.Context) error {
-	s, err := c.current(ctx)
+	s, err := c.currentSession(ctx)
 	if err != nil {
 		return err
 	}
 	err = c.renewAt(ctx, s, s.lowestOutstanding())
 	if errs.Is(err, errs.UnknownSession) {
-		_, err = c.current(ctx)
+		_, err = c.currentSession(ctx)
 	}
 	return err
 }
@@ -356,14 +356,14 @@ func (c *Client) renewAt(ctx context.Context, s *session, lowest uint64) error {
 		return err
 	}
 	if r.Failed && errs.Kind(r.Kind) == errs.UnknownSession {
-		c.ended(s)
-		return refusal("metaclient.renew", r)
+		c.dropSession(s)
+		return resultError("metaclient.renew", r)
 	}
 	return nil // entering the session renewed it, whatever the answer says besides
 }
 
-// refusal turns a recorded refusal into an error of its kind.
-func refusal(op string, r *metapb.Result) error {
+// resultError turns a recorded refusal into an error of its kind.
+func resultError(op string, r *metapb.Result) error {
 	if !r.Failed {
 		return nil
 	}

@@ -18,17 +18,17 @@ import (
 // errs.StaleIAM: the caller may do other things than when it was decided. They are known by then;
 // decide again.
 func (c *Client) Do(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
-	who := object.CallerOf(ctx)
-	if who == nil || cmd.GetRaiseLevel() != nil {
+	caller := object.CallerOf(ctx)
+	if caller == nil || cmd.GetRaiseLevel() != nil {
 		return c.do(ctx, cmd)
 	}
-	rules := who.Rules()
+	rules := caller.Rules()
 	if cmd.Caller == nil { // else it says by which copy it was decided
 		cmd.Caller = rules.Ref()
 	}
 	r, err := c.do(ctx, cmd)
 	if errs.Is(err, errs.StaleIAM) {
-		if err := who.Renew(ctx, rules); err != nil {
+		if err := caller.Renew(ctx, rules); err != nil {
 			return r, errs.Wrap("metaclient.Do", err)
 		}
 	}
@@ -59,13 +59,13 @@ func (c *Client) do(ctx context.Context, cmd *metapb.Command) (_ *metapb.Result,
 			continue // the session ended before a sequence was taken
 		}
 		r, err := a.run(ctx, deadline)
-		if a.anew {
+		if a.needsNewSession {
 			continue
 		}
 		if err != nil {
 			return r, errs.Wrap(op, err)
 		}
-		return r, errs.Wrap(op, refusal(op, r))
+		return r, errs.Wrap(op, resultError(op, r))
 	}
 	return nil, errs.E(op, errs.NotProposed, "the session keeps expiring")
 }
@@ -79,22 +79,22 @@ func (c *Client) raiseLevel(ctx context.Context, cmd *metapb.Command) (*metapb.R
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
-	return r, errs.Wrap(op, refusal(op, r))
+	return r, errs.Wrap(op, resultError(op, r))
 }
 
 // attempt is a command under one session and sequence.
 type attempt struct {
-	c        *Client
-	s        *session
-	sequence uint64
-	cmd      *metapb.Command
-	unsure   bool // some proposal of it may have entered a log
-	anew     bool // it surely never took effect and its session is gone: another session may try (S2)
+	c               *Client
+	s               *session
+	sequence        uint64
+	cmd             *metapb.Command
+	maybeProposed   bool // some proposal of it may have entered a log
+	needsNewSession bool // it surely never took effect and its session is gone: another session may try (S2)
 }
 
 // begin takes a sequence; nil when the session ended meanwhile.
 func (c *Client) begin(ctx context.Context, cmd *metapb.Command) (*attempt, error) {
-	s, err := c.current(ctx)
+	s, err := c.currentSession(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func (c *Client) begin(ctx context.Context, cmd *metapb.Command) (*attempt, erro
 		return nil, err
 	}
 	if !ok {
-		c.ended(s)
+		c.dropSession(s)
 		return nil, nil
 	}
 	return &attempt{c: c, s: s, sequence: sequence, cmd: cmd}, nil
@@ -133,36 +133,36 @@ func (a *attempt) try(ctx context.Context, deadline time.Time) (*metapb.Result, 
 		}
 		switch k := errs.KindOf(err); {
 		case k == errs.NotLeader || k == errs.NotProposed:
-		case surelyRefused(k):
-			if !a.unsure {
+		case isFinalRefusal(k):
+			if !a.maybeProposed {
 				return nil, err
 			}
 		default:
-			a.unsure = true
+			a.maybeProposed = true
 		}
-		if wait.sleep(ctx, a.c.ctx, a.c.outage.until(deadline, a.c.cfg.RetryFor)) {
+		if wait.sleep(ctx, a.c.ctx, a.c.outage.retryDeadline(deadline, a.c.cfg.RetryFor)) {
 			continue
 		}
-		if a.unsure {
+		if a.maybeProposed {
 			return nil, errs.WrapKind(op, errs.IndeterminateResult, err)
 		}
 		return nil, errs.WrapKind(op, errs.NotProposed, err)
 	}
 }
 
-// surelyRefused kinds are given before a command is proposed, and another attempt
+// isFinalRefusal kinds are given before a command is proposed, and another attempt
 // would fare no better.
-func surelyRefused(k errs.Kind) bool {
+func isFinalRefusal(k errs.Kind) bool {
 	return k == errs.StorageFull || k == errs.LimitExceeded || k == errs.Invalid || k == errs.Unsupported || k == errs.Outdated
 }
 
 // sessionGone decides about a command whose session has ended. This proposal of it did nothing; an
 // earlier one may have.
 func (a *attempt) sessionGone() (*metapb.Result, error) {
-	a.c.ended(a.s)
-	if a.unsure {
+	a.c.dropSession(a.s)
+	if a.maybeProposed {
 		return nil, errs.E("metaclient.Do", errs.IndeterminateResult, "the session expired before the outcome was known")
 	}
-	a.anew = true
+	a.needsNewSession = true
 	return nil, errs.E("metaclient.Do", errs.NotProposed, "the session has expired")
 }

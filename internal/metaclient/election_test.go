@@ -11,13 +11,13 @@ import (
 	"minikv/internal/errs"
 )
 
-// TestASlowElectionIsAPause: while a majority is up, requests wait longer than a usual failover
-// takes. A minority still refuses them sooner (I14).
-func TestASlowElectionIsAPause(t *testing.T) {
+// TestRequestsWaitForSlowElection: while a majority is up, requests wait longer than a usual
+// failover takes. A minority still refuses them sooner (I14).
+func TestRequestsWaitForSlowElection(t *testing.T) {
 	for _, majority := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			var elected atomic.Int64
-			f := &reading{newFake(), func() error {
+			f := &failingFake{newFake(), func() error {
 				if time.Now().UnixNano() < elected.Load() {
 					return errs.E("test", errs.NotLeader, "no leader")
 				}

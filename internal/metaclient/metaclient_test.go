@@ -208,8 +208,8 @@ func TestAnEndedSessionIsReplaced(t *testing.T) {
 	}
 }
 
-// TestWhatSurelyWasNotProposedSaysSo (S3), and gives its sequence back.
-func TestWhatSurelyWasNotProposedSaysSo(t *testing.T) {
+// TestDoDistinguishesNotProposedFromIndeterminate (S3), and gives its sequence back.
+func TestDoDistinguishesNotProposedFromIndeterminate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		c := connect(t, f, Config{})
@@ -287,9 +287,9 @@ func TestOutstandingCommandsAreBounded(t *testing.T) {
 	})
 }
 
-// TestRaisingTheLevelHoldsUpNoCommand: it is refused for as long as a coordinator is away or of an
-// older program, and meanwhile more commands pass than may be outstanding.
-func TestRaisingTheLevelHoldsUpNoCommand(t *testing.T) {
+// TestRaiseLevelDoesNotBlockOtherCommands: it is refused for as long as a coordinator is away or of
+// an older program, and meanwhile more commands pass than may be outstanding.
+func TestRaiseLevelDoesNotBlockOtherCommands(t *testing.T) {
 	for name, no := range map[string]func() error{"older": notProposed, "away": indeterminate} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -325,8 +325,8 @@ func TestRaisingTheLevelHoldsUpNoCommand(t *testing.T) {
 	}
 }
 
-// TestTheSessionAndTheLayoutAreKept.
-func TestTheSessionAndTheLayoutAreKept(t *testing.T) {
+// TestSessionAndLayoutAreRenewed.
+func TestSessionAndLayoutAreRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		var renewed, read atomic.Int64
@@ -403,8 +403,8 @@ func TestTheLayoutIsReadSoonAfterAnOutage(t *testing.T) {
 	})
 }
 
-// TestReadsTryAgain while no one leads, and end as unavailable.
-func TestReadsTryAgain(t *testing.T) {
+// TestReadsAreRetried while no one leads, and end as unavailable.
+func TestReadsAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &flakyReads{fake: newFake()}
 		c := connect(t, f, Config{})

@@ -25,14 +25,14 @@ const (
 // outage knows since when no coordinator has answered. While there is one, a goroutine asks again
 // and again, so that its end is seen whether or not requests come.
 type outage struct {
-	certain func() time.Duration
-	log     *zap.Logger
-	probe   func(ctx context.Context) error
-	life    context.Context
+	failoverWait func() time.Duration
+	log          *zap.Logger
+	probe        func(ctx context.Context) error
+	ctx          context.Context
 
-	base   time.Time    // of answer
-	answer atomic.Int64 // when a coordinator last answered, in nanoseconds after base
-	down   atomic.Bool  // since is not zero
+	base         time.Time    // of answer
+	lastResponse atomic.Int64 // when a coordinator last answered, in nanoseconds after base
+	down         atomic.Bool  // since is not zero
 
 	mu       sync.Mutex // guards what follows, and the end of life
 	since    time.Time  // zero: none
@@ -48,11 +48,11 @@ func (c *Client) outageCertain() time.Duration {
 	return c.cfg.OutageCertain
 }
 
-// met takes the outcome of an attempt that began at a time; err is nil when a coordinator
+// record takes the outcome of an attempt that began at a time; err is nil when a coordinator
 // answered, whatever it said.
-func (o *outage) met(began time.Time, err error) {
+func (o *outage) record(began time.Time, err error) {
 	if err == nil {
-		o.answer.Store(int64(time.Since(o.base)))
+		o.lastResponse.Store(int64(time.Since(o.base)))
 		if !o.down.Load() {
 			return
 		}
@@ -67,11 +67,11 @@ func (o *outage) met(began time.Time, err error) {
 		o.down.Store(false)
 		return
 	}
-	if !o.since.IsZero() || o.life.Err() != nil {
+	if !o.since.IsZero() || o.ctx.Err() != nil {
 		return
 	}
 	// The attempt may have hung at one that is dead while others were answered.
-	if last := o.base.Add(time.Duration(o.answer.Load())); last.After(began) {
+	if last := o.base.Add(time.Duration(o.lastResponse.Load())); last.After(began) {
 		began = last
 	}
 	o.since = began
@@ -84,63 +84,63 @@ func (o *outage) met(began time.Time, err error) {
 
 // watch asks until someone has answered.
 func (o *outage) watch() {
-	var told time.Time // the outage that was told of
+	var logged time.Time // the outage that was told of
 	t := time.NewTicker(outageProbeEvery)
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
-		case <-o.life.Done():
+		case <-o.ctx.Done():
 			return
 		}
-		if o.over() { // a request saw it first
+		if o.stopWatchingIfOver() { // a request saw it first
 			return
 		}
-		ctx, cancel := context.WithTimeout(o.life, outageProbeMax)
+		ctx, cancel := context.WithTimeout(o.ctx, outageProbeMax)
 		err := o.probe(ctx)
 		cancel()
-		if o.life.Err() != nil {
+		if o.ctx.Err() != nil {
 			return
 		}
-		if err == nil || !noCoordinator(errs.KindOf(err)) {
-			o.met(time.Now(), nil)
+		if err == nil || !indicatesOutage(errs.KindOf(err)) {
+			o.record(time.Now(), nil)
 			continue
 		}
-		if since := o.sure(); !since.IsZero() && since != told {
-			told = since
+		if since := o.confirmedSince(); !since.IsZero() && since != logged {
+			logged = since
 			o.log.Warn("the cluster has no leader: requests are refused until one is elected", zap.Error(err))
 		}
 	}
 }
 
-// over says that there is no outage, and that who watched does so no longer.
-func (o *outage) over() bool {
+// stopWatchingIfOver says that there is no outage, and that who watched does so no longer.
+func (o *outage) stopWatchingIfOver() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.watching = !o.since.IsZero()
 	return !o.watching
 }
 
-// sure is since when there is an outage that no failover explains; zero: there is none.
-func (o *outage) sure() time.Time {
+// confirmedSince is since when there is an outage that no failover explains; zero: there is none.
+func (o *outage) confirmedSince() time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.since.IsZero() || time.Since(o.since) <= o.certain() {
+	if o.since.IsZero() || time.Since(o.since) <= o.failoverWait() {
 		return time.Time{}
 	}
 	return o.since
 }
 
-// until is when a request gives up: at latest, which is so long after it came, or sooner.
-func (o *outage) until(latest time.Time, tried time.Duration) time.Time {
+// retryDeadline is when a request gives up: at latest, which is so long after it came, or sooner.
+func (o *outage) retryDeadline(latest time.Time, retryFor time.Duration) time.Time {
 	o.mu.Lock()
 	since := o.since
 	o.mu.Unlock()
 	if since.IsZero() {
 		return latest
 	}
-	end := since.Add(o.certain())
-	if soon := latest.Add(outageTry - tried); end.Before(soon) {
+	end := since.Add(o.failoverWait())
+	if soon := latest.Add(outageTry - retryFor); end.Before(soon) {
 		end = soon
 	}
 	if end.After(latest) {
@@ -149,8 +149,8 @@ func (o *outage) until(latest time.Time, tried time.Duration) time.Time {
 	return end
 }
 
-// noCoordinator kinds say that nobody who decides has answered.
-func noCoordinator(k errs.Kind) bool {
+// indicatesOutage kinds say that nobody who decides has answered.
+func indicatesOutage(k errs.Kind) bool {
 	return worthRetrying(k) || k == errs.IndeterminateResult || k == errs.Timeout
 }
 
@@ -158,25 +158,25 @@ func noCoordinator(k errs.Kind) bool {
 func (c *Client) read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	began := time.Now()
 	a, err := c.coord.Read(ctx, q)
-	c.met(ctx, began, err)
+	c.recordAttempt(ctx, began, err)
 	return a, err
 }
 
 func (c *Client) propose(ctx context.Context, cmd *metapb.Command) (*metapb.Result, error) {
 	began := time.Now()
 	r, err := c.coord.Propose(ctx, cmd)
-	c.met(ctx, began, err)
+	c.recordAttempt(ctx, began, err)
 	return r, err
 }
 
-func (c *Client) met(ctx context.Context, began time.Time, err error) {
+func (c *Client) recordAttempt(ctx context.Context, began time.Time, err error) {
 	switch {
 	case err == nil:
-		c.outage.met(began, nil)
+		c.outage.record(began, nil)
 	case ctx.Err() != nil || errs.Is(err, errs.Canceled): // a caller who gave up says nothing of the coordinators
-	case !noCoordinator(errs.KindOf(err)):
-		c.outage.met(began, nil)
+	case !indicatesOutage(errs.KindOf(err)):
+		c.outage.record(began, nil)
 	default:
-		c.outage.met(began, err)
+		c.outage.record(began, err)
 	}
 }

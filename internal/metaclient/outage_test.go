@@ -18,33 +18,33 @@ func readLayout(c *Client, t *testing.T) error {
 	return err
 }
 
-// reading is a fake whose reads can fail too.
-type reading struct {
+// failingFake is a fake whose reads can fail too.
+type failingFake struct {
 	*fake
 	down func() error
 }
 
-func (r *reading) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
+func (r *failingFake) Propose(ctx context.Context, c *metapb.Command) (*metapb.Result, error) {
 	if err := r.down(); err != nil {
 		return nil, err
 	}
 	return r.fake.Propose(ctx, c)
 }
 
-func (r *reading) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
+func (r *failingFake) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	if err := r.down(); err != nil {
 		return nil, err
 	}
 	return r.fake.Read(ctx, q)
 }
 
-// TestAFailoverIsAPause: requests that arrive while no one leads wait, and none fails, for as long
-// as a failover may take.
-func TestAFailoverIsAPause(t *testing.T) {
+// TestRequestsWaitThroughFailover: requests that arrive while no one leads wait, and none fails,
+// for as long as a failover may take.
+func TestRequestsWaitThroughFailover(t *testing.T) {
 	for _, kind := range []errs.Kind{errs.NotLeader, errs.NotProposed, errs.Unavailable} {
 		synctest.Test(t, func(t *testing.T) {
 			var back atomic.Int64
-			f := &reading{newFake(), func() error {
+			f := &failingFake{newFake(), func() error {
 				if time.Now().UnixNano() < back.Load() {
 					return errs.E("test", kind, "no leader")
 				}
@@ -68,12 +68,12 @@ func TestAFailoverIsAPause(t *testing.T) {
 	}
 }
 
-// TestWithoutALeaderForLong: the first requests give up when it is certain, later ones at once, and
-// all is well again when someone leads, even if no request came meanwhile.
-func TestWithoutALeaderForLong(t *testing.T) {
+// TestRequestsFailFastDuringLongOutage: the first requests give up when it is certain, later ones
+// at once, and all is well again when someone leads, even if no request came meanwhile.
+func TestRequestsFailFastDuringLongOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down atomic.Bool
-		f := &reading{newFake(), func() error {
+		f := &failingFake{newFake(), func() error {
 			if down.Load() {
 				return errs.E("test", errs.NotLeader, "no leader")
 			}
@@ -119,12 +119,12 @@ func TestWithoutALeaderForLong(t *testing.T) {
 	})
 }
 
-// TestAnOutageIsNoOlderThanTheLastAnswer: an attempt that hung at a dead coordinator while others
+// TestOutageStartsAfterLastResponse: an attempt that hung at a dead coordinator while others
 // were answered says nothing of the time before those answers.
-func TestAnOutageIsNoOlderThanTheLastAnswer(t *testing.T) {
+func TestOutageStartsAfterLastResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down, hangs atomic.Bool
-		f := &reading{newFake(), func() error {
+		f := &failingFake{newFake(), func() error {
 			if hangs.CompareAndSwap(true, false) {
 				time.Sleep(8 * time.Second) // of the bubble
 				return errs.E("test", errs.Unavailable, "it does not answer")
@@ -150,17 +150,17 @@ func TestAnOutageIsNoOlderThanTheLastAnswer(t *testing.T) {
 	})
 }
 
-// TestWhoGivesUpEndsNoOutage: that a caller went away is no answer of a coordinator.
-func TestWhoGivesUpEndsNoOutage(t *testing.T) {
+// TestCanceledRequestDoesNotEndOutage: that a caller went away is no answer of a coordinator.
+func TestCanceledRequestDoesNotEndOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down atomic.Bool
-		f := &reading{newFake(), func() error {
+		f := &failingFake{newFake(), func() error {
 			if down.Load() {
 				return errs.E("test", errs.NotLeader, "no leader")
 			}
 			return nil
 		}}
-		hang := &cancelled{reading: f}
+		hang := &hangingFake{failingFake: f}
 		c := connect(t, hang, Config{})
 		defer c.Close()
 		down.Store(true)
@@ -180,25 +180,25 @@ func TestWhoGivesUpEndsNoOutage(t *testing.T) {
 	})
 }
 
-// cancelled is a coordinator whose next read ends with its context.
-type cancelled struct {
-	*reading
+// hangingFake is a coordinator whose next read ends with its context.
+type hangingFake struct {
+	*failingFake
 	next atomic.Bool
 }
 
-func (f *cancelled) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
+func (f *hangingFake) Read(ctx context.Context, q *metapb.Query) (*metapb.Answer, error) {
 	if q.GetLayout() == nil && q.GetStats() == nil && f.next.Load() {
 		<-ctx.Done()
 		return nil, errs.Wrap("test", ctx.Err())
 	}
-	return f.reading.Read(ctx, q)
+	return f.failingFake.Read(ctx, q)
 }
 
-// TestOneAsksDuringOutages, however often they begin and end.
-func TestOneAsksDuringOutages(t *testing.T) {
+// TestOutagesUseOneProbeGoroutine, however often they begin and end.
+func TestOutagesUseOneProbeGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var probes, most atomic.Int64
-		o := outage{certain: func() time.Duration { return time.Second }, log: zap.NewNop(), life: t.Context(), base: time.Now()}
+		o := outage{failoverWait: func() time.Duration { return time.Second }, log: zap.NewNop(), ctx: t.Context(), base: time.Now()}
 		o.probe = func(ctx context.Context) error {
 			most.Store(max(most.Load(), probes.Add(1)))
 			defer probes.Add(-1)
@@ -206,9 +206,9 @@ func TestOneAsksDuringOutages(t *testing.T) {
 			return errs.Wrap("test", ctx.Err())
 		}
 		for range 1000 {
-			o.met(time.Now(), errs.E("test", errs.NotLeader, "no leader"))
+			o.record(time.Now(), errs.E("test", errs.NotLeader, "no leader"))
 			time.Sleep(5 * time.Millisecond) // of the bubble
-			o.met(time.Now(), nil)
+			o.record(time.Now(), nil)
 		}
 		o.wg.Wait()
 		if n := most.Load(); n != 1 {

@@ -22,7 +22,7 @@ type Reporter interface {
 const (
 	reportsMax     = 1024 // waiting
 	reportedMax    = 8192 // remembered
-	reportAgain    = time.Minute
+	reportInterval = time.Minute
 	reportLinger   = 200 * time.Millisecond // for company
 	reportTimeout  = 10 * time.Second
 	reportRetryMax = 3
@@ -37,9 +37,9 @@ type Reports struct {
 	stop context.CancelFunc
 	done chan struct{}
 
-	mu      sync.Mutex // guards what follows
-	waiting []*coordpb.Suspect
-	told    map[suspect]time.Time
+	mu         sync.Mutex // guards what follows
+	waiting    []*coordpb.Suspect
+	reportedAt map[suspect]time.Time
 }
 
 type suspect struct {
@@ -50,7 +50,7 @@ type suspect struct {
 // NewReports makes one; Close it.
 func NewReports(to Reporter, log *zap.Logger) *Reports {
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &Reports{to: to, log: log, wake: make(chan struct{}, 1), stop: cancel, done: make(chan struct{}), told: map[suspect]time.Time{}}
+	r := &Reports{to: to, log: log, wake: make(chan struct{}, 1), stop: cancel, done: make(chan struct{}), reportedAt: map[suspect]time.Time{}}
 	go r.run(ctx)
 	return r
 }
@@ -65,14 +65,14 @@ func (r *Reports) Bad(volume uint32, blob object.BlobID, err error) {
 	now := time.Now()
 	s := suspect{blob, volume}
 	r.mu.Lock()
-	if last, ok := r.told[s]; (ok && now.Sub(last) < reportAgain) || len(r.waiting) >= reportsMax {
+	if last, ok := r.reportedAt[s]; (ok && now.Sub(last) < reportInterval) || len(r.waiting) >= reportsMax {
 		r.mu.Unlock()
 		return
 	}
-	if len(r.told) >= reportedMax {
-		r.forget(now)
+	if len(r.reportedAt) >= reportedMax {
+		r.prune(now)
 	}
-	r.told[s] = now
+	r.reportedAt[s] = now
 	r.waiting = append(r.waiting, &coordpb.Suspect{Blob: blob[:], Volume: volume, Damaged: damaged})
 	r.mu.Unlock()
 	select {
@@ -81,15 +81,15 @@ func (r *Reports) Bad(volume uint32, blob object.BlobID, err error) {
 	}
 }
 
-// forget makes room: what is old goes, and if nothing is, all.
-func (r *Reports) forget(now time.Time) {
-	for s, at := range r.told {
-		if now.Sub(at) >= reportAgain {
-			delete(r.told, s)
+// prune makes room: what is old goes, and if nothing is, all.
+func (r *Reports) prune(now time.Time) {
+	for s, at := range r.reportedAt {
+		if now.Sub(at) >= reportInterval {
+			delete(r.reportedAt, s)
 		}
 	}
-	if len(r.told) >= reportedMax {
-		clear(r.told)
+	if len(r.reportedAt) >= reportedMax {
+		clear(r.reportedAt)
 	}
 }
 
@@ -109,11 +109,11 @@ func (r *Reports) run(ctx context.Context) {
 			return
 		}
 		r.mu.Lock()
-		some := r.waiting
+		batch := r.waiting
 		r.waiting = nil
 		r.mu.Unlock()
-		if len(some) > 0 {
-			r.send(ctx, some)
+		if len(batch) > 0 {
+			r.send(ctx, batch)
 		}
 	}
 }
@@ -121,24 +121,24 @@ func (r *Reports) run(ctx context.Context) {
 // Flush sends what waits at once, so that a status shows what the last read has found.
 func (r *Reports) Flush(ctx context.Context) {
 	r.mu.Lock()
-	some := slices.Clone(r.waiting) // they stay: a report may fail, and may be repeated
+	batch := slices.Clone(r.waiting) // they stay: a report may fail, and may be repeated
 	r.mu.Unlock()
-	if len(some) > 0 {
-		_, _ = r.to.Report(ctx, &coordpb.ReportRequest{Suspects: some})
+	if len(batch) > 0 {
+		_, _ = r.to.Report(ctx, &coordpb.ReportRequest{Suspects: batch})
 	}
 }
 
 // send tries some times; what the leader then has not heard is dropped.
-func (r *Reports) send(ctx context.Context, some []*coordpb.Suspect) {
+func (r *Reports) send(ctx context.Context, batch []*coordpb.Suspect) {
 	for attempt, wait := 1, (backoff{}); ; attempt++ {
 		call, cancel := context.WithTimeout(ctx, reportTimeout)
-		_, err := r.to.Report(call, &coordpb.ReportRequest{Suspects: some})
+		_, err := r.to.Report(call, &coordpb.ReportRequest{Suspects: batch})
 		cancel()
 		if err == nil || ctx.Err() != nil {
 			return
 		}
 		if attempt == reportRetryMax || !wait.sleep(ctx, ctx, time.Now().Add(time.Minute)) {
-			r.log.Debug("bad replicas could not be reported", zap.Int("replicas", len(some)), zap.Error(err))
+			r.log.Debug("bad replicas could not be reported", zap.Int("replicas", len(batch)), zap.Error(err))
 			return
 		}
 	}

@@ -59,11 +59,11 @@ func TestReports(t *testing.T) {
 		expect(1, 2, 1)
 		r.Bad(1, id(1), rot)
 		expect(0, 0, 0)
-		time.Sleep(reportAgain)
+		time.Sleep(reportInterval)
 		fail = 2
 		r.Bad(1, id(1), rot)
 		expect(3, 1, 1)
-		time.Sleep(reportAgain)
+		time.Sleep(reportInterval)
 		fail = reportRetryMax
 		r.Bad(1, id(1), rot)
 		expect(reportRetryMax, 0, 0)
@@ -77,6 +77,6 @@ func TestReports(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 		}
-		require.LessOrEqual(t, len(r.told), reportedMax)
+		require.LessOrEqual(t, len(r.reportedAt), reportedMax)
 	})
 }

@@ -17,14 +17,14 @@ const outstandingMax = 4096
 type session struct {
 	id []byte // 16 random bytes
 
-	mu      sync.Mutex // guards what follows
-	next    uint64     // the next sequence
-	lowest  uint64     // the lowest outstanding sequence; next when none is
-	done    map[uint64]bool
-	freed   chan struct{} // closed when lowest moves
-	doubt   doubt
-	ended   bool // unknown to the coordinator
-	endedCh chan struct{}
+	mu        sync.Mutex // guards what follows
+	next      uint64     // the next sequence
+	lowest    uint64     // the lowest outstanding sequence; next when none is
+	done      map[uint64]bool
+	freed     chan struct{} // closed when lowest moves
+	abandoned abandonedCommands
+	ended     bool // unknown to the coordinator
+	endedCh   chan struct{}
 }
 
 func newSession() *session {

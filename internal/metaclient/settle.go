@@ -6,10 +6,11 @@ import (
 	"minikv/internal/errs"
 )
 
-// doubt are the commands of a session that were given up: their callers were told that nobody
-// knows. They are never proposed again. An attempt may still be on its way to a coordinator, so the
-// coordinators are told to refuse their sequences; what is in a log by then decides for itself.
-type doubt struct {
+// abandonedCommands are the commands of a session that were given up: their callers were told that
+// nobody knows. They are never proposed again. An attempt may still be on its way to a coordinator,
+// so the coordinators are told to refuse their sequences; what is in a log by then decides for
+// itself.
+type abandonedCommands struct {
 	commands int
 	highest  uint64 // of their sequences
 	settling bool   // one goroutine does
@@ -24,7 +25,7 @@ func (c *Client) giveUp(s *session, sequence uint64) {
 		return
 	}
 	c.unresolved.Add(1)
-	if s.doubts(sequence) {
+	if s.addAbandoned(sequence) {
 		c.wg.Go(func() { c.settle(s) })
 	}
 }
@@ -33,7 +34,7 @@ func (c *Client) giveUp(s *session, sequence uint64) {
 // below must have ended, which takes no longer than a command is tried for.
 func (c *Client) settle(s *session) {
 	for wait := (backoff{}); ; {
-		commands, lowest, passed := s.inDoubt()
+		commands, lowest, passed := s.abandonedState()
 		if passed != nil {
 			select {
 			case <-passed:
@@ -46,7 +47,7 @@ func (c *Client) settle(s *session) {
 		err := c.renewAt(c.ctx, s, lowest)
 		if err == nil || errs.Is(err, errs.UnknownSession) { // an ended session takes nothing
 			c.unresolved.Add(-int64(commands))
-			if s.settled(commands) {
+			if s.markSettled(commands) {
 				return
 			}
 			wait = backoff{}
@@ -58,33 +59,33 @@ func (c *Client) settle(s *session) {
 	}
 }
 
-// doubts notes a sequence that was given up; true: no goroutine settles them yet.
-func (s *session) doubts(sequence uint64) bool {
+// addAbandoned notes a sequence that was given up; true: no goroutine settles them yet.
+func (s *session) addAbandoned(sequence uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.doubt.commands++
-	s.doubt.highest = max(s.doubt.highest, sequence)
-	began := !s.doubt.settling
-	s.doubt.settling = true
-	return began
+	s.abandoned.commands++
+	s.abandoned.highest = max(s.abandoned.highest, sequence)
+	first := !s.abandoned.settling
+	s.abandoned.settling = true
+	return first
 }
 
-// inDoubt are the commands that were given up, and the lowest outstanding sequence; passed is not
-// nil while that is not above theirs, and closed when it moves.
-func (s *session) inDoubt() (commands int, lowest uint64, passed <-chan struct{}) {
+// abandonedState are the commands that were given up, and the lowest outstanding sequence; passed
+// is not nil while that is not above theirs, and closed when it moves.
+func (s *session) abandonedState() (commands int, lowest uint64, passed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lowest <= s.doubt.highest {
+	if s.lowest <= s.abandoned.highest {
 		passed = s.freed
 	}
-	return s.doubt.commands, s.lowest, passed
+	return s.abandoned.commands, s.lowest, passed
 }
 
-// settled takes commands out of doubt; true: there are no others, and the goroutine ends.
-func (s *session) settled(commands int) bool {
+// markSettled takes commands out of doubt; true: there are no others, and the goroutine ends.
+func (s *session) markSettled(commands int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.doubt.commands -= commands
-	s.doubt.settling = s.doubt.commands > 0
-	return !s.doubt.settling
+	s.abandoned.commands -= commands
+	s.abandoned.settling = s.abandoned.commands > 0
+	return !s.abandoned.settling
 }
