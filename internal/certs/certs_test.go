@@ -46,7 +46,7 @@ func TestIssueAndReadBack(t *testing.T) {
 	}
 }
 
-func TestANodeCanNotSign(t *testing.T) {
+func TestNodeCertificateIsNotACA(t *testing.T) {
 	ca, err := NewCA("", time.Now(), 0)
 	require.NoError(t, err)
 	p, err := ca.Issue(Request{Identity: Identity{Node: "n", Roles: AllRoles}})

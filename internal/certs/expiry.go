@@ -12,9 +12,9 @@ import (
 	"minikv/internal/saved"
 )
 
-// soon is how long before its end a certificate is worth a word. Those of short life are renewed
-// late, by programs: they are in their last quarter.
-const soon = 30 * 24 * time.Hour
+// expiryWarning is how long before its end a certificate is worth a word. Those of short life are
+// renewed late, by programs: they are in their last quarter.
+const expiryWarning = 30 * 24 * time.Hour
 
 // Expiry is when the certificate of a file ends, and from when on that is worth a word.
 type Expiry struct {
@@ -46,14 +46,14 @@ func NodeExpiries(dir, node string) ([]Expiry, error) {
 	if err != nil {
 		return all, errs.WrapKind("certs.NodeExpiries", errs.Invalid, err)
 	}
-	if ca := signer(saved.Text(b), leaf); ca != nil {
+	if ca := findSigner(saved.Text(b), leaf); ca != nil {
 		all = append(all, expiry(name, ca))
 	}
 	return all, nil
 }
 
 func expiry(file string, c *x509.Certificate) Expiry {
-	before := min(soon, c.NotAfter.Sub(c.NotBefore)/4)
+	before := min(expiryWarning, c.NotAfter.Sub(c.NotBefore)/4)
 	return Expiry{File: file, NotAfter: c.NotAfter, Soon: c.NotAfter.Add(-before)}
 }
 
@@ -65,9 +65,9 @@ func leafOf(cert, key string) (*x509.Certificate, error) {
 	return pair.Leaf, errs.WrapKind("certs.leafOf", errs.Invalid, err)
 }
 
-// signer is the certificate that signed leaf and lives longest; while an authority is replaced, the
-// file holds the old one too.
-func signer(bundle []byte, leaf *x509.Certificate) (best *x509.Certificate) {
+// findSigner is the certificate that signed leaf and lives longest; while an authority is replaced,
+// the file holds the old one too.
+func findSigner(bundle []byte, leaf *x509.Certificate) (best *x509.Certificate) {
 	for {
 		var b *pem.Block
 		if b, bundle = pem.Decode(bundle); b == nil {
@@ -83,10 +83,10 @@ func signer(bundle []byte, leaf *x509.Certificate) (best *x509.Certificate) {
 // Left is a time for people: "12 days", "5 hours", "3 minutes".
 func Left(d time.Duration) string {
 	for _, unit := range []struct {
-		name string
-		is   time.Duration
+		name   string
+		length time.Duration
 	}{{"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}} {
-		if n := int(d / unit.is); n > 1 {
+		if n := int(d / unit.length); n > 1 {
 			return fmt.Sprintf("%d %ss", n, unit.name)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // While an authority is replaced, its file holds both; the one that signed the node's certificate
 // counts.
-func TestExpiryOfANodesFiles(t *testing.T) {
+func TestNodeExpiriesUseSigningCA(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	old, err := NewCA("old", now, time.Hour)
 	require.NoError(t, err)

@@ -18,29 +18,29 @@ const reloadEvery = time.Second
 // one in force, and is tried again. Safe for concurrent use.
 type Reloader struct {
 	certFile, keyFile string
-	told              func(*x509.Certificate, error)
+	onReload          func(*x509.Certificate, error)
 
-	mu     sync.Mutex // guards what follows
-	now    func() time.Time
-	looked time.Time
-	stamps [2]stamp
-	pair   *tls.Certificate
-	failed string // what was told last
+	mu        sync.Mutex // guards what follows
+	now       func() time.Time
+	lastCheck time.Time
+	stamps    [2]fileStamp
+	pair      *tls.Certificate
+	lastErr   string // what was told last
 }
 
-type stamp struct {
+type fileStamp struct {
 	mod  time.Time
 	size int64
 }
 
 // OpenReloader reads the pair. told hears of later changes, once each: the new leaf, or why the
 // changed files can't be used. nil: no one does.
-func OpenReloader(certFile, keyFile string, told func(leaf *x509.Certificate, err error)) (*Reloader, error) {
-	r := &Reloader{certFile: certFile, keyFile: keyFile, told: told, now: time.Now}
-	if r.told == nil {
-		r.told = func(*x509.Certificate, error) {}
+func OpenReloader(certFile, keyFile string, onReload func(leaf *x509.Certificate, err error)) (*Reloader, error) {
+	r := &Reloader{certFile: certFile, keyFile: keyFile, onReload: onReload, now: time.Now}
+	if r.onReload == nil {
+		r.onReload = func(*x509.Certificate, error) {}
 	}
-	r.looked, r.stamps = r.now(), r.stat()
+	r.lastCheck, r.stamps = r.now(), r.stat()
 	pair, err := r.load()
 	if err != nil {
 		return nil, err
@@ -53,8 +53,8 @@ func OpenReloader(certFile, keyFile string, told func(leaf *x509.Certificate, er
 func (r *Reloader) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := r.now(); now.Sub(r.looked) >= reloadEvery || now.Before(r.looked) {
-		r.looked = now
+	if now := r.now(); now.Sub(r.lastCheck) >= reloadEvery || now.Before(r.lastCheck) {
+		r.lastCheck = now
 		r.refresh()
 	}
 	return r.pair, nil
@@ -70,18 +70,18 @@ func (r *Reloader) refresh() {
 	pair, err := r.load()
 	switch {
 	case err == nil:
-		r.pair, r.stamps, r.failed = pair, st, ""
-		r.told(pair.Leaf, nil)
-	case err.Error() != r.failed: // the certificate may be there before its key: tried again at the next look
-		r.failed = err.Error()
-		r.told(nil, err)
+		r.pair, r.stamps, r.lastErr = pair, st, ""
+		r.onReload(pair.Leaf, nil)
+	case err.Error() != r.lastErr: // the certificate may be there before its key: tried again at the next look
+		r.lastErr = err.Error()
+		r.onReload(nil, err)
 	}
 }
 
-func (r *Reloader) stat() (out [2]stamp) {
+func (r *Reloader) stat() (out [2]fileStamp) {
 	for i, name := range []string{r.certFile, r.keyFile} {
 		if fi, err := os.Stat(name); err == nil {
-			out[i] = stamp{fi.ModTime(), fi.Size()}
+			out[i] = fileStamp{fi.ModTime(), fi.Size()}
 		}
 	}
 	return out
