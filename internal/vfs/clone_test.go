@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestACloneKeepsWhatIsNotSynced: a power cut after kill -9 can lose what the killed process wrote.
-func TestACloneKeepsWhatIsNotSynced(t *testing.T) {
+// TestCloneKeepsUnsyncedState: a power cut after kill -9 can lose what the killed process wrote.
+func TestCloneKeepsUnsyncedState(t *testing.T) {
 	m := NewMem()
 	require.NoError(t, AtomicWriteFile(m, "/synced", []byte("old"), 0o600))
 	f, err := m.OpenReadWrite("/synced", "")

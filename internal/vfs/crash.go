@@ -24,10 +24,10 @@ const memSector = 512
 func (m *Mem) CrashClone(s Survival) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c := &cloner{Survival: s, rng: rand.New(rand.NewPCG(s.Seed, 1)), made: map[*memNode]*memNode{}}
+	c := &cloner{Survival: s, rng: rand.New(rand.NewPCG(s.Seed, 1)), clones: map[*memNode]*memNode{}}
 	out := &Mem{locked: map[string]bool{}, capacity: m.capacity}
 	out.root = c.clone(m.root)
-	for _, n := range c.made {
+	for _, n := range c.clones {
 		out.used += n.allocated()
 	}
 	return out
@@ -35,11 +35,11 @@ func (m *Mem) CrashClone(s Survival) *Mem {
 
 type cloner struct {
 	Survival
-	rng  *rand.Rand
-	made map[*memNode]*memNode
+	rng    *rand.Rand
+	clones map[*memNode]*memNode
 }
 
-func (c *cloner) lucky() bool {
+func (c *cloner) survives() bool {
 	switch c.Percent {
 	case 0:
 		return false
@@ -50,12 +50,12 @@ func (c *cloner) lucky() bool {
 }
 
 func (c *cloner) clone(n *memNode) *memNode {
-	if done := c.made[n]; done != nil {
+	if done := c.clones[n]; done != nil {
 		done.links++
 		return done
 	}
 	out := &memNode{isDir: n.isDir, mode: n.mode, modTime: n.modTime}
-	c.made[n] = out
+	c.clones[n] = out
 	if n.isDir {
 		c.cloneDir(n, out)
 	} else {
@@ -70,7 +70,7 @@ func (c *cloner) cloneDir(n, out *memNode) {
 		names[name] = child
 	}
 	for _, op := range n.pending {
-		if c.lucky() {
+		if c.survives() {
 			applyNames(names, op)
 		}
 	}
@@ -88,20 +88,20 @@ func (c *cloner) cloneFile(n, out *memNode) {
 	n.owned = nil // from here on the blocks are shared
 	size := n.syncedSize
 	blocks := append(make([][]byte, 0, max(len(n.blocks), len(n.syncedBlocks))), n.syncedBlocks...)
-	for i, now := range n.blocks {
+	for i, current := range n.blocks {
 		if _, dirty := n.dirty[i]; !dirty {
 			continue
 		}
 		for len(blocks) <= i {
 			blocks = append(blocks, nil)
 		}
-		kept, end := c.survivor(blocks[i], now)
+		kept, end := c.survivingBlock(blocks[i], current)
 		blocks[i] = kept
 		if end > 0 {
 			size = max(size, min(n.size, int64(i)*memBlock+int64(end)))
 		}
 	}
-	if n.size < size && c.lucky() {
+	if n.size < size && c.survives() {
 		size = n.size // the truncation survived
 		blocks = blocks[:min(len(blocks), int((size+memBlock-1)/memBlock))]
 	}
@@ -109,20 +109,20 @@ func (c *cloner) cloneFile(n, out *memNode) {
 	out.syncedBlocks, out.syncedSize = append([][]byte(nil), blocks...), size
 }
 
-// survivor mixes the synced and the present content of a block; end is where the last
+// survivingBlock mixes the synced and the present content of a block; end is where the last
 // surviving present byte ends.
-func (c *cloner) survivor(old, now []byte) (kept []byte, end int) {
+func (c *cloner) survivingBlock(old, current []byte) (kept []byte, end int) {
 	if !c.Torn {
-		if c.lucky() {
-			return now, memBlock
+		if c.survives() {
+			return current, memBlock
 		}
 		return old, 0
 	}
 	kept = make([]byte, memBlock)
 	copy(kept, old)
 	for at := 0; at < memBlock; at += memSector {
-		if c.lucky() {
-			copy(kept[at:at+memSector], now[at:])
+		if c.survives() {
+			copy(kept[at:at+memSector], current[at:])
 			end = at + memSector
 		}
 	}
@@ -138,18 +138,18 @@ func (m *Mem) Clone() *Mem {
 	return &Mem{root: copyNode(m.root, map[*memNode]*memNode{}), locked: map[string]bool{}, capacity: m.capacity, used: m.used}
 }
 
-func copyNode(n *memNode, made map[*memNode]*memNode) *memNode {
-	if n == nil || made[n] != nil {
-		return made[n]
+func copyNode(n *memNode, clones map[*memNode]*memNode) *memNode {
+	if n == nil || clones[n] != nil {
+		return clones[n]
 	}
 	n.owned = nil // from here on the blocks are shared
 	out := new(*n)
-	made[n] = out
+	clones[n] = out
 	out.blocks, out.syncedBlocks, out.dirty = slices.Clone(n.blocks), slices.Clone(n.syncedBlocks), maps.Clone(n.dirty)
 	copyNames := func(names map[string]*memNode) map[string]*memNode {
 		names = maps.Clone(names)
 		for name, child := range names {
-			names[name] = copyNode(child, made)
+			names[name] = copyNode(child, clones)
 		}
 		return names
 	}

@@ -25,7 +25,7 @@ func LockDir(fs FS, dir string) (io.Closer, error) {
 	name := fs.PathJoin(dir, LockName)
 	f, held, err := lockOS(fs, name)
 	// Twice: between taking its signal and beginning to exit a process looks alive.
-	for alive, end := 0, time.Now().Add(dyingPatience); errors.Is(err, errHeld) && alive < 2 && time.Now().Before(end); {
+	for alive, end := 0, time.Now().Add(dyingTimeout); errors.Is(err, errHeld) && alive < 2 && time.Now().Before(end); {
 		alive++
 		if holderDying(fs, name) {
 			alive = 0
@@ -59,8 +59,8 @@ func rewrite(f File, text string) error {
 
 // How long the end of a holder that is being killed is waited for, and how often its lock is tried.
 const (
-	dyingPatience = 10 * time.Second
-	dyingPoll     = 5 * time.Millisecond
+	dyingTimeout = 10 * time.Second
+	dyingPoll    = 5 * time.Millisecond
 )
 
 // holderDying tells whether the process that the lock file names is of this machine and about to

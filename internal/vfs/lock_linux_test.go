@@ -38,10 +38,10 @@ func holdForever(dir string) {
 	_, _ = os.Stdin.Read(make([]byte, 1))
 }
 
-// TestLockOfAKilledHolder: kill -9 and start again at once, as supervisors do. The dead
+// TestLockDirWaitsForKilledHolder: kill -9 and start again at once, as supervisors do. The dead
 // process's lock outlives the signal, even its first thread: the folder is taken as soon as it
 // is free, and not refused.
-func TestLockOfAKilledHolder(t *testing.T) {
+func TestLockDirWaitsForKilledHolder(t *testing.T) {
 	dir := t.TempDir()
 	for range 10 {
 		cmd := exec.Command(os.Args[0])

@@ -45,13 +45,13 @@ func MapShared(f File, length int64) (b []byte, unmap func() error, err error) {
 
 // Guard calls look, which touches mapped bytes; a fault in it (an I/O error, a file cut short) is
 // the returned error and not the end of the process.
-func Guard(look func()) (err error) {
+func Guard(read func()) (err error) {
 	old := debug.SetPanicOnFault(true)
 	defer func() {
 		debug.SetPanicOnFault(old)
 		err = FaultError(recover())
 	}()
-	look()
+	read()
 	return nil
 }
 

@@ -48,8 +48,8 @@ func TestMapFault(t *testing.T) {
 	}
 }
 
-// TestMapOfMemory: what cannot be mapped is read; too short is an error.
-func TestMapOfMemory(t *testing.T) {
+// TestMapFallsBackToReading: what cannot be mapped is read; too short is an error.
+func TestMapFallsBackToReading(t *testing.T) {
 	fs := NewMem()
 	if err := AtomicWriteFile(fs, "/f", []byte("bytes"), 0o600); err != nil {
 		t.Fatal(err)

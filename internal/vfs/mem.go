@@ -213,7 +213,7 @@ func (m *Mem) unlinked(n *memNode) {
 	}
 	if n.links--; n.links < 0 {
 		m.used -= n.allocated()
-		n.gone = true
+		n.freed = true
 	}
 }
 

@@ -24,7 +24,7 @@ type memNode struct {
 	mode    os.FileMode
 	modTime time.Time
 	links   int  // names beyond the first; below 0 the node has none
-	gone    bool // its space was given back
+	freed   bool // its space was given back
 
 	blocks [][]byte // nil: a hole
 	size   int64
@@ -91,25 +91,25 @@ func (n *memNode) allocated() int64 {
 func (n *memNode) truncate() int64 {
 	freed := n.allocated()
 	for i := range n.blocks {
-		n.mark(i)
+		n.markDirty(i)
 	}
 	n.blocks, n.size, n.owned = nil, 0, nil
 	return -freed
 }
 
-func (n *memNode) mark(i int) {
+func (n *memNode) markDirty(i int) {
 	if n.dirty == nil {
 		n.dirty = map[int]struct{}{}
 	}
 	n.dirty[i] = struct{}{}
 }
 
-// block makes block i writable; full says that all of it will be overwritten.
-func (n *memNode) block(i int) []byte {
+// writableBlock makes block i writable; full says that all of it will be overwritten.
+func (n *memNode) writableBlock(i int) []byte {
 	for len(n.blocks) <= i {
 		n.blocks = append(n.blocks, nil)
 	}
-	n.mark(i)
+	n.markDirty(i)
 	if _, ok := n.owned[i]; ok {
 		return n.blocks[i]
 	}
@@ -278,7 +278,7 @@ func (f *memFile) writeAt(p []byte, off int64) (int, error) {
 		if !f.reserve(i) {
 			return done, f.fail("write", syscall.ENOSPC)
 		}
-		done += copy(f.n.block(i)[in:], p[done:])
+		done += copy(f.n.writableBlock(i)[in:], p[done:])
 		f.n.size = max(f.n.size, off+int64(done))
 	}
 	f.n.modTime = time.Now()
@@ -290,7 +290,7 @@ func (f *memFile) reserve(i int) bool {
 	if i < len(f.n.blocks) && f.n.blocks[i] != nil {
 		return true
 	}
-	if f.n.gone {
+	if f.n.freed {
 		return true
 	}
 	if f.fs.capacity > 0 && f.fs.used+memBlock > f.fs.capacity {
@@ -334,7 +334,7 @@ func (f *memFile) Preallocate(off, length int64) error {
 		}
 		if f.n.blocks[i] == nil {
 			f.n.blocks[i] = zeroBlock
-			f.n.mark(i)
+			f.n.markDirty(i)
 		}
 	}
 	return nil

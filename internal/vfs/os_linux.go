@@ -52,7 +52,7 @@ const vectorMax = 1024
 
 // WriteVAt is pwritev(2), until all is written.
 func (f linuxFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
-	total, rest := 0, written(slices.Clone(bufs), 0)
+	total, rest := 0, consumeBuffers(slices.Clone(bufs), 0)
 	for len(rest) > 0 {
 		n := 0
 		err := retry(func() (err error) {
@@ -66,13 +66,13 @@ func (f linuxFile) WriteVAt(bufs [][]byte, off int64) (int, error) {
 			return total, &os.PathError{Op: "pwritev", Path: f.Name(), Err: err}
 		}
 		total += n
-		rest = written(rest, n)
+		rest = consumeBuffers(rest, n)
 	}
 	return total, nil
 }
 
-// written takes n bytes, and what is empty, off the begin.
-func written(bufs [][]byte, n int) [][]byte {
+// consumeBuffers takes n bytes, and what is empty, off the begin.
+func consumeBuffers(bufs [][]byte, n int) [][]byte {
 	for len(bufs) > 0 && n >= len(bufs[0]) {
 		n -= len(bufs[0])
 		bufs = bufs[1:]

@@ -13,7 +13,7 @@ import (
 // TestPebbleOnMem cuts the power under Pebble: every batch it acknowledged as synced is there.
 func TestPebbleOnMem(t *testing.T) {
 	mem := vfs.NewMem()
-	db, err := pebble.Open("/db", &pebble.Options{FS: mem, MemTableSize: 64 << 10, Logger: quiet{}})
+	db, err := pebble.Open("/db", &pebble.Options{FS: mem, MemTableSize: 64 << 10, Logger: quietLogger{}})
 	must(t, err)
 	defer db.Close()
 	for i := range 200 {
@@ -23,7 +23,7 @@ func TestPebbleOnMem(t *testing.T) {
 		}
 		for _, s := range vfs.Survivals {
 			c := mem.CrashClone(s)
-			again, err := pebble.Open("/db", &pebble.Options{FS: c, Logger: quiet{}})
+			again, err := pebble.Open("/db", &pebble.Options{FS: c, Logger: quietLogger{}})
 			must(t, err)
 			for j := range i + 1 {
 				_, closer, err := again.Get(fmt.Appendf(nil, "k%04d", j))
@@ -38,8 +38,8 @@ func TestPebbleOnMem(t *testing.T) {
 	}
 }
 
-type quiet struct{}
+type quietLogger struct{}
 
-func (quiet) Infof(string, ...any)           {}
-func (quiet) Errorf(string, ...any)          {}
-func (quiet) Fatalf(format string, a ...any) { panic(fmt.Sprintf(format, a...)) }
+func (quietLogger) Infof(string, ...any)           {}
+func (quietLogger) Errorf(string, ...any)          {}
+func (quietLogger) Fatalf(format string, a ...any) { panic(fmt.Sprintf(format, a...)) }

@@ -55,8 +55,8 @@ func TestStartSync(t *testing.T) {
 	}
 }
 
-// TestStartSyncIsNoSync: a crash after it may lose all.
-func TestStartSyncIsNoSync(t *testing.T) {
+// TestStartSyncDoesNotMakeDataDurable: a crash after it may lose all.
+func TestStartSyncDoesNotMakeDataDurable(t *testing.T) {
 	fs := NewMem()
 	f, err := OpenFile(fs, "/file", os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"minikv/internal/vfs"
 )
 
-// bodies runs a test on every body and through the wrapper; all must behave alike.
-func bodies(t *testing.T, test func(t *testing.T, fs vfs.FS, dir string)) {
+// forEachFS runs a test on every body and through the wrapper; all must behave alike.
+func forEachFS(t *testing.T, test func(t *testing.T, fs vfs.FS, dir string)) {
 	t.Run("os", func(t *testing.T) { test(t, vfs.OS(), t.TempDir()) })
 	t.Run("mem", func(t *testing.T) {
 		m := vfs.NewMem()
@@ -34,8 +34,8 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func TestBodiesAgree(t *testing.T) {
-	bodies(t, func(t *testing.T, fs vfs.FS, dir string) {
+func TestImplementationsBehaveAlike(t *testing.T) {
+	forEachFS(t, func(t *testing.T, fs vfs.FS, dir string) {
 		name := fs.PathJoin(dir, "a")
 		if _, err := vfs.OpenFile(fs, name, os.O_RDWR, 0); !vfs.IsNotExist(err) {
 			t.Fatalf("opening what is not there: %v", err)
@@ -88,7 +88,7 @@ func TestBodiesAgree(t *testing.T) {
 }
 
 func TestADirectoryIsNotTreatedAsAFile(t *testing.T) {
-	bodies(t, func(t *testing.T, fs vfs.FS, root string) {
+	forEachFS(t, func(t *testing.T, fs vfs.FS, root string) {
 		dir, other, file := fs.PathJoin(root, "dir"), fs.PathJoin(root, "other"), fs.PathJoin(root, "file")
 		must(t, errors.Join(fs.MkdirAll(dir, 0o700), fs.MkdirAll(other, 0o700), vfs.AtomicWriteFile(fs, file, nil, 0o600)))
 		f, err := fs.Open(dir)
@@ -104,7 +104,7 @@ func TestADirectoryIsNotTreatedAsAFile(t *testing.T) {
 }
 
 func TestDirect(t *testing.T) {
-	bodies(t, func(t *testing.T, fs vfs.FS, dir string) {
+	forEachFS(t, func(t *testing.T, fs vfs.FS, dir string) {
 		f, direct, err := vfs.OpenDirect(fs, fs.PathJoin(dir, "d"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 		must(t, err)
 		defer f.Close()
@@ -125,8 +125,8 @@ func TestDirect(t *testing.T) {
 	})
 }
 
-func TestLockDirTellsTheHolder(t *testing.T) {
-	bodies(t, func(t *testing.T, fs vfs.FS, dir string) {
+func TestLockDirErrorNamesHolder(t *testing.T) {
+	forEachFS(t, func(t *testing.T, fs vfs.FS, dir string) {
 		l, err := vfs.LockDir(fs, dir)
 		must(t, err)
 		_, err = vfs.LockDir(fs, dir)
@@ -141,7 +141,7 @@ func TestLockDirTellsTheHolder(t *testing.T) {
 }
 
 func TestAtomicWriteFile(t *testing.T) {
-	bodies(t, func(t *testing.T, fs vfs.FS, dir string) {
+	forEachFS(t, func(t *testing.T, fs vfs.FS, dir string) {
 		name := fs.PathJoin(dir, "f")
 		must(t, vfs.AtomicWriteFile(fs, name, []byte("old and long"), 0o600))
 		must(t, vfs.AtomicWriteFile(fs, name, []byte("new"), 0o600))
