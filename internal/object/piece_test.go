@@ -8,7 +8,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-func TestPiecesOfAStripeShareAllButTheSlot(t *testing.T) {
+func TestPieceIDsOfStripeDifferOnlyInSlot(t *testing.T) {
 	base := NewRunBase(0, [12]byte{1, 2, 3})
 	const code, counter = Code(0xc4), StripeCountersMax - 1
 	first := base.Piece(code, counter, 0)

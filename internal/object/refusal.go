@@ -25,7 +25,7 @@ type Refusal struct {
 // RefusalOf reads why something was refused.
 func RefusalOf(err error) Refusal {
 	text := errs.Message(err)
-	r := Refusal{Part: parsePart(text), Version: text == BadVersion, Lock: text == Locked, ChecksumType: strings.HasPrefix(text, otherChecksumType)}
+	r := Refusal{Part: parsePart(text), Version: text == BadVersion, Lock: text == Locked, ChecksumType: strings.HasPrefix(text, checksumTypeMismatch)}
 	r.PastRetention = text == PastRetention
 	if c := Condition(text); conditions[c] {
 		r.Condition = c
@@ -97,8 +97,8 @@ func parsePart(message string) (p RefusedPart) {
 	return RefusedPart{}
 }
 
-const otherChecksumType = "the upload's checksum type is "
+const checksumTypeMismatch = "the upload's checksum type is "
 
 // RefuseChecksumType is the message of a refusal to complete an upload with another type of
 // checksum than it was created with.
-func RefuseChecksumType(created string) string { return otherChecksumType + created }
+func RefuseChecksumType(created string) string { return checksumTypeMismatch + created }

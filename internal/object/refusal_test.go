@@ -7,7 +7,7 @@ import (
 )
 
 // Refusals are read as the first release wrote them.
-func TestRefusalsAreReadBack(t *testing.T) {
+func TestRefusalMessagesAreParsed(t *testing.T) {
 	for text, want := range map[string]Refusal{
 		"part 7 has 5 bytes; all but the last need 5242880":           {Part: RefusedPart{Number: 7, Short: true, Size: 5}},
 		"part 10000 is not there, or its ETag or checksum is another": {Part: RefusedPart{Number: 10000}},

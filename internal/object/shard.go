@@ -38,7 +38,7 @@ const ShardDigestLen = 4 + 8 + 8 + 32
 
 // Add takes a blob in. The same blob must not be added twice.
 func (d *ShardDigest) Add(id BlobID, length int64) {
-	h := sumOf(id, length)
+	h := blobSum(id, length)
 	for i := range d.Sum {
 		d.Sum[i] += h[i]
 	}
@@ -48,7 +48,7 @@ func (d *ShardDigest) Add(id BlobID, length int64) {
 
 // Remove takes a blob out that was added.
 func (d *ShardDigest) Remove(id BlobID, length int64) {
-	h := sumOf(id, length)
+	h := blobSum(id, length)
 	for i := range d.Sum {
 		d.Sum[i] -= h[i]
 	}
@@ -56,7 +56,7 @@ func (d *ShardDigest) Remove(id BlobID, length int64) {
 	d.Bytes -= uint64(length)
 }
 
-func sumOf(id BlobID, length int64) (sum [4]uint64) {
+func blobSum(id BlobID, length int64) (sum [4]uint64) {
 	var b [BlobIDLen + 8]byte
 	copy(b[:], id[:])
 	binary.LittleEndian.PutUint64(b[BlobIDLen:], uint64(length))

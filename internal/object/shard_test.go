@@ -50,8 +50,8 @@ func TestShardDigestBytes(t *testing.T) {
 	}
 }
 
-// TestRemovedFromADigest is as if never added.
-func TestRemovedFromADigest(t *testing.T) {
+// TestShardDigestRemoveUndoesAdd is as if never added.
+func TestShardDigestRemoveUndoesAdd(t *testing.T) {
 	var with, without ShardDigest
 	for n := range byte(20) {
 		id := NewRunBase(0, [12]byte{n}).Blob(uint32(n))
