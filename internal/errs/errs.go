@@ -100,7 +100,7 @@ func (e *Error) Error() string {
 		b.WriteString(e.Op)
 		b.WriteString(": ")
 	}
-	if !e.toldBelow() && (e.Kind != Other || (e.Msg == "" && e.Cause == nil)) {
+	if !e.causeShowsKind() && (e.Kind != Other || (e.Msg == "" && e.Cause == nil)) {
 		b.WriteString(e.Kind.String())
 		if e.Msg != "" || e.Cause != nil {
 			b.WriteString(": ")
@@ -116,8 +116,8 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// toldBelow says that the text of the cause begins with the same kind, but for operations.
-func (e *Error) toldBelow() bool {
+// causeShowsKind says that the text of the cause begins with the same kind, but for operations.
+func (e *Error) causeShowsKind() bool {
 	cause, ok := e.Cause.(*Error)
 	return ok && e.Msg == "" && cause.Kind == e.Kind
 }
@@ -192,7 +192,7 @@ func Uncoded(err error) error {
 // people at a command line.
 func Plain(err error) string {
 	text, ops := err.Error(), []string{}
-	each(err, func(e *Error) {
+	walk(err, func(e *Error) {
 		rest := e.Msg
 		if rest == "" && e.Cause != nil {
 			rest = e.Cause.Error()
@@ -210,17 +210,17 @@ func Plain(err error) string {
 	return text
 }
 
-// each visits the errors of ours in err's tree, the outermost first.
-func each(err error, f func(*Error)) {
+// walk visits the errors of ours in err's tree, the outermost first.
+func walk(err error, f func(*Error)) {
 	if e, ok := err.(*Error); ok {
 		f(e)
 	}
 	switch x := err.(type) {
 	case interface{ Unwrap() error }:
-		each(x.Unwrap(), f)
+		walk(x.Unwrap(), f)
 	case interface{ Unwrap() []error }:
 		for _, e := range x.Unwrap() {
-			each(e, f)
+			walk(e, f)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // A kind is told once in a chain: where it arose.
-func TestErrorTellsAKindOnce(t *testing.T) {
+func TestErrorTextShowsKindOnce(t *testing.T) {
 	inner := E("vfs.LockDir", Conflict, "d is in use")
 	for want, err := range map[string]error{
 		"datadir.Open: vfs.LockDir: conflict: d is in use":                Wrap("datadir.Open", inner),
@@ -24,7 +24,7 @@ func TestErrorTellsAKindOnce(t *testing.T) {
 	}
 }
 
-func TestPlainHasNoNamesOfFunctions(t *testing.T) {
+func TestPlainOmitsOperationsAndKinds(t *testing.T) {
 	inner := E("vfs.LockDir", Conflict, "d is in use")
 	for want, err := range map[string]error{
 		"d is in use (stop that pid)": Wrap("datadir.Open", fmt.Errorf("%w (stop that pid)", inner)),
