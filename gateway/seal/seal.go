@@ -114,10 +114,10 @@ func (c *Cipher) Open(dst, sealed []byte, blob, block uint32) error {
 func Mark(key []byte) []byte {
 	salt := make([]byte, saltLen)
 	rand.Read(salt) // never fails
-	return mark(salt, key)
+	return saltedMAC(salt, key)
 }
 
-func mark(salt, key []byte) []byte {
+func saltedMAC(salt, key []byte) []byte {
 	h := hmac.New(sha256.New, key)
 	h.Write([]byte("minikv key of a customer\x00"))
 	h.Write(salt)
@@ -126,5 +126,5 @@ func mark(salt, key []byte) []byte {
 
 // Marked says whether a mark was made of the key.
 func Marked(m, key []byte) bool {
-	return len(m) > saltLen && subtle.ConstantTimeCompare(m, mark(m[:saltLen], key)) == 1
+	return len(m) > saltLen && subtle.ConstantTimeCompare(m, saltedMAC(m[:saltLen], key)) == 1
 }

@@ -13,9 +13,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-const stored = object.SealedBlockBytes + object.SealTagBytes
+const storedBlockBytes = object.SealedBlockBytes + object.SealTagBytes
 
-func sealed(t *testing.T, n int) (*Cipher, []byte, []byte) {
+func encryptedBody(t *testing.T, n int) (*Cipher, []byte, []byte) {
 	k := &Key{Secret: bytes.Repeat([]byte{7}, KeyLen), Context: "x"}
 	_, c, err := k.New()
 	require.NoError(t, err)
@@ -30,35 +30,35 @@ func sealed(t *testing.T, n int) (*Cipher, []byte, []byte) {
 	return c, plain, out
 }
 
-func TestOnlyWhatWasSealedOpens(t *testing.T) {
-	c, plain, s := sealed(t, 3*object.SealedBlockBytes+100)
+func TestOpenRejectsModifiedOrMisplacedBlocks(t *testing.T) {
+	c, plain, s := encryptedBody(t, 3*object.SealedBlockBytes+100)
 	open := func(s []byte, blob, block uint32) error {
-		buf := append(make([]byte, stored), s...) // in its own place, as readers do
-		err := c.Open(buf, buf[stored:], blob, block)
+		buf := append(make([]byte, storedBlockBytes), s...) // in its own place, as readers do
+		err := c.Open(buf, buf[storedBlockBytes:], blob, block)
 		if err == nil {
 			require.Equal(t, plain[int(block)*object.SealedBlockBytes:][:object.SealableLen(uint64(len(s)))], buf[:object.SealableLen(uint64(len(s)))])
 		}
 		return err
 	}
 	require.NoError(t, open(s, 3, 0))
-	require.NoError(t, open(s[stored:], 3, 1))
-	require.NoError(t, open(s[3*stored:], 3, 3))
+	require.NoError(t, open(s[storedBlockBytes:], 3, 1))
+	require.NoError(t, open(s[3*storedBlockBytes:], 3, 3))
 	bad := func(s []byte, blob, block uint32) {
 		t.Helper()
 		require.True(t, errs.Is(open(s, blob, block), errs.Corrupt))
 	}
 	bad(s, 2, 0)
-	bad(s[stored:], 3, 0)
-	bad(slices.Concat(s[stored:2*stored], s[:stored]), 3, 0)                  // exchanged
-	bad(slices.Concat(s[:stored], s[:stored]), 3, 0)                          // repeated
-	bad(s[:len(s)-1], 3, 0)                                                   // cut off
-	bad(s[:3*stored+object.SealTagBytes], 3, 0)                               // likewise
-	bad(slices.Concat(s[:2*stored-1], []byte{s[2*stored-1] ^ 1}), 3, 0)       // a bit of a tag
-	bad(slices.Concat(s[:stored], []byte{s[stored] ^ 1}, s[stored+1:]), 3, 0) // a bit of the text
+	bad(s[storedBlockBytes:], 3, 0)
+	bad(slices.Concat(s[storedBlockBytes:2*storedBlockBytes], s[:storedBlockBytes]), 3, 0)                  // exchanged
+	bad(slices.Concat(s[:storedBlockBytes], s[:storedBlockBytes]), 3, 0)                                    // repeated
+	bad(s[:len(s)-1], 3, 0)                                                                                 // cut off
+	bad(s[:3*storedBlockBytes+object.SealTagBytes], 3, 0)                                                   // likewise
+	bad(slices.Concat(s[:2*storedBlockBytes-1], []byte{s[2*storedBlockBytes-1] ^ 1}), 3, 0)                 // a bit of a tag
+	bad(slices.Concat(s[:storedBlockBytes], []byte{s[storedBlockBytes] ^ 1}, s[storedBlockBytes+1:]), 3, 0) // a bit of the text
 }
 
-// TestSealedBytesStayReadable has bytes that a store has kept.
-func TestSealedBytesStayReadable(t *testing.T) {
+// TestCiphertextMatchesGolden has bytes that a store has kept.
+func TestCiphertextMatchesGolden(t *testing.T) {
 	salt, _ := hex.DecodeString("000102030405060708090a0b0c0d0e0f")
 	k := &Key{Secret: bytes.Repeat([]byte{9}, KeyLen), Context: `{"a":"b"}`}
 	c, err := k.Open(&metapb.Cipher{Salt: salt})
@@ -68,7 +68,7 @@ func TestSealedBytesStayReadable(t *testing.T) {
 	require.Equal(t, golden, hex.EncodeToString(p))
 }
 
-func TestMarks(t *testing.T) {
+func TestMarkMatchesOnlyItsKey(t *testing.T) {
 	a, b := bytes.Repeat([]byte{1}, KeyLen), bytes.Repeat([]byte{2}, KeyLen)
 	m := Mark(a)
 	require.True(t, Marked(m, a))
