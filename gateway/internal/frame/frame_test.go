@@ -32,7 +32,7 @@ func TestHeaders(t *testing.T) {
 	require.True(t, errs.Is(err, errs.Corrupt), "a raw frame of another length")
 }
 
-func TestWhatCompresses(t *testing.T) {
+func TestCompressRequiresSavingAnEighth(t *testing.T) {
 	noise := make([]byte, object.FrameBytes)
 	rand.NewChaCha8([32]byte{}).Read(noise)
 	require.Nil(t, compressed(noise))
