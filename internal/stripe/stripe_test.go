@@ -19,14 +19,14 @@ import (
 
 var codes = []object.Code{0x21, 0x22, 0x32, 0x42, 0x62, 0x54}
 
-func noise(n int) []byte {
+func randomBytes(n int) []byte {
 	b := make([]byte, n)
 	rand.NewChaCha8([32]byte{byte(n)}).Read(b)
 	return b
 }
 
-// times multiplies in GF(2^8) with the polynomial 0x11d.
-func times(a, b byte) (p byte) {
+// gfMultiply multiplies in GF(2^8) with the polynomial 0x11d.
+func gfMultiply(a, b byte) (p byte) {
 	for ; b > 0; b >>= 1 {
 		p ^= a * (b & 1)
 		a = a<<1 ^ 0x1d*(a>>7)
@@ -39,7 +39,7 @@ func TestParityIsTheCauchyMatrix(t *testing.T) {
 	var inverse [256]byte
 	for a := range 256 {
 		for b := range 256 {
-			if times(byte(a), byte(b)) == 1 {
+			if gfMultiply(byte(a), byte(b)) == 1 {
 				inverse[a] = byte(b)
 			}
 		}
@@ -49,13 +49,13 @@ func TestParityIsTheCauchyMatrix(t *testing.T) {
 		if !ok {
 			continue
 		}
-		blob := noise(150*c.Data() - 1)
+		blob := randomBytes(150*c.Data() - 1)
 		s := Of(c, len(blob))
 		pieces := s.Pieces(blob)
 		for r := c.Data(); r < c.Pieces(); r++ {
 			want := make([]byte, s.Part)
 			for i, b := range blob {
-				want[i%s.Part] ^= times(b, inverse[r^(i/s.Part)])
+				want[i%s.Part] ^= gfMultiply(b, inverse[r^(i/s.Part)])
 			}
 			require.Equal(t, want, pieces[r][:s.Part], "%v, slot %d", c, r)
 		}
@@ -67,7 +67,7 @@ func TestGoldenPieces(t *testing.T) {
 	require.Equal(t, "e59a246d66258f936d2f871e20344c7f788d6f", hex.EncodeToString(pieces[3]))
 	h := sha256.New()
 	for _, c := range codes {
-		blob := noise(BlobMin(c) + 1001)
+		blob := randomBytes(BlobMin(c) + 1001)
 		h.Write(bytes.Join(Of(c, len(blob)).Pieces(blob), nil))
 	}
 	require.Equal(t, "36d90c9f3ac45a87508b16d90dddf6e794d6c3744115dfdf0ae6abbdfa45b976", hex.EncodeToString(h.Sum(nil)))
@@ -83,21 +83,21 @@ func TestBuffersOfAnyLengthGiveTheSamePieces(t *testing.T) {
 		return out
 	}
 	for _, c := range codes {
-		blob := noise(BlobMin(c) + r.IntN(200_000))
+		blob := randomBytes(BlobMin(c) + r.IntN(200_000))
 		s := Of(c, len(blob))
 		want := s.Pieces(blob)
 		require.NoError(t, s.CheckParity(want))
-		for slot, p := range s.Encode(scatter(blob), scatter(noise(s.ParityLen()+7))) {
+		for slot, p := range s.Encode(scatter(blob), scatter(randomBytes(s.ParityLen()+7))) {
 			require.True(t, bytes.Equal(want[slot], bytes.Join(p, nil)), "%v, slot %d", c, slot)
 		}
 	}
 }
 
 // I23, I24.
-func TestEverySubsetOfLosses(t *testing.T) {
+func TestRebuildWithEverySubsetOfLostPieces(t *testing.T) {
 	for _, c := range codes {
 		s := Of(c, 1000)
-		pieces := s.Pieces(noise(1000))
+		pieces := s.Pieces(randomBytes(1000))
 		for lost := 1; lost < 1<<c.Pieces(); lost++ {
 			have := slices.Clone(pieces)
 			for slot := range have {
@@ -127,9 +127,9 @@ func TestEverySubsetOfLosses(t *testing.T) {
 }
 
 // A writer whose parity was wrong before it computed the checksums.
-func TestWrongParityUnderGoodChecksums(t *testing.T) {
+func TestWrongParityWithValidChecksumsIsDetected(t *testing.T) {
 	s := Of(0x21, 1000)
-	pieces := s.Pieces(noise(1000))
+	pieces := s.Pieces(randomBytes(1000))
 	pieces[2][7] ^= 1
 	for _, p := range pieces {
 		binary.LittleEndian.PutUint32(s.sum(p[s.Part:], 2, 0), crc32c.Checksum(pieces[2][:s.Part]))
@@ -140,7 +140,7 @@ func TestWrongParityUnderGoodChecksums(t *testing.T) {
 	require.True(t, errs.Is(err, errs.Corrupt), "%v", err)
 }
 
-func TestPieceLengthGivesTheShape(t *testing.T) {
+func TestOfPieceInvertsPieceLen(t *testing.T) {
 	for _, c := range codes {
 		valid := map[int]Shape{}
 		for part := 1; part <= BlockBytes+200; part++ {
