@@ -100,13 +100,13 @@ func (r *Report) Findings(fs vfs.FS, dir string) (all []Finding) {
 
 func (f Finding) String() string { return f.Path + ": " + errs.Plain(f.Cause) }
 
-// findingsNamed bounds the length of a message.
-const findingsNamed = 6
+// describedFindingsMax bounds the length of a message.
+const describedFindingsMax = 6
 
 // Describe names the first findings.
 func Describe(all []Finding) string {
 	var texts []string
-	for _, f := range all[:min(len(all), findingsNamed)] {
+	for _, f := range all[:min(len(all), describedFindingsMax)] {
 		texts = append(texts, f.String())
 	}
 	if more := len(all) - len(texts); more > 0 {
