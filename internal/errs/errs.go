@@ -1,8 +1,9 @@
-// Package errs defines minikv's structured errors: an operation, a kind and a cause.
+// Package errs defines minikv's structured errors. An Error has an operation, a Kind and a cause.
+// Create errors with E, Wrap and WrapKind, and classify them with KindOf and Is.
 //
-// Kinds are data, not text: they travel through the Raft log (as recorded results) and over RPC by
-// number, so numbers are never reused. S3 codes are made of kinds in one table in gateway/s3; gRPC
-// codes in one table in internal/rpc.
+// Kinds are stored in the Raft log (as recorded results) and sent over RPC by number, so a number
+// is never reused. A table in gateway/s3 maps kinds to S3 error codes, and a table in internal/rpc
+// maps them to gRPC codes.
 package errs
 
 import (
@@ -15,7 +16,7 @@ import (
 // Kind classifies an error. Its number is part of the wire and log format.
 type Kind uint16
 
-// The kinds. Append only.
+// The error kinds. Add new ones only at the end, because the numbers are persistent.
 const (
 	Other               Kind = 0 // an unclassified internal failure
 	Invalid             Kind = 1 // malformed argument
@@ -23,33 +24,33 @@ const (
 	NoSuchKey           Kind = 3
 	NoSuchVersion       Kind = 4
 	NoSuchUpload        Kind = 5
-	BucketExists        Kind = 6 // owned by another account
-	BucketOwned         Kind = 7 // owned by the caller already
+	BucketExists        Kind = 6 // another account owns a bucket of that name
+	BucketOwned         Kind = 7 // the caller already owns a bucket of that name
 	BucketNotEmpty      Kind = 8
 	Precondition        Kind = 9  // a condition of the request is false
-	NotModified         Kind = 10 // a read condition says "you have it"
+	NotModified         Kind = 10 // a conditional read found that the client's copy is current
 	InvalidPart         Kind = 11
 	InvalidPartOrder    Kind = 12
 	EntityTooSmall      Kind = 13
 	EntityTooLarge      Kind = 14
-	BadDigest           Kind = 15 // bytes do not match the digest the caller gave
+	BadDigest           Kind = 15 // the data does not match the digest that the caller sent
 	InvalidRequest      Kind = 16 // well-formed but contradictory
 	AccessDenied        Kind = 17
 	DeleteMarker        Kind = 18 // the addressed version is a delete marker
-	Unavailable         Kind = 19 // no quorum, no leader, shutting down: retry
-	SlowDown            Kind = 20 // over a limit of rate or memory: retry later
+	Unavailable         Kind = 19 // no quorum, no leader, or shutting down; the caller may retry
+	SlowDown            Kind = 20 // a rate or memory limit is exceeded; the caller may retry later
 	StorageFull         Kind = 21
 	Corrupt             Kind = 22 // stored bytes failed their checksum
 	Conflict            Kind = 23 // lost a race with another request
-	StaleShardEpoch     Kind = 24 // refresh the shard table and try again
-	StaleEpoch          Kind = 25 // older than the fencing horizon
-	StaleBucket         Kind = 26 // the bucket was recreated since it was authorized
-	StaleIAM            Kind = 27 // IAM changed since it was authorized
-	UnknownSession      Kind = 28 // the session expired or never was
-	NotLeader           Kind = 29 // not proposed: ask the leader
-	NotProposed         Kind = 30 // surely never entered the log
+	StaleShardEpoch     Kind = 24 // the caller must refresh the shard table and retry
+	StaleEpoch          Kind = 25 // the cluster epoch of the write is older than the horizon
+	StaleBucket         Kind = 26 // the bucket was recreated since the request was authorized
+	StaleIAM            Kind = 27 // permissions changed since the request was authorized
+	UnknownSession      Kind = 28 // the gateway's session has expired or never existed
+	NotLeader           Kind = 29 // the command was not proposed and must be sent to the leader
+	NotProposed         Kind = 30 // the command certainly never entered the Raft log
 	BlobMissing         Kind = 31 // no such blob on this volume
-	Unsupported         Kind = 32 // a newer format, level or feature
+	Unsupported         Kind = 32 // requires a newer format, format level or feature
 	Canceled            Kind = 33
 	Timeout             Kind = 34
 	InvalidBucketState  Kind = 35
@@ -57,13 +58,13 @@ const (
 	MalformedBody       Kind = 37
 	InvalidRange        Kind = 38
 	InvalidPartNumber   Kind = 39
-	Aborted             Kind = 40 // the blob was aborted or fenced: it can't be committed
-	LimitExceeded       Kind = 41 // a bound of this store (slices per part, ...)
+	Aborted             Kind = 40 // the blob was aborted or fenced, and cannot be committed
+	LimitExceeded       Kind = 41 // a limit of this store, such as slices per part, is exceeded
 	SourceChanged       Kind = 42 // the copy source is not the version that was read
-	IndeterminateResult Kind = 43 // may or may not have taken effect (I3)
-	Outdated            Kind = 44 // a node must be updated first; the message names it
-	QuotaExceeded       Kind = 45 // the bucket or account may not hold so much
-	Locked              Kind = 46 // stored secrets can't be read here
+	IndeterminateResult Kind = 43 // the write may or may not have taken effect (I3)
+	Outdated            Kind = 44 // a node must be upgraded first; the message names the node
+	QuotaExceeded       Kind = 45 // the quota of the bucket or account would be exceeded
+	Locked              Kind = 46 // this node cannot decrypt the stored secrets
 	kindEnd             Kind = 47
 )
 
@@ -78,7 +79,7 @@ var kindNames = [kindEnd]string{
 	"outdated node", "quota exceeded", "locked",
 }
 
-// String is the kind in words.
+// String returns a short description of the kind.
 func (k Kind) String() string {
 	if k < kindEnd {
 		return kindNames[k]
@@ -86,11 +87,11 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint16(k))
 }
 
-// Error is an operation that failed.
+// Error describes an operation that failed.
 type Error struct {
-	Op    string // what was being done: "store.Prepare"
+	Op    string // the operation, such as "store.Prepare"
 	Kind  Kind
-	Msg   string // for people; optional
+	Msg   string // human-readable message; optional
 	Cause error  // optional
 }
 
@@ -116,16 +117,17 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// causeShowsKind says that the text of the cause begins with the same kind, but for operations.
+// causeShowsKind reports whether the text of the cause already names the same kind, so that Error
+// need not repeat it.
 func (e *Error) causeShowsKind() bool {
 	cause, ok := e.Cause.(*Error)
 	return ok && e.Msg == "" && cause.Kind == e.Kind
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// E makes an error of a kind with a message.
+// E returns an error of the given kind with a formatted message.
 func E(op string, kind Kind, format string, args ...any) error {
 	msg := format
 	if len(args) > 0 {
@@ -134,7 +136,7 @@ func E(op string, kind Kind, format string, args ...any) error {
 	return &Error{Op: op, Kind: kind, Msg: msg}
 }
 
-// Wrap adds the operation to err and keeps its kind; nil stays nil.
+// Wrap adds the operation to err and keeps its kind. It returns nil if err is nil.
 func Wrap(op string, err error) error {
 	if err == nil {
 		return nil
@@ -142,7 +144,7 @@ func Wrap(op string, err error) error {
 	return &Error{Op: op, Kind: KindOf(err), Cause: err}
 }
 
-// WrapKind adds the operation and sets the kind; nil stays nil.
+// WrapKind adds the operation to err and sets its kind. It returns nil if err is nil.
 func WrapKind(op string, kind Kind, err error) error {
 	if err == nil {
 		return nil
@@ -150,8 +152,8 @@ func WrapKind(op string, kind Kind, err error) error {
 	return &Error{Op: op, Kind: kind, Cause: err}
 }
 
-// KindOf is the kind of the outermost classified error in err's chain. Context errors are
-// Canceled and Timeout.
+// KindOf returns the first kind in err's chain that is not Other. If there is none, it returns
+// Canceled or Timeout for a context error, and otherwise Other.
 func KindOf(err error) Kind {
 	for e := err; e != nil; {
 		var x *Error
@@ -172,12 +174,12 @@ func KindOf(err error) Kind {
 	return Other
 }
 
-// Is says whether err is of the kind.
+// Is reports whether err is not nil and has the given kind.
 func Is(err error, kind Kind) bool { return err != nil && KindOf(err) == kind }
 
-// Uncoded is what ended a connection while a codec read or wrote it, for errors of codecs
-// that keep it behind Cause() instead of Unwrap(), as that of hashicorp/raft does; any other
-// error is given back.
+// Uncoded returns the connection error behind a codec's error. The codec of hashicorp/raft exposes
+// it through Cause instead of Unwrap, so errors.Is cannot find it. Uncoded returns any other error
+// unchanged.
 func Uncoded(err error) error {
 	var coded interface{ Cause() error }
 	if errors.As(err, &coded) {
@@ -188,8 +190,8 @@ func Uncoded(err error) error {
 	return err
 }
 
-// Plain is the text of err without the names of the functions that it passed and of its kinds, for
-// people at a command line.
+// Plain returns the text of err without the function names and kinds in its chain, for display on
+// the command line.
 func Plain(err error) string {
 	text, ops := err.Error(), []string{}
 	walk(err, func(e *Error) {
@@ -210,7 +212,7 @@ func Plain(err error) string {
 	return text
 }
 
-// walk visits the errors of ours in err's tree, the outermost first.
+// walk calls f for each *Error in err's tree, outermost first.
 func walk(err error, f func(*Error)) {
 	if e, ok := err.(*Error); ok {
 		f(e)
@@ -225,7 +227,8 @@ func walk(err error, f func(*Error)) {
 	}
 }
 
-// Message is the innermost message meant for people, or the kind in words.
+// Message returns the innermost Error.Msg in err's chain, or the description of err's kind if there
+// is no message.
 func Message(err error) string {
 	msg := ""
 	for e := err; e != nil; {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A kind is told once in a chain: where it arose.
+// The text of a chain of errors names a kind only once, at the innermost error that has it.
 func TestErrorTextShowsKindOnce(t *testing.T) {
 	inner := E("vfs.LockDir", Conflict, "d is in use")
 	for want, err := range map[string]error{

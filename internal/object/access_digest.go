@@ -7,12 +7,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// seenBytes is how much of the digest is kept: enough that nobody finds another row with the same.
+// seenBytes is the length to which Seen truncates its SHA-256. It is long enough that finding
+// another row with the same digest is infeasible.
 const seenBytes = 16
 
-// Seen is a digest of all that may allow something with an object: its version, owner,
-// ACL and tags. A command that names it takes no effect on an object that is another
-// since it was looked at.
+// Seen returns a digest of everything in an object's row that authorization can depend on: the
+// version, owner, ACL and tags. A command that carries the digest has no effect if any of these has
+// changed since the gateway read the row.
 func Seen(row *metapb.ObjectRow) []byte {
 	var b []byte
 	text := func(s string) {
@@ -21,7 +22,7 @@ func Seen(row *metapb.ObjectRow) []byte {
 	}
 	text(string(row.GetVersion()))
 	text(row.GetOwner())
-	if acl := row.GetAcl(); acl != nil { // an empty one is not private
+	if acl := row.GetAcl(); acl != nil { // an ACL without grants differs from none, which means private
 		b = binary.AppendUvarint(b, uint64(1+len(acl.Grants)))
 	} else {
 		b = append(b, 0)

@@ -1,7 +1,7 @@
 package object
 
-// LevelACL is the level of commands that a cluster must be at before objects have ACLs.
+// LevelACL is the format level that object ACLs require.
 const LevelACL = 7
 
-// GrantsMax bounds the grants of an ACL.
+// GrantsMax is the maximum number of grants in an ACL.
 const GrantsMax = 100

@@ -1,9 +1,9 @@
 package object
 
-// BlobInfo is what a volume knows of a blob.
+// BlobInfo is the metadata that a volume keeps for a blob.
 type BlobInfo struct {
 	ID     BlobID
-	Length int64 // bytes
+	Length int64 // in bytes
 	State  BlobState
 	Epochs Epochs
 }

@@ -1,5 +1,5 @@
 package object
 
-// LevelChecksums is the level of commands that a cluster must be at before it stores checksums of
-// algorithms above digest.SHA256.
+// LevelChecksums is the format level required to store checksums of the algorithms that are
+// numbered above digest.SHA256.
 const LevelChecksums = 5

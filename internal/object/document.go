@@ -1,12 +1,12 @@
 package object
 
-// Bounds of a bucket's documents, in bytes.
+// Size limits of a bucket's configuration documents, in bytes.
 const (
 	DocumentBytesMax  = 256 << 10
-	DocumentsBytesMax = 1 << 20 // of all together
+	DocumentsBytesMax = 1 << 20 // for all documents of a bucket together
 )
 
-// The parts of a bucket's configuration that are not documents, as its history names them.
+// The names under which a bucket's history records the settings that are not stored as documents.
 const (
 	SettingVersioning = "versioning"
 	SettingObjectLock = "object-lock"
@@ -15,5 +15,5 @@ const (
 	SettingSoftDelete = "soft-delete"
 )
 
-// LevelDocuments is the level of commands that a cluster must be at before buckets have documents.
+// LevelDocuments is the format level that bucket configuration documents require.
 const LevelDocuments = 4

@@ -2,37 +2,38 @@ package object
 
 import "minikv/proto/metapb"
 
-// LevelSealed is the level of commands that a cluster must be at before it stores sealed bytes.
+// LevelSealed is the format level that encrypted objects require.
 const LevelSealed = 9
 
-// Kinds of seals. The numbers are those of proto/meta.proto.
+// Kinds of server-side encryption (metapb.Seal). The numbers are those of proto/meta.proto.
 const (
 	SealedByStore    = 1 // SSE-S3
 	SealedByMaster   = 2 // SSE-KMS
 	SealedByCustomer = 3 // SSE-C
 )
 
-// Sealed bytes are blocks of SealedBlockBytes, each with a tag of SealTagBytes behind it: 64 KiB
-// together, which is also what volumes verify at once. The last block of a blob may be shorter.
+// Encrypted data consists of blocks of SealedBlockBytes, each followed by an authentication tag of
+// SealTagBytes. Together they are 64 KiB, the unit that volumes verify. The last block of a blob
+// may be shorter.
 const (
 	SealedBlockBytes = 64<<10 - SealTagBytes
 	SealTagBytes     = 16
 )
 
-// SealedLen is how long n bytes are once they are sealed.
+// SealedLen returns the length of n bytes after encryption.
 func SealedLen(n uint64) uint64 {
 	return n + SealTagBytes*((n+SealedBlockBytes-1)/SealedBlockBytes)
 }
 
-// SealableLen is how many bytes fit into n once they are sealed.
+// SealableLen returns the largest number of plaintext bytes that fit into n bytes when encrypted.
 func SealableLen(n uint64) uint64 {
 	const block = SealedBlockBytes + SealTagBytes
 	rest := n % block
 	return n/block*SealedBlockBytes + max(rest, SealTagBytes) - SealTagBytes
 }
 
-// StoredRun is how long the blobs of a run are, but the last, and all of them together, as volumes
-// have them: after compression and encryption, and before erasure coding.
+// StoredRun returns the size of each blob of a run except the last, and the total size of all its
+// blobs. Both are measured after compression and encryption, and before erasure coding.
 func StoredRun(r *metapb.Run) (blob uint32, length uint64) {
 	blob, length = StreamOf(r)
 	size := uint64(blob)
@@ -42,7 +43,8 @@ func StoredRun(r *metapb.Run) (blob uint32, length uint64) {
 	return uint32(SealedLen(size)), length/size*SealedLen(size) + SealedLen(length%size)
 }
 
-// RunOf is the run that is the whole body of an object, sealed or not; nil: it has none.
+// RunOf returns the run, encrypted or not, that holds the whole body of an object. It returns nil
+// if the object is not stored as a single run.
 func RunOf(row *metapb.ObjectRow) *metapb.Run {
 	if r := row.GetRun(); r != nil {
 		return r
@@ -50,7 +52,7 @@ func RunOf(row *metapb.ObjectRow) *metapb.Run {
 	return row.GetSealed()
 }
 
-// SetRun makes a run the body of an object.
+// SetRun makes r the body of an object, in the field for encrypted or for unencrypted runs.
 func SetRun(row *metapb.ObjectRow, r *metapb.Run) {
 	if r.GetCipher() != nil {
 		row.Sealed = r
@@ -59,7 +61,7 @@ func SetRun(row *metapb.ObjectRow, r *metapb.Run) {
 	row.Run = r
 }
 
-// RunOfSlice is the run that a slice is of, sealed or not.
+// RunOfSlice returns the run, encrypted or not, that a slice refers to.
 func RunOfSlice(s *metapb.Slice) *metapb.Run {
 	if r := s.GetRun(); r != nil {
 		return r
@@ -67,7 +69,7 @@ func RunOfSlice(s *metapb.Slice) *metapb.Run {
 	return s.GetSealed()
 }
 
-// NewSlice is a piece of a run.
+// NewSlice returns a slice that refers to a byte range of a run.
 func NewSlice(r *metapb.Run, offset, length uint64) *metapb.Slice {
 	if r.GetCipher() != nil {
 		return &metapb.Slice{Sealed: r, Offset: offset, Length: length}
@@ -75,7 +77,7 @@ func NewSlice(r *metapb.Run, offset, length uint64) *metapb.Slice {
 	return &metapb.Slice{Run: r, Offset: offset, Length: length}
 }
 
-// InlineBytes are the bytes of a small object as they are stored.
+// InlineBytes returns the stored bytes of an inline object, which may be encrypted.
 func InlineBytes(row *metapb.InlineRow) []byte {
 	if row.GetCipher() != nil {
 		return row.Sealed
@@ -83,7 +85,7 @@ func InlineBytes(row *metapb.InlineRow) []byte {
 	return row.GetData()
 }
 
-// InlineLen is how long the row's bytes are that an object of a size has in the metadata.
+// InlineLen returns the expected length of InlineBytes(row) for an object of the given size.
 func InlineLen(row *metapb.InlineRow, size uint64) uint64 {
 	if row.GetCipher() != nil {
 		return SealedLen(size)
@@ -91,11 +93,12 @@ func InlineLen(row *metapb.InlineRow, size uint64) uint64 {
 	return size
 }
 
-// SealedAlike says whether bytes that are sealed one way may stand where they are to be sealed the
-// other: keys of customers are compared by who has them.
+// SealedAlike reports whether two encryption settings are the same, so that a copy can share the
+// data of its source. It does not compare SSE-C keys: the gateway, which has them, must do that.
 func SealedAlike(a, b *metapb.Seal) bool {
 	return (a == nil) == (b == nil) && a.GetKind() == b.GetKind() && a.GetMaster() == b.GetMaster() && a.GetContext() == b.GetContext()
 }
 
-// HidesMD5 says that the ETag of an object is not the MD5 of its bytes.
+// HidesMD5 reports whether an object with this encryption has an ETag that is not the MD5 of its
+// data. That is true of SSE-KMS and SSE-C.
 func HidesMD5(s *metapb.Seal) bool { return s.GetKind() > SealedByStore }

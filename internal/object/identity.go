@@ -7,8 +7,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// LevelIdentity is the level of commands that a cluster must be at before it has accounts, users
-// and keys of its own.
+// LevelIdentity is the format level that accounts, users and stored access keys require.
 const LevelIdentity = 8
 
 // Kinds of identities. The numbers are those of proto/meta.proto.
@@ -18,33 +17,36 @@ const (
 	KindGroup    = 3
 	KindRole     = 4
 	KindPolicy   = 5
-	KindProvider = 6 // of OpenID Connect
-	KindMaster   = 7 // a key of the KMS; needs LevelSealed
+	KindProvider = 6 // an OpenID Connect provider
+	KindMaster   = 7 // a KMS key; requires LevelSealed
 )
 
-// Caller is for whom a request is made, if the metadata says what that caller may do. Each question
-// about the metadata then asks besides whether that is still so.
+// Caller is the identity that makes a request, if its permissions are stored in the metadata. Every
+// metadata read of that request also checks whether the gateway's cached permissions are still
+// current.
 type Caller interface {
-	// Rules is the copy by which the gateway decides.
+	// Rules returns the cached permissions by which the gateway authorizes the caller.
 	Rules() *CallerRules
-	// Renew reads them anew: a state was seen that has others.
+	// Renew reloads the permissions after a metadata read has reported that old is stale.
 	Renew(ctx context.Context, old *CallerRules) error
 }
 
-// CallerRules is one copy of what a caller may do.
+// CallerRules identifies one cached copy of a caller's permissions, and records the highest Raft
+// index at which that copy is known to be current.
 type CallerRules struct {
 	ID, Account string
 	seen        atomic.Uint64
 }
 
-// NewCallerRules makes a copy that was read from the state at an index.
+// NewCallerRules returns the CallerRules for permissions that were read at a Raft index.
 func NewCallerRules(id, account string, index uint64) *CallerRules {
 	r := &CallerRules{ID: id, Account: account}
 	r.seen.Store(index)
 	return r
 }
 
-// Ref names the copy, with the newest state that is known to have these rules. nil: none.
+// Ref returns the reference that queries and commands carry, so that the coordinator can detect
+// stale permissions. It returns nil if r is nil.
 func (r *CallerRules) Ref() *metapb.CallerRef {
 	if r == nil {
 		return nil
@@ -52,8 +54,9 @@ func (r *CallerRules) Ref() *metapb.CallerRef {
 	return &metapb.CallerRef{Id: r.ID, Account: r.Account, Seen: r.seen.Load()}
 }
 
-// Confirm says that the state at an index has these rules, too. Only answers to questions that
-// named this copy tell that: a command shares its index with others.
+// Confirm records that the permissions were still current at a Raft index. The index must come from
+// the answer to a query that carried r.Ref. The index of a command does not prove this, because
+// other commands share its log entry.
 func (r *CallerRules) Confirm(index uint64) {
 	for {
 		old := r.seen.Load()
@@ -65,12 +68,13 @@ func (r *CallerRules) Confirm(index uint64) {
 
 type callerKey struct{}
 
-// WithCaller is the context of a request that is made for c.
+// WithCaller returns a context for a request that c makes.
 func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-// CallerOf is for whom the request is made; nil: nobody whom the metadata knows.
+// CallerOf returns the Caller of a request. It returns nil if the request has no caller whose
+// permissions are stored in the metadata.
 func CallerOf(ctx context.Context) Caller {
 	c, _ := ctx.Value(callerKey{}).(Caller)
 	return c

@@ -1,9 +1,10 @@
 package object
 
-// InlineMax is the most bytes of an object that goes into the metadata instead of volumes.
+// InlineMax is the maximum size in bytes of an object that is stored in the metadata instead of on
+// volumes.
 const InlineMax = 16 << 10
 
-// LevelInline is the level of commands that a cluster must be at before such objects are written.
+// LevelInline is the format level that inline objects require.
 const LevelInline = 3
 
 // Mover is the name of the worker that moves staged objects from the metadata to volumes.

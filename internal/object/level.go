@@ -17,15 +17,15 @@ const LevelChanges = 13
 // LevelPools is the format level of erasure-coded pools and compression.
 const LevelPools = 14
 
-// LevelRecovery is the format level of recovery from lost disks, and of histories that count shared
-// bytes once.
+// LevelRecovery is the format level of recovery from lost disks. From this level on, soft delete
+// also counts data that several rows share only once.
 const LevelRecovery = 15
 
 // LevelSettings is the format level at which the history of a bucket includes its configuration,
 // and at which single keys can be purged from it.
 const LevelSettings = 16
 
-// LevelTimelines is the format level at which a store can tell that it was rolled back.
+// LevelTimelines is the format level at which a store can detect that it was rolled back.
 const LevelTimelines = 16
 
 // LevelBucketNonce is the format level at which a new bucket gets a random nonce.

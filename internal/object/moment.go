@@ -9,7 +9,7 @@ import (
 	"minikv/internal/errs"
 )
 
-// MomentLayout is how an alias writes a time, in UTC.
+// MomentLayout is the format of a time in an alias name. The time is in UTC.
 const MomentLayout = "20060102t150405z"
 
 const (
@@ -19,24 +19,24 @@ const (
 	snapshotNameMax = 40
 )
 
-// The longest soft delete period.
+// The maximum soft delete period.
 const (
 	KeepMaxDays = 365
 	KeepMax     = KeepMaxDays * 24 * time.Hour
 )
 
-// MomentText writes a Unix time in milliseconds as an alias does.
+// MomentText formats a Unix time in milliseconds for use in an alias name.
 func MomentText(ms int64) string { return time.UnixMilli(ms).UTC().Format(MomentLayout) }
 
 // Moment names a past state of a bucket. One of its fields is set.
 type Moment struct {
 	Time     time.Time // the state at the beginning of this second
-	Stamp    []byte    // the state before this position in the log
+	Stamp    []byte    // the state before this position in the Raft log
 	Snapshot string
 }
 
-// ParseMoment reads a time in MomentLayout, a stamp of 24 hexadecimal digits, or the name of a
-// snapshot. errs.Invalid.
+// ParseMoment parses a time in MomentLayout, a stamp of 24 hexadecimal digits, or the name of a
+// snapshot. It returns errs.Invalid for anything else.
 func ParseMoment(s string) (Moment, error) {
 	if t, err := time.Parse(MomentLayout, s); err == nil && len(s) == len(MomentLayout) && t.Unix() > 0 {
 		return Moment{Time: t}, nil
@@ -51,8 +51,8 @@ func ParseMoment(s string) (Moment, error) {
 	return Moment{Snapshot: s}, nil
 }
 
-// CheckSnapshotName refuses a name that can't be part of an alias, or could be taken for a time or
-// a stamp. errs.Invalid.
+// CheckSnapshotName returns errs.Invalid if s cannot be part of an alias name, or could be mistaken
+// for a time or a stamp.
 func CheckSnapshotName(s string) error {
 	_, notHex := hex.DecodeString(s)
 	if s == "" || len(s) > snapshotNameMax || s[0] < 'a' || s[0] > 'z' || s == "now" || notHex == nil && len(s) == 2*stampBytes ||
@@ -82,7 +82,7 @@ func CutAlias(name string) (bucket, moment string, ok bool) {
 	return bucket, moment, badBucket == nil && badMoment == nil
 }
 
-// BucketOf returns the bucket that an alias shows. It returns any other name as it is.
+// BucketOf returns the bucket that an alias shows. If name is not an alias, it returns name.
 func BucketOf(name string) string {
 	if bucket, _, ok := CutAlias(name); ok {
 		return bucket
@@ -90,7 +90,8 @@ func BucketOf(name string) string {
 	return name
 }
 
-// Actor is how the history records who made a change. user is the name of a user or role, or empty.
+// Actor returns the string by which a bucket's history records the author of a change. user is the
+// name of a user or role, or empty.
 func Actor(accessKey, user, accountID string) string {
 	if user == "" {
 		return accessKey
@@ -98,13 +99,14 @@ func Actor(accessKey, user, accountID string) string {
 	return accessKey + " " + user + ":" + accountID
 }
 
-// Actors that are not callers.
+// The actors of changes that the store makes on its own.
 const (
-	// LifecycleUser selects the changes of lifecycle rules. No user has an empty name.
+	// LifecycleUser is the user name that selects the changes made by lifecycle rules. It cannot match
+	// a real user, because the name before the colon is empty.
 	LifecycleUser = ":lifecycle"
-	// LifecycleActor is the Actor of those changes.
+	// LifecycleActor is the Actor of the changes made by lifecycle rules.
 	LifecycleActor = " " + LifecycleUser
-	// RestoreActorPrefix is followed by the id of a restore job.
+	// RestoreActorPrefix, followed by the id of a restore job, is the Actor of that job's changes.
 	RestoreActorPrefix = "restore-"
 )
 
@@ -128,19 +130,19 @@ func IsActor(actor, accessKey, user string) bool {
 	return (accessKey == "" || key == accessKey) && (user == "" || strings.EqualFold(user, name) || strings.EqualFold(user, qualified))
 }
 
-// Acting is who makes a request.
+// Acting is the author of a request's changes, as a bucket's history records it.
 type Acting interface {
-	Actor() string // see Actor
+	Actor() string // in the format of the function Actor
 }
 
 type actingKey struct{}
 
-// WithActing returns the context of a request that a makes.
+// WithActing returns a context that has a as the author of the request's changes.
 func WithActing(ctx context.Context, a Acting) context.Context {
 	return context.WithValue(ctx, actingKey{}, a)
 }
 
-// ActingOf returns who makes a request; nil for background work.
+// ActingOf returns the author of a request's changes, or nil for background work.
 func ActingOf(ctx context.Context) Acting {
 	a, _ := ctx.Value(actingKey{}).(Acting)
 	return a
@@ -154,12 +156,12 @@ func ActorOf(ctx context.Context) string {
 	return ""
 }
 
-// The kinds of a metapb.Change.
+// The kinds of a metapb.Change, which describes how a key differs between two states of a bucket.
 const (
 	ChangeAdded    = 1 // the key has an object only in the second state
 	ChangeModified = 2
 	ChangeDeleted  = 3
-	ChangeVersions = 4 // of a restore: only noncurrent versions return
-	ChangeConflict = 5 // of a restore: the key is left alone because of a later change
-	ChangeFolder   = 6 // of a listing of deleted objects: a common prefix of some
+	ChangeVersions = 4 // in a restore: only noncurrent versions are restored
+	ChangeConflict = 5 // in a restore: the key is skipped because it changed later
+	ChangeFolder   = 6 // in a listing of deleted objects: a common prefix
 )

@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// An alias is no bucket's name, and there is only one way to write its bucket and its moment.
+// FuzzAlias checks that an alias is never a valid bucket name, and that a bucket and a moment have
+// only one spelling as an alias.
 func FuzzAlias(f *testing.F) {
 	for _, seed := range []string{
 		"photos--20261225t183000z-s3alias", "a--b--before-import-s3alias", "photos--0000000100000abc00000000-s3alias",

@@ -8,15 +8,15 @@ import (
 	"minikv/internal/errs"
 )
 
-// Limits of names and objects, in bytes unless said.
+// Limits of names and objects. Lengths and sizes are in bytes unless noted otherwise.
 const (
 	KeyBytesMax        = 1024
 	PartsMax           = 10000                   // parts of one upload
-	PartBytesMax       = 5 << 30                 // one part, one PUT
-	PartBytesMin       = 5 << 20                 // every part but the last, at complete
+	PartBytesMax       = 5 << 30                 // for one part or one PUT
+	PartBytesMin       = 5 << 20                 // checked at completion, for every part but the last
 	ObjectBytesMax     = PartsMax * PartBytesMax // 48.8 TiB
 	UserMetadataMax    = 2 << 10                 // names plus values
-	TagsMax            = 10                      // of an object
+	TagsMax            = 10                      // tags of one object
 	BucketTagsMax      = 50
 	TagKeyMax          = 128 // in characters
 	TagValueMax        = 256 // in characters
@@ -27,7 +27,8 @@ const (
 // Key is an object's name: 1 to 1,024 bytes of UTF-8. It is a name, never a path.
 type Key string
 
-// ParseKey checks a key.
+// ParseKey validates an object key.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-keys.html
 func ParseKey(s string) (Key, error) {
 	const op = "object.ParseKey"
@@ -45,7 +46,8 @@ func ParseKey(s string) (Key, error) {
 // Bucket is a bucket's name, valid by the AWS rules for general purpose buckets.
 type Bucket string
 
-// ParseBucket checks a bucket name.
+// ParseBucket validates a bucket name.
+//
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html
 func ParseBucket(s string) (Bucket, error) {
 	const op = "object.ParseBucket"

@@ -7,20 +7,21 @@ import (
 	"minikv/proto/metapb"
 )
 
-// LevelOrigin is the level of commands that a cluster must be at before buckets have an origin.
+// LevelOrigin is the format level that bucket origins (read-through migration) require.
 const LevelOrigin = 9
 
-// OriginDocument is the name of the document that says which store is the origin of a bucket.
+// OriginDocument is the name of the bucket document that configures the bucket's origin.
 const OriginDocument = "origin"
 
-// OriginVersion is the version of an object that is still at the origin of its bucket: older than
-// all of this store, and another one once the origin has other bytes.
+// OriginVersion returns the version of an object that has not yet been copied from its bucket's
+// origin. The version is older than all versions that this store writes, and it changes with the
+// object's ETag at the origin.
 func OriginVersion(etag string) []byte {
 	return binary.BigEndian.AppendUint32(make([]byte, VersionLen-4), crc32.ChecksumIEEE([]byte(etag)))
 }
 
-// AtOrigin says that a row is of an object that is still at the origin of its bucket.
-// No log has an entry 0.
+// AtOrigin reports whether a row describes an object that has not yet been copied from its bucket's
+// origin. The version of such a row has the commit index 0, which no Raft entry has.
 func AtOrigin(row *metapb.ObjectRow) bool {
 	return len(row.GetVersion()) == VersionLen && binary.BigEndian.Uint64(row.Version) == 0
 }

@@ -1,5 +1,5 @@
 package object
 
-// LevelOwner is the level of commands that a cluster must be at before other accounts own
-// objects in a bucket.
+// LevelOwner is the format level required for objects that are owned by an account other than the
+// bucket's owner.
 const LevelOwner = 9

@@ -7,7 +7,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Pairs is a map as the metadata has it, sorted by name.
+// Pairs converts a map to the form in which the metadata stores it: a list sorted by name.
 func Pairs(m map[string]string) []*metapb.Pair {
 	var all []*metapb.Pair
 	for _, name := range slices.Sorted(maps.Keys(m)) {
@@ -16,7 +16,7 @@ func Pairs(m map[string]string) []*metapb.Pair {
 	return all
 }
 
-// Names is the map that Pairs was given.
+// Names converts a list of pairs to a map. It is the inverse of Pairs.
 func Names(all []*metapb.Pair) map[string]string {
 	m := make(map[string]string, len(all))
 	for _, p := range all {

@@ -7,22 +7,23 @@ import (
 	"minikv/internal/errs"
 )
 
-// Some refusals of coordinators tell gateways more than their kind: which part, which condition.
-// They travel as texts, and sessions keep them, so these texts are a format: what older
-// coordinators wrote must be understood for good. They are written and read in this file only.
+// When a coordinator refuses a command, the gateway sometimes needs more than the error's kind,
+// such as the part or the condition that failed. These details are encoded in the error message.
+// Gateway sessions store the results of commands, so the messages are a persistent format: those of
+// older coordinators must always remain parsable. Only this file formats and parses them.
 
-// Refusal is why something was refused, beyond the kind of the error.
+// Refusal holds the details of why a command was refused, beyond the kind of the error.
 type Refusal struct {
-	Part         RefusedPart // Number 0: none
-	Condition    Condition   // that is false; "": not known
-	Version      bool        // what should be a version id is none
-	ChecksumType bool        // an upload was created with another type of checksum
-	Lock         bool        // the version is locked
+	Part         RefusedPart // Number is 0 if no part was the cause
+	Condition    Condition   // the condition that failed, or "" if unknown
+	Version      bool        // the version id is malformed
+	ChecksumType bool        // the upload was created with a different checksum type
+	Lock         bool        // object lock protects the version
 
-	PastRetention bool // a retention ends in the past
+	PastRetention bool // the retain-until date is in the past
 }
 
-// RefusalOf reads why something was refused.
+// RefusalOf parses the message of err into a Refusal.
 func RefusalOf(err error) Refusal {
 	text := errs.Message(err)
 	r := Refusal{Part: parsePart(text), Version: text == BadVersion, Lock: text == Locked, ChecksumType: strings.HasPrefix(text, checksumTypeMismatch)}
@@ -33,10 +34,11 @@ func RefusalOf(err error) Refusal {
 	return r
 }
 
-// A Condition is the message of a refusal whose cause is that condition of the request.
+// A Condition is the name of a conditional request header. If the condition fails, its name is the
+// message of the error.
 type Condition string
 
-// The conditions.
+// The conditions that a request can have.
 const (
 	IfMatch                 Condition = "If-Match"
 	IfNoneMatch             Condition = "If-None-Match"
@@ -55,17 +57,19 @@ var conditions = map[Condition]bool{
 	SourceIfMatch: true, SourceIfNoneMatch: true, SourceIfModifiedSince: true, SourceIfUnmodifiedSince: true,
 }
 
-// BadVersion is the message of a refusal of what is no version id.
+// BadVersion is the error message for a malformed version id.
 const BadVersion = "Invalid version id specified"
 
-// PastRetention is the message of a refusal of a retention that ends in the past.
+// PastRetention is the error message for a retain-until date in the past.
 const PastRetention = "The retain until date must be in the future!"
 
-// RefusedPart is a part for which an upload does not complete.
+// RefusedPart describes the part that prevents a multipart upload from completing.
 type RefusedPart struct {
 	Number uint32
-	Short  bool   // it is too small to be followed by others; else it is not there, or is another
-	Size   uint64 // of a short one
+	// Short is true if the part is not the last one and is smaller than PartBytesMin. Otherwise, the
+	// part is missing or has a different ETag or checksum.
+	Short bool
+	Size  uint64 // in bytes; set only if Short
 }
 
 const (
@@ -73,7 +77,7 @@ const (
 	wrongPart = "part %d is not there, or its ETag or checksum is another"
 )
 
-// String is the message of the refusal.
+// String returns the error message for the part.
 func (p RefusedPart) String() string {
 	if p.Short {
 		return fmt.Sprintf(shortPart, p.Number, p.Size, PartBytesMin)
@@ -81,7 +85,7 @@ func (p RefusedPart) String() string {
 	return fmt.Sprintf(wrongPart, p.Number)
 }
 
-// parsePart reads String.
+// parsePart is the inverse of RefusedPart.String. It returns the zero value for any other message.
 func parsePart(message string) (p RefusedPart) {
 	if !strings.HasPrefix(message, "part ") { // Sscanf is slow to fail
 		return p
@@ -99,6 +103,6 @@ func parsePart(message string) (p RefusedPart) {
 
 const checksumTypeMismatch = "the upload's checksum type is "
 
-// RefuseChecksumType is the message of a refusal to complete an upload with another type of
-// checksum than it was created with.
+// RefuseChecksumType returns the error message for completing an upload with a checksum type other
+// than the one it was created with.
 func RefuseChecksumType(created string) string { return checksumTypeMismatch + created }

@@ -6,7 +6,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// Refusals are read as the first release wrote them.
+// The error messages of refusals are a persistent format, so they must be parsed as the first
+// release wrote them.
 func TestRefusalMessagesAreParsed(t *testing.T) {
 	for text, want := range map[string]Refusal{
 		"part 7 has 5 bytes; all but the last need 5242880":           {Part: RefusedPart{Number: 7, Short: true, Size: 5}},

@@ -8,40 +8,43 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Replicator is the kind of the workers that replicate buckets.
+// Replicator is the kind of the workers that replicate buckets, and the prefix of their names.
 const Replicator = "replicate"
 
-// The documents of a bucket that is replicated.
+// The names of the documents that configure a bucket's replication.
 const (
 	ReplicationDocument = "replication"
 	RemotesDocument     = "remotes"
 )
 
-// ParkedMax is the number of parked changes at which a worker's position waits instead.
+// ParkedMax is the maximum number of changes that a replication worker may park, that is, set aside
+// for a later retry. At the limit, the worker's position stops at the next change that fails.
 const ParkedMax = 100_000
 
-// ReplicationPaused is why the worker of a restored store sends nothing.
+// ReplicationPaused is the message that explains why a replication worker sends nothing after the
+// store was restored from a backup.
 const ReplicationPaused = "the store was restored from a backup, and the remote may have newer data: " +
 	"check with minikv replicate verify, then run minikv replicate resume"
 
 // ReplicatorOf returns the name of the worker that sends to a remote.
 func ReplicatorOf(remote string) string { return Replicator + "/" + remote }
 
-// RemoteOf returns the remote of a worker, and whether the worker replicates.
+// RemoteOf returns the remote that a worker sends to, and whether it is a replication worker.
 func RemoteOf(worker string) (string, bool) { return strings.CutPrefix(worker, Replicator+"/") }
 
-// Walking reports whether a worker is comparing all keys with its remote.
+// Walking reports whether a replication worker is in a walk: a full scan that compares all keys
+// with the remote.
 func Walking(w *metapb.WorkerRow) bool {
 	walk := w.GetReplication().GetWalk()
 	return walk != nil && walk.EndedMs == 0
 }
 
-// NeedsWalk reports whether a worker has missed changes since its last walk began.
+// NeedsWalk reports whether a replication worker has missed changes since its last full scan began.
 func NeedsWalk(w *metapb.WorkerRow) bool {
 	return w.GetLostTotal()+w.GetSkipped() > w.GetReplication().GetMissed()
 }
 
-// ChangedAt returns the stamp of the last known change of a version.
+// ChangedAt returns the stamp (position in the Raft log) of the last known change to a version.
 func ChangedAt(o *metapb.ObjectRow) []byte {
 	if len(o.GetSince()) > 0 {
 		return o.Since
@@ -49,7 +52,8 @@ func ChangedAt(o *metapb.ObjectRow) []byte {
 	return StoredAt(o)
 }
 
-// StoredAt returns the stamp at which this store got a version.
+// StoredAt returns the stamp (position in the Raft log) at which this store wrote or received a
+// version.
 func StoredAt(o *metapb.ObjectRow) []byte {
 	if len(o.GetStored()) > 0 {
 		return o.Stored
@@ -57,7 +61,7 @@ func StoredAt(o *metapb.ObjectRow) []byte {
 	return o.GetVersion()
 }
 
-// StampIndex returns the index of the log entry in a stamp, or 0 for anything else.
+// StampIndex returns the index of the Raft entry in a stamp, or 0 if stamp has the wrong length.
 func StampIndex(stamp []byte) uint64 {
 	if len(stamp) != VersionLen {
 		return 0
@@ -65,7 +69,8 @@ func StampIndex(stamp []byte) uint64 {
 	return binary.BigEndian.Uint64(stamp)
 }
 
-// Unsent reports whether a worker has yet to look at a version, apart from its parked changes.
+// Unsent reports whether a replication worker has yet to process a version, from the change feed or
+// in a full scan. It does not consider parked changes.
 func Unsent(w *metapb.WorkerRow, key string, o *metapb.ObjectRow) bool {
 	return bytes.Compare(ChangedAt(o), PositionStamp(w.GetPosition())) > 0 || NeedsWalk(w) ||
 		Walking(w) && key > w.Replication.Walk.Cursor

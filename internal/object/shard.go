@@ -7,36 +7,40 @@ import (
 	"minikv/internal/errs"
 )
 
-// ShardsMax bounds the number of shards of a pool.
+// ShardsMax is the maximum number of shards in a pool.
 const ShardsMax = 1 << 16
 
-// CodedPoolsMax bounds the erasure-coded pools of a store. Each has up to 4,096 shard rows.
+// CodedPoolsMax is the maximum number of erasure-coded pools in a store. Each has up to 4,096 shard
+// rows.
 const CodedPoolsMax = 8
 
-// VolumeFormatPieces is the version of a volume's format from which on it can hold pieces.
+// VolumeFormatPieces is the first version of the volume format that can hold erasure-coded pieces.
 const VolumeFormatPieces = 2
 
-// SlotPlace says where the pieces of a slot of an erasure-coded pool belong.
+// SlotPlace is the placement of a slot of an erasure-coded pool: the epoch of its shard row, and
+// the volume that holds its pieces.
 type SlotPlace struct {
 	Epoch  uint64
 	Member uint32
 }
 
-// ShardDigest says what a replica holds of one shard, exactly: two replicas with the same digest
-// hold the same blobs (ids and lengths; what a volume believes of their state is a hint and left
-// out). It does not depend on any order, so that replicas need not agree on one. It guards against
-// accidents, not against one who chooses ids.
+// ShardDigest summarizes the blobs that a replica holds of one shard. Two replicas with the same
+// digest hold blobs with the same ids and lengths. The BlobState is only a hint and is left out.
+// The digest does not depend on the order of the blobs, so replicas need not agree on an order. It
+// detects accidental differences, but is not secure against an attacker who chooses ids.
 type ShardDigest struct {
 	Shard uint32
 	Blobs uint64
-	Bytes uint64    // the lengths of the blobs
-	Sum   [4]uint64 // for each blob SHA-256(id, length as u64 LE), cut into four u64 LE that are added up, each mod 2^64
+	Bytes uint64 // total length of the blobs
+	// Sum is the sum over all blobs of SHA-256(id, length as u64 LE). Each hash is split into four u64
+	// LE words, which are added separately, modulo 2^64.
+	Sum [4]uint64
 }
 
-// ShardDigestLen is the length in bytes of a digest made by AppendTo.
+// ShardDigestLen is the length in bytes of a digest that AppendTo has encoded.
 const ShardDigestLen = 4 + 8 + 8 + 32
 
-// Add takes a blob in. The same blob must not be added twice.
+// Add adds a blob to the digest. The same blob must not be added twice.
 func (d *ShardDigest) Add(id BlobID, length int64) {
 	h := blobSum(id, length)
 	for i := range d.Sum {
@@ -46,7 +50,7 @@ func (d *ShardDigest) Add(id BlobID, length int64) {
 	d.Bytes += uint64(length)
 }
 
-// Remove takes a blob out that was added.
+// Remove removes a previously added blob from the digest.
 func (d *ShardDigest) Remove(id BlobID, length int64) {
 	h := blobSum(id, length)
 	for i := range d.Sum {
@@ -79,7 +83,8 @@ func (d *ShardDigest) AppendTo(b []byte) []byte {
 	return b
 }
 
-// ParseShardDigests reads what AppendTo wrote, any number of times. Errors: errs.Invalid.
+// ParseShardDigests decodes a sequence of digests that AppendTo has encoded. It returns
+// errs.Invalid if b is too long or does not hold a whole number of digests.
 func ParseShardDigests(b []byte) ([]ShardDigest, error) {
 	if len(b)%ShardDigestLen != 0 || len(b) > 2*ShardsMax*ShardDigestLen {
 		return nil, errs.E("object.ParseShardDigests", errs.Invalid, "%d bytes are no digests of %d bytes", len(b), ShardDigestLen)

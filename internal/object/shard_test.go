@@ -7,7 +7,7 @@ import (
 	"minikv/internal/errs"
 )
 
-// TestShardDigest: any order gives the same, any other blob or length another.
+// The digest does not depend on the order of the blobs, but changes with any blob's id or length.
 func TestShardDigest(t *testing.T) {
 	blob := func(n byte) BlobID { return NewRunBase(0, [12]byte{n}).Blob(uint32(n)) }
 	digest := func(order ...byte) (d ShardDigest) {
@@ -33,7 +33,7 @@ func TestShardDigest(t *testing.T) {
 	}
 }
 
-// TestShardDigestBytes: the bytes are pinned, since volumes of different versions compare digests.
+// The encoding of a digest must not change, because volumes of different releases compare digests.
 func TestShardDigestBytes(t *testing.T) {
 	d := ShardDigest{Shard: 7}
 	d.Add(NewRunBase(1, [12]byte{1, 2, 3}).Blob(4), 5)
@@ -50,7 +50,6 @@ func TestShardDigestBytes(t *testing.T) {
 	}
 }
 
-// TestShardDigestRemoveUndoesAdd is as if never added.
 func TestShardDigestRemoveUndoesAdd(t *testing.T) {
 	var with, without ShardDigest
 	for n := range byte(20) {

@@ -4,16 +4,16 @@ import "minikv/proto/metapb"
 
 // A compressed run stores a stream of frames, followed by the offset of each frame in the stream.
 const (
-	FrameBytes       = 256 << 10 // of the body in each frame but the last
+	FrameBytes       = 256 << 10 // uncompressed size of every frame but the last
 	FrameHeaderBytes = 8
 	FrameOffsetBytes = 8
 )
 
-// FrameCount is the number of frames of a compressed run with a body of that length.
+// FrameCount returns the number of frames in a compressed run whose body has the given length.
 func FrameCount(length uint64) uint64 { return length/FrameBytes + min(length%FrameBytes, 1) }
 
-// StreamOf is the blob size and the length of the bytes that a run's blobs hold, before encryption:
-// the body, or its frames if the run is compressed.
+// StreamOf returns the blob size and the total length of the data in a run's blobs, before
+// encryption. That data is the body, or its frames if the run is compressed.
 func StreamOf(r *metapb.Run) (blob uint32, length uint64) {
 	if f := r.GetFrames(); f != nil {
 		return f.BlobSize, f.Length
@@ -21,20 +21,20 @@ func StreamOf(r *metapb.Run) (blob uint32, length uint64) {
 	return r.GetBlobSize(), r.GetLength()
 }
 
-// Compression says which new objects are compressed. The numbers are those of proto/meta.proto.
+// Compression selects which new objects are compressed. The numbers are those of proto/meta.proto.
 type Compression uint32
 
 // The settings of compression.
 const (
 	CompressUnset     Compression = 0
 	CompressOff       Compression = 1
-	CompressOn        Compression = 2 // objects that are not encrypted
-	CompressEncrypted Compression = 3 // encrypted objects too
+	CompressOn        Compression = 2 // compress only unencrypted objects
+	CompressEncrypted Compression = 3 // compress encrypted objects too
 )
 
 var compressionNames = [...]string{"", "off", "on", "encrypted"}
 
-// ParseCompression reads off, on or encrypted.
+// ParseCompression parses "off", "on" or "encrypted".
 func ParseCompression(s string) (Compression, bool) {
 	for c, name := range compressionNames {
 		if s == name && name != "" {
@@ -53,17 +53,19 @@ func (c Compression) String() string {
 
 // Storage is how a new object is stored.
 type Storage struct {
-	Code        Code // 0: replicas
+	Code        Code // 0 means replication
 	Compression Compression
 }
 
-// StorageRulesMax bounds the storage rules of a bucket or the store: their rows are read often.
+// StorageRulesMax is the maximum number of storage rules of a bucket or the store. The limit keeps
+// their rows small, because those are read often.
 const StorageRulesMax = 16
 
-// StorageOf finds the settings for an object of a storage class ("": STANDARD). The code and the
-// compression each come from the first rule that sets them: the bucket's for the class, the
-// bucket's, the store's for the class, the store's. A rule's pool is ignored if it does not exist.
-// What no rule sets comes from fallback.
+// StorageOf returns the storage settings for a new object of a storage class. An empty class means
+// STANDARD. The code and the compression each come from the first of these rules that sets them:
+// the bucket's rule for the class, the bucket's general rule, the store's rule for the class, and
+// the store's general rule. A rule's pool is ignored if it does not exist. A setting that no rule
+// has comes from fallback.
 func StorageOf(l *metapb.Layout, bucket []*metapb.StorageRule, class string, fallback Storage) Storage {
 	if class == "" {
 		class = "STANDARD"

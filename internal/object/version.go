@@ -8,14 +8,15 @@ import (
 	"minikv/proto/metapb"
 )
 
-// NullVersion is the text that addresses the null version of a key.
+// NullVersion is the version id by which clients address the null version of a key.
 const NullVersion = "null"
 
-// VersionLen is the length of a version in bytes: commit index (8, BE), command (2), operation (2).
-// Later ones are greater.
+// VersionLen is the length of a version in bytes. A version is a stamp, that is, a position in the
+// Raft log: the commit index (8 bytes, big-endian), the command in that entry (2), and the
+// operation in that command (2). Later versions are greater in byte order.
 const VersionLen = 12
 
-// VersionText is a version id as clients see it: 24 lower-case hexadecimal digits, or "null".
+// VersionText formats a version id for clients: 24 lower-case hexadecimal digits, or "null".
 func VersionText(version []byte, null bool) string {
 	if null {
 		return NullVersion
@@ -23,8 +24,8 @@ func VersionText(version []byte, null bool) string {
 	return hex.EncodeToString(version)
 }
 
-// ParseVersion reads a version id as clients write it. It must be exactly what VersionText
-// gives; else errs.Invalid.
+// ParseVersion parses a version id from a client. It returns errs.Invalid unless s is exactly in
+// the format of VersionText.
 func ParseVersion(s string) (version []byte, null bool, err error) {
 	if s == NullVersion {
 		return nil, true, nil
@@ -36,11 +37,13 @@ func ParseVersion(s string) (version []byte, null bool, err error) {
 	return b, false, nil
 }
 
-// TermMax is the highest term of a primary and its standby.
+// TermMax is the highest term of a primary bucket and its standby. The term increases when the
+// standby takes over; it is unrelated to Raft terms.
 const TermMax = 1<<16 - 1
 
-// TermOf returns the term in which a version was written: its first two bytes, which no commit
-// index uses. It is 0 in a bucket that has never changed places with a standby.
+// TermOf returns the term of the primary and standby pair in which a version was written. The term
+// is in the version's first two bytes, which no commit index uses. It is 0 in a bucket that has
+// never exchanged roles with a standby.
 func TermOf(version []byte) uint32 {
 	if len(version) != VersionLen {
 		return 0
@@ -54,10 +57,11 @@ func WithTerm(version []byte, term uint32) []byte {
 	return append(binary.BigEndian.AppendUint16(make([]byte, 0, VersionLen), uint16(term)), version[2:]...)
 }
 
-// ReplicaLanes is how many sequences of numbered requests a standby keeps apart.
+// ReplicaLanes is the number of independent sequences (lanes) of numbered requests that a standby
+// bucket tracks.
 const ReplicaLanes = 64
 
-// The refusals of a standby that its primary tells apart.
+// The error messages of a standby bucket that its primary needs to distinguish.
 const (
 	ReplicaOtherPair = "the bucket is not the standby of this primary"
 	ReplicaOtherTerm = "the bucket is not a standby in the term of the request"
@@ -65,14 +69,14 @@ const (
 	ReplicaUnchecked = "one of the sites has a new timeline, and they have not compared their positions since"
 )
 
-// TakesOver reports whether a change of its row makes a standby or a diverged bucket one that
-// accepts writes.
+// TakesOver reports whether a change to a bucket's row turns a standby or diverged bucket into one
+// that accepts writes.
 func TakesOver(before, after *metapb.BucketRow) bool {
 	was := before.GetPair().GetState().GetRole()
 	return (was == metapb.PairRole_ROLE_STANDBY || was == metapb.PairRole_ROLE_DIVERGED) && ReadOnly(after) == ""
 }
 
-// ReadOnly says why a bucket refuses the writes of clients; "": it accepts them.
+// ReadOnly returns the reason why a bucket refuses writes from clients, or "" if it accepts them.
 func ReadOnly(b *metapb.BucketRow) string {
 	switch b.GetPair().GetState().GetRole() {
 	case metapb.PairRole_ROLE_STANDBY:
