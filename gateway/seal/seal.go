@@ -1,13 +1,14 @@
-// Package seal encrypts and decrypts object data (encryption at rest). Pure.
+// Package seal encrypts and decrypts object data (encryption at rest). It does no I/O. A Key
+// derives one Cipher for each request body; begin with Key.New.
 //
-//	key of a body = HKDF-SHA256(key, salt of the body, what else is bound to it)
+//	key of a body = HKDF-SHA256(Key.Secret, salt of the body, Key.Context)
 //	stored        = blocks of 64 KiB: 65,520 bytes by AES-256-GCM | tag (16)
 //	nonce         = 0 (4) | number of the blob in the run (4) | number of the block in the blob (4)
 //
-// Each body has a salt of its own, which is made in one place, New, when the body is read. Nothing
-// seals twice under one salt: retries and moves take the sealed bytes along. So no nonce repeats
-// under a key. A block opens only in its place, and how many there are is known from the metadata:
-// blocks that were exchanged, repeated or cut off do not pass.
+// Each body has its own random salt, which only Key.New generates. No data is encrypted twice with
+// one salt, because retries and moves reuse the ciphertext. A nonce therefore never repeats under a
+// key. A block decrypts only at its original position, and the metadata determines the number of
+// blocks, so swapped, repeated or truncated blocks are detected.
 package seal
 
 import (
@@ -31,14 +32,15 @@ const KeyLen = 32
 
 const saltLen = 16
 
-// Key seals any number of bodies.
+// Key is a data key or a client's SSE-C key. It encrypts any number of bodies.
 type Key struct {
-	ID      []byte // of a DataKeyRow; nil: the client brings the key
-	Secret  []byte // of KeyLen bytes
-	Context string // bound to the bodies
+	ID      []byte // id of the DataKeyRow; nil if the client provides the key
+	Secret  []byte // KeyLen bytes
+	Context string // encryption context; decryption requires the same value
 }
 
-// New begins a body: how it is told with which key it was sealed, and the cipher.
+// New generates the salt for a new body. It returns the parameters to store with the body (the salt
+// and the key's id), and the cipher that encrypts the body.
 func (k *Key) New() (*metapb.Cipher, *Cipher, error) {
 	how := &metapb.Cipher{Salt: make([]byte, saltLen), Key: k.ID}
 	rand.Read(how.Salt) // never fails
@@ -46,7 +48,8 @@ func (k *Key) New() (*metapb.Cipher, *Cipher, error) {
 	return how, c, err
 }
 
-// Open is the cipher of a body that was sealed with the key.
+// Open returns the cipher of a body that was encrypted with k. how holds the parameters that New
+// returned for the body.
 func (k *Key) Open(how *metapb.Cipher) (*Cipher, error) {
 	const op = "seal.Open"
 	if len(k.Secret) != KeyLen || len(how.GetSalt()) != saltLen {
@@ -67,7 +70,7 @@ func (k *Key) Open(how *metapb.Cipher) (*Cipher, error) {
 	return &Cipher{a}, nil
 }
 
-// Cipher seals and opens the blocks of one body. Safe for concurrent use.
+// Cipher encrypts and decrypts the blocks of one body. It is safe for concurrent use.
 type Cipher struct{ aead cipher.AEAD }
 
 func nonce(blob, block uint32) []byte {
@@ -77,13 +80,15 @@ func nonce(blob, block uint32) []byte {
 	return n
 }
 
-// Seal encrypts the blocks of a piece of a blob: p begins with their bytes and ends with room for
-// their tags. It gives the number of the block that follows.
+// Seal encrypts consecutive blocks of a blob in place, starting at the given block number. p holds
+// the plaintext, followed by space for the tags of all its blocks. Seal returns the number of the
+// next block.
 func (c *Cipher) Seal(p []byte, blob, block uint32) uint32 {
 	const stored = object.SealedBlockBytes + object.SealTagBytes
 	blocks := (len(p) + stored - 1) / stored
 	plain := p[:len(p)-blocks*object.SealTagBytes]
-	for i := blocks - 1; i >= 0; i-- { // the last first: each moves behind the tags of those before it
+	// Go backward, because each block moves up to make space for the tags of the blocks before it.
+	for i := blocks - 1; i >= 0; i-- {
 		from := plain[i*object.SealedBlockBytes:]
 		plain = plain[:len(plain)-len(from)]
 		to := p[i*stored:][:len(from)]
@@ -93,8 +98,9 @@ func (c *Cipher) Seal(p []byte, blob, block uint32) uint32 {
 	return block + uint32(blocks)
 }
 
-// Open decrypts whole blocks into dst, one after the other. They lie behind dst by at least a
-// block, or there is one, and it begins where dst does. errs.Corrupt: they are not what was sealed.
+// Open decrypts consecutive whole blocks into dst, starting at the given block number. If the two
+// slices overlap, sealed must begin at least one block after dst, or be a single block that begins
+// where dst does. Open returns errs.Corrupt if a block fails authentication.
 func (c *Cipher) Open(dst, sealed []byte, blob, block uint32) error {
 	for len(sealed) > 0 {
 		b := sealed[:min(len(sealed), object.SealedBlockBytes+object.SealTagBytes)]
@@ -110,7 +116,8 @@ func (c *Cipher) Open(dst, sealed []byte, blob, block uint32) error {
 	return nil
 }
 
-// Mark is what is kept of a client's key: it tells whether another one is the same, and no more.
+// Mark returns the fingerprint that is stored in place of a client's SSE-C key: a random salt and
+// an HMAC of it. The fingerprint reveals only whether a given key is the same; see Marked.
 func Mark(key []byte) []byte {
 	salt := make([]byte, saltLen)
 	rand.Read(salt) // never fails
@@ -124,7 +131,7 @@ func saltedMAC(salt, key []byte) []byte {
 	return h.Sum(salt[:saltLen:saltLen])
 }
 
-// Marked says whether a mark was made of the key.
+// Marked reports whether m is a fingerprint that Mark computed from key.
 func Marked(m, key []byte) bool {
 	return len(m) > saltLen && subtle.ConstantTimeCompare(m, saltedMAC(m[:saltLen], key)) == 1
 }

@@ -33,7 +33,7 @@ func encryptedBody(t *testing.T, n int) (*Cipher, []byte, []byte) {
 func TestOpenRejectsModifiedOrMisplacedBlocks(t *testing.T) {
 	c, plain, s := encryptedBody(t, 3*object.SealedBlockBytes+100)
 	open := func(s []byte, blob, block uint32) error {
-		buf := append(make([]byte, storedBlockBytes), s...) // in its own place, as readers do
+		buf := append(make([]byte, storedBlockBytes), s...) // decrypt within one buffer, as payload.Reader does
 		err := c.Open(buf, buf[storedBlockBytes:], blob, block)
 		if err == nil {
 			require.Equal(t, plain[int(block)*object.SealedBlockBytes:][:object.SealableLen(uint64(len(s)))], buf[:object.SealableLen(uint64(len(s)))])
@@ -49,15 +49,15 @@ func TestOpenRejectsModifiedOrMisplacedBlocks(t *testing.T) {
 	}
 	bad(s, 2, 0)
 	bad(s[storedBlockBytes:], 3, 0)
-	bad(slices.Concat(s[storedBlockBytes:2*storedBlockBytes], s[:storedBlockBytes]), 3, 0)                  // exchanged
-	bad(slices.Concat(s[:storedBlockBytes], s[:storedBlockBytes]), 3, 0)                                    // repeated
-	bad(s[:len(s)-1], 3, 0)                                                                                 // cut off
-	bad(s[:3*storedBlockBytes+object.SealTagBytes], 3, 0)                                                   // likewise
-	bad(slices.Concat(s[:2*storedBlockBytes-1], []byte{s[2*storedBlockBytes-1] ^ 1}), 3, 0)                 // a bit of a tag
-	bad(slices.Concat(s[:storedBlockBytes], []byte{s[storedBlockBytes] ^ 1}, s[storedBlockBytes+1:]), 3, 0) // a bit of the text
+	bad(slices.Concat(s[storedBlockBytes:2*storedBlockBytes], s[:storedBlockBytes]), 3, 0)                  // swapped blocks
+	bad(slices.Concat(s[:storedBlockBytes], s[:storedBlockBytes]), 3, 0)                                    // a repeated block
+	bad(s[:len(s)-1], 3, 0)                                                                                 // truncated by one byte
+	bad(s[:3*storedBlockBytes+object.SealTagBytes], 3, 0)                                                   // last block truncated to the size of a tag
+	bad(slices.Concat(s[:2*storedBlockBytes-1], []byte{s[2*storedBlockBytes-1] ^ 1}), 3, 0)                 // a flipped bit in a tag
+	bad(slices.Concat(s[:storedBlockBytes], []byte{s[storedBlockBytes] ^ 1}, s[storedBlockBytes+1:]), 3, 0) // a flipped bit in the ciphertext
 }
 
-// TestCiphertextMatchesGolden has bytes that a store has kept.
+// The ciphertext must not change between releases, or stored objects would become unreadable.
 func TestCiphertextMatchesGolden(t *testing.T) {
 	salt, _ := hex.DecodeString("000102030405060708090a0b0c0d0e0f")
 	k := &Key{Secret: bytes.Repeat([]byte{9}, KeyLen), Context: `{"a":"b"}`}

@@ -1,6 +1,6 @@
-// Package integrity describes what an inspection finds in a coordinator's directory. Package
-// consensus knows the files and inspects them; package disks compares and repairs copies by the
-// reports.
+// Package integrity defines the results of inspecting a coordinator's directory for damage. The
+// main type is Report. Package consensus knows the files and implements the Inspector, and package
+// disks uses the reports to compare and repair the copies on several disks.
 package integrity
 
 import (
@@ -17,21 +17,21 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Mode says how much an inspection reads.
+// Mode selects how much an inspection reads.
 type Mode int
 
-// The modes. Each reads the whole Raft log and all small files.
+// The inspection modes. Each reads the whole Raft log and all small files.
 const (
-	// Start leaves out the tables of a large database, unless there is a sign of damage.
+	// Start skips the Pebble tables of a large database, unless there is a sign of damage.
 	Start Mode = iota
-	// Deep reads all tables and snapshots.
+	// Deep reads all Pebble tables and snapshots.
 	Deep
-	// Running is Deep for a directory that a coordinator is writing to.
+	// Running is like Deep, for a directory that a running coordinator is writing to.
 	Running
 )
 
-// Inspector reads a coordinator's directory and changes nothing. An error means that the directory
-// could not be judged, for example because a newer version wrote it.
+// Inspector checks a coordinator's directory without modifying it. An error means that it could not
+// determine whether the directory is intact, for example because a newer release wrote it.
 type Inspector func(fs vfs.FS, dir string, mode Mode) (*Report, error)
 
 // File is a file on one of several disks.
@@ -40,14 +40,15 @@ type File struct {
 	Path string
 }
 
-// Combiner puts the intact content of a file together from its damaged copies, or returns nil. name
-// is relative to the coordinator's directory, and synced is the highest Report.Synced.
+// Combiner reassembles the intact content of a file from its damaged copies, or returns nil if it
+// cannot. name is relative to the coordinator's directory, and synced is the highest Report.Synced.
 type Combiner func(name string, copies []File, synced uint64) []byte
 
-// Position says how recent a directory is.
+// Position describes how recent the Raft state in a coordinator's directory is.
 type Position struct {
-	LogTerm, LogIndex uint64 // of the newest intact entry, or of the snapshot if that is newer
-	Term, VoteTerm    uint64 // the current term, and that of the last vote
+	// LogTerm and LogIndex identify the newest intact Raft entry, or the snapshot if that is newer.
+	LogTerm, LogIndex uint64
+	Term, VoteTerm    uint64 // the current Raft term, and the term of the last vote
 }
 
 // Compare orders positions from old to new.
@@ -56,41 +57,42 @@ func (p Position) Compare(q Position) int {
 		cmp.Compare(p.Term, q.Term), cmp.Compare(p.VoteTerm, q.VoteTerm))
 }
 
-// Damage is a file that is missing, cannot be read or fails its checksums.
+// Damage describes a file that is missing, cannot be read or fails its checksums.
 type Damage struct {
-	File  string // relative to the directory
+	File  string // relative to the coordinator's directory
 	Cause error
-	// MaybeTorn says that a crash can leave the file in this state, and that a start loses nothing.
+	// MaybeTorn means that a crash can leave the file in this state, and that starting from it loses
+	// no data.
 	MaybeTorn bool
 }
 
 // Report is the result of an inspection.
 type Report struct {
-	ID string // of the coordinator; "" if it is unknown
+	ID string // the coordinator's id, or "" if it is unknown
 	Position
-	// Synced is an entry that was synced for certain, even if it cannot be read any more. A copy that
-	// ends before it lacks writes that may have been acknowledged.
+	// Synced is the index of a Raft entry that was certainly synced, even if it is no longer readable.
+	// A copy that ends before this entry lacks writes that may have been acknowledged.
 	Synced uint64
 	Damage []Damage
 	Intact map[string]bool // the files that were verified, by their relative names
-	// Usable says that a coordinator can start from the directory without a loss, because it can
-	// rebuild whatever is damaged from the other files.
+	// Usable means that a coordinator can start from the directory without losing data, because it can
+	// rebuild all damaged files from the others.
 	Usable bool
 }
 
-// Damaged reports whether there is damage that no crash explains.
+// Damaged reports whether the inspection found damage that a crash cannot explain.
 func (r *Report) Damaged() bool {
 	return slices.ContainsFunc(r.Damage, func(d Damage) bool { return !d.MaybeTorn })
 }
 
-// Finding is a damaged file, and what became of it.
+// Finding describes a damaged file, and whether it was repaired.
 type Finding struct {
 	Path     string
 	Cause    error
 	Repaired bool
 }
 
-// Findings lists the damage with the paths that it has below dir.
+// Findings returns a Finding for each damaged file in the report, with its path joined to dir.
 func (r *Report) Findings(fs vfs.FS, dir string) (all []Finding) {
 	for _, d := range r.Damage {
 		all = append(all, Finding{Path: fs.PathJoin(dir, d.File), Cause: d.Cause})
@@ -100,10 +102,10 @@ func (r *Report) Findings(fs vfs.FS, dir string) (all []Finding) {
 
 func (f Finding) String() string { return f.Path + ": " + errs.Plain(f.Cause) }
 
-// describedFindingsMax bounds the length of a message.
+// describedFindingsMax is the maximum number of findings that Describe lists.
 const describedFindingsMax = 6
 
-// Describe names the first findings.
+// Describe formats the first few findings for a message, and counts the rest.
 func Describe(all []Finding) string {
 	var texts []string
 	for _, f := range all[:min(len(all), describedFindingsMax)] {
@@ -115,9 +117,10 @@ func Describe(all []Finding) string {
 	return strings.Join(texts, "; ")
 }
 
-// UnusableError refuses a start from metadata that may lack acknowledged writes.
+// UnusableError means that a coordinator cannot start, because its metadata is damaged and may lack
+// acknowledged writes.
 type UnusableError struct {
-	Dir      string // the coordinator's directory that has the most
+	Dir      string // the most complete copy of the coordinator's directory
 	Findings []Finding
 }
 
@@ -130,8 +133,8 @@ func Refuse(dir string, findings []Finding) error {
 	return errs.WrapKind("", errs.Corrupt, &UnusableError{dir, findings})
 }
 
-// IsDamage reports whether an error of reading a file says something about that file. A lack of
-// permissions, memory or file descriptors does not.
+// IsDamage reports whether an error from reading a file means that the file is damaged or missing.
+// A lack of permissions, memory or file descriptors does not.
 func IsDamage(err error) bool {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		const structureNeedsCleaning = syscall.Errno(117) // EUCLEAN, from ext4 and XFS
@@ -141,8 +144,8 @@ func IsDamage(err error) bool {
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// Update merges the findings after an attempt to repair into the earlier ones. Those that do not
-// come up again are repaired.
+// Update merges the findings of an inspection after a repair attempt (now) into the earlier
+// findings. It marks the earlier findings that do not recur as repaired.
 func Update(earlier, now []Finding) []Finding {
 	var all []Finding
 	for _, f := range earlier {

@@ -7,13 +7,15 @@ import (
 	"minikv/internal/vfs"
 )
 
-// Reading says how an inspection beside a running coordinator reads.
+// Reading configures how an inspection reads files while the coordinator is running.
 type Reading struct {
-	Rate     int64 // bytes per second; 0: no limit
-	FromDisk bool  // the page cache may hold a good copy of a bad sector, so files are dropped from it
+	Rate int64 // in bytes per second; 0 means unlimited
+	// FromDisk drops each file from the page cache before it is read, because the cache may hold an
+	// intact copy of a bad sector.
+	FromDisk bool
 }
 
-// FS returns a file system whose reads follow r, and fail once ctx has ended.
+// FS wraps fs so that its reads use the settings of r, and fail once ctx is done.
 func (r Reading) FS(ctx context.Context, fs vfs.FS) vfs.FS {
 	return pacedFS{fs, ctx, pace.New(nil, r.Rate), r.FromDisk}
 }

@@ -8,8 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Stored yields what volumes store of a run, with its length: each replicated blob once, and each
-// piece of each stripe.
+// Stored yields the id and stored length of each replicated blob of a run, and of each piece of its
+// stripes.
 func Stored(r *metapb.Run) iter.Seq2[object.BlobID, uint32] {
 	return func(yield func(object.BlobID, uint32) bool) {
 		base, err := object.BlobIDFrom(r.GetBase())
@@ -32,8 +32,8 @@ func Stored(r *metapb.Run) iter.Seq2[object.BlobID, uint32] {
 	}
 }
 
-// Position returns how many blobs of a run come before a blob, or the stripe of a piece. It is
-// false if the run's ranges do not name it.
+// Position returns the index within its run of a blob, or of the stripe that a piece belongs to. ok
+// is false if the id is not in the run's ranges.
 func Position(ranges []*metapb.CounterRange, id object.BlobID) (before uint64, ok bool) {
 	if id.Coded() && id.Slot() >= id.Code().Pieces() {
 		return 0, false

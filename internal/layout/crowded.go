@@ -7,10 +7,11 @@ import (
 	"minikv/proto/metapb"
 )
 
-// Crowded counts the shards and groups that depend on a zone or node more than they need to, given
-// the volumes for which takes is true. Replicas are crowded if they could be in more zones, or on
-// more nodes. Pieces are crowded if a zone or node holds more than m of them, and there are enough
-// volumes elsewhere.
+// Crowded returns the number of shards and groups that are concentrated in fewer zones or nodes
+// than the available volumes allow. takes reports whether a volume is available for shards. A
+// replicated shard is crowded if its replicas could be in more zones, or on more nodes. A group is
+// crowded if a zone or node holds more than m of its pieces, and there are enough volumes
+// elsewhere.
 func Crowded(l *metapb.Layout, takes func(*metapb.VolumeRow) bool) (n int) {
 	rows, zones, nodes := map[uint32]*metapb.VolumeRow{}, map[domain]int{}, map[domain]int{}
 	for _, v := range l.GetVolumes() {
@@ -20,7 +21,8 @@ func Crowded(l *metapb.Layout, takes func(*metapb.VolumeRow) bool) (n int) {
 			nodes[nodeOf(v)]++
 		}
 	}
-	// fit is how many members have a place if no domain takes more than most.
+	// fit returns how many members can be placed if each failure domain takes at most most of them,
+	// and at most one for each of its volumes.
 	fit := func(volumes map[domain]int, most int) (members int) {
 		for _, count := range volumes {
 			members += min(count, most)
@@ -44,7 +46,7 @@ func Crowded(l *metapb.Layout, takes func(*metapb.VolumeRow) bool) (n int) {
 	}
 	for _, p := range Coded(l) {
 		code, of, volumes := object.Code(p.Pool), zoneOf, zones
-		if len(zones) == 1 { // with several zones, the planner puts them before nodes
+		if len(zones) == 1 { // with several zones, placement spreads over zones before nodes
 			of, volumes = nodeOf, nodes
 		}
 		if fit(volumes, code.Parity()) < code.Pieces() {

@@ -10,12 +10,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestCrowded: a shard and a 2+2 pool are on the first four of the volumes, whose nodes vary.
+// The first three volumes hold a replicated shard, and the first four hold a 2+2 pool. Each case
+// has one letter for each volume, which names the volume's node.
 func TestCrowded(t *testing.T) {
 	const code = object.Code(2<<4 | 2)
 	for nodes, want := range map[string]int{
 		"aaaa":   0,
-		"aaaab":  1, // one more node takes a replica, but too few pieces
+		"aaaab":  1, // the extra node can take a replica, but not enough pieces
 		"aaaabb": 1 + object.Groups,
 		"abab":   0,
 		"ababc":  1,

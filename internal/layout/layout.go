@@ -1,8 +1,10 @@
-// Package layout finds pools and shards in the cluster's layout.
+// Package layout looks up pools and shards in the cluster's layout (metapb.Layout), and computes
+// how many failures a pool survives. Begin with Shard and Group in layout.go, and HealthOf in
+// survival.go.
 //
-// A shard's number names its pool. Those of the replicated pool 0 count from 0. A shard of an
-// erasure-coded pool is a slot, with one member and the number pool<<16 | group<<8 | slot. The
-// slots of a group hold the pieces of the same stripes.
+// A shard's number includes its pool. The shards of the replicated pool 0 are numbered from 0. A
+// shard of an erasure-coded pool is a slot, with one member and the number pool<<16 | group<<8 |
+// slot. The slots of a group hold the pieces of the same stripes.
 package layout
 
 import (
@@ -21,7 +23,8 @@ func PoolOf(shard uint32) uint32 { return shard >> 16 }
 // IsSlot reports whether a shard belongs to an erasure-coded pool.
 func IsSlot(shard uint32) bool { return PoolOf(shard) != 0 }
 
-// Name returns the number of a replicated shard, or CODE/GROUP/SLOT.
+// Name formats a shard for display: the number of a replicated shard, or CODE/GROUP/SLOT for a
+// slot.
 func Name(shard uint32) string {
 	if code, group, slot := object.SplitShard(shard); code != 0 {
 		return fmt.Sprintf("%v/%d/%d", code, group, slot)
@@ -29,7 +32,7 @@ func Name(shard uint32) string {
 	return fmt.Sprint(shard)
 }
 
-// ValidSlot reports whether a number is that of a slot of some erasure code.
+// ValidSlot reports whether a shard number denotes a slot of a valid erasure code.
 func ValidSlot(shard uint32) bool {
 	code, ok := object.CodeOf(PoolOf(shard))
 	return ok && SlotOf(shard) < code.Pieces()
@@ -68,7 +71,7 @@ func Shard(l *metapb.Layout, shard uint32) *metapb.ShardRow {
 	return nil
 }
 
-// Set replaces the row of a shard that the layout has.
+// Set replaces the row of a shard in l. It does nothing if l has no such shard.
 func Set(l *metapb.Layout, row *metapb.ShardRow) {
 	if rows, i := find(l, row.Shard); i >= 0 {
 		rows[i] = row

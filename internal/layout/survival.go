@@ -9,13 +9,13 @@ import (
 	"minikv/proto/metapb"
 )
 
-// domain identifies a zone or a node.
+// domain identifies a failure domain: a zone, a node, or a volume that has neither.
 type domain struct {
 	zone, node string
 	volume     uint32
 }
 
-// nodeOf makes a volume without a node a node of its own.
+// nodeOf returns the node of a volume. A volume without a node counts as a node of its own.
 func nodeOf(v *metapb.VolumeRow) domain {
 	if v.GetNode() == "" {
 		return domain{volume: v.GetNumber()}
@@ -23,7 +23,7 @@ func nodeOf(v *metapb.VolumeRow) domain {
 	return domain{node: v.Node}
 }
 
-// zoneOf makes a node without a zone a zone of its own.
+// zoneOf returns the zone of a volume. A node without a zone counts as a zone of its own.
 func zoneOf(v *metapb.VolumeRow) domain {
 	if v.GetZone() == "" {
 		return nodeOf(v)
@@ -31,14 +31,16 @@ func zoneOf(v *metapb.VolumeRow) domain {
 	return domain{zone: v.Zone}
 }
 
-// SameZone reports whether two volumes fail together with a zone.
+// SameZone reports whether two volumes are in the same zone. A node without a zone counts as a zone
+// of its own.
 func SameZone(a, b *metapb.VolumeRow) bool { return zoneOf(a) == zoneOf(b) }
 
-// Survival is how many volumes, or nodes, or zones can fail, whichever they are, before some data
-// of a pool is unreadable. The numbers are negative if some is unreadable already.
+// Survival is the fault tolerance of a pool: how many volumes, or nodes, or zones can fail in the
+// worst case while all data stays readable. The numbers are negative if some data is already
+// unreadable.
 type Survival struct{ Volumes, Nodes, Zones int }
 
-// Min returns what survives in both.
+// Min returns the field-wise minimum of s and o.
 func (s Survival) Min(o Survival) Survival {
 	return Survival{min(s.Volumes, o.Volumes), min(s.Nodes, o.Nodes), min(s.Zones, o.Zones)}
 }
@@ -50,8 +52,9 @@ type Health struct {
 	Unreadable int // groups with too few available members
 }
 
-// HealthOf examines a pool. available says whether a volume serves reads, and lacks whether a
-// member of a shard is known to lack blobs. nil means that all are available, or complete.
+// HealthOf computes the health of a pool. available reports whether a volume serves reads; if it is
+// nil, all volumes do. lacks reports whether a member of a shard is known to lack blobs; if it is
+// nil, no member does.
 func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool, lacks func(shard, volume uint32) bool) Health {
 	rows := map[uint32]*metapb.VolumeRow{}
 	for _, v := range l.GetVolumes() {
@@ -94,7 +97,8 @@ func HealthOf(l *metapb.Layout, pool uint32, available func(volume uint32) bool,
 	return h
 }
 
-// tolerated returns how many of the largest domains hold no more than spare members.
+// tolerated returns how many failure domains can be lost, largest first, without losing more than
+// spare members. It returns -1 if spare is negative.
 func tolerated(members map[domain]int, spare int) (n int) {
 	if spare < 0 {
 		return -1
@@ -109,7 +113,8 @@ func tolerated(members map[domain]int, spare int) (n int) {
 }
 
 // Usable estimates how many bytes of data fit into a pool before its first volume is full, with the
-// shards where they are. free returns the space that a volume has for data, if that is known.
+// current placement of the shards. free returns the space that a volume has for data, and whether
+// that is known.
 func Usable(l *metapb.Layout, pool uint32, free func(volume uint32) (int64, bool)) uint64 {
 	held, whole := map[uint32]int{}, len(l.GetShards())
 	if pool != 0 {
@@ -134,7 +139,7 @@ func Usable(l *metapb.Layout, pool uint32, free func(volume uint32) (int64, bool
 	return uint64(usable)
 }
 
-// Overhead is the raw bytes that a pool takes for each byte of data.
+// Overhead returns the number of raw bytes that a pool stores for each byte of data.
 func Overhead(p *metapb.PoolRow) float64 {
 	if code, ok := object.CodeOf(p.GetPool()); ok {
 		return float64(code.Pieces()) / float64(code.Data())

@@ -10,7 +10,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestSurvival of 4+2 on three nodes with two disks each.
+// The test computes the health of a 4+2 pool on three nodes with two disks each.
 func TestSurvival(t *testing.T) {
 	const code = object.Code(4<<4 | 2)
 	l := &metapb.Layout{}

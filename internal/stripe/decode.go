@@ -9,8 +9,8 @@ import (
 	"minikv/internal/errs"
 )
 
-// Verify checks whole blocks of a slot's part, from offset off on, against the stripe's checksums.
-// Errors: errs.Corrupt.
+// Verify checks whole blocks of a slot's part, starting at offset off, against the stripe's
+// checksums. It returns errs.Corrupt if they do not match.
 func (s Shape) Verify(sums []byte, slot, off int, blocks []byte) error {
 	const op = "stripe.Verify"
 	end := off + len(blocks)
@@ -29,9 +29,10 @@ func (s Shape) Verify(sums []byte, slot, off int, blocks []byte) error {
 	return nil
 }
 
-// Reconstruct computes whole blocks of a slot's part, from offset off on, into dst, and verifies
-// them. have holds the same blocks of at least k other slots, by slot, and nil for the rest.
-// Errors: errs.Corrupt; dst is then undefined.
+// Reconstruct computes whole blocks of a slot's part, starting at offset off, into dst, and
+// verifies them. have is indexed by slot. It holds the same blocks of at least k other slots, and
+// nil for the rest. On failure, Reconstruct returns errs.Corrupt, and the content of dst is
+// undefined.
 func (s Shape) Reconstruct(dst []byte, slot, off int, have [][]byte, sums []byte) error {
 	const op = "stripe.Reconstruct"
 	n := s.Code.Pieces()
@@ -47,7 +48,8 @@ func (s Shape) Reconstruct(dst []byte, slot, off int, have [][]byte, sums []byte
 	return s.Verify(sums, slot, off, dst)
 }
 
-// Check verifies a whole piece against its own checksums. Errors: errs.Corrupt.
+// Check verifies a whole piece against its own checksums. It returns errs.Corrupt if they do not
+// match.
 func (s Shape) Check(slot int, piece []byte) error {
 	if len(piece) != s.PieceLen() {
 		return errs.E("stripe.Check", errs.Corrupt, "the piece in slot %d has %d bytes, not %d", slot, len(piece), s.PieceLen())
@@ -55,9 +57,10 @@ func (s Shape) Check(slot int, piece []byte) error {
 	return s.Verify(piece[s.Part:], slot, 0, piece[:s.Part])
 }
 
-// Rebuild computes the whole piece of a slot from whole pieces of other slots: by slot, and nil for
-// those that are missing. It uses only pieces that pass Check and have the same checksums.
-// Errors: errs.Corrupt if there are fewer than k of them, or if the result is wrong.
+// Rebuild computes the whole piece of a slot from the pieces of other slots. pieces is indexed by
+// slot, with nil for missing pieces. Rebuild uses only pieces that pass Check and have the same
+// checksums. It returns errs.Corrupt if there are fewer than k of them, or if the result does not
+// match the checksums.
 func (s Shape) Rebuild(slot int, pieces [][]byte) ([]byte, error) {
 	var good []int
 	for i, p := range pieces {
@@ -86,8 +89,8 @@ func (s Shape) Rebuild(slot int, pieces [][]byte) ([]byte, error) {
 	return nil, errs.E("stripe.Rebuild", errs.Corrupt, "fewer than %d pieces of the %v stripe are intact and agree", s.Code.Data(), s.Code)
 }
 
-// CheckParity verifies all whole pieces of a stripe, by slot: that each passes Check, that they
-// have the same checksums, and that the parity belongs to the data. Errors: errs.Corrupt.
+// CheckParity verifies all pieces of a stripe, indexed by slot. It returns errs.Corrupt unless each
+// piece passes Check, all have the same checksums, and the parity matches the data.
 func (s Shape) CheckParity(pieces [][]byte) error {
 	const op = "stripe.CheckParity"
 	if len(pieces) != s.Code.Pieces() {
@@ -109,7 +112,8 @@ func (s Shape) CheckParity(pieces [][]byte) error {
 	return nil
 }
 
-// Pieces is Encode for a blob in one buffer. Each piece has memory of its own.
+// Pieces is like Encode for a blob in a single buffer. The pieces that it returns do not share
+// memory with the blob.
 func (s Shape) Pieces(blob []byte) [][]byte {
 	pieces := make([][]byte, s.Code.Pieces())
 	for slot, p := range s.Encode([][]byte{blob}, [][]byte{make([]byte, s.ParityLen())}) {

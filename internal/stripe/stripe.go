@@ -1,14 +1,15 @@
-// Package stripe is the format of erasure-coded blobs. Pure.
+// Package stripe implements the format of erasure-coded blobs. It does no I/O. The main type is
+// Shape; begin with Shape.Encode and Shape.Reconstruct.
 //
-// A blob is cut into k consecutive parts of equal length, the last one padded with zeros, and m
-// parity parts are computed from them: Reed-Solomon over GF(2^8), with a Cauchy matrix. Any k of
-// the k+m parts give the blob.
+// A blob is split into k consecutive parts of equal length, the last one padded with zeros, and m
+// parity parts are computed from them with a Reed-Solomon code over GF(2^8) and a Cauchy matrix.
+// Any k of the k+m parts are enough to reconstruct the blob.
 //
 //	piece     = part | checksums
 //	checksums = for each slot, for each block of 64 KiB of its part: CRC-32C, little-endian
 //
-// Every piece has the checksums of the whole stripe, so whatever is reconstructed is verified
-// against what the writer computed (I24).
+// Every piece has the checksums of the whole stripe, so reconstructed data is always verified
+// against the checksums that the writer computed (I24).
 package stripe
 
 import (
@@ -22,26 +23,29 @@ import (
 	"minikv/internal/object"
 )
 
-// BlockBytes is the length of the blocks that have a checksum. The last one may be shorter.
+// BlockBytes is the length of the blocks that each have a checksum. The last block of a part may be
+// shorter.
 const BlockBytes = 64 << 10
 
 const sumBytes = 4
 
-// BlobMin is the length of the smallest blob that is written as a stripe.
+// BlobMin returns the length from which a blob is written as a stripe: one block for each data
+// piece. Smaller blobs are replicated, unless they have the store's full blob size.
 func BlobMin(c object.Code) int { return c.Data() * BlockBytes }
 
 // Shape is the geometry of one stripe.
 type Shape struct {
 	Code object.Code
-	Part int // bytes of each piece before its checksums
+	Part int // length of each piece in bytes, without its checksums
 }
 
-// Of is the shape of a blob's stripe. The code must be valid, and the length positive.
+// Of returns the shape of a blob's stripe. The code must be valid, and the length positive.
 func Of(c object.Code, blobLen int) Shape {
 	return Shape{Code: c, Part: (blobLen + c.Data() - 1) / c.Data()}
 }
 
-// OfPiece is the shape of a stripe whose pieces have that length. Errors: errs.Invalid.
+// OfPiece returns the shape of a stripe whose pieces have the given length. It returns errs.Invalid
+// if there is no such shape.
 func OfPiece(c object.Code, pieceLen int) (Shape, error) {
 	if c.Valid() && pieceLen > 0 {
 		sums := c.Pieces() * sumBytes
@@ -53,8 +57,8 @@ func OfPiece(c object.Code, pieceLen int) (Shape, error) {
 	return Shape{}, errs.E("stripe.OfPiece", errs.Invalid, "no piece of the code %v has %d bytes", c, pieceLen)
 }
 
-// StoredLen is the length that one volume stores for a blob: that of a piece, or with code 0 that
-// of the blob.
+// StoredLen returns the number of bytes that one volume stores for a blob: the length of a piece
+// or, with code 0, the length of the blob.
 func StoredLen(c object.Code, blobLen int) int {
 	if !c.Valid() {
 		return blobLen
@@ -64,21 +68,22 @@ func StoredLen(c object.Code, blobLen int) int {
 
 func (s Shape) blocks() int { return (s.Part + BlockBytes - 1) / BlockBytes }
 
-// SumsLen is the length of the checksums, which begin at offset Part of each piece.
+// SumsLen returns the length of the checksums, which begin at offset Part of each piece.
 func (s Shape) SumsLen() int { return s.Code.Pieces() * s.blocks() * sumBytes }
 
-// PieceLen is the length of each piece.
+// PieceLen returns the length of each piece, including the checksums.
 func (s Shape) PieceLen() int { return s.Part + s.SumsLen() }
 
-// ParityLen is the length of all parity parts together.
+// ParityLen returns the total length of the parity parts.
 func (s Shape) ParityLen() int { return s.Code.Parity() * s.Part }
 
-// sum is the place of one block's checksum.
+// sum returns the four bytes of sums that hold the checksum of one block of a slot.
 func (s Shape) sum(sums []byte, slot, block int) []byte {
 	return sums[(slot*s.blocks()+block)*sumBytes:][:sumBytes]
 }
 
-// coders has one coder for each code in use. They are safe for concurrent use.
+// coders caches one Reed-Solomon encoder for each code in use. The encoders are safe for concurrent
+// use.
 var coders [256]struct {
 	once sync.Once
 	reedsolomon.Encoder
@@ -88,7 +93,7 @@ func coder(c object.Code) reedsolomon.Encoder {
 	x := &coders[c]
 	x.once.Do(func() {
 		var err error
-		// Requests run side by side already, so one call uses one goroutine.
+		// Requests already run concurrently, so each call of the encoder uses only one goroutine.
 		x.Encoder, err = reedsolomon.New(c.Data(), c.Parity(), reedsolomon.WithCauchyMatrix(), reedsolomon.WithMaxGoroutines(1))
 		if err != nil {
 			panic(err) // only for an invalid code
@@ -97,12 +102,13 @@ func coder(c object.Code) reedsolomon.Encoder {
 	return x.Encoder
 }
 
-// padding follows a blob whose length is not a multiple of k. It is never written to.
+// padding is the zeros that follow a blob whose length is not a multiple of k. It is never
+// modified.
 var padding [object.PiecesMax]byte
 
-// Encode computes the pieces of a blob, by slot. The blob and each piece are lists of buffers of
-// any lengths. The pieces share memory with the blob, which is not changed, and with parity, which
-// must have at least ParityLen bytes and is overwritten.
+// Encode computes the pieces of a blob, indexed by slot. The blob and each piece are lists of
+// buffers of any lengths. The pieces share memory with blob, which is not modified, and with
+// parity, which must have at least ParityLen bytes and is overwritten.
 func (s Shape) Encode(blob, parity [][]byte) [][][]byte {
 	k, n := s.Code.Data(), s.Code.Pieces()
 	pieces := make([][][]byte, n)
@@ -111,7 +117,8 @@ func (s Shape) Encode(blob, parity [][]byte) [][][]byte {
 
 	sums, crcs := make([]byte, s.SumsLen()), make([]uint32, n)
 	rest, next, step := make([][]byte, n), make([]int, n), make([][]byte, n)
-	// A step ends where a buffer or a block does, so the checksums read from the processor's cache.
+	// Each step encodes up to the next end of a buffer or block. The step's data is thus still in the
+	// CPU cache when its checksums are computed.
 	for off := 0; off < s.Part; {
 		size := BlockBytes - off%BlockBytes
 		for slot := range rest {
@@ -143,7 +150,7 @@ func (s Shape) Encode(blob, parity [][]byte) [][][]byte {
 	return pieces
 }
 
-// cut gives each part the next Part bytes of the buffers.
+// cut splits buffers into consecutive parts of s.Part bytes each, without copying.
 func (s Shape) cut(parts [][][]byte, buffers [][]byte) {
 	var buf []byte
 	for i := range parts {

@@ -34,7 +34,8 @@ func gfMultiply(a, b byte) (p byte) {
 	return p
 }
 
-// The formula of docs/format.md, without the library: parity r is the sum of data c / (r xor c).
+// The test computes the parity by the formula in docs/format.md, without the Reed-Solomon library:
+// the parity in slot r is the sum, over all data slots c, of data[c] / (r xor c).
 func TestParityIsTheCauchyMatrix(t *testing.T) {
 	var inverse [256]byte
 	for a := range 256 {
@@ -93,7 +94,8 @@ func TestBuffersOfAnyLengthGiveTheSamePieces(t *testing.T) {
 	}
 }
 
-// I23, I24.
+// A piece is rebuilt correctly if at most m pieces are missing or damaged. With more losses,
+// Rebuild fails instead of returning wrong bytes (I23, I24).
 func TestRebuildWithEverySubsetOfLostPieces(t *testing.T) {
 	for _, c := range codes {
 		s := Of(c, 1000)
@@ -105,7 +107,7 @@ func TestRebuildWithEverySubsetOfLostPieces(t *testing.T) {
 					continue
 				}
 				have[slot] = nil
-				if (lost+slot)%2 == 0 { // damaged, not missing
+				if (lost+slot)%2 == 0 { // damage this piece instead of removing it
 					have[slot] = bytes.Clone(pieces[slot])
 					have[slot][lost%s.PieceLen()] ^= 1
 				}
@@ -126,7 +128,7 @@ func TestRebuildWithEverySubsetOfLostPieces(t *testing.T) {
 	}
 }
 
-// A writer whose parity was wrong before it computed the checksums.
+// The test simulates a writer whose parity was already wrong when it computed the checksums.
 func TestWrongParityWithValidChecksumsIsDetected(t *testing.T) {
 	s := Of(0x21, 1000)
 	pieces := s.Pieces(randomBytes(1000))
@@ -155,8 +157,8 @@ func TestOfPieceInvertsPieceLen(t *testing.T) {
 	}
 }
 
-// FuzzPieces replaces one piece by any bytes. With two parity pieces, the others still give every
-// piece.
+// FuzzPieces replaces one piece of a 2+2 stripe with arbitrary bytes, and checks that any piece can
+// still be rebuilt.
 func FuzzPieces(f *testing.F) {
 	f.Add([]byte("some bytes of a blob"), []byte("other bytes"), uint8(1), uint8(3))
 	f.Add([]byte("hello"), Of(0x22, 5).Pieces([]byte("world"))[0], uint8(0), uint8(1))

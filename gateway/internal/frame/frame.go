@@ -1,11 +1,12 @@
-// Package frame is the format of compressed object data. Pure.
+// Package frame implements the format of compressed object data. It does no I/O. Header encodes the
+// header of a frame, and Codec compresses and decompresses its data.
 //
 //	stream = frame ... | offset of each frame in the stream (u64) ...
 //	frame  = length of data (u32; bit 31: data is not compressed) | number of the frame (u32) | data
 //
-// Numbers are little-endian. Each frame holds 256 KiB of the body, the last one the rest. Its data
-// is one zstd frame with a checksum, or the bytes themselves. Frames are independent, so a range is
-// read by looking up two offsets.
+// Numbers are little-endian. Each frame holds 256 KiB of the body, except that the last one holds
+// the rest. A frame's data is either one zstd frame with a checksum, or the uncompressed bytes.
+// Frames are independent, so reading a range requires looking up only two offsets.
 package frame
 
 import (
@@ -23,7 +24,7 @@ const rawFlag = 1 << 31
 
 // Header precedes the data of a frame.
 type Header struct {
-	Length int  // of the data
+	Length int  // length of the frame's data in bytes
 	Raw    bool // the data is not compressed
 }
 
@@ -36,8 +37,8 @@ func (h Header) Append(b []byte, number uint64) []byte {
 	return binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(b, length), uint32(number))
 }
 
-// ParseHeader reads the header of the frame with that number, which holds size bytes of the body.
-// Errors: errs.Corrupt.
+// ParseHeader parses the header of the frame with the given number, which holds size bytes of the
+// body. It returns errs.Corrupt if the header does not match the number and the size.
 func ParseHeader(b []byte, number uint64, size int) (Header, error) {
 	if len(b) == object.FrameHeaderBytes && binary.LittleEndian.Uint32(b[4:]) == uint32(number) {
 		word := binary.LittleEndian.Uint32(b)
@@ -55,10 +56,12 @@ type compressor struct {
 	out  []byte
 }
 
-// Codec compresses and decompresses frames. It allocates its memory at the first use. Safe for
+// Codec compresses and decompresses frames. It allocates its memory on first use, and is safe for
 // concurrent use.
 type Codec struct {
-	compressors chan *compressor // one for each processor, which bounds their memory of about 1 MiB each
+	// compressors holds one compressor for each CPU. That limits their memory, which is about 1 MiB
+	// each.
+	compressors chan *compressor
 	decoder     func() *zstd.Decoder
 }
 
@@ -71,8 +74,8 @@ func NewCodec() *Codec {
 	return c
 }
 
-// Compress compresses the bytes of one frame, unless that saves less than an eighth. It calls use
-// with the result, which is valid during the call, and reports whether it did.
+// Compress compresses the bytes of one frame, and reports whether that saved more than an eighth.
+// If so, it calls use with the result, which is valid only during that call.
 func (codec *Codec) Compress(body []byte, use func(data []byte)) bool {
 	c := <-codec.compressors
 	defer func() { codec.compressors <- c }()
@@ -93,7 +96,8 @@ func newDecoder() *zstd.Decoder {
 		zstd.WithDecoderMaxMemory(object.FrameBytes), zstd.WithDecoderMaxWindow(object.FrameBytes)))
 }
 
-// Decompress fills body from the data of a compressed frame. Errors: errs.Corrupt.
+// Decompress decompresses the data of a frame into body. It returns errs.Corrupt if the data is
+// damaged or does not have exactly len(body) bytes when decompressed.
 func (codec *Codec) Decompress(body, data []byte) error {
 	const op = "frame.Decompress"
 	out, err := codec.decoder().DecodeAll(data, body[:0:len(body)])
@@ -108,7 +112,7 @@ func (codec *Codec) Decompress(body, data []byte) error {
 	return nil
 }
 
-// must is for constructors that fail only on invalid options.
+// must panics if err is not nil. It is for constructors that fail only on invalid options.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)

@@ -54,7 +54,8 @@ func TestADamagedFrameIsNeverAccepted(t *testing.T) {
 }
 
 func TestAFrameCannotExpandBeyondItsBody(t *testing.T) {
-	// A zstd frame without a content size, with a window of 128 KiB, and 7.5 GiB of repeated bytes.
+	// bomb is a zstd frame that declares no content size, has a window of 128 KiB, and expands to 7.3
+	// GiB of one repeated byte.
 	bomb := append([]byte{0x28, 0xb5, 0x2f, 0xfd, 0, 7 << 3}, bytes.Repeat([]byte{2, 0, 0x10, 'x'}, 60_000)...)
 	bomb = append(bomb, 1, 0, 0)
 	body := make([]byte, object.FrameBytes)
