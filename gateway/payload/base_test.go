@@ -7,14 +7,14 @@ import (
 	"minikv/internal/object"
 )
 
-// TestRunsAreNamedOnceAndInOrder: names differ across blocks and writers, ascend within a block,
+// TestRunBasesAreUniqueAndOrdered: names differ across blocks and writers, ascend within a block,
 // and spread over shards.
-func TestRunsAreNamedOnceAndInOrder(t *testing.T) {
-	const shards, each = 256, baseBlock + 1000
+func TestRunBasesAreUniqueAndOrdered(t *testing.T) {
+	const shards, each = 256, runsPerPrefix + 1000
 	seen := make(map[object.RunBase]bool)
 	var perShard [shards]int
 	for range 2 {
-		b, before := new(bases), object.RunBase{}
+		b, before := new(baseGenerator), object.RunBase{}
 		for i := range each {
 			base := b.next(poolNumber)
 			if seen[base] {
@@ -23,7 +23,7 @@ func TestRunsAreNamedOnceAndInOrder(t *testing.T) {
 			if base.Blob(0) != object.BlobID(base) || base[0] != 0 {
 				t.Fatalf("%v is no base of pool 0", base)
 			}
-			if i%baseBlock > 0 && bytes.Compare(before[:], base[:]) >= 0 {
+			if i%runsPerPrefix > 0 && bytes.Compare(before[:], base[:]) >= 0 {
 				t.Fatalf("%v after %v", base, before)
 			}
 			seen[base], before = true, base

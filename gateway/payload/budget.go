@@ -14,9 +14,9 @@ import (
 // short: the last eighth) is for accounts that hold no more than an equal part each, of which one
 // is kept for the next account to come; an equal part is a sixteenth at least.
 const (
-	lastPart     = 4
-	lastPartRead = 8
-	equalPart    = 16
+	headroomDivisor     = 4
+	readHeadroomDivisor = 8
+	fairSharesMax       = 16
 )
 
 // Budget is a bounded number of bytes, given out in turn to the accounts that wait, and first come,
@@ -25,19 +25,19 @@ type Budget struct {
 	wait   time.Duration
 	stalls atomic.Uint64 // fillers that were ended
 
-	mu      sync.Mutex
-	free    int64 // of the common part
-	reserve int64 // free of the reserve
-	limit   int64 // of both parts together
-	last    int64 // one part of so many is for accounts that hold no more than an equal part
-	// reserveAll is the size of the reserve.
-	reserveAll int64
-	owner      *holder           // the one filler that may use the reserve
-	shares     map[string]*share // by account; as many as there are accounts
-	active     int               // of them hold or wait
-	turn       []*share          // those with waiters; the first is served next
-	filling    list              // fillers that hold memory
-	swept      time.Time
+	mu          sync.Mutex
+	free        int64 // of the common part
+	reserveFree int64 // free of the reserve
+	limit       int64 // of both parts together
+	headroom    int64 // one part of so many is for accounts that hold no more than an equal part
+	// reserveSize is the size of the reserve.
+	reserveSize  int64
+	reserveOwner *holder           // the one filler that may use the reserve
+	shares       map[string]*share // by account; as many as there are accounts
+	active       int               // of them hold or wait
+	queue        []*share          // those with waiters; the first is served next
+	holders      holderList        // fillers that hold memory
+	lastSweep    time.Time
 }
 
 // share is what one account holds and waits for.
@@ -50,7 +50,7 @@ type share struct {
 
 type waiter struct {
 	n       int64
-	who     *holder
+	holder  *holder
 	share   *share
 	ready   chan struct{}
 	granted bool
@@ -63,14 +63,14 @@ type grant struct {
 	share    *share
 	n        int64
 	reserved bool    // from the reserve
-	who      *holder // that has it; nil: nobody in particular
+	holder   *holder // that has it; nil: nobody in particular
 }
 
 // NewBudget makes a budget of limit bytes, of which reserve (at most half) are kept for
 // one filler at a time.
 func NewBudget(limit, reserve int64, wait time.Duration) *Budget {
 	reserve = min(reserve, limit/2)
-	b := &Budget{wait: wait, free: limit - reserve, reserve: reserve, reserveAll: reserve, limit: limit, last: lastPart, shares: map[string]*share{}}
+	b := &Budget{wait: wait, free: limit - reserve, reserveFree: reserve, reserveSize: reserve, limit: limit, headroom: headroomDivisor, shares: map[string]*share{}}
 	b.shares[""] = &share{}
 	return b
 }
@@ -79,7 +79,7 @@ func NewBudget(limit, reserve int64, wait time.Duration) *Budget {
 func (b *Budget) Used() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.limit - b.free - b.reserve
+	return b.limit - b.free - b.reserveFree
 }
 
 // acquire takes n bytes for who (nil: for nobody in particular). It waits at most the budget's
@@ -87,27 +87,27 @@ func (b *Budget) Used() int64 {
 func (b *Budget) acquire(ctx context.Context, who *holder, n int64) (grant, error) {
 	b.mu.Lock()
 	sh := b.shareOf(who)
-	if b.mine(who, n) || len(sh.waiting) == 0 && !b.contended() {
-		if g, ok := b.grant(who, sh, n); ok {
+	if b.ownsReserve(who, n) || len(sh.waiting) == 0 && !b.contended() {
+		if g, ok := b.allocate(who, sh, n); ok {
 			b.mu.Unlock()
 			return g, nil
 		}
 	}
-	w := &waiter{n: n, who: who, share: sh, ready: make(chan struct{})}
+	w := &waiter{n: n, holder: who, share: sh, ready: make(chan struct{})}
 	if len(sh.waiting) == 0 {
-		b.turn = append(b.turn, sh)
+		b.queue = append(b.queue, sh)
 	}
 	sh.waiting = append(sh.waiting, w)
-	b.count(sh)
+	b.updateActive(sh)
 	if who != nil {
-		who.waits = true
+		who.awaitsMemory = true
 	}
 	b.mu.Unlock()
 
 	_, span := tracing.Start(ctx, "memory.wait")
 	err := b.await(ctx, w)
 	span.Int("minikv.bytes", n).End(err)
-	if err != nil && !b.leave(w) {
+	if err != nil && !b.cancelWait(w) {
 		return grant{}, err
 	}
 	return w.got, nil
@@ -134,8 +134,8 @@ func (b *Budget) await(ctx context.Context, w *waiter) error {
 		case now := <-sweep.C:
 			b.sweep(now)
 		case <-relief.C:
-			if w.who != nil && w.who.w != nil {
-				w.who.w.relieve()
+			if w.holder != nil && w.holder.w != nil {
+				w.holder.w.dropLagging()
 			}
 		}
 	}
@@ -158,29 +158,29 @@ func (b *Budget) shareOf(who *holder) *share {
 // contended says that somebody waits for memory that all may have, not only for what its own
 // account holds. The caller holds mu.
 func (b *Budget) contended() bool {
-	for _, sh := range b.turn {
-		if b.within(sh, sh.waiting[0].n) {
+	for _, sh := range b.queue {
+		if b.withinShare(sh, sh.waiting[0].n) {
 			return true
 		}
 	}
 	return false
 }
 
-// within says that n more bytes are within an account's share. The caller holds mu.
-func (b *Budget) within(sh *share, n int64) bool {
+// withinShare says that n more bytes are within an account's share. The caller holds mu.
+func (b *Budget) withinShare(sh *share, n int64) bool {
 	if !sh.bounded {
 		return true
 	}
-	common, parts := b.limit-b.reserveAll, b.active+1
+	common, parts := b.limit-b.reserveSize, b.active+1
 	if !sh.active {
 		parts++
 	}
-	equal := common / int64(min(parts, equalPart))
-	return sh.held == 0 || sh.held+n <= equal || b.free-n >= common/b.last
+	equal := common / int64(min(parts, fairSharesMax))
+	return sh.held == 0 || sh.held+n <= equal || b.free-n >= common/b.headroom
 }
 
-// count keeps active. The caller holds mu.
-func (b *Budget) count(sh *share) {
+// updateActive keeps active. The caller holds mu.
+func (b *Budget) updateActive(sh *share) {
 	if now := sh.bounded && (sh.held > 0 || len(sh.waiting) > 0); now != sh.active {
 		sh.active = now
 		if now {
@@ -191,47 +191,47 @@ func (b *Budget) count(sh *share) {
 	}
 }
 
-// mine says that the reserve's owner asks for what the reserve has: it never queues.
-func (b *Budget) mine(who *holder, n int64) bool {
-	return who != nil && b.owner == who && b.reserve >= n
+// ownsReserve says that the reserve's owner asks for what the reserve has: it never queues.
+func (b *Budget) ownsReserve(who *holder, n int64) bool {
+	return who != nil && b.reserveOwner == who && b.reserveFree >= n
 }
 
-// grant takes n bytes if there are any for who. The caller holds mu.
-func (b *Budget) grant(who *holder, sh *share, n int64) (grant, bool) {
-	g := grant{b: b, share: sh, n: n, who: who}
+// allocate takes n bytes if there are any for who. The caller holds mu.
+func (b *Budget) allocate(who *holder, sh *share, n int64) (grant, bool) {
+	g := grant{b: b, share: sh, n: n, holder: who}
 	switch {
-	case b.mine(who, n):
+	case b.ownsReserve(who, n):
 		g.reserved = true
-	case b.free >= n && b.within(sh, n):
+	case b.free >= n && b.withinShare(sh, n):
 		b.free -= n
 		sh.held += n
-		b.count(sh)
-	case who != nil && b.owner == nil && b.reserve == b.reserveAll && b.reserve >= n:
-		b.owner = who // only of the whole reserve: then it never waits again
+		b.updateActive(sh)
+	case who != nil && b.reserveOwner == nil && b.reserveFree == b.reserveSize && b.reserveFree >= n:
+		b.reserveOwner = who // only of the whole reserve: then it never waits again
 		g.reserved = true
 	default:
 		return g, false
 	}
 	if g.reserved {
-		b.reserve -= n
+		b.reserveFree -= n
 	}
 	if who != nil {
 		who.held += n
-		who.waits = false
-		b.filling.add(who)
+		who.awaitsMemory = false
+		b.holders.add(who)
 	}
 	return g, true
 }
 
-// leave takes a waiter out of the queue; true if it had been granted in the same moment.
-func (b *Budget) leave(w *waiter) bool {
+// cancelWait takes a waiter out of the queue; true if it had been granted in the same moment.
+func (b *Budget) cancelWait(w *waiter) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if w.granted {
 		return true
 	}
-	if w.who != nil {
-		w.who.waits = false
+	if w.holder != nil {
+		w.holder.awaitsMemory = false
 	}
 	for i, q := range w.share.waiting {
 		if q == w {
@@ -239,33 +239,33 @@ func (b *Budget) leave(w *waiter) bool {
 			break
 		}
 	}
-	b.count(w.share)
+	b.updateActive(w.share)
 	if len(w.share.waiting) == 0 {
-		for i, sh := range b.turn {
+		for i, sh := range b.queue {
 			if sh == w.share {
-				b.turn = append(b.turn[:i], b.turn[i+1:]...)
+				b.queue = append(b.queue[:i], b.queue[i+1:]...)
 				break
 			}
 		}
 	}
-	b.pump()
+	b.serveWaiters()
 	return false
 }
 
-// try takes n bytes if they are free and nobody waits.
-func (b *Budget) try(who *holder, n int64) (grant, bool) {
+// tryAcquire takes n bytes if they are free and nobody waits.
+func (b *Budget) tryAcquire(who *holder, n int64) (grant, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	sh := b.shareOf(who)
-	if len(b.turn) > 0 || b.free < n || !b.within(sh, n) {
+	if len(b.queue) > 0 || b.free < n || !b.withinShare(sh, n) {
 		return grant{}, false
 	}
-	return b.grant(who, sh, n)
+	return b.allocate(who, sh, n)
 }
 
-// force takes n bytes even if they are not there: for the rare second buffer of a read
+// forceAcquire takes n bytes even if they are not there: for the rare second buffer of a read
 // whose replica hangs.
-func (b *Budget) force(n int64) grant {
+func (b *Budget) forceAcquire(n int64) grant {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	sh := b.shares[""]
@@ -274,23 +274,23 @@ func (b *Budget) force(n int64) grant {
 	return grant{b: b, share: sh, n: n}
 }
 
-// widen makes the reserve at least n bytes, and the limit at least twice that.
-func (b *Budget) widen(n int64) {
+// growReserve makes the reserve at least n bytes, and the limit at least twice that.
+func (b *Budget) growReserve(n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if more := n - b.reserveAll; more > 0 {
+	if more := n - b.reserveSize; more > 0 {
 		limit := max(b.limit, 2*n)
 		b.free += limit - b.limit - more
-		b.limit, b.reserve, b.reserveAll = limit, b.reserve+more, n
-		b.pump()
+		b.limit, b.reserveFree, b.reserveSize = limit, b.reserveFree+more, n
+		b.serveWaiters()
 	}
 }
 
-// common is the size of the budget without its reserve.
-func (b *Budget) common() int64 {
+// commonSize is the size of the budget without its reserve.
+func (b *Budget) commonSize() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.limit - b.reserveAll
+	return b.limit - b.reserveSize
 }
 
 // release gives the bytes back. The zero grant has none.
@@ -300,22 +300,22 @@ func (g grant) release() {
 		return
 	}
 	b.mu.Lock()
-	if g.who != nil {
-		g.who.held -= g.n
+	if g.holder != nil {
+		g.holder.held -= g.n
 	}
 	if g.reserved {
-		b.reserve += g.n
+		b.reserveFree += g.n
 	} else {
 		b.free += g.n
 		g.share.held -= g.n
-		b.count(g.share)
+		b.updateActive(g.share)
 	}
-	b.pump()
+	b.serveWaiters()
 	b.mu.Unlock()
 }
 
-// part keeps n bytes of a grant and gives the rest back.
-func (g grant) part(n int64) grant {
+// shrink keeps n bytes of a grant and gives the rest back.
+func (g grant) shrink(n int64) grant {
 	rest := g
 	rest.n = g.n - n
 	rest.release()
@@ -323,38 +323,38 @@ func (g grant) part(n int64) grant {
 	return g
 }
 
-// filled ends the filling of a blob, or a reader: its claim to the reserve, which gives it no more,
-// and its being watched. What it holds comes back by release.
-func (b *Budget) filled(who *holder) {
+// unregister ends the filling of a blob, or a reader: its claim to the reserve, which gives it no
+// more, and its being watched. What it holds comes back by release.
+func (b *Budget) unregister(who *holder) {
 	b.mu.Lock()
-	b.filling.remove(who)
-	if b.owner == who {
-		b.owner = nil
-		b.pump()
+	b.holders.remove(who)
+	if b.reserveOwner == who {
+		b.reserveOwner = nil
+		b.serveWaiters()
 	}
 	b.mu.Unlock()
 }
 
-// pump serves the accounts that wait, one grant each in turn, until memory is short for the next.
-// An account that holds its share is passed over. The caller holds mu.
-func (b *Budget) pump() {
-	for i := 0; i < len(b.turn); {
-		sh := b.turn[i]
+// serveWaiters serves the accounts that wait, one grant each in turn, until memory is short for the
+// next. An account that holds its share is passed over. The caller holds mu.
+func (b *Budget) serveWaiters() {
+	for i := 0; i < len(b.queue); {
+		sh := b.queue[i]
 		w := sh.waiting[0]
-		got, ok := b.grant(w.who, sh, w.n)
+		got, ok := b.allocate(w.holder, sh, w.n)
 		switch {
 		case ok:
 			w.granted, w.got = true, got
 			close(w.ready)
 			sh.waiting[0] = nil
 			sh.waiting = sh.waiting[1:]
-			b.turn = append(b.turn[:i], b.turn[i+1:]...)
+			b.queue = append(b.queue[:i], b.queue[i+1:]...)
 			if len(sh.waiting) > 0 {
-				b.turn = append(b.turn, sh)
+				b.queue = append(b.queue, sh)
 			}
-			b.count(sh)
+			b.updateActive(sh)
 			i = 0
-		case b.within(sh, w.n):
+		case b.withinShare(sh, w.n):
 			return
 		default:
 			i++
@@ -369,5 +369,5 @@ func (b *Budget) pressure() int {
 	if b.limit == 0 {
 		return 4
 	}
-	return int(max(0, min(4, 4*(b.limit-b.free-b.reserve)/b.limit)))
+	return int(max(0, min(4, 4*(b.limit-b.free-b.reserveFree)/b.limit)))
 }

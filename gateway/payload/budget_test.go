@@ -18,7 +18,7 @@ func TestBudgetIsFirstComeFirstServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(100, 0, time.Minute)
 		ctx := context.Background()
-		held := give(t, b, nil, 40, 10, 40)
+		held := mustAcquire(t, b, nil, 40, 10, 40)
 		var order []int
 		var mu sync.Mutex
 		for i, n := range []int64{50, 10, 40} { // the second would fit, but has to wait
@@ -31,7 +31,7 @@ func TestBudgetIsFirstComeFirstServed(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		require.False(t, tried(b, 1), "nobody overtakes the queue")
+		require.False(t, canAcquire(b, 1), "nobody overtakes the queue")
 		require.Empty(t, order)
 		for i, n := range []int64{40, 10, 40} {
 			require.Equal(t, n, held[i].n)
@@ -46,7 +46,7 @@ func TestBudgetIsFirstComeFirstServed(t *testing.T) {
 func TestBudgetWaitIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(10, 0, time.Second)
-		held := give(t, b, nil, 10)
+		held := mustAcquire(t, b, nil, 10)
 		start := time.Now()
 		_, err := b.acquire(context.Background(), nil, 1)
 		require.Equal(t, errs.SlowDown, errs.KindOf(err))
@@ -56,15 +56,15 @@ func TestBudgetWaitIsBounded(t *testing.T) {
 		_, err = b.acquire(ctx, nil, 1)
 		require.Equal(t, errs.Timeout, errs.KindOf(err))
 		held[0].release()
-		require.True(t, tried(b, 10), "the waiters that gave up are out of the queue")
+		require.True(t, canAcquire(b, 10), "the waiters that gave up are out of the queue")
 	})
 }
 
 // A large request at the head that gives up lets the small ones behind it pass.
-func TestBudgetHeadThatGivesUp(t *testing.T) {
+func TestCanceledWaiterUnblocksQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(10, 0, time.Minute)
-		require.True(t, tried(b, 5))
+		require.True(t, canAcquire(b, 5))
 		ctx, cancel := context.WithCancel(context.Background())
 		got := make(chan error, 2)
 		go func() { _, err := b.acquire(ctx, nil, 10); got <- err }()
@@ -82,21 +82,21 @@ func TestBudgetHeadThatGivesUp(t *testing.T) {
 func TestReserveHasOneOwner(t *testing.T) {
 	b := NewBudget(100, 40, time.Millisecond)
 	one, two := &holder{}, &holder{}
-	require.False(t, give(t, b, one, 60)[0].reserved)
-	first := give(t, b, one, 30)[0]
+	require.False(t, mustAcquire(t, b, one, 60)[0].reserved)
+	first := mustAcquire(t, b, one, 30)[0]
 	require.True(t, first.reserved)
-	refused(t, b, two, 10, "the rest of the reserve is the first one's")
-	refused(t, b, nil, 10, "readers never use it")
-	second := give(t, b, one, 10)[0]
+	requireSlowDown(t, b, two, 10, "the rest of the reserve is the first one's")
+	requireSlowDown(t, b, nil, 10, "readers never use it")
+	second := mustAcquire(t, b, one, 10)[0]
 	require.True(t, second.reserved)
-	b.filled(one)
-	refused(t, b, two, 10, "the first one's blob is not prepared yet")
+	b.unregister(one)
+	requireSlowDown(t, b, two, 10, "the first one's blob is not prepared yet")
 	first.release()
 	second.release()
-	require.True(t, give(t, b, two, 10)[0].reserved)
+	require.True(t, mustAcquire(t, b, two, 10)[0].reserved)
 }
 
-func give(t *testing.T, b *Budget, who *holder, sizes ...int64) (held []grant) {
+func mustAcquire(t *testing.T, b *Budget, who *holder, sizes ...int64) (held []grant) {
 	t.Helper()
 	for _, n := range sizes {
 		g, err := b.acquire(context.Background(), who, n)
@@ -106,14 +106,14 @@ func give(t *testing.T, b *Budget, who *holder, sizes ...int64) (held []grant) {
 	return held
 }
 
-func refused(t *testing.T, b *Budget, who *holder, n int64, why string) {
+func requireSlowDown(t *testing.T, b *Budget, who *holder, n int64, why string) {
 	t.Helper()
 	_, err := b.acquire(context.Background(), who, n)
 	require.Equal(t, errs.SlowDown, errs.KindOf(err), why)
 }
 
-func tried(b *Budget, n int64) bool {
-	_, ok := b.try(nil, n)
+func canAcquire(b *Budget, n int64) bool {
+	_, ok := b.tryAcquire(nil, n)
 	return ok
 }
 
@@ -130,7 +130,7 @@ func TestUploadsDoNotDeadlock(t *testing.T) {
 		for i := range uploads {
 			wg.Go(func() {
 				// Each stops in the middle of its first blob until all have come that far.
-				r := &pausing{n: size, pause: time.Duration(1000+i) * time.Millisecond, at: 300 << 10}
+				r := &pausingReader{n: size, pause: time.Duration(1000+i) * time.Millisecond, at: 300 << 10}
 				_, err := s.Write(context.Background(), r, WriteOptions{Size: size, Digests: md5Only})
 				require.NoError(t, err)
 				m := s.Memory().Writes
@@ -145,13 +145,13 @@ func TestUploadsDoNotDeadlock(t *testing.T) {
 	})
 }
 
-// pausing gives n zero bytes and once, after at bytes, waits.
-type pausing struct {
+// pausingReader gives n zero bytes and once, after at bytes, waits.
+type pausingReader struct {
 	n, got, at int
 	pause      time.Duration
 }
 
-func (p *pausing) Read(b []byte) (int, error) {
+func (p *pausingReader) Read(b []byte) (int, error) {
 	if p.got == p.n {
 		return 0, io.EOF
 	}
@@ -193,7 +193,7 @@ func TestSlowClientsHoldWhatTheySent(t *testing.T) {
 	})
 }
 
-func TestCrowdOfDribblersGetsSlowDown(t *testing.T) {
+func TestUploadGetsSlowDownWhileStalledUploadHoldsBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(1, 1, 8, 1<<20)
 		s := NewStore(c, Options{BudgetBytes: 1 << 20, BudgetWait: time.Second})
@@ -214,7 +214,7 @@ func TestCrowdOfDribblersGetsSlowDown(t *testing.T) {
 }
 
 // 64 large uploads at once, at full speed, within the default budget.
-func TestSixtyFourLargeUploads(t *testing.T) {
+func TestManyLargeUploadsStayWithinBudget(t *testing.T) {
 	const uploads, size = 64, 12 << 20
 	c := newCluster(1, 1, 64, 4<<20)
 	v := &patternVolume{}
@@ -225,7 +225,7 @@ func TestSixtyFourLargeUploads(t *testing.T) {
 	var wg sync.WaitGroup
 	for range uploads {
 		wg.Go(func() {
-			p := &peak{r: &pausing{n: size}, s: s}
+			p := &peakMemoryReader{r: &pausingReader{n: size}, s: s}
 			_, err := s.Write(context.Background(), p, WriteOptions{Size: size})
 			mu.Lock()
 			defer mu.Unlock()

@@ -53,9 +53,9 @@ func (c *chunk) abandon() { c.paid.release() }
 // replace abandons a chunk, and gives another one of its class for the same bytes of the budget.
 func (c *chunk) replace() *chunk { return newChunk(int(c.class), c.paid) }
 
-// smaller replaces a chunk by one of a smaller class and gives the difference to the budget.
-func (c *chunk) smaller(class int) *chunk {
-	paid := c.paid.part(int64(chunkSizes[class]))
+// shrink replaces a chunk by one of a smaller class and gives the difference to the budget.
+func (c *chunk) shrink(class int) *chunk {
+	paid := c.paid.shrink(int64(chunkSizes[class]))
 	c.paid = grant{}
 	chunkPools[c.class].Put(c)
 	return newChunk(class, paid)

@@ -24,23 +24,23 @@ const (
 type framer struct {
 	holder
 	ctx    context.Context
-	body   filler
+	body   bodyReader
 	hasher *digest.Hasher
 	codec  *frame.Codec
 	chunk  *chunk
 	// progress also counts the client's bytes: few compressed ones do not mean that it stands still.
 	progress *atomic.Int64
 
-	header, data []byte // what is still to be given of the current frame
-	headerRoom   [object.FrameHeaderBytes]byte
-	offsets      []byte // of the frames so far; 160 KiB for the largest body
-	length       uint64 // of the frames so far
-	skip, pause  int    // frames not to try: from here on, and after the next that does not compress
+	header, data  []byte // what is still to be given of the current frame
+	headerRoom    [object.FrameHeaderBytes]byte
+	offsets       []byte // of the frames so far; 160 KiB for the largest body
+	length        uint64 // of the frames so far
+	skip, backoff int    // frames not to try: from here on, and after the next that does not compress
 }
 
 // compress makes f give the compressed stream of its body, if the first frame compresses. Otherwise
 // f still gives the body. The caller releases the framer, also after an error.
-func (w *Write) compress(ctx context.Context, f *filler) (*framer, error) {
+func (w *Write) compress(ctx context.Context, f *bodyReader) (*framer, error) {
 	least := max(compressAbove, f.inlineMax)
 	if f.size >= 0 && f.size <= int64(least) {
 		return nil, nil
@@ -48,19 +48,19 @@ func (w *Write) compress(ctx context.Context, f *filler) (*framer, error) {
 	if err := f.tooLarge(uint64(max(f.size, 0))); err != nil {
 		return nil, err
 	}
-	z := &framer{ctx: ctx, hasher: f.h, codec: w.s.codec, body: filler{r: f.r, size: f.size, sizeMax: f.sizeMax, hashed: true}}
-	z.memory, z.account, z.interrupt = w.s.framing, w.account, w.interrupt
+	z := &framer{ctx: ctx, hasher: f.h, codec: w.s.codec, body: bodyReader{r: f.r, size: f.size, sizeMax: f.sizeMax, skipHash: true}}
+	z.budget, z.account, z.interrupt = w.s.framing, w.account, w.interrupt
 	class := classFor(object.FrameBytes)
 	if f.size >= 0 {
 		class = min(class, classFor(int(min(f.size, chunkLarge))))
 	}
-	paid, ok := z.memory.try(&z.holder, int64(chunkSizes[class]))
+	paid, ok := z.budget.tryAcquire(&z.holder, int64(chunkSizes[class]))
 	if !ok {
 		if f.small() {
 			return nil, nil // it does not wait behind large bodies (P6)
 		}
 		var err error
-		if paid, err = z.memory.acquire(ctx, &z.holder, int64(chunkSizes[class])); err != nil {
+		if paid, err = z.budget.acquire(ctx, &z.holder, int64(chunkSizes[class])); err != nil {
 			return nil, err
 		}
 	}
@@ -73,14 +73,14 @@ func (w *Write) compress(ctx context.Context, f *filler) (*framer, error) {
 		z.hasher.Write(first)
 		z.put(first[:copy(first, data)], false)
 	}) {
-		f.r = &replay{z: z, first: bytes.NewReader(first)}
+		f.r = &replayReader{z: z, first: bytes.NewReader(first)}
 		if z.body.ended {
 			f.size = int64(len(first))
 		}
 		return z, nil
 	}
 	w.frames = z
-	*f = filler{r: z, h: f.h, size: -1, tags: f.tags, hashed: true}
+	*f = bodyReader{r: z, h: f.h, size: -1, encrypted: f.encrypted, skipHash: true}
 	if z.body.ended {
 		f.size = int64(z.length) + object.FrameOffsetBytes
 	}
@@ -89,22 +89,22 @@ func (w *Write) compress(ctx context.Context, f *filler) (*framer, error) {
 
 // readFrame reads the next frame of the body into the buffer. It is empty only at the body's end.
 func (z *framer) readFrame() ([]byte, error) {
-	z.away.Store(false)
-	defer z.away.Store(true)
+	z.busy.Store(false)
+	defer z.busy.Store(true)
 	in, buf := &z.body, z.chunk.buf
 	if in.size >= 0 {
-		buf = buf[:min(int64(len(buf)), in.size-int64(in.got))]
+		buf = buf[:min(int64(len(buf)), in.size-int64(in.bytesRead))]
 	}
 	n, err := in.read(z.ctx, buf, func(n int64) {
-		z.got.Add(n)
+		z.transferred.Add(n)
 		if z.progress != nil {
 			z.progress.Add(n)
 		}
 	})
 	if err == nil {
-		err = in.tooLarge(in.got)
+		err = in.tooLarge(in.bytesRead)
 	}
-	if err == nil && !in.ended && int64(in.got) == in.size {
+	if err == nil && !in.ended && int64(in.bytesRead) == in.size {
 		err = in.expectEnd(make([]byte, 1))
 	}
 	return buf[:n], err
@@ -134,11 +134,11 @@ func (z *framer) next() error {
 		z.hasher.Wait()
 		z.put(body[:copy(body, data)], false)
 	}):
-		z.pause = 0
+		z.backoff = 0
 		return nil
 	default:
-		z.pause = min(max(1, 2*z.pause), rawFramesMax)
-		z.skip = z.pause
+		z.backoff = min(max(1, 2*z.backoff), rawFramesMax)
+		z.skip = z.backoff
 	}
 	z.put(body, true)
 	return nil
@@ -168,19 +168,19 @@ func (z *framer) Read(p []byte) (int, error) {
 // release gives the buffer back. It may be called again, and on nil.
 func (z *framer) release() {
 	if z != nil && z.chunk != nil {
-		z.memory.filled(&z.holder)
+		z.budget.unregister(&z.holder)
 		z.chunk.release()
 		z.chunk = nil
 	}
 }
 
-// replay gives a body unchanged after its first frame was read and did not compress.
-type replay struct {
+// replayReader gives a body unchanged after its first frame was read and did not compress.
+type replayReader struct {
 	z     *framer
 	first *bytes.Reader
 }
 
-func (r *replay) Read(p []byte) (int, error) {
+func (r *replayReader) Read(p []byte) (int, error) {
 	if r.first.Len() > 0 {
 		return r.first.Read(p)
 	}

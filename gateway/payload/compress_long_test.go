@@ -13,10 +13,10 @@ import (
 // The offsets of more frames than are read at once.
 //
 //ci:part stripes
-func TestALongCompressedBody(t *testing.T) {
+func TestCompressedBodyWithMoreOffsetsThanOneRead(t *testing.T) {
 	const size = (offsetsMax + 10) * frameLen
 	s := codedStore(t, newCluster(1, 1, 4, 4<<20), Options{})
-	w, err := s.Write(context.Background(), io.LimitReader(&numbered{}, size), WriteOptions{Size: size, Compress: true})
+	w, err := s.Write(context.Background(), io.LimitReader(&numberedFrames{}, size), WriteOptions{Size: size, Compress: true})
 	require.NoError(t, err)
 	r, err := s.NewReader(context.Background(), OneSlice(confirmedRun(t, s, w), 0, size), size, ReadOptions{})
 	require.NoError(t, err)

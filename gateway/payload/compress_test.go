@@ -23,7 +23,7 @@ const frameLen = object.FrameBytes
 
 func TestCompressedBodiesOfEverySizeAndRange(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
-	mixed := slices.Concat(text(frameLen), noise(4*frameLen+17), make([]byte, 5*frameLen), text(frameLen))
+	mixed := slices.Concat(text(frameLen), randomBytes(4*frameLen+17), make([]byte, 5*frameLen), text(frameLen))
 	for _, blobSize := range []uint32{64 << 10, 4 << 20} {
 		s := codedStore(t, newCluster(1, 1, 4, blobSize), Options{})
 		for i, size := range []int{4097, 64 << 10, frameLen - 1, frameLen, frameLen + 1, 2 * frameLen, len(mixed)} {
@@ -42,9 +42,9 @@ func TestCompressedBodiesOfEverySizeAndRange(t *testing.T) {
 	}
 }
 
-func TestBodiesThatAreStoredUnchanged(t *testing.T) {
+func TestSmallOrIncompressibleBodiesAreNotCompressed(t *testing.T) {
 	s := codedStore(t, newCluster(1, 1, 4, 1<<20), Options{})
-	for _, b := range [][]byte{text(4096), noise(5000), noise(frameLen), slices.Concat(noise(frameLen), text(1<<20))} {
+	for _, b := range [][]byte{text(4096), randomBytes(5000), randomBytes(frameLen), slices.Concat(randomBytes(frameLen), text(1<<20))} {
 		for _, size := range []int64{0, -1} {
 			_, run := put(t, s, b, WriteOptions{Compress: true, Size: size})
 			require.Nil(t, run.Frames)
@@ -64,7 +64,7 @@ func TestBodiesThatAreStoredUnchanged(t *testing.T) {
 // P6.
 func TestASmallBodyDoesNotWaitForCompression(t *testing.T) {
 	s := codedStore(t, newCluster(1, 1, 4, 1<<20), Options{})
-	defer s.framing.force(s.framing.limit).release()
+	defer s.framing.forceAcquire(s.framing.limit).release()
 	_, run := put(t, s, text(chunkSmall), WriteOptions{Compress: true})
 	require.Nil(t, run.Frames)
 }
@@ -72,7 +72,7 @@ func TestASmallBodyDoesNotWaitForCompression(t *testing.T) {
 func TestCompressionChecksTheLengthOfTheBody(t *testing.T) {
 	s := codedStore(t, newCluster(1, 1, 4, 64<<10), Options{})
 	broken := errors.New("bad trailer")
-	for _, b := range [][]byte{text(5000), text(frameLen), text(3 * frameLen), noise(5000), noise(frameLen), noise(2 * frameLen)} {
+	for _, b := range [][]byte{text(5000), text(frameLen), text(3 * frameLen), randomBytes(5000), randomBytes(frameLen), randomBytes(2 * frameLen)} {
 		n := int64(len(b))
 		write := func(end error, opt WriteOptions) error {
 			opt.Compress = true
@@ -103,10 +103,10 @@ func TestARangeReadsOnlyItsFrames(t *testing.T) {
 	require.Less(t, read.Load(), int64(frameLen))
 }
 
-// numbered gives zeros, but for the number of each frame in its first byte.
-type numbered struct{ off int }
+// numberedFrames gives zeros, but for the number of each frame in its first byte.
+type numberedFrames struct{ off int }
 
-func (r *numbered) Read(p []byte) (int, error) {
+func (r *numberedFrames) Read(p []byte) (int, error) {
 	p = p[:min(len(p), frameLen-r.off%frameLen)]
 	clear(p)
 	if r.off%frameLen == 0 {
@@ -132,7 +132,7 @@ func FuzzCompressedStream(f *testing.F) {
 	f.Fuzz(func(t *testing.T, at uint16, flip, cut uint8, off, n uint32) {
 		changed := bytes.Clone(stream)
 		changed[int(at)%len(changed)] ^= flip
-		c.everyone(func(_ uint32, v *fakeVolume) { v.blobs[id] = changed })
+		c.forEachVolume(func(_ uint32, v *fakeVolume) { v.blobs[id] = changed })
 		short := &metapb.Run{Base: run.Base, Length: run.Length, Ranges: run.Ranges, Frames: &metapb.Frames{
 			Length: run.Frames.Length - min(run.Frames.Length, uint64(cut)), BlobSize: run.Frames.BlobSize,
 		}}

@@ -25,8 +25,8 @@ func (s *Store) Counts() Counts {
 	}
 }
 
-// count adds a write that has succeeded. tried says that compression was tried on it.
-func (w *Write) count(tried bool) {
+// updateCounts adds a write that has succeeded. tried says that compression was tried on it.
+func (w *Write) updateCounts(tried bool) {
 	c := &w.s.counts
 	if w.frames != nil {
 		c.compressedIn.Add(w.Size())

@@ -14,7 +14,7 @@ const offsetsMax = 2048
 
 // frameRange is a read of a compressed run: whole frames, of which some bytes are wanted.
 type frameRange struct {
-	blobs    blobs
+	blobs    runBlobs
 	from, to uint64 // where the frames are in the stream
 	off      uint64 // of the first wanted byte in the body
 	length   uint64 // of the body
@@ -26,23 +26,23 @@ type frameOffsets struct {
 	list  []byte
 }
 
-// frames plans a read of at most n bytes of a compressed run into limit bytes. It ends where a
+// planFrames plans a read of at most n bytes of a compressed run into limit bytes. It ends where a
 // frame does, if it can, so that no frame is decompressed twice.
-func (p *plan) frames(ctx context.Context, n uint64, limit int) (piece, error) {
+func (p *plan) planFrames(ctx context.Context, n uint64, limit int) (readOp, error) {
 	within := p.off % object.FrameBytes
 	n = min(n, uint64(limit), max(1, uint64(limit)/object.FrameBytes)*object.FrameBytes-within)
 	r := &frameRange{blobs: p.blobs, off: p.off, length: p.run.Length}
 	var err error
 	if r.from, err = p.frameOffset(ctx, p.off/object.FrameBytes); err != nil {
-		return piece{}, err
+		return readOp{}, err
 	}
 	if r.to, err = p.frameOffset(ctx, object.FrameCount(p.off+n)); err != nil {
-		return piece{}, err
+		return readOp{}, err
 	}
 	if r.from >= r.to || r.to > p.blobs.length {
-		return piece{}, errs.E("payload.plan", errs.Corrupt, "the frame offsets of run %v are damaged", p.blobs.base)
+		return readOp{}, errs.E("payload.plan", errs.Corrupt, "the frame offsets of run %v are damaged", p.blobs.base)
 	}
-	return piece{frames: r, wanted: int(n)}, nil
+	return readOp{frames: r, wanted: int(n)}, nil
 }
 
 // frameOffset is where a frame begins in the stream, or where the last one ends.
@@ -96,7 +96,7 @@ func (s *Store) fetchFrames(ctx context.Context, fr *frameRange, dst []byte) err
 // streamReader reads a range of the stream of a compressed run, in order.
 type streamReader struct {
 	s       *Store
-	blobs   blobs
+	blobs   runBlobs
 	off, to uint64 // what is still to be fetched
 	paid    grant  // for the three chunks
 	fetched *chunk
@@ -107,10 +107,10 @@ type streamReader struct {
 
 // openStream takes all the memory that the read can need at once, so it never waits while it holds
 // some. Close the reader.
-func (s *Store) openStream(ctx context.Context, b blobs, from, to uint64) (*streamReader, error) {
+func (s *Store) openStream(ctx context.Context, b runBlobs, from, to uint64) (*streamReader, error) {
 	n := int(min(to-from, chunkLarge))
 	if b.cipher != nil && n > blockBytes {
-		n += 2 * blockBytes // see sealedRoom
+		n += 2 * blockBytes // see sealedLayout
 	}
 	class := max(classFor(n), 1)
 	paid, err := s.unframing.acquire(ctx, nil, int64(chunkSizes[class]+2*object.FrameBytes))
@@ -157,7 +157,7 @@ func (r *streamReader) next(ctx context.Context, n int) ([]byte, error) {
 				return out, nil
 			}
 		}
-		p, err := r.blobs.piece(r.off, r.to-r.off, len(r.fetched.buf))
+		p, err := r.blobs.planRead(r.off, r.to-r.off, len(r.fetched.buf))
 		if err == nil {
 			r.fetched, err = r.s.fetch(ctx, p, r.fetched)
 		}

@@ -152,8 +152,8 @@ func (c *cluster) Volume(n uint32) (Volume, bool) {
 	return v, ok
 }
 
-// everyone sets up each volume.
-func (c *cluster) everyone(f func(number uint32, v *fakeVolume)) {
+// forEachVolume sets up each volume.
+func (c *cluster) forEachVolume(f func(number uint32, v *fakeVolume)) {
 	for n, v := range c.fakes {
 		v.mu.Lock()
 		f(n, v)
@@ -175,7 +175,7 @@ var md5Only = digest.Options{MD5: true}
 // newStore makes a store that is closed with the test and has then given all its memory back. On a
 // machine that stands still for a moment it gives up on no replica.
 func newStore(t testing.TB, p Placement, opt Options) *Store {
-	s := patientStore(p, opt)
+	s := storeAwaitingStragglers(p, opt)
 	t.Cleanup(func() {
 		s.Close()
 		if m := s.Memory(); m.Writes != 0 || m.Reads != 0 {
@@ -185,7 +185,7 @@ func newStore(t testing.TB, p Placement, opt Options) *Store {
 	return s
 }
 
-func patientStore(p Placement, opt Options) *Store {
+func storeAwaitingStragglers(p Placement, opt Options) *Store {
 	s := NewStore(p, opt)
 	s.stragglers = time.Minute
 	return s
@@ -215,13 +215,13 @@ func readAll(s *Store, run *metapb.Run, off, n uint64) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// dribble gives its bytes in steps of the given size.
-type dribble struct {
+// steppedReader gives its bytes in steps of the given size.
+type steppedReader struct {
 	b    []byte
 	step int
 }
 
-func (d *dribble) Read(p []byte) (int, error) {
+func (d *steppedReader) Read(p []byte) (int, error) {
 	if len(d.b) == 0 {
 		return 0, io.EOF
 	}

@@ -17,11 +17,11 @@ import (
 // often as the shard moves meanwhile. errs.Corrupt: every replica answered, and at least one has
 // it damaged. errs.BlobMissing: every replica answered that it has no such blob. errs.Unavailable:
 // some did not answer.
-func (s *Store) fetch(ctx context.Context, p piece, c *chunk) (*chunk, error) {
+func (s *Store) fetch(ctx context.Context, p readOp, c *chunk) (*chunk, error) {
 	if p.frames != nil {
 		return c, s.fetchFrames(ctx, p.frames, c.buf[:p.wanted])
 	}
-	t, err := tableOf(s.place.Layout())
+	t, err := tableOf(s.placement.Layout())
 	if err != nil {
 		return c, err
 	}
@@ -36,34 +36,34 @@ func (s *Store) fetch(ctx context.Context, p piece, c *chunk) (*chunk, error) {
 		}
 		version := t.version(p.id)
 		if !refreshed {
-			if rerr := s.place.RefreshLayout(ctx); rerr != nil {
+			if rerr := s.placement.RefreshLayout(ctx); rerr != nil {
 				return c, errs.WrapKind("payload.fetch", errs.Unavailable, err)
 			}
 		}
 		var terr error
-		if t, terr = tableOf(s.place.Layout()); terr != nil || (refreshed || p.id.Coded()) && t.version(p.id) == version {
+		if t, terr = tableOf(s.placement.Layout()); terr != nil || (refreshed || p.id.Coded()) && t.version(p.id) == version {
 			return c, err
 		}
 	}
 }
 
 // fetchFrom asks the replicas of a shard, one after the other, and side by side when one is slow.
-func (s *Store) fetchFrom(ctx context.Context, l *metapb.Layout, row *metapb.ShardRow, p piece, c *chunk) (*chunk, error) {
-	candidates := s.order(l, readers(make([]uint32, 0, 4), row), p)
+func (s *Store) fetchFrom(ctx context.Context, l *metapb.Layout, row *metapb.ShardRow, p readOp, c *chunk) (*chunk, error) {
+	candidates := s.orderReplicas(l, readers(make([]uint32, 0, 4), row), p)
 	if len(candidates) == 1 && len(l.Volumes) <= 1 {
 		err := s.readFrom(ctx, candidates[0], p, c.buf)
-		var v verdicts
+		var v failureCounts
 		v.add(err)
 		return c, v.error(p.id, err)
 	}
-	return s.race(ctx, p, c, candidates)
+	return s.hedgedRead(ctx, p, c, candidates)
 }
 
-// order begins at the nearest replica, unless it is much busier than others. Among those that are
-// equally far it begins at one that depends on the blob and on where in it the piece is, so that
-// load spreads, a blob's pieces are read from all of its replicas at the same time, and each keeps
-// its own in memory. Suspects are last.
-func (s *Store) order(l *metapb.Layout, volumes []uint32, p piece) []uint32 {
+// orderReplicas begins at the nearest replica, unless it is much busier than others. Among those
+// that are equally far it begins at one that depends on the blob and on where in it the piece is,
+// so that load spreads, a blob's pieces are read from all of its replicas at the same time, and
+// each keeps its own in memory. Suspects are last.
+func (s *Store) orderReplicas(l *metapb.Layout, volumes []uint32, p readOp) []uint32 {
 	if len(volumes) < 2 {
 		return volumes
 	}
@@ -78,20 +78,20 @@ func (s *Store) order(l *metapb.Layout, volumes []uint32, p piece) []uint32 {
 		}
 		out = append(out, v)
 	}
-	s.near.sort(l, out)
+	s.proximity.sort(l, out)
 	return append(out, late...)
 }
 
 // readFrom reads all of a piece from one volume, and opens it.
-func (s *Store) readFrom(ctx context.Context, number uint32, p piece, buf []byte) error {
-	dst := buf[p.at:][:p.n]
-	v, ok := s.place.Volume(number)
+func (s *Store) readFrom(ctx context.Context, number uint32, p readOp, buf []byte) error {
+	dst := buf[p.bufOffset:][:p.n]
+	v, ok := s.placement.Volume(number)
 	if !ok {
 		return errs.E("payload.fetch", errs.Unavailable, "volume %d is not reachable", number)
 	}
 	ctx, span := tracing.StartBlob(ctx, "blob.read", p.id, number, len(dst))
-	vctx := limit(ctx, s.opt.VolumeTimeout)
-	reads := s.near.reading(number)
+	vctx := withLazyTimeout(ctx, s.opt.VolumeTimeout)
+	reads := s.proximity.readCount(number)
 	reads.Add(1)
 	n, err := v.ReadAt(vctx, p.id, dst, p.off)
 	reads.Add(-1)
@@ -100,7 +100,7 @@ func (s *Store) readFrom(ctx context.Context, number uint32, p piece, buf []byte
 		err = errs.E("payload.fetch", errs.Corrupt, "volume %d gave %d of %d bytes", number, n, len(dst))
 	}
 	if err == nil {
-		err = p.open(buf)
+		err = p.decrypt(buf)
 	}
 	span.End(err)
 	if err != nil && ctx.Err() == nil {
@@ -109,18 +109,18 @@ func (s *Store) readFrom(ctx context.Context, number uint32, p piece, buf []byte
 	return err
 }
 
-// answer is one replica's in a race.
-type answer struct {
+// replicaResult is one replica's in a race.
+type replicaResult struct {
 	c   *chunk
 	err error
 }
 
-// race asks the next replica as soon as one fails or is slow, each with a chunk of its own; the
-// first good answer wins.
-func (s *Store) race(ctx context.Context, p piece, c *chunk, candidates []uint32) (*chunk, error) {
+// hedgedRead asks the next replica as soon as one fails or is slow, each with a chunk of its own;
+// the first good answer wins.
+func (s *Store) hedgedRead(ctx context.Context, p readOp, c *chunk, candidates []uint32) (*chunk, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // of the losers
-	answers := make(chan answer, len(candidates))
+	answers := make(chan replicaResult, len(candidates))
 	var running []*chunk // of the replicas that have not answered; they keep them (P7)
 	defer func() {
 		for _, c := range running {
@@ -131,12 +131,12 @@ func (s *Store) race(ctx context.Context, p piece, c *chunk, candidates []uint32
 	ask := func(c *chunk) {
 		number := candidates[0]
 		last, asked, candidates, running = number, time.Now(), candidates[1:], append(running, c)
-		go func() { answers <- answer{c, s.readFrom(ctx, number, p, c.buf)} }()
+		go func() { answers <- replicaResult{c, s.readFrom(ctx, number, p, c.buf)} }()
 	}
 	ask(c)
 	slow := time.NewTimer(s.hedge)
 	defer slow.Stop()
-	var v verdicts
+	var v failureCounts
 	for {
 		select {
 		case a := <-answers:
@@ -156,7 +156,7 @@ func (s *Store) race(ctx context.Context, p piece, c *chunk, candidates []uint32
 		case <-slow.C:
 			s.suspect(last)
 			if len(candidates) > 0 && ctx.Err() == nil {
-				ask(s.spare(int(c.class)))
+				ask(s.forceChunk(int(c.class)))
 			} else if ctx.Err() != nil || time.Since(asked) > s.opt.VolumeTimeout {
 				c, running = running[0].replace(), running[1:]
 				return c, errs.E("payload.fetch", errs.Unavailable, "no replica of blob %v answered in time", p.id)
@@ -166,17 +166,17 @@ func (s *Store) race(ctx context.Context, p piece, c *chunk, candidates []uint32
 	}
 }
 
-// spare is a chunk past the budget, for a read whose replica hangs.
-func (s *Store) spare(class int) *chunk {
-	return newChunk(class, s.reads.force(int64(chunkSizes[class])))
+// forceChunk is a chunk past the budget, for a read whose replica hangs.
+func (s *Store) forceChunk(class int) *chunk {
+	return newChunk(class, s.reads.forceAcquire(int64(chunkSizes[class])))
 }
 
-// verdicts sums up why no replica could serve a blob.
-type verdicts struct {
+// failureCounts sums up why no replica could serve a blob.
+type failureCounts struct {
 	corrupt, missing, unknown int
 }
 
-func (v *verdicts) add(err error) {
+func (v *failureCounts) add(err error) {
 	switch {
 	case err == nil:
 	case errs.Is(err, errs.Corrupt):
@@ -188,7 +188,7 @@ func (v *verdicts) add(err error) {
 	}
 }
 
-func (v *verdicts) error(id object.BlobID, last error) error {
+func (v *failureCounts) error(id object.BlobID, last error) error {
 	const op = "payload.fetch"
 	switch {
 	case last == nil:

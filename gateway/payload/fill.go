@@ -32,13 +32,13 @@ type blob struct {
 	// Stripes of it that failed, and that were refused for a stale shard epoch.
 	stripeTries, staleTries int
 
-	before  *blob         // the one before it in the body; nil: none, or settled
+	prev    *blob         // the one before it in the body; nil: none, or settled
 	settled chan struct{} // closed when its counter is final, or the write has failed
 
 	awaitHash func() // returns when its bytes are hashed; set when it is full
 
 	refs int  // guarded by w.mu: the hashing, the placing, and each prepare that has not returned
-	left bool // guarded by w.mu: a call that hangs still has its chunks
+	hung bool // guarded by w.mu: a call that hangs still has its chunks
 
 	oneData  [1][]byte // room for small bodies
 	oneChunk [1]*chunk
@@ -57,7 +57,7 @@ func (b *blob) unref() {
 
 func (b *blob) release() {
 	for _, c := range b.chunks {
-		if b.left {
+		if b.hung {
 			c.abandon()
 		} else {
 			c.release()
@@ -66,17 +66,17 @@ func (b *blob) release() {
 	b.chunks, b.data, b.parity, b.pieces = nil, nil, nil, nil
 }
 
-// filler reads a body and hashes it on the way.
-type filler struct {
-	r     io.Reader
-	h     *digest.Hasher
-	size  int64 // -1: unknown
-	got   uint64
-	ended bool
+// bodyReader reads a body and hashes it on the way.
+type bodyReader struct {
+	r         io.Reader
+	h         *digest.Hasher
+	size      int64 // -1: unknown
+	bytesRead uint64
+	ended     bool
 
-	tags   bool // the body is to be sealed: buffers need room for the tags of its blocks
-	hashed bool // somebody else hashes the body
-	beside bool // what is read now is hashed beside the reading
+	encrypted bool // the body is to be sealed: buffers need room for the tags of its blocks
+	skipHash  bool // somebody else hashes the body
+	hashAsync bool // what is read now is hashed beside the reading
 
 	sizeMax uint64 // 0: none
 
@@ -85,7 +85,7 @@ type filler struct {
 
 // peek reads the beginning of a body of unknown length, into no more memory than its connection has
 // for itself, which nobody pays for. A body that ends there does not wait with the large ones.
-func (f *filler) peek() error {
+func (f *bodyReader) peek() error {
 	if f.size >= 0 || f.small() {
 		return nil
 	}
@@ -112,13 +112,13 @@ func (f *filler) peek() error {
 // fill reads the next blob, taking memory as bytes come. An empty blob means that the
 // body has ended. The blob is returned with an error too, to be unref'd, and once more
 // by endHashing.
-func (w *Write) fill(ctx context.Context, f *filler) (*blob, error) {
+func (w *Write) fill(ctx context.Context, f *bodyReader) (*blob, error) {
 	b := &blob{refs: 2}
-	b.w, b.memory, b.account, b.interrupt = w, w.s.writes, w.account, w.interrupt
+	b.w, b.budget, b.account, b.interrupt = w, w.s.writes, w.account, w.interrupt
 	b.data, b.chunks = b.oneData[:0], b.oneChunk[:0]
-	defer func() { b.memory.filled(&b.holder) }()
+	defer func() { b.budget.unregister(&b.holder) }()
 	if w.frames != nil {
-		w.frames.progress = &b.got
+		w.frames.progress = &b.transferred
 	}
 	// A small body is never a stripe: it must not wait for a second buffer (P6).
 	if err := w.fillData(ctx, f, b); err != nil || f.small() {
@@ -127,7 +127,7 @@ func (w *Write) fill(ctx context.Context, f *filler) (*blob, error) {
 	return b, w.takeParity(ctx, b)
 }
 
-func (w *Write) fillData(ctx context.Context, f *filler, b *blob) error {
+func (w *Write) fillData(ctx context.Context, f *bodyReader, b *blob) error {
 	if err := f.tooLarge(uint64(max(f.size, 0))); err != nil {
 		return err
 	}
@@ -135,50 +135,50 @@ func (w *Write) fillData(ctx context.Context, f *filler, b *blob) error {
 		rem := w.blobBytes - b.size
 		switch {
 		case f.size >= 0:
-			rem = int(min(int64(rem), f.size-int64(f.got)))
+			rem = int(min(int64(rem), f.size-int64(f.bytesRead)))
 		case f.small():
-			rem = min(rem, int(f.sizeMax-f.got)+1) // the buffer has room for the end, or for one byte too many
+			rem = min(rem, int(f.sizeMax-f.bytesRead)+1) // the buffer has room for the end, or for one byte too many
 		}
 		if rem == 0 {
 			return f.expectEnd(w.scratch[:])
 		}
-		class := fillClass(f.got, f.room(rem))
+		class := fillClass(f.bytesRead, f.storedLen(rem))
 		paid, err := w.s.acquire(ctx, &b.holder, f.small(), int64(chunkSizes[class]))
 		if err != nil {
 			return err
 		}
 		c := newChunk(class, paid)
 		b.chunks = append(b.chunks, c)
-		f.beside = len(c.buf) >= besideMin
-		n, err := f.read(ctx, c.buf[:min(f.plain(len(c.buf)), rem)], func(n int64) { b.got.Add(n) })
+		f.hashAsync = len(c.buf) >= asyncHashChunkMin
+		n, err := f.read(ctx, c.buf[:min(f.plainLen(len(c.buf)), rem)], func(n int64) { b.transferred.Add(n) })
 		if n > 0 {
-			b.data = append(b.data, c.buf[:f.room(n)])
-			b.size, b.stored = b.size+n, b.stored+f.room(n)
+			b.data = append(b.data, c.buf[:f.storedLen(n)])
+			b.size, b.stored = b.size+n, b.stored+f.storedLen(n)
 		}
 		if err == nil {
-			err = f.tooLarge(f.got)
+			err = f.tooLarge(f.bytesRead)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if f.size >= 0 && !f.ended && int64(f.got) == f.size {
+	if f.size >= 0 && !f.ended && int64(f.bytesRead) == f.size {
 		return f.expectEnd(w.scratch[:])
 	}
 	return nil
 }
 
-// room is how much of a buffer n bytes of the body take.
-func (f *filler) room(n int) int {
-	if f.tags {
+// storedLen is how much of a buffer n bytes of the body take.
+func (f *bodyReader) storedLen(n int) int {
+	if f.encrypted {
 		return int(object.SealedLen(uint64(n)))
 	}
 	return n
 }
 
-// plain is how much of the body fits into a buffer.
-func (f *filler) plain(buf int) int {
-	if f.tags {
+// plainLen is how much of the body fits into a buffer.
+func (f *bodyReader) plainLen(buf int) int {
+	if f.encrypted {
 		return int(object.SealableLen(uint64(buf)))
 	}
 	return buf
@@ -187,28 +187,28 @@ func (f *filler) plain(buf int) int {
 // hash takes what came into a chunk and was not hashed yet, or leaves it until more has
 // come. Large chunks are hashed beside the reading: MD5 takes longer than all else that one
 // core does for a body.
-func (f *filler) hash(came []byte, last bool) (took int) {
+func (f *bodyReader) hash(data []byte, last bool) (consumed int) {
 	switch {
-	case len(came) == 0 || f.hashed:
-	case !f.beside:
-		f.h.Write(came)
-	case last || len(came) >= pieceMin:
-		f.h.Feed(came)
+	case len(data) == 0 || f.skipHash:
+	case !f.hashAsync:
+		f.h.Write(data)
+	case last || len(data) >= asyncHashBytesMin:
+		f.h.Feed(data)
 	default:
 		return 0
 	}
-	return len(came)
+	return len(data)
 }
 
-// From chunks of besideMin bytes on, hashing begins when pieceMin have come.
+// From chunks of asyncHashChunkMin bytes on, hashing begins when asyncHashBytesMin have come.
 const (
-	besideMin = chunkMiddle
-	pieceMin  = 2 * digest.FeedBytesMin
+	asyncHashChunkMin = chunkMiddle
+	asyncHashBytesMin = 2 * digest.FeedBytesMin
 )
 
 // read fills p unless the body ends, hashing what came; the last of it maybe until the hasher's
 // Wait. It calls progress with the length of each read.
-func (f *filler) read(ctx context.Context, p []byte, progress func(int64)) (n int, err error) {
+func (f *bodyReader) read(ctx context.Context, p []byte, progress func(int64)) (n int, err error) {
 	hashed := 0
 	defer func() { f.hash(p[hashed:n], true) }()
 	for empty := 0; n < len(p); {
@@ -219,7 +219,7 @@ func (f *filler) read(ctx context.Context, p []byte, progress func(int64)) (n in
 		if m > 0 {
 			n += m
 			hashed += f.hash(p[hashed:n], false)
-			f.got += uint64(m)
+			f.bytesRead += uint64(m)
 			progress(int64(m))
 			empty = 0
 		}
@@ -238,31 +238,31 @@ func (f *filler) read(ctx context.Context, p []byte, progress func(int64)) (n in
 }
 
 // small says that the body is known to fit one small buffer.
-func (f *filler) small() bool {
+func (f *bodyReader) small() bool {
 	if f.size < 0 {
 		return f.sizeMax > 0 && f.sizeMax < chunkSmall
 	}
 	return f.size <= chunkSmall
 }
 
-func (f *filler) tooLarge(n uint64) error {
+func (f *bodyReader) tooLarge(n uint64) error {
 	if f.sizeMax == 0 || n <= f.sizeMax {
 		return nil
 	}
 	return errs.E("payload.Write", errs.EntityTooLarge, "the body has more than %d bytes", f.sizeMax)
 }
 
-func (f *filler) end() error {
+func (f *bodyReader) end() error {
 	f.ended = true
-	if f.size >= 0 && int64(f.got) != f.size {
-		return errs.E("payload.Write", errs.Invalid, "the body ended after %d of %d bytes", f.got, f.size)
+	if f.size >= 0 && int64(f.bytesRead) != f.size {
+		return errs.E("payload.Write", errs.Invalid, "the body ended after %d of %d bytes", f.bytesRead, f.size)
 	}
 	return nil
 }
 
 // expectEnd reads the end of a body that has given all its bytes: only then are trailers and
 // signatures known to be good.
-func (f *filler) expectEnd(scratch []byte) error {
+func (f *bodyReader) expectEnd(scratch []byte) error {
 	for range emptyReadsMax {
 		n, err := f.r.Read(scratch)
 		switch {

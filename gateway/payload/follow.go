@@ -21,9 +21,9 @@ const (
 // follower brings the blobs of a write to where their shards have moved between the prepare and the
 // decision, when the body has left the memory.
 type follower struct {
-	w     *Write
-	stale chase
-	since time.Time // of the first failure in a row; zero: none
+	w            *Write
+	stale        staleRetries
+	failingSince time.Time // of the first failure in a row; zero: none
 }
 
 // follow brings blobs to the replicas that a table names. nil says as well that there is a newer
@@ -32,22 +32,22 @@ func (f *follower) follow(ctx context.Context, t table, moved []*attempt) error 
 	a, err := f.w.follow(ctx, t, moved)
 	switch {
 	case err == nil:
-		f.since = time.Time{}
+		f.failingSince = time.Time{}
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errs.Is(err, errs.StorageFull):
 		return err
 	case errs.Is(err, errs.StaleShardEpoch):
-		if !f.stale.again(t.shard(a.id)) {
+		if !f.stale.shouldRetry(t.shard(a.id)) {
 			return errs.WrapKind("", errs.Unavailable, err)
 		}
-	case f.since.IsZero():
-		f.since = time.Now()
-	case time.Since(f.since) > followWait:
+	case f.failingSince.IsZero():
+		f.failingSince = time.Now()
+	case time.Since(f.failingSince) > followWait:
 		return errs.WrapKind("", errs.Unavailable, err)
 	}
-	if !f.since.IsZero() {
+	if !f.failingSince.IsZero() {
 		pause := time.NewTimer(followPause)
 		defer pause.Stop()
 		select {
@@ -56,22 +56,22 @@ func (f *follower) follow(ctx context.Context, t table, moved []*attempt) error 
 			return ctx.Err()
 		}
 	}
-	if err := f.w.s.place.RefreshLayout(ctx); err != nil {
+	if err := f.w.s.placement.RefreshLayout(ctx); err != nil {
 		return errs.WrapKind("", errs.Unavailable, err)
 	}
 	return nil
 }
 
-// chase says how long to go on when replicas call a shard's epoch stale: as long as there are newer
-// ones, and a few times more.
-type chase struct {
+// staleRetries says how long to go on when replicas call a shard's epoch stale: as long as there
+// are newer ones, and a few times more.
+type staleRetries struct {
 	epoch uint64
 	tries int
 }
 
-func (c *chase) again(row *metapb.ShardRow) bool {
+func (c *staleRetries) shouldRetry(row *metapb.ShardRow) bool {
 	if row.Epoch != c.epoch {
-		*c = chase{epoch: row.Epoch}
+		*c = staleRetries{epoch: row.Epoch}
 	}
 	c.tries++
 	return c.tries <= staleTriesMax
@@ -100,14 +100,14 @@ func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 	row := t.shard(a.id)
 	has := func(v uint32) bool { return contains(a.confirmed, v) }
 	w.mu.Lock()
-	done := t.written(row, has)
+	done := t.hasQuorum(row, has)
 	from := readers(append([]uint32(nil), a.confirmed...), row)
 	w.mu.Unlock()
 	if done {
 		return nil
 	}
-	size := a.stored()
-	grant := w.s.reads.force(int64(size))
+	size := a.storedLen()
+	grant := w.s.reads.forceAcquire(int64(size))
 	defer grant.release()
 	buf, err := w.reread(ctx, a.id, size, from)
 	if err != nil {
@@ -121,13 +121,13 @@ func (w *Write) followOne(ctx context.Context, t table, a *attempt) error {
 		if had {
 			continue
 		}
-		if err := w.bring(ctx, a, row.Epoch, number, buf); err != nil {
+		if err := w.copyToVolume(ctx, a, row.Epoch, number, buf); err != nil {
 			worst = err
 		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !t.written(row, has) {
+	if !t.hasQuorum(row, has) {
 		return worst
 	}
 	return nil
@@ -138,7 +138,7 @@ func (w *Write) reread(ctx context.Context, id object.BlobID, size int, from []u
 	for _, number := range from {
 		buf := make([]byte, size) // a volume that hangs keeps it
 		ctx, cancel := context.WithTimeout(ctx, w.s.opt.VolumeTimeout)
-		_, err = await(ctx, func() error { return w.s.readFrom(ctx, number, piece{id: id, n: size}, buf) })
+		_, err = callOrAbandon(ctx, func() error { return w.s.readFrom(ctx, number, readOp{id: id, n: size}, buf) })
 		cancel()
 		if err == nil {
 			return buf, nil
@@ -147,14 +147,14 @@ func (w *Write) reread(ctx context.Context, id object.BlobID, size int, from []u
 	return nil, err
 }
 
-// bring prepares a blob on one volume and books its confirmation.
-func (w *Write) bring(ctx context.Context, a *attempt, epoch uint64, number uint32, data []byte) error {
-	v, ok := w.s.place.Volume(number)
+// copyToVolume prepares a blob on one volume and books its confirmation.
+func (w *Write) copyToVolume(ctx context.Context, a *attempt, epoch uint64, number uint32, data []byte) error {
+	v, ok := w.s.placement.Volume(number)
 	if !ok {
 		return errs.E("", errs.Unavailable, "volume %d is not reachable", number)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.s.opt.VolumeTimeout)
-	_, err := await(ctx, func() error { return a.prepareOn(ctx, v, number, epoch, [][]byte{data}) })
+	_, err := callOrAbandon(ctx, func() error { return a.prepareOn(ctx, v, number, epoch, [][]byte{data}) })
 	cancel()
 	w.mu.Lock()
 	defer w.mu.Unlock()

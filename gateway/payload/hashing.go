@@ -35,7 +35,7 @@ func (w *Write) hashDelay(size int64) time.Duration {
 func (w *Write) placeAndHash(ctx context.Context, a *attempt) {
 	b, begin := a.b, time.Now()
 	w.place(ctx, a)
-	if b.size >= besideMin {
+	if b.size >= asyncHashChunkMin {
 		w.s.placing.add(time.Since(begin))
 	}
 	b.endHashing()

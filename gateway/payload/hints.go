@@ -17,9 +17,9 @@ const (
 	hintsBatch  = 4096 // ids in one call
 )
 
-// hinter tells volumes, lazily and in batches, what became of their blobs. One
+// hintSender tells volumes, lazily and in batches, what became of their blobs. One
 // goroutine, ended by close.
-type hinter struct {
+type hintSender struct {
 	volume  func(uint32) (Volume, bool)
 	timeout time.Duration
 	wake    chan struct{}
@@ -36,8 +36,8 @@ type hintQueue struct {
 	commits, aborts []object.BlobID
 }
 
-func newHinter(volume func(uint32) (Volume, bool), timeout time.Duration) *hinter {
-	h := &hinter{
+func newHintSender(volume func(uint32) (Volume, bool), timeout time.Duration) *hintSender {
+	h := &hintSender{
 		volume: volume, timeout: timeout, queues: map[uint32]*hintQueue{},
 		wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{}),
 	}
@@ -46,7 +46,7 @@ func newHinter(volume func(uint32) (Volume, bool), timeout time.Duration) *hinte
 }
 
 // add queues a hint, or drops it.
-func (h *hinter) add(volume uint32, id object.BlobID, abort bool) {
+func (h *hintSender) add(volume uint32, id object.BlobID, abort bool) {
 	h.mu.Lock()
 	if h.waiting >= hintsMax {
 		h.mu.Unlock()
@@ -70,7 +70,7 @@ func (h *hinter) add(volume uint32, id object.BlobID, abort bool) {
 	}
 }
 
-func (h *hinter) run() {
+func (h *hintSender) run() {
 	defer close(h.done)
 	t := time.NewTimer(0)
 	defer t.Stop()
@@ -92,7 +92,7 @@ func (h *hinter) run() {
 
 // flush sends all that waits, to the volumes side by side, and returns when each has
 // answered or timed out.
-func (h *hinter) flush() {
+func (h *hintSender) flush() {
 	h.mu.Lock()
 	queues := h.queues
 	h.queues, h.waiting = make(map[uint32]*hintQueue, len(queues)), 0
@@ -107,10 +107,10 @@ func (h *hinter) flush() {
 }
 
 // send is best effort: errors are dropped like hints.
-func (h *hinter) send(v Volume, q *hintQueue) {
+func (h *hintSender) send(v Volume, q *hintQueue) {
 	ctx, cancel := context.WithTimeout(context.Background(), h.timeout)
 	defer cancel()
-	_, _ = await(ctx, func() error {
+	_, _ = callOrAbandon(ctx, func() error {
 		for ids := range slices.Chunk(q.commits, hintsBatch) {
 			_ = v.Commit(ctx, ids...)
 		}
@@ -122,7 +122,7 @@ func (h *hinter) send(v Volume, q *hintQueue) {
 }
 
 // close sends what waits and ends the goroutine.
-func (h *hinter) close() {
+func (h *hintSender) close() {
 	close(h.quit)
 	<-h.done
 }

@@ -41,9 +41,9 @@ type attempt struct {
 	err       error // the worst so far
 	decided   bool
 	written   bool
-	stray     bool // another attempt with another id took its place
+	abandoned bool // another attempt with another id took its place
 
-	room struct { // for three replicas
+	backing struct { // for three replicas
 		lanes              [3]*lane
 		confirmed, pending [3]uint32
 	}
@@ -68,22 +68,22 @@ func (w *Write) place(ctx context.Context, a *attempt) {
 	b := a.b
 	defer b.unref()
 	defer close(b.settled)
-	w.seal(b)
+	w.encrypt(b)
 	for {
 		var err error
 		if a, err = w.settle(ctx, b, a); err != nil {
 			w.fail(err)
 			return
 		}
-		if b.before == nil {
+		if b.prev == nil {
 			return
 		}
-		<-b.before.settled
+		<-b.prev.settled
 		w.mu.Lock()
 		again := w.err == nil && a.id.Counter() < w.attempts[b.index-1].id.Counter()
 		w.mu.Unlock()
 		if !again {
-			b.before = nil // lets go of the chain
+			b.prev = nil // lets go of the chain
 			return
 		}
 		a.abandon()
@@ -93,12 +93,12 @@ func (w *Write) place(ctx context.Context, a *attempt) {
 // settle gets the blob written, going on to other counters when a shard cannot be written. It gives
 // the attempt that succeeded.
 func (w *Write) settle(ctx context.Context, b *blob, a *attempt) (*attempt, error) {
-	for stale := (chase{}); ; {
-		t, err := tableOf(w.s.place.Layout())
+	for stale := (staleRetries{}); ; {
+		t, err := tableOf(w.s.placement.Layout())
 		if err != nil {
 			return nil, err
 		}
-		if a.isStray() {
+		if a.isAbandoned() {
 			if a, err = w.choose(t, b); err != nil {
 				return nil, err
 			}
@@ -117,15 +117,15 @@ func (w *Write) settle(ctx context.Context, b *blob, a *attempt) (*attempt, erro
 		}
 		switch errs.KindOf(err) {
 		case errs.StaleShardEpoch:
-			if !stale.again(a.row) {
+			if !stale.shouldRetry(a.row) {
 				return nil, errs.WrapKind("payload.place", errs.Unavailable, err)
 			}
-			if t, err = w.refreshed(ctx); err != nil {
+			if t, err = w.refreshTable(ctx); err != nil {
 				return nil, err
 			}
 			a = w.newAttempt(t, b, a.id, a) // the same bytes under the same id
 		case errs.StaleEpoch: // our layout was older than the horizon
-			if t, rerr := w.refreshed(ctx); rerr == nil && w.rebase(t) {
+			if t, rerr := w.refreshTable(ctx); rerr == nil && w.rebase(t) {
 				a = w.newAttempt(t, b, a.id, a)
 				continue
 			}
@@ -156,11 +156,11 @@ func (w *Write) rebase(t table) bool {
 	return true
 }
 
-func (w *Write) refreshed(ctx context.Context) (table, error) {
-	if err := w.s.place.RefreshLayout(ctx); err != nil {
+func (w *Write) refreshTable(ctx context.Context) (table, error) {
+	if err := w.s.placement.RefreshLayout(ctx); err != nil {
 		return table{}, errs.WrapKind("payload.place", errs.Unavailable, err)
 	}
-	return tableOf(w.s.place.Layout())
+	return tableOf(w.s.placement.Layout())
 }
 
 // choose takes the next counter whose shard can be written, as far as this write knows.
@@ -177,7 +177,7 @@ func (w *Write) choose(t table, b *blob) (*attempt, error) {
 		}
 		row := t.shard(id)
 		switch {
-		case !t.written(row, func(v uint32) bool { return w.lane(v).bad == nil }):
+		case !t.hasQuorum(row, func(v uint32) bool { return w.lane(v).err == nil }):
 		case slices.ContainsFunc(row.Members, w.s.claimed) || slices.ContainsFunc(row.Joining, w.s.claimed):
 			claimed = true
 		default:
@@ -200,11 +200,11 @@ func (w *Write) noQuorum() error {
 	var worst error
 	for _, l := range w.lanes {
 		switch {
-		case l.bad == nil:
-		case errs.Is(l.bad, errs.StorageFull):
-			return errs.Wrap(op, l.bad)
+		case l.err == nil:
+		case errs.Is(l.err, errs.StorageFull):
+			return errs.Wrap(op, l.err)
 		default:
-			worst = l.bad
+			worst = l.err
 		}
 	}
 	if worst == nil {
@@ -222,12 +222,12 @@ func (w *Write) lane(number uint32) *lane {
 		}
 	}
 	l := &lane{number: number, ctx: w.ctx, cancel: func() {}}
-	v, ok := w.s.place.Volume(number)
+	v, ok := w.s.placement.Volume(number)
 	if !ok {
-		l.bad = errs.E("payload.place", errs.Unavailable, "volume %d is not reachable", number)
+		l.err = errs.E("payload.place", errs.Unavailable, "volume %d is not reachable", number)
 	}
 	l.volume = v
-	if w.t.several() && ok && !w.many {
+	if w.t.multiVolume() && ok && !w.batched {
 		l.ctx, l.cancel = context.WithCancel(w.ctx)
 	}
 	w.lanes = append(w.lanes, l)
@@ -238,7 +238,7 @@ func (w *Write) lane(number uint32) *lane {
 func (w *Write) newAttempt(t table, b *blob, id object.BlobID, old *attempt) *attempt {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	a := w.attemptOf(t, b, id, make(chan error, 1))
+	a := w.newAttemptLocked(t, b, id, make(chan error, 1))
 	a.old = old
 	w.setLatest(a)
 	return a
@@ -252,12 +252,12 @@ func (w *Write) setLatest(a *attempt) {
 	w.attempts[a.b.index] = a
 }
 
-// attemptOf makes the attempt for one id. The caller holds mu, and must run it.
-func (w *Write) attemptOf(t table, b *blob, id object.BlobID, verdict chan error) *attempt {
+// newAttemptLocked makes the attempt for one id. The caller holds mu, and must run it.
+func (w *Write) newAttemptLocked(t table, b *blob, id object.BlobID, verdict chan error) *attempt {
 	a := &attempt{w: w, b: b, id: id, t: t, row: t.shard(id), verdict: verdict, epoch: w.epoch}
-	a.lanes, a.confirmed, a.pending = a.room.lanes[:0], a.room.confirmed[:0], a.room.pending[:0]
+	a.lanes, a.confirmed, a.pending = a.backing.lanes[:0], a.backing.confirmed[:0], a.backing.pending[:0]
 	for _, v := range writers(make([]uint32, 0, 4), a.row) {
-		if l := w.lane(v); l.bad == nil {
+		if l := w.lane(v); l.err == nil {
 			a.lanes = append(a.lanes, l)
 			a.pending = append(a.pending, v)
 			l.pending++
@@ -300,13 +300,13 @@ func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
 	ctx, cancel := context.WithTimeout(parent, w.s.opt.VolumeTimeout)
 	size := a.b.size
 	if a.id.Coded() {
-		size = a.stored()
+		size = a.storedLen()
 	}
 	ctx, span := tracing.StartBlob(ctx, "blob.write", a.id, l.number, size)
-	var left bool
+	var hung bool
 	var err error
-	if a.t.several() || a.id.Coded() {
-		left, err = await(ctx, func() error { return a.prepareOn(ctx, l.volume, l.number, a.row.Epoch, data) })
+	if a.t.multiVolume() || a.id.Coded() {
+		hung, err = callOrAbandon(ctx, func() error { return a.prepareOn(ctx, l.volume, l.number, a.row.Epoch, data) })
 	} else {
 		err = a.prepareOn(ctx, l.volume, l.number, a.row.Epoch, data)
 	}
@@ -320,9 +320,9 @@ func (a *attempt) prepareData(parent context.Context, l *lane, data [][]byte) {
 	case a.id.Coded():
 		err = errStripeGivenUp
 	}
-	if left {
+	if hung {
 		w.mu.Lock()
-		a.b.left = true
+		a.b.hung = true
 		w.mu.Unlock()
 	}
 	a.finish(l, err)
@@ -341,8 +341,8 @@ func (a *attempt) prepareOn(ctx context.Context, v Volume, number uint32, shardE
 	return err
 }
 
-// stored is the length of what a volume gets: the blob, or one piece of it.
-func (a *attempt) stored() int { return stripe.StoredLen(a.id.Code(), a.b.stored) }
+// storedLen is the length of what a volume gets: the blob, or one piece of it.
+func (a *attempt) storedLen() int { return stripe.StoredLen(a.id.Code(), a.b.stored) }
 
 // finish takes one replica's answer.
 func (a *attempt) finish(l *lane, err error) {
@@ -353,9 +353,9 @@ func (a *attempt) finish(l *lane, err error) {
 		l.lag -= int64(b.size)
 	}
 	a.pending = remove(a.pending, l.number)
-	a.take(l, err)
+	a.recordResult(l, err)
 	if !a.decided {
-		a.judge()
+		a.checkQuorum()
 	}
 	b.refs--
 	release := b.refs == 0
@@ -370,8 +370,8 @@ func (a *attempt) finish(l *lane, err error) {
 	}
 }
 
-// take books an answer. The caller holds w.mu.
-func (a *attempt) take(l *lane, err error) {
+// recordResult books an answer. The caller holds w.mu.
+func (a *attempt) recordResult(l *lane, err error) {
 	if err == nil {
 		a.confirmed = append(a.confirmed, l.number)
 		a.hint(l.number)
@@ -388,17 +388,17 @@ func (a *attempt) take(l *lane, err error) {
 			a.w.s.hints.add(l.number, a.id, true)
 		}
 	}
-	if l.bad == nil && err != errStripeGivenUp {
-		l.bad = err
+	if l.err == nil && err != errStripeGivenUp {
+		l.err = err
 	}
 	if a.err == nil {
 		a.err = err
 	}
 }
 
-// judge decides as soon as the answers allow it. The caller holds w.mu.
-func (a *attempt) judge() {
-	if a.t.written(a.row, func(v uint32) bool { return contains(a.confirmed, v) }) {
+// checkQuorum decides as soon as the answers allow it. The caller holds w.mu.
+func (a *attempt) checkQuorum() {
+	if a.t.hasQuorum(a.row, func(v uint32) bool { return contains(a.confirmed, v) }) {
 		a.decided, a.written = true, true
 		a.verdict <- nil
 		a.chargeLag()
@@ -407,7 +407,7 @@ func (a *attempt) judge() {
 	if len(a.pending) > 0 && errs.Is(a.err, errs.StaleEpoch) {
 		return // rebase needs to know of all
 	}
-	if !a.t.written(a.row, func(v uint32) bool { return contains(a.confirmed, v) || contains(a.pending, v) }) {
+	if !a.t.hasQuorum(a.row, func(v uint32) bool { return contains(a.confirmed, v) || contains(a.pending, v) }) {
 		if a.err == nil {
 			a.err = errs.E("payload.place", errs.Unavailable, "too few replicas of shard %d are reachable", a.row.Shard)
 		}
@@ -431,18 +431,18 @@ func (a *attempt) chargeLag() {
 
 // drop gives up a replica that is behind. The caller holds mu.
 func (w *Write) drop(l *lane) {
-	if l.bad != nil {
+	if l.err != nil {
 		return
 	}
-	l.bad = errs.E("payload.place", errs.Timeout, "volume %d is %d bytes behind", l.number, l.lag)
+	l.err = errs.E("payload.place", errs.Timeout, "volume %d is %d bytes behind", l.number, l.lag)
 	w.s.suspect(l.number)
-	w.s.report(l.number, object.BlobID(w.base), l.bad)
+	w.s.report(l.number, object.BlobID(w.base), l.err)
 	l.cancel()
 }
 
-// relieve drops the replicas that are behind at all: they hold memory that the write itself waits
-// for.
-func (w *Write) relieve() {
+// dropLagging drops the replicas that are behind at all: they hold memory that the write itself
+// waits for.
+func (w *Write) dropLagging() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, l := range w.lanes {
@@ -458,23 +458,23 @@ func (a *attempt) abandon() {
 	defer a.w.mu.Unlock()
 	for p := range a.each {
 		for o := p; o != nil; o = o.old {
-			o.stray = true
+			o.abandoned = true
 		}
 		p.hintAll()
 	}
 }
 
-func (a *attempt) isStray() bool {
+func (a *attempt) isAbandoned() bool {
 	a.w.mu.Lock()
 	defer a.w.mu.Unlock()
-	return a.stray
+	return a.abandoned
 }
 
-func (a *attempt) aborting() bool { return a.stray || a.w.end == aborted }
+func (a *attempt) aborting() bool { return a.abandoned || a.w.outcome == aborted }
 
 // hint tells a volume that has the blob what became of it, if that is known. The caller holds w.mu.
 func (a *attempt) hint(volume uint32) {
-	if a.aborting() || a.w.end == committed {
+	if a.aborting() || a.w.outcome == committed {
 		a.w.s.hints.add(volume, a.id, a.aborting())
 	}
 }

@@ -29,8 +29,8 @@ func OneSlice(run *metapb.Run, off, n uint64) Slices {
 	}
 }
 
-// piece is what one positional read asks for, and what of it is wanted.
-type piece struct {
+// readOp is what one positional read asks for, and what of it is wanted.
+type readOp struct {
 	id  object.BlobID
 	off int64
 	n   int
@@ -41,26 +41,26 @@ type piece struct {
 	// Of sealed bytes, which are whole blocks.
 	cipher      *seal.Cipher
 	blob, block uint32 // the numbers of the first
-	at          int    // where in the buffer they are read to
+	bufOffset   int    // where in the buffer they are read to
 	skip        int    // opened bytes before those that are wanted
 
 	wanted int
 }
 
 // bytes are those that are wanted, of the buffer that the piece was read to.
-func (p *piece) bytes(buf []byte) []byte { return buf[p.skip:][:p.wanted] }
+func (p *readOp) bytes(buf []byte) []byte { return buf[p.skip:][:p.wanted] }
 
-// open decrypts what was read. errs.Corrupt.
-func (p *piece) open(buf []byte) error {
+// decrypt decrypts what was read. errs.Corrupt.
+func (p *readOp) decrypt(buf []byte) error {
 	if p.cipher == nil {
 		return nil
 	}
-	return p.cipher.Open(buf, buf[p.at:][:p.n], p.blob, p.block)
+	return p.cipher.Open(buf, buf[p.bufOffset:][:p.n], p.blob, p.block)
 }
 
-// sealedRoom says how many sealed blocks are read to a buffer, and where to: they are opened to its
-// beginning, which one block can be where it is, and others only from behind.
-func sealedRoom(buf int) (at, blocks int) {
+// sealedLayout says how many sealed blocks are read to a buffer, and where to: they are opened to
+// its beginning, which one block can be where it is, and others only from behind.
+func sealedLayout(buf int) (at, blocks int) {
 	if blocks = buf/blockBytes - 1; blocks < 1 {
 		return 0, 1
 	}
@@ -76,14 +76,14 @@ type plan struct {
 	left uint64 // bytes still to be planned
 
 	run     *metapb.Run
-	blobs   blobs        // of run
+	blobs   runBlobs     // of run
 	offsets frameOffsets // of run, if it is compressed
 	off     uint64       // within run
 	length  uint64       // of the slice, still to be planned
 }
 
-// blobs locates the bytes that the blobs of a run hold: its body, or the stream of its frames.
-type blobs struct {
+// runBlobs locates the bytes that the blobs of a run hold: its body, or the stream of its frames.
+type runBlobs struct {
 	base         object.RunBase
 	ranges       []*metapb.CounterRange // from that of the current blob on
 	skipped      uint64                 // blobs in the ranges before them
@@ -91,34 +91,34 @@ type blobs struct {
 	cipher       *seal.Cipher           // nil: they are not sealed
 }
 
-// piece plans the next read of at most limit bytes. Only while left > 0.
-func (p *plan) piece(ctx context.Context, limit int) (out piece, err error) {
+// nextRead plans the next read of at most limit bytes. Only while left > 0.
+func (p *plan) nextRead(ctx context.Context, limit int) (out readOp, err error) {
 	for p.length == 0 {
-		if err := p.slice(ctx); err != nil {
-			return piece{}, err
+		if err := p.nextSlice(ctx); err != nil {
+			return readOp{}, err
 		}
 	}
 	if p.run.Frames != nil {
-		out, err = p.frames(ctx, min(p.length, p.left), limit)
+		out, err = p.planFrames(ctx, min(p.length, p.left), limit)
 	} else {
-		out, err = p.blobs.piece(p.off, min(p.length, p.left), limit)
+		out, err = p.blobs.planRead(p.off, min(p.length, p.left), limit)
 	}
 	n := uint64(out.wanted)
 	p.off, p.length, p.left = p.off+n, p.length-n, p.left-n
 	return out, err
 }
 
-// piece plans a read of at most n bytes from off on, into limit bytes. Pieces do not cross blobs,
-// and when they hold whole blocks they end at multiples of limit within a blob, so that no block is
-// verified twice. Offsets only rise from call to call.
-func (b *blobs) piece(off, n uint64, limit int) (piece, error) {
+// planRead plans a read of at most n bytes from off on, into limit bytes. Pieces do not cross
+// blobs, and when they hold whole blocks they end at multiples of limit within a blob, so that no
+// block is verified twice. Offsets only rise from call to call.
+func (b *runBlobs) planRead(off, n uint64, limit int) (readOp, error) {
 	index, within := off/b.size, off%b.size
 	id, err := b.id(index)
 	if err != nil {
-		return piece{}, err
+		return readOp{}, err
 	}
 	blob := min(b.size, b.length-index*b.size) // bytes of this one
-	out := piece{id: id, off: int64(within), blobLen: int(blob)}
+	out := readOp{id: id, off: int64(within), blobLen: int(blob)}
 	n = min(n, blob-within)
 	if b.cipher == nil {
 		n = min(n, uint64(limit))
@@ -129,17 +129,17 @@ func (b *blobs) piece(off, n uint64, limit int) (piece, error) {
 		return out, nil
 	}
 	const block = object.SealedBlockBytes
-	at, blocks := sealedRoom(limit)
+	at, blocks := sealedLayout(limit)
 	first, skip := within/block, within%block
 	n = min(n, uint64(blocks)*block-skip)
 	whole := min((skip+n+block-1)/block*block, blob-first*block)
 	out.off, out.n, out.blobLen = int64(first*blockBytes), int(object.SealedLen(whole)), int(object.SealedLen(blob))
-	out.cipher, out.blob, out.block, out.at, out.skip, out.wanted = b.cipher, uint32(index), uint32(first), at, int(skip), int(n)
+	out.cipher, out.blob, out.block, out.bufOffset, out.skip, out.wanted = b.cipher, uint32(index), uint32(first), at, int(skip), int(n)
 	return out, nil
 }
 
-// slice goes on to the next slice, checking what the arithmetic relies on.
-func (p *plan) slice(ctx context.Context) error {
+// nextSlice goes on to the next slice, checking what the arithmetic relies on.
+func (p *plan) nextSlice(ctx context.Context) error {
 	const op = "payload.plan"
 	s, err := p.next(ctx)
 	if err != nil {
@@ -158,7 +158,7 @@ func (p *plan) slice(ctx context.Context) error {
 		return errs.E(op, errs.Corrupt, "a compressed run is too short for its frames")
 	}
 	p.run, p.off, p.length, p.offsets.list = r, s.Offset, s.Length, p.offsets.list[:0]
-	p.blobs = blobs{base: object.RunBase(r.Base), ranges: r.Ranges, size: uint64(size), length: length}
+	p.blobs = runBlobs{base: object.RunBase(r.Base), ranges: r.Ranges, size: uint64(size), length: length}
 	if r.Cipher != nil {
 		if p.keys == nil {
 			return errs.E(op, errs.Corrupt, "the body is encrypted, but the object's metadata does not say so")
@@ -171,7 +171,7 @@ func (p *plan) slice(ctx context.Context) error {
 }
 
 // id is that of the run's blob number index, or of the first piece of its stripe.
-func (b *blobs) id(index uint64) (object.BlobID, error) {
+func (b *runBlobs) id(index uint64) (object.BlobID, error) {
 	for ; len(b.ranges) > 0; b.ranges = b.ranges[1:] {
 		r := b.ranges[0]
 		if index-b.skipped < uint64(r.Count) {

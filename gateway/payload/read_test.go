@@ -71,7 +71,7 @@ func TestRanges(t *testing.T) {
 	})
 }
 
-func TestReaderIsAReader(t *testing.T) {
+func TestReaderImplementsIOReader(t *testing.T) {
 	c := newCluster(1, 1, 16, 3<<20)
 	s := newStore(t, c, Options{})
 	want := body(7<<20 + 3)
@@ -86,12 +86,12 @@ func TestReaderIsAReader(t *testing.T) {
 }
 
 // Reads are positional, at most 1 MiB, aligned so that no 64 KiB block is read twice.
-func TestPiecesAreAligned(t *testing.T) {
+func TestPlannedReadsAreAligned(t *testing.T) {
 	run := &metapb.Run{Base: make([]byte, 16), BlobSize: 4 << 20, Length: 10 << 20, Ranges: []*metapb.CounterRange{{First: 2, Count: 3}}}
 	p := plan{next: OneSlice(run, 100, 9<<20), left: 9 << 20}
-	var got []piece
+	var got []readOp
 	for p.left > 0 {
-		x, err := p.piece(context.Background(), chunkLarge)
+		x, err := p.nextRead(context.Background(), chunkLarge)
 		require.NoError(t, err)
 		got = append(got, x)
 	}
@@ -108,7 +108,7 @@ func TestPiecesAreAligned(t *testing.T) {
 }
 
 // A bad replica is replaced, whatever is wrong with it, and its badness is told.
-func TestBadReplicaIsReplaced(t *testing.T) {
+func TestReadFailsOverFromBadReplica(t *testing.T) {
 	for name, bad := range map[string]func(context.Context, object.BlobID, []byte) (bool, int, error){
 		"errs": func(context.Context, object.BlobID, []byte) (bool, int, error) { return true, 0, errors.New("disk") },
 		"corrupt": func(context.Context, object.BlobID, []byte) (bool, int, error) {
@@ -138,7 +138,7 @@ func TestBadReplicaIsReplaced(t *testing.T) {
 	}
 }
 
-func TestHangingReplicaIsReplaced(t *testing.T) {
+func TestReadFailsOverFromHangingReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3, 1, 4<<20)
 		s := NewStore(c, Options{})
@@ -164,7 +164,7 @@ func TestHangingReplicaIsReplaced(t *testing.T) {
 }
 
 // What a reader says when no replica can serve.
-func TestNoReplica(t *testing.T) {
+func TestErrorKindWhenAllReplicasFail(t *testing.T) {
 	corrupt := func(context.Context, object.BlobID, []byte) (bool, int, error) {
 		return true, 0, errs.E("", errs.Corrupt, "")
 	}
@@ -220,8 +220,9 @@ func TestMovedBlobIsFound(t *testing.T) {
 	require.Equal(t, int32(1), c.refreshes.Load())
 }
 
-// TestReadsOutlastMoves: a shard goes from volume to volume, each of which is removed at once.
-func TestReadsOutlastMoves(t *testing.T) {
+// TestReadFollowsRepeatedMoves: a shard goes from volume to volume, each of which is removed at
+// once.
+func TestReadFollowsRepeatedMoves(t *testing.T) {
 	c := newCluster(20, 1, 1, 1<<20)
 	s := newStore(t, c, Options{})
 	_, w := mustWrite(t, s, body(100)) // on volume 1
@@ -240,7 +241,7 @@ func TestReadsOutlastMoves(t *testing.T) {
 }
 
 // P4: a failure in the middle is an error, and what was written before is a prefix.
-func TestFailureInTheMiddle(t *testing.T) {
+func TestFailureInMidBodyReturnsPrefixAndError(t *testing.T) {
 	c := newCluster(1, 1, 8, 1<<20)
 	s := newStore(t, c, Options{})
 	want := body(6 << 20)
@@ -253,7 +254,7 @@ func TestFailureInTheMiddle(t *testing.T) {
 	require.True(t, bytes.Equal(want[:3<<20], got))
 }
 
-func TestWriterThatFails(t *testing.T) {
+func TestWriteToReportsWriterErrors(t *testing.T) {
 	c := newCluster(1, 1, 8, 1<<20)
 	s := newStore(t, c, Options{})
 	_, w := mustWrite(t, s, body(6<<20))
@@ -274,7 +275,7 @@ type writerFunc func([]byte) (int, error)
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // Rows that do not fit together are refused, not read.
-func TestDamagedRows(t *testing.T) {
+func TestInconsistentSlicesAreCorrupt(t *testing.T) {
 	s := newStore(t, newCluster(1, 1, 8, 1<<20), Options{})
 	good := func() *metapb.Run {
 		return &metapb.Run{Base: make([]byte, 16), BlobSize: 10, Length: 100, Ranges: []*metapb.CounterRange{{Count: 10}}}
@@ -377,7 +378,7 @@ func TestFiveGiBPlan(t *testing.T) {
 	var n uint64
 	pieces := 0
 	for p.left > 0 {
-		x, err := p.piece(context.Background(), chunkLarge)
+		x, err := p.nextRead(context.Background(), chunkLarge)
 		require.NoError(t, err)
 		require.Equal(t, n, uint64(x.id.Counter())*blob+uint64(x.off))
 		n += uint64(x.n)
@@ -387,10 +388,10 @@ func TestFiveGiBPlan(t *testing.T) {
 	require.Equal(t, 5<<10, pieces)
 }
 
-// TestVolumesReadAtTheSameTime: while a client is given a piece of a large body, the next three are
-// on their way from different volumes; only the very first piece is not worth so much. A reader
+// TestReadAheadUsesSeveralVolumes: while a client is given a piece of a large body, the next three
+// are on their way from different volumes; only the very first piece is not worth so much. A reader
 // that is closed in between leaves nothing behind.
-func TestVolumesReadAtTheSameTime(t *testing.T) {
+func TestReadAheadUsesSeveralVolumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(3, 3, 1, 8<<20)
 		for v := range uint32(3) {
@@ -402,7 +403,7 @@ func TestVolumesReadAtTheSameTime(t *testing.T) {
 		var mu sync.Mutex
 		var held chan struct{} // nil: reads go on
 		var reading []uint32
-		c.everyone(func(number uint32, v *fakeVolume) {
+		c.forEachVolume(func(number uint32, v *fakeVolume) {
 			v.read = func(context.Context, object.BlobID, []byte) (bool, int, error) {
 				mu.Lock()
 				reading = append(reading, number)

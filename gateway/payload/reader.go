@@ -33,32 +33,32 @@ type Reader struct {
 	plan plan
 	left uint64 // bytes still to be given
 
-	head  *flight   // what is given now
-	ahead []*flight // what is on its way after it
-	off   int       // of head, given already
-	wide  bool      // several volumes: they can read at the same time
-	err   error     // sticky
-	leave func()    // called by Close; may be nil
+	head        *pendingRead   // what is given now
+	ahead       []*pendingRead // what is on its way after it
+	off         int            // of head, given already
+	multiVolume bool           // several volumes: they can read at the same time
+	err         error          // sticky
+	onClose     func()         // called by Close; may be nil
 
 	stream io.ReadCloser // where the bytes are from; nil: the plan says it
 }
 
-// crowded is how full the memory of reads is, in quarters, when each reader gets one small buffer
-// only.
-const crowded = 3
+// highPressure is how full the memory of reads is, in quarters, when each reader gets one small
+// buffer only.
+const highPressure = 3
 
 // aheadMax is how many pieces are on their way at most, from several volumes.
 const aheadMax = 3
 
-// flight is a piece on its way or here.
-type flight struct {
-	p    piece
+// pendingRead is a piece on its way or here.
+type pendingRead struct {
+	p    readOp
 	c    *chunk
 	err  error
 	done chan struct{} // nil: it is here
 }
 
-func (f *flight) wait() {
+func (f *pendingRead) wait() {
 	if f.done != nil {
 		<-f.done
 		f.done = nil
@@ -90,16 +90,16 @@ func (s *Store) NewReader(ctx context.Context, slices Slices, n uint64, opt Read
 	if n == 0 {
 		return r, nil
 	}
-	r.wide = len(s.place.Layout().GetVolumes()) > 1
-	alone := r.memory.Used() == 0
+	r.multiVolume = len(s.placement.Layout().GetVolumes()) > 1
+	alone := r.budget.Used() == 0
 	class := r.wantClass()
-	paid, err := r.acquireOr(ctx, s.brief, n <= chunkSmall, int64(chunkSizes[class]))
+	paid, err := r.acquireWithFallback(ctx, s.smallReads, n <= chunkSmall, int64(chunkSizes[class]))
 	if err != nil {
 		return nil, errs.Wrap("payload.NewReader", err)
 	}
 	c := newChunk(class, paid)
 	if class == classSealed && alone {
-		r.halves(c)
+		r.readInHalves(c)
 	} else {
 		r.head = r.start(c, len(c.buf), true)
 	}
@@ -110,10 +110,10 @@ func (s *Store) NewReader(ctx context.Context, slices Slices, n uint64, opt Read
 	return r, nil
 }
 
-// halves reads a large sealed piece as two, one beside the other: opening takes as long as all
-// else, and nobody else wants the processors.
-func (r *Reader) halves(c *chunk) {
-	paid, ok := r.memory.try(&r.holder, chunkLarge)
+// readInHalves reads a large sealed piece as two, one beside the other: opening takes as long as
+// all else, and nobody else wants the processors.
+func (r *Reader) readInHalves(c *chunk) {
+	paid, ok := r.budget.tryAcquire(&r.holder, chunkLarge)
 	if !ok {
 		r.head = r.start(c, len(c.buf), true)
 		return
@@ -126,8 +126,8 @@ func (r *Reader) halves(c *chunk) {
 
 func (s *Store) newReader(ctx context.Context, n uint64, opt ReadOptions) *Reader {
 	r := &Reader{s: s, ctx: ctx, left: n}
-	r.memory, r.account, r.interrupt, r.unsent = s.reads, opt.Account, opt.Interrupt, opt.Unsent
-	r.away.Store(true)
+	r.budget, r.account, r.interrupt, r.unsent = s.reads, opt.Account, opt.Interrupt, opt.Unsent
+	r.busy.Store(true)
 	return r
 }
 
@@ -150,23 +150,23 @@ func (s *Store) NewInlineReader(ctx context.Context, row *metapb.InlineRow, off,
 		return r, nil
 	}
 	var err error
-	p := piece{n: len(stored), skip: int(off), wanted: int(n)}
+	p := readOp{n: len(stored), skip: int(off), wanted: int(n)}
 	if row.GetCipher() == nil {
-		stored, p = stored[off:off+n], piece{n: int(n), wanted: int(n)}
+		stored, p = stored[off:off+n], readOp{n: int(n), wanted: int(n)}
 	} else if opt.Keys == nil {
 		return nil, errs.E(op, errs.Corrupt, "the data is encrypted, but the object's metadata does not say so")
 	} else if p.cipher, err = opt.Keys(ctx, row.Cipher); err != nil {
 		return nil, errs.Wrap(op, err)
 	}
 	class := classFor(p.n)
-	paid, err := r.acquireOr(ctx, s.brief, true, int64(chunkSizes[class]))
+	paid, err := r.acquireWithFallback(ctx, s.smallReads, true, int64(chunkSizes[class]))
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
 	c := newChunk(class, paid)
 	copy(c.buf, stored)
-	r.head = &flight{c: c, p: p}
-	if err := p.open(c.buf); err != nil {
+	r.head = &pendingRead{c: c, p: p}
+	if err := p.decrypt(c.buf); err != nil {
 		_ = r.Close()
 		return nil, errs.Wrap(op, err)
 	}
@@ -177,8 +177,8 @@ func (s *Store) NewInlineReader(ctx context.Context, row *metapb.InlineRow, off,
 // when memory is short.
 func (r *Reader) wantClass() int {
 	class := classLarge
-	switch p := r.memory.pressure(); {
-	case p >= crowded:
+	switch p := r.budget.pressure(); {
+	case p >= highPressure:
 		class = 1
 	case p >= 2:
 		class = 2
@@ -188,7 +188,7 @@ func (r *Reader) wantClass() int {
 	}
 	if r.plan.keys != nil {
 		class = max(class, 1) // it holds whole blocks
-		if _, blocks := sealedRoom(chunkLarge); class == classLarge && r.plan.left > uint64(blocks)*object.SealedBlockBytes {
+		if _, blocks := sealedLayout(chunkLarge); class == classLarge && r.plan.left > uint64(blocks)*object.SealedBlockBytes {
 			class = classSealed
 		}
 	}
@@ -197,13 +197,13 @@ func (r *Reader) wantClass() int {
 
 // start plans the next piece, for which limit bytes of c are used, and reads it, here and now
 // or beside the caller.
-func (r *Reader) start(c *chunk, limit int, now bool) *flight {
-	f := &flight{c: c}
+func (r *Reader) start(c *chunk, limit int, now bool) *pendingRead {
+	f := &pendingRead{c: c}
 	if r.stream != nil {
-		r.fill(f)
+		r.readStream(f)
 		return f
 	}
-	if f.p, f.err = r.plan.piece(r.ctx, limit); f.err != nil {
+	if f.p, f.err = r.plan.nextRead(r.ctx, limit); f.err != nil {
 		return f
 	}
 	if now {
@@ -221,18 +221,18 @@ func (r *Reader) start(c *chunk, limit int, now bool) *flight {
 // Len is how many bytes are still to come.
 func (r *Reader) Len() uint64 { return r.left }
 
-// prepare makes head a piece with bytes to give, and sends the next on its way if there is a second
-// buffer. Only while left > 0.
-func (r *Reader) prepare() error {
+// ensureHead makes head a piece with bytes to give, and sends the next on its way if there is a
+// second buffer. Only while left > 0.
+func (r *Reader) ensureHead() error {
 	if r.err != nil {
 		return r.err
 	}
 	if r.head != nil && r.off == r.head.p.wanted {
-		r.turn()
+		r.advance()
 	}
-	for r.plan.left > 0 && len(r.ahead) < r.depth() {
+	for r.plan.left > 0 && len(r.ahead) < r.readAheadDepth() {
 		class := r.wantClass()
-		paid, ok := r.memory.try(&r.holder, int64(chunkSizes[class]))
+		paid, ok := r.budget.tryAcquire(&r.holder, int64(chunkSizes[class]))
 		if !ok {
 			break
 		}
@@ -240,49 +240,49 @@ func (r *Reader) prepare() error {
 	}
 	r.head.wait()
 	if r.head.err != nil {
-		r.err = r.failed(r.head.err)
+		r.err = r.wrapReadError(r.head.err)
 	}
 	return r.err
 }
 
-// depth is how many pieces may be on their way beside the one that is given. A client that hangs up
-// after the first has cost little.
-func (r *Reader) depth() int {
-	switch p := r.memory.pressure(); {
-	case p >= crowded || r.stream != nil:
+// readAheadDepth is how many pieces may be on their way beside the one that is given. A client that
+// hangs up after the first has cost little.
+func (r *Reader) readAheadDepth() int {
+	switch p := r.budget.pressure(); {
+	case p >= highPressure || r.stream != nil:
 		return 0
-	case p > 0 || !r.wide || r.got.Load() == 0:
+	case p > 0 || !r.multiVolume || r.transferred.Load() == 0:
 		return 1
 	}
 	return aheadMax
 }
 
-// turn replaces the used-up head by what is ahead, using its buffer for the next piece if it still
-// is of the right size.
-func (r *Reader) turn() {
+// advance replaces the used-up head by what is ahead, using its buffer for the next piece if it
+// still is of the right size.
+func (r *Reader) advance() {
 	c, want := r.head.c, r.wantClass()
 	r.off = 0
 	if len(r.ahead) == 0 {
-		c = r.fit(c, want)
+		c = r.resize(c, want)
 		r.head = r.start(c, len(c.buf), true)
 		return
 	}
 	r.head = r.ahead[0]
 	r.ahead = append(r.ahead[:0], r.ahead[1:]...)
-	if r.plan.left > 0 && int(c.class) == want && len(r.ahead) < r.depth() {
+	if r.plan.left > 0 && int(c.class) == want && len(r.ahead) < r.readAheadDepth() {
 		r.ahead = append(r.ahead, r.start(c, len(c.buf), false))
 		return
 	}
 	c.release()
 }
 
-// fit makes the only buffer smaller, or larger if there is memory for it.
-func (r *Reader) fit(c *chunk, want int) *chunk {
+// resize makes the only buffer smaller, or larger if there is memory for it.
+func (r *Reader) resize(c *chunk, want int) *chunk {
 	switch {
 	case want < int(c.class):
-		return c.smaller(want)
+		return c.shrink(want)
 	case want > int(c.class):
-		if paid, ok := r.memory.try(&r.holder, int64(chunkSizes[want])); ok {
+		if paid, ok := r.budget.tryAcquire(&r.holder, int64(chunkSizes[want])); ok {
 			c.release()
 			return newChunk(want, paid)
 		}
@@ -290,9 +290,9 @@ func (r *Reader) fit(c *chunk, want int) *chunk {
 	return c
 }
 
-// failed names an error in the middle of a body: a missing blob is no news of the object any
+// wrapReadError names an error in the middle of a body: a missing blob is no news of the object any
 // more, but a failure.
-func (r *Reader) failed(err error) error {
+func (r *Reader) wrapReadError(err error) error {
 	if errs.Is(err, errs.BlobMissing) {
 		return errs.WrapKind("payload.Reader", errs.Unavailable, err)
 	}
@@ -305,41 +305,41 @@ func (r *Reader) failed(err error) error {
 func (r *Reader) WriteTo(w io.Writer) (int64, error) {
 	var total int64
 	for r.left > 0 {
-		if err := r.prepare(); err != nil {
+		if err := r.ensureHead(); err != nil {
 			return total, err
 		}
-		piece := r.head.p.bytes(r.head.c.buf)[r.off:]
-		if len(piece) > stallBytes && r.memory.pressure() > 0 { // so that a client that takes little is seen to take it
-			piece = piece[:stallBytes]
+		data := r.head.p.bytes(r.head.c.buf)[r.off:]
+		if len(data) > stallBytes && r.budget.pressure() > 0 { // so that a client that takes little is seen to take it
+			data = data[:stallBytes]
 		}
-		r.away.Store(false)
-		n, err := w.Write(piece)
-		r.away.Store(true)
-		if n < 0 || n > len(piece) {
+		r.busy.Store(false)
+		n, err := w.Write(data)
+		r.busy.Store(true)
+		if n < 0 || n > len(data) {
 			return total, io.ErrShortWrite
 		}
 		total += int64(n)
-		r.given(n)
-		if err == nil && n < len(piece) {
+		r.consume(n)
+		if err == nil && n < len(data) {
 			err = io.ErrShortWrite
 		}
 		if err != nil {
-			return total, r.interrupted(err)
+			return total, r.wrapWriteError(err)
 		}
 	}
 	return total, nil
 }
 
-// interrupted names the cause of a write that failed because its client took too little.
-func (r *Reader) interrupted(err error) error {
-	if !r.memory.ended(&r.holder) {
+// wrapWriteError names the cause of a write that failed because its client took too little.
+func (r *Reader) wrapWriteError(err error) error {
+	if !r.budget.interrupted(&r.holder) {
 		return err
 	}
 	return errs.WrapKind("payload.Reader", errs.Timeout, fmt.Errorf("the client read fewer than %d bytes in %v while other requests waited for memory: %w", stallBytes, stallAfter, err))
 }
 
-func (r *Reader) given(n int) {
-	r.got.Add(int64(n))
+func (r *Reader) consume(n int) {
+	r.transferred.Add(int64(n))
 	r.off += n
 	r.left -= uint64(n)
 }
@@ -349,21 +349,21 @@ func (r *Reader) Read(p []byte) (int, error) {
 	if r.left == 0 {
 		return 0, io.EOF
 	}
-	if err := r.prepare(); err != nil {
+	if err := r.ensureHead(); err != nil {
 		return 0, err
 	}
 	n := copy(p, r.head.p.bytes(r.head.c.buf)[r.off:])
-	r.given(n)
+	r.consume(n)
 	return n, nil
 }
 
 // OnClose has f called by Close, which may be called more than once.
-func (r *Reader) OnClose(f func()) { r.leave = f }
+func (r *Reader) OnClose(f func()) { r.onClose = f }
 
 // Close gives the buffers back; one that a replica still fills is given back when it has
 // answered. It does not fail.
 func (r *Reader) Close() error {
-	r.memory.filled(&r.holder)
+	r.budget.unregister(&r.holder)
 	for _, f := range append(r.ahead, r.head) {
 		switch {
 		case f == nil:
@@ -377,8 +377,8 @@ func (r *Reader) Close() error {
 		}
 	}
 	r.head, r.ahead = nil, nil
-	if r.leave != nil {
-		r.leave()
+	if r.onClose != nil {
+		r.onClose()
 	}
 	if r.stream != nil {
 		r.stream.Close()

@@ -17,7 +17,7 @@ const (
 	codingBytesMin       = (object.PiecesMax + 1) * chunkMiddle // what decoding the widest stripe takes
 	budgetWaitDefault    = 30 * time.Second
 	volumeTimeoutDefault = 30 * time.Second
-	smallPart            = 16                     // of the budget more is kept for small bodies
+	smallBudgetDivisor   = 16                     // of the budget more is kept for small bodies
 	blobsInFlight        = 3                      // prepared while the next one fills
 	lagBytesMax          = 8 << 20                // of one replica behind the quorum, per upload
 	stragglerWait        = 250 * time.Millisecond // for the last replicas after the quorum; they become missing rows otherwise
@@ -29,20 +29,20 @@ const (
 type Store struct {
 	placing placingTime
 
-	place  Placement
-	opt    Options
-	writes *Budget
-	small  *Budget // for bodies of at most chunkSmall that find the other one used up
-	reads  *Budget
-	brief  *Budget // for answers of at most chunkSmall that find the other one used up
+	placement   Placement
+	opt         Options
+	writes      *Budget
+	smallWrites *Budget // for bodies of at most chunkSmall that find the other one used up
+	reads       *Budget
+	smallReads  *Budget // for answers of at most chunkSmall that find the other one used up
 	// Of frames that are compressed, frames that are decompressed, and pieces that are decoded.
 	framing, unframing, decoding *Budget
 
 	codec *frame.Codec
 	md5   *md5lanes.Scheduler
 
-	bases bases
-	hints *hinter
+	bases baseGenerator
+	hints *hintSender
 	// stragglers is how long a write gives the last replicas after the quorum:
 	// stragglerWait, but in tests.
 	stragglers time.Duration
@@ -53,20 +53,20 @@ type Store struct {
 
 	wg sync.WaitGroup // calls to volumes that may outlive the write or read that made them
 
-	near near
+	proximity proximity
 
-	suspects marks // volumes that were late
-	stalled  marks // volumes on which a piece hung
+	suspects expiringSet // volumes that were late
+	stalled  expiringSet // volumes on which a piece hung
 	counts   counts
 }
 
-// marks is a set of volumes, each of which is in it for a while.
-type marks struct {
+// expiringSet is a set of volumes, each of which is in it for a while.
+type expiringSet struct {
 	mu    sync.Mutex
 	until map[uint32]time.Time
 }
 
-func (m *marks) add(volume uint32, d time.Duration) {
+func (m *expiringSet) add(volume uint32, d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.until == nil {
@@ -75,13 +75,13 @@ func (m *marks) add(volume uint32, d time.Duration) {
 	m.until[volume] = time.Now().Add(d)
 }
 
-func (m *marks) remove(volume uint32) {
+func (m *expiringSet) remove(volume uint32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.until, volume)
 }
 
-func (m *marks) has(volume uint32) bool {
+func (m *expiringSet) has(volume uint32) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	until, ok := m.until[volume]
@@ -104,13 +104,13 @@ func NewStore(p Placement, opt Options) *Store {
 		opt.VolumeTimeout = volumeTimeoutDefault
 	}
 	s := &Store{
-		place:  p,
-		opt:    opt,
-		writes: NewBudget(opt.BudgetBytes, reserveBytes, opt.BudgetWait),
-		small:  NewBudget(opt.BudgetBytes/smallPart, 0, opt.BudgetWait),
-		reads:  NewBudget(opt.BudgetBytes/2, 0, opt.BudgetWait),
-		brief:  NewBudget(opt.BudgetBytes/smallPart, 0, opt.BudgetWait),
-		near:   near{distance: opt.Distance},
+		placement:   p,
+		opt:         opt,
+		writes:      NewBudget(opt.BudgetBytes, reserveBytes, opt.BudgetWait),
+		smallWrites: NewBudget(opt.BudgetBytes/smallBudgetDivisor, 0, opt.BudgetWait),
+		reads:       NewBudget(opt.BudgetBytes/2, 0, opt.BudgetWait),
+		smallReads:  NewBudget(opt.BudgetBytes/smallBudgetDivisor, 0, opt.BudgetWait),
+		proximity:   proximity{distance: opt.Distance},
 
 		framing:   NewBudget(max(opt.BudgetBytes/4, codingBytesMin), 0, opt.BudgetWait),
 		unframing: NewBudget(max(opt.BudgetBytes/8, codingBytesMin), 0, opt.BudgetWait),
@@ -122,8 +122,8 @@ func NewStore(p Placement, opt Options) *Store {
 
 		follows: make(chan struct{}, followsMax),
 	}
-	s.reads.last = lastPartRead
-	s.hints = newHinter(p.Volume, opt.VolumeTimeout)
+	s.reads.headroom = readHeadroomDivisor
+	s.hints = newHintSender(p.Volume, opt.VolumeTimeout)
 	return s
 }
 
@@ -144,10 +144,10 @@ type Memory struct {
 // Memory is the state of now.
 func (s *Store) Memory() Memory {
 	return Memory{
-		Writes:       s.writes.Used() + s.small.Used() + s.framing.Used(),
-		Reads:        s.reads.Used() + s.brief.Used() + s.unframing.Used() + s.decoding.Used(),
-		Stalled:      s.writes.stalls.Load() + s.small.stalls.Load() + s.framing.stalls.Load(),
-		StalledReads: s.reads.stalls.Load() + s.brief.stalls.Load(),
+		Writes:       s.writes.Used() + s.smallWrites.Used() + s.framing.Used(),
+		Reads:        s.reads.Used() + s.smallReads.Used() + s.unframing.Used() + s.decoding.Used(),
+		Stalled:      s.writes.stalls.Load() + s.smallWrites.stalls.Load() + s.framing.stalls.Load(),
+		StalledReads: s.reads.stalls.Load() + s.smallReads.stalls.Load(),
 	}
 }
 
@@ -155,20 +155,20 @@ func (s *Store) Memory() Memory {
 // they have a part of their own for when there is nothing else. They need one buffer each, so that
 // none waits for another while it holds memory.
 func (s *Store) acquire(ctx context.Context, b *holder, small bool, n int64) (grant, error) {
-	return b.acquireOr(ctx, s.small, small, n)
+	return b.acquireWithFallback(ctx, s.smallWrites, small, n)
 }
 
-// acquireOr takes memory of the holder's Budget; a small one that finds none there takes it of
-// another from then on.
-func (h *holder) acquireOr(ctx context.Context, other *Budget, small bool, n int64) (grant, error) {
+// acquireWithFallback takes memory of the holder's Budget; a small one that finds none there takes
+// it of another from then on.
+func (h *holder) acquireWithFallback(ctx context.Context, other *Budget, small bool, n int64) (grant, error) {
 	if !small {
-		return h.memory.acquire(ctx, h, n)
+		return h.budget.acquire(ctx, h, n)
 	}
-	if g, ok := h.memory.try(h, n); ok {
+	if g, ok := h.budget.tryAcquire(h, n); ok {
 		return g, nil
 	}
-	h.memory = other
-	return h.memory.acquire(ctx, h, n)
+	h.budget = other
+	return h.budget.acquire(ctx, h, n)
 }
 
 // suspect makes a volume the last choice for a while.
@@ -176,11 +176,11 @@ func (s *Store) suspect(volume uint32) { s.suspects.add(volume, suspectFor) }
 
 func (s *Store) suspected(volume uint32) bool { return s.suspects.has(volume) }
 
-func (s *Store) away(volume uint32) bool { return s.opt.Away != nil && s.opt.Away(volume) }
+func (s *Store) isDown(volume uint32) bool { return s.opt.Away != nil && s.opt.Away(volume) }
 
 // avoided reports whether reads ask a volume last.
 func (s *Store) avoided(volume uint32) bool {
-	return s.suspected(volume) || s.slow(volume) || s.away(volume)
+	return s.suspected(volume) || s.slow(volume) || s.isDown(volume)
 }
 
 func (s *Store) slow(volume uint32) bool { return s.opt.Slow != nil && s.opt.Slow(volume) }

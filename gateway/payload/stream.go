@@ -17,7 +17,7 @@ func (s *Store) NewStreamReader(ctx context.Context, stream io.ReadCloser, n uin
 		return r, nil
 	}
 	class := r.wantClass()
-	paid, err := r.acquireOr(ctx, s.brief, n <= chunkSmall, int64(chunkSizes[class]))
+	paid, err := r.acquireWithFallback(ctx, s.smallReads, n <= chunkSmall, int64(chunkSizes[class]))
 	if err != nil {
 		stream.Close()
 		return nil, errs.Wrap(op, err)
@@ -30,8 +30,8 @@ func (s *Store) NewStreamReader(ctx context.Context, stream io.ReadCloser, n uin
 	return r, nil
 }
 
-// fill reads the next piece of a stream. There is never more than one on its way: see depth.
-func (r *Reader) fill(f *flight) {
+// readStream reads the next piece of a stream. There is never more than one on its way: see depth.
+func (r *Reader) readStream(f *pendingRead) {
 	f.p.n = int(min(uint64(len(f.c.buf)), r.plan.left))
 	f.p.wanted = f.p.n
 	r.plan.left -= uint64(f.p.n)

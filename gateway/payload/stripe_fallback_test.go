@@ -18,7 +18,7 @@ func lateCluster(t *testing.T, volumes int, opt Options, release func(ctx contex
 	s := codedStore(t, c, opt)
 	s.stripeWait = time.Millisecond
 	var taken atomic.Bool
-	c.everyone(func(number uint32, v *fakeVolume) {
+	c.forEachVolume(func(number uint32, v *fakeVolume) {
 		v.prepare = func(ctx context.Context, _ object.BlobID, _ object.Epochs) error {
 			if taken.CompareAndSwap(false, true) {
 				release(ctx, s, number)
@@ -38,7 +38,7 @@ func untilSuspected(ctx context.Context, s *Store, volume uint32) {
 func TestAStripeWaitsForASlowVolumeWithoutASpare(t *testing.T) {
 	s := lateCluster(t, 4, Options{}, untilSuspected)
 	for range 2 {
-		put(t, s, noise(256<<10), WriteOptions{Code: 0x22})
+		put(t, s, randomBytes(256<<10), WriteOptions{Code: 0x22})
 	}
 	require.Equal(t, Counts{Stripes: 2}, s.Counts())
 }
@@ -46,7 +46,7 @@ func TestAStripeWaitsForASlowVolumeWithoutASpare(t *testing.T) {
 func TestAStripeAvoidsASlowVolumeWithSpares(t *testing.T) {
 	s := lateCluster(t, 12, Options{}, func(ctx context.Context, _ *Store, _ uint32) { <-ctx.Done() })
 	s.opt.VolumeTimeout = time.Hour
-	put(t, s, noise(256<<10), WriteOptions{Code: 0x22})
+	put(t, s, randomBytes(256<<10), WriteOptions{Code: 0x22})
 	require.Equal(t, Counts{Stripes: 1}, s.Counts())
 }
 
@@ -58,7 +58,7 @@ func TestAStripeStopsWaitingForAVolumeThatIsDown(t *testing.T) {
 		down.Store(late)
 		<-ctx.Done()
 	})
-	put(t, s, noise(256<<10), WriteOptions{Code: 0x22})
+	put(t, s, randomBytes(256<<10), WriteOptions{Code: 0x22})
 	require.Equal(t, Counts{Fallbacks: 1}, s.Counts())
 }
 

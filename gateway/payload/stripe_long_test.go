@@ -7,6 +7,6 @@ import (
 )
 
 //ci:part stripes
-func TestEverySubsetOfLostPiecesAtEveryBorder(t *testing.T) {
-	everySubset(t, true)
+func TestEverySubsetOfLostPiecesAtEveryBoundary(t *testing.T) {
+	testLostPieceSubsets(t, true)
 }

@@ -30,8 +30,8 @@ type slotState struct {
 	sums    []byte   // its copy of the stripe's checksums; nil: not read
 }
 
-// segment is the part of a range that one data piece holds.
-type segment struct {
+// pieceRange is the part of a range that one data piece holds.
+type pieceRange struct {
 	slot    int
 	off     int // in the piece
 	at, n   int // in the buffer
@@ -40,7 +40,7 @@ type segment struct {
 
 // fetchStripe is fetchFrom for a stripe. It reads the range from the data pieces that hold it, side
 // by side, and reconstructs what they do not give.
-func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p piece, c *chunk) (*chunk, error) {
+func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p readOp, c *chunk) (*chunk, error) {
 	code, group := p.id.Code(), layout.Group(l, p.id.Shard(1))
 	if !code.Valid() || len(group) != code.Pieces() {
 		return c, errs.E("payload.fetch", errs.Unavailable, "the cluster has no pool with the code %v", code)
@@ -57,14 +57,14 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p piece, c *c
 			usable++
 		}
 	}
-	segments := make([]segment, 0, 2)
+	segments := make([]pieceRange, 0, 2)
 	for at := 0; at < p.n; {
 		off := int(p.off) + at
-		g := segment{slot: off / r.shape.Part, off: off % r.shape.Part, at: p.at + at}
+		g := pieceRange{slot: off / r.shape.Part, off: off % r.shape.Part, at: p.bufOffset + at}
 		g.n = min(p.n-at, r.shape.Part-g.off)
 		segments, at = append(segments, g), at+g.n
 	}
-	c = r.direct(ctx, segments, c, usable < code.Data())
+	c = r.readDirect(ctx, segments, c, usable < code.Data())
 	for _, g := range segments {
 		if g.fetched {
 			continue
@@ -73,7 +73,7 @@ func (s *Store) fetchStripe(ctx context.Context, l *metapb.Layout, p piece, c *c
 			return c, err
 		}
 	}
-	return c, p.open(c.buf)
+	return c, p.decrypt(c.buf)
 }
 
 // readSlot fills dst from one piece, from the first of the volumes that has it.
@@ -81,10 +81,10 @@ func (s *Store) readSlot(ctx context.Context, volumes []uint32, id object.BlobID
 	if len(volumes) == 0 {
 		return errs.E("payload.fetch", errs.Unavailable, "the slot of piece %v has no volume", id)
 	}
-	var v verdicts
+	var v failureCounts
 	var err error
 	for _, number := range volumes {
-		if err = s.readFrom(ctx, number, piece{id: id, off: int64(off), n: len(dst)}, dst); err == nil {
+		if err = s.readFrom(ctx, number, readOp{id: id, off: int64(off), n: len(dst)}, dst); err == nil {
 			return nil
 		}
 		v.add(err)
@@ -92,14 +92,14 @@ func (s *Store) readSlot(ctx context.Context, volumes []uint32, id object.BlobID
 	return v.error(id, err)
 }
 
-// direct reads segments from their own pieces, those on avoided volumes only if all is set. It
+// readDirect reads segments from their own pieces, those on avoided volumes only if all is set. It
 // waits at most hedgeAfter. A read that is still running then keeps c, so another chunk is
 // returned.
-func (r *stripeRead) direct(ctx context.Context, segments []segment, c *chunk, all bool) *chunk {
+func (r *stripeRead) readDirect(ctx context.Context, segments []pieceRange, c *chunk, all bool) *chunk {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type answer struct {
-		g   *segment
+		g   *pieceRange
 		err error
 	}
 	answers, running := make(chan answer, len(segments)), 0
@@ -164,7 +164,7 @@ func (r *stripeRead) reconstruct(ctx context.Context, slot, off int, dst []byte)
 		if whole {
 			blocks = dst[:n]
 		}
-		if err := r.step(ctx, slot, from, blocks); err != nil {
+		if err := r.reconstructBlocks(ctx, slot, from, blocks); err != nil {
 			return err
 		}
 		if !whole {
@@ -183,10 +183,10 @@ type blocksRead struct {
 	err  error
 }
 
-// step fills dst with whole blocks of a slot's piece. It reads the same blocks of k other pieces,
-// of one more for each that fails, and of all when one is slow. That includes the wanted piece,
-// unless it has failed: a slow piece is still better than none.
-func (r *stripeRead) step(ctx context.Context, want, off int, dst []byte) error {
+// reconstructBlocks fills dst with whole blocks of a slot's piece. It reads the same blocks of k
+// other pieces, of one more for each that fails, and of all when one is slow. That includes the
+// wanted piece, unless it has failed: a slow piece is still better than none.
+func (r *stripeRead) reconstructBlocks(ctx context.Context, want, off int, dst []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	n, k := len(r.slots), r.shape.Code.Data()
@@ -292,7 +292,7 @@ func (r *stripeRead) readBlocks(ctx context.Context, slot int, state slotState, 
 
 // failure says why fewer than k pieces could be read, with the kinds of fetch.
 func (r *stripeRead) failure(unanswered bool) error {
-	var v verdicts
+	var v failureCounts
 	var last error
 	for _, slot := range r.slots {
 		v.add(slot.err)

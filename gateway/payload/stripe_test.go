@@ -51,14 +51,14 @@ var storageKey = &seal.Key{Secret: make([]byte, seal.KeyLen)}
 
 // text is n bytes that compress to a little more than half.
 func text(n int) []byte {
-	b := noise(n)
+	b := randomBytes(n)
 	for i := range b {
 		b[i] = 'a' + b[i]&15
 	}
 	return b
 }
 
-func noise(n int) []byte {
+func randomBytes(n int) []byte {
 	b := make([]byte, n)
 	rand.NewChaCha8([32]byte{byte(n)}).Read(b)
 	return b
@@ -71,7 +71,7 @@ func put(t testing.TB, s *Store, b []byte, opt WriteOptions) (*Write, *metapb.Ru
 	if opt.Size == 0 {
 		opt.Size = int64(len(b))
 	}
-	w, err := s.Write(context.Background(), &dribble{b, 100_000}, opt)
+	w, err := s.Write(context.Background(), &steppedReader{b, 100_000}, opt)
 	require.NoError(t, err)
 	require.Equal(t, md5.Sum(b), w.Sums.MD5)
 	require.EqualValues(t, len(b), w.Size())
@@ -82,7 +82,7 @@ func confirmedRun(t testing.TB, s *Store, w *Write) *metapb.Run {
 	t.Helper()
 	written, err := w.Written(context.Background())
 	require.NoError(t, err)
-	l, run := s.place.Layout(), written.Run
+	l, run := s.placement.Layout(), written.Run
 	by := map[[2]uint32][]uint32{}
 	for _, sw := range written.Shards {
 		require.Equal(t, layout.Shard(l, sw.Shard).Epoch, sw.Epoch)
@@ -106,7 +106,7 @@ func confirmedRun(t testing.TB, s *Store, w *Write) *metapb.Run {
 				volumes := by[[2]uint32{row.Shard, next}]
 				delete(by, [2]uint32{row.Shard, next})
 				require.Greater(t, len(volumes), len(row.Members)/2, "%v", id)
-				v := s.place.(*cluster).fakes[volumes[0]]
+				v := s.placement.(*cluster).fakes[volumes[0]]
 				v.mu.Lock()
 				stored := len(v.blobs[id])
 				v.mu.Unlock()
@@ -173,8 +173,8 @@ func (l *loss) read(_ context.Context, id object.BlobID, dst []byte) (bool, int,
 	return true, 0, errs.E("fake", errs.Corrupt, "injected")
 }
 
-// borders are the offsets in a body at which a block, a piece or a frame may end.
-func borders(run *metapb.Run, code object.Code) []int {
+// boundaries are the offsets in a body at which a block, a piece or a frame may end.
+func boundaries(run *metapb.Run, code object.Code) []int {
 	_, stored := object.StoredRun(run)
 	part := stripe.Of(code, int(stored)).Part
 	all := []int{1, int(run.Length) - 1}
@@ -195,11 +195,12 @@ func borders(run *metapb.Run, code object.Code) []int {
 }
 
 // I10, I23, I24.
-func TestEverySubsetOfLostPieces(t *testing.T) { everySubset(t, false) }
+func TestEverySubsetOfLostPieces(t *testing.T) { testLostPieceSubsets(t, false) }
 
-// everySubset reads a stripe with each subset of up to m+1 slots lost. Unless all is set, the
-// subsets of the widest code take turns with the kinds of loss, and all subsets with the borders.
-func everySubset(t *testing.T, all bool) {
+// testLostPieceSubsets reads a stripe with each subset of up to m+1 slots lost. Unless all is set,
+// the subsets of the widest code take turns with the kinds of loss, and all subsets with the
+// borders.
+func testLostPieceSubsets(t *testing.T, all bool) {
 	forms := map[string]WriteOptions{"plain": {}, "encrypted": {Key: storageKey}, "compressed": {Compress: true}}
 	if all {
 		forms["compressed and encrypted"] = WriteOptions{Compress: true, Key: storageKey}
@@ -216,7 +217,7 @@ func everySubset(t *testing.T, all bool) {
 				_, run := put(t, codedStore(t, c, Options{}), b, opt)
 				require.Equal(t, []object.Code{code}, pools(run))
 				require.Equal(t, opt.Compress, run.Frames != nil)
-				at, turn := borders(run, code), 0
+				at, turn := boundaries(run, code), 0
 				for slots := range 1 << code.Pieces() {
 					if bits.OnesCount(uint(slots)) > code.Parity()+1 {
 						continue
@@ -238,7 +239,7 @@ func everySubset(t *testing.T, all bool) {
 
 func readWithLoss(t *testing.T, c *cluster, run *metapb.Run, b []byte, l *loss, borders []int) {
 	defer close(l.release)
-	c.everyone(func(_ uint32, v *fakeVolume) { v.read = l.read })
+	c.forEachVolume(func(_ uint32, v *fakeVolume) { v.read = l.read })
 	var opt Options
 	tooMany := bits.OnesCount(uint(l.slots)) > object.Code(run.Ranges[0].Pool).Parity()
 	if tooMany {
@@ -270,8 +271,8 @@ func pieceOf(c *cluster, run *metapb.Run, slot int) (*fakeVolume, object.BlobID)
 }
 
 // I24: the volume's own checksum is good, since it stored what it was given.
-func TestWrongParityGivesNoWrongBytes(t *testing.T) {
-	c, b := codedCluster(0x22, 4, 4<<20), noise(300_000)
+func TestWrongParityNeverYieldsWrongBytes(t *testing.T) {
+	c, b := codedCluster(0x22, 4, 4<<20), randomBytes(300_000)
 	var reported atomic.Int32
 	s := codedStore(t, c, Options{OnBadReplica: func(_ uint32, id object.BlobID, _ error) { reported.Or(1 << id.Slot()) }})
 	_, run := put(t, s, b, WriteOptions{Code: 0x22})
@@ -296,11 +297,11 @@ func TestWrongParityGivesNoWrongBytes(t *testing.T) {
 }
 
 func TestARangeTouchesOnlyItsPieces(t *testing.T) {
-	c, b := codedCluster(0x42, 6, 1<<20), noise(1<<20)
+	c, b := codedCluster(0x42, 6, 1<<20), randomBytes(1<<20)
 	s := codedStore(t, c, Options{})
 	_, run := put(t, s, b, WriteOptions{Code: 0x42})
 	var slots, read atomic.Int64
-	c.everyone(func(_ uint32, v *fakeVolume) {
+	c.forEachVolume(func(_ uint32, v *fakeVolume) {
 		v.read = func(_ context.Context, id object.BlobID, dst []byte) (bool, int, error) {
 			slots.Or(1 << id.Slot())
 			read.Add(int64(len(dst)))
@@ -319,7 +320,7 @@ func TestSmallBlobsAndTailsAreReplicated(t *testing.T) {
 	for size, want := range map[int][]object.Code{
 		192<<10 - 1: {0}, 192 << 10: {code}, 512<<10 + 1: {code, code, 0}, 256<<10 + 192<<10: {code, code},
 	} {
-		b := noise(size)
+		b := randomBytes(size)
 		for _, known := range []int64{0, -1} {
 			_, run := put(t, s, b, WriteOptions{Code: code, Size: known})
 			require.Equal(t, want, pools(run), "%d bytes", size)
@@ -327,7 +328,7 @@ func TestSmallBlobsAndTailsAreReplicated(t *testing.T) {
 		}
 	}
 	require.Equal(t, Counts{Stripes: 10}, s.Counts())
-	_, run := put(t, s, noise(256<<10), WriteOptions{Code: 0x42})
+	_, run := put(t, s, randomBytes(256<<10), WriteOptions{Code: 0x42})
 	require.Equal(t, []object.Code{0}, pools(run), "the layout has no such pool")
 }
 
@@ -354,7 +355,7 @@ func TestWritesDuringAnOutage(t *testing.T) {
 		"a volume is full, with spares": {volumes: 6, fault: errs.StorageFull, want: code},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, b := codedCluster(code, x.volumes, 128<<10), noise(8*128<<10)
+			c, b := codedCluster(code, x.volumes, 128<<10), randomBytes(8*128<<10)
 			if x.fault != 0 {
 				c.fakes[1].prepare = failing(x.fault)
 			}
@@ -371,7 +372,7 @@ func TestWritesDuringAnOutage(t *testing.T) {
 			w.Abort()
 			require.Eventually(t, func() bool {
 				left := 0
-				c.everyone(func(_ uint32, v *fakeVolume) { left += len(v.blobs) })
+				c.forEachVolume(func(_ uint32, v *fakeVolume) { left += len(v.blobs) })
 				return left == 0
 			}, time.Minute, time.Millisecond, "pieces of abandoned and aborted stripes are dropped")
 		})
@@ -394,7 +395,7 @@ func TestAVolumeThatHangsBlocksNoWriteAndKeepsItsBuffers(t *testing.T) {
 	s := codedStore(t, c, Options{})
 	s.stripeWait, s.stripeHang, s.stragglers, s.hedge = 10*time.Millisecond, time.Millisecond, time.Millisecond, time.Millisecond
 	for size := 1 << 20; size < 1<<20+3; size++ {
-		b := noise(size)
+		b := randomBytes(size)
 		_, run := put(t, s, b, WriteOptions{Code: 0x22})
 		require.NotContains(t, pools(run), object.Code(0x22))
 		requireRange(t, s, run, b, 0, size)
@@ -407,7 +408,7 @@ func TestAVolumeThatHangsBlocksNoWriteAndKeepsItsBuffers(t *testing.T) {
 }
 
 func TestStripesResumeWhenAStalledVolumeStoresABlob(t *testing.T) {
-	s, b := codedStore(t, codedCluster(0x21, 3, 256<<10), Options{}), noise(256<<10)
+	s, b := codedStore(t, codedCluster(0x21, 3, 256<<10), Options{}), randomBytes(256<<10)
 	s.stalled.add(1, time.Hour)
 	for _, want := range []object.Code{0, 0x21} {
 		_, run := put(t, s, b, WriteOptions{Code: 0x21})
@@ -420,13 +421,13 @@ type hungVolume struct {
 	fakeVolume
 	release chan struct{}
 	changed atomic.Bool
-	calls   counter
+	calls   callTracker
 }
 
-// counter is a WaitGroup to which calls may be added while it is waited for.
-type counter struct{ sync.RWMutex }
+// callTracker is a WaitGroup to which calls may be added while it is waited for.
+type callTracker struct{ sync.RWMutex }
 
-func (c *counter) Wait() { c.Lock(); defer c.Unlock() }
+func (c *callTracker) Wait() { c.Lock(); defer c.Unlock() }
 
 func (v *hungVolume) hang(data [][]byte) error {
 	v.calls.RLock()
@@ -455,7 +456,7 @@ func TestStripesStayWithinASmallBudget(t *testing.T) {
 	c, b := codedCluster(0x22, 4, blob), text(4*blob)
 	s := codedStore(t, c, Options{BudgetBytes: limit, BudgetWait: time.Minute})
 	var over atomic.Bool
-	c.everyone(func(_ uint32, v *fakeVolume) {
+	c.forEachVolume(func(_ uint32, v *fakeVolume) {
 		v.prepare = func(context.Context, object.BlobID, object.Epochs) error {
 			if s.writes.Used() > limit {
 				over.Store(true)
@@ -477,7 +478,7 @@ func TestStripesStayWithinASmallBudget(t *testing.T) {
 }
 
 func TestAStripeFollowsItsSlots(t *testing.T) {
-	c, b := codedCluster(0x22, 5, 256<<10), noise(256<<10)
+	c, b := codedCluster(0x22, 5, 256<<10), randomBytes(256<<10)
 	s := codedStore(t, c, Options{})
 	stale := c.Layout()
 	moved := proto.CloneOf(stale)
@@ -495,7 +496,7 @@ func TestAStripeFollowsItsSlots(t *testing.T) {
 
 	c.layout.Store(stale)
 	c.onRefresh = func() { c.layout.Store(moved) }
-	c.everyone(func(_ uint32, v *fakeVolume) {
+	c.forEachVolume(func(_ uint32, v *fakeVolume) {
 		v.prepare = func(_ context.Context, id object.BlobID, ep object.Epochs) error {
 			if ep.Shard < layout.Of(moved, id).Epoch {
 				return errs.E("fake", errs.StaleShardEpoch, "injected")

@@ -32,7 +32,7 @@ func (w *Write) takeParity(ctx context.Context, b *blob) error {
 	b.shape = stripe.Of(w.code, b.stored)
 	for need := b.shape.ParityLen(); need > 0; {
 		class := fillClass(chunkLarge, need)
-		paid, err := b.memory.acquire(ctx, &b.holder, int64(chunkSizes[class]))
+		paid, err := b.budget.acquire(ctx, &b.holder, int64(chunkSizes[class]))
 		if err != nil {
 			return err
 		}
@@ -75,11 +75,11 @@ func (w *Write) healthOf(group []*metapb.ShardRow, known map[uint32]health) (wor
 // volumeHealth does not rule out a volume that is merely suspected or slow: replicas would take
 // more space for good. The caller holds mu.
 func (w *Write) volumeHealth(v uint32) health {
-	s, bad := w.s, w.lane(v).bad
+	s, bad := w.s, w.lane(v).err
 	switch {
 	case errs.Is(bad, errs.StorageFull):
 		return full
-	case bad != nil || s.away(v) || s.stalled.has(v):
+	case bad != nil || s.isDown(v) || s.stalled.has(v):
 		return unavailable
 	case s.opt.Full != nil && s.opt.Full(v) || s.claimed(v):
 		return full
@@ -127,7 +127,7 @@ func (w *Write) chooseStripe(t table, b *blob) (*attempt, error) {
 		}
 		pieces, verdicts := make([]*attempt, w.code.Pieces()), make(chan error, w.code.Pieces())
 		for slot := range pieces {
-			pieces[slot] = w.attemptOf(t, b, w.base.Piece(w.code, w.counter, slot), verdicts)
+			pieces[slot] = w.newAttemptLocked(t, b, w.base.Piece(w.code, w.counter, slot), verdicts)
 		}
 		w.counter++
 		pieces[0].pieces = pieces
@@ -167,7 +167,7 @@ func (a *attempt) runStripe(ctx context.Context) error {
 				late = time.After(max(w.s.stripeWait, stripeFactor*took) - took)
 			}
 		case <-late:
-			if err := a.judgeLate(time.Since(begin), overdue >= w.s.stripeHang); err != nil {
+			if err := a.checkLatePieces(time.Since(begin), overdue >= w.s.stripeHang); err != nil {
 				return err
 			}
 			pause := w.s.stripeWait / 4
@@ -179,10 +179,10 @@ func (a *attempt) runStripe(ctx context.Context) error {
 	return stale
 }
 
-// judgeLate suspects the volumes that have not answered, and returns an error if the stripe is to
-// be given up: when they hang or are down, or when the blob can go to a healthy group. A volume
-// that is only slow is no reason for replicas, which would take more space for good.
-func (a *attempt) judgeLate(took time.Duration, hung bool) error {
+// checkLatePieces suspects the volumes that have not answered, and returns an error if the stripe
+// is to be given up: when they hang or are down, or when the blob can go to a healthy group. A
+// volume that is only slow is no reason for replicas, which would take more space for good.
+func (a *attempt) checkLatePieces(took time.Duration, hung bool) error {
 	w, s := a.w, a.w.s
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -197,7 +197,7 @@ func (a *attempt) judgeLate(took time.Duration, hung bool) error {
 		if hung {
 			s.stalled.add(v, stalledFor)
 		}
-		late, hopeless = append(late, p), hopeless || s.away(v) || s.stalled.has(v)
+		late, hopeless = append(late, p), hopeless || s.isDown(v) || s.stalled.has(v)
 	}
 	if len(late) == 0 {
 		return nil
@@ -218,14 +218,14 @@ func (w *Write) giveUpStripe(ctx context.Context, a *attempt, err error) error {
 	defer a.abandon()
 	switch b := a.b; errs.KindOf(err) {
 	case errs.StaleEpoch:
-		if t, rerr := w.refreshed(ctx); rerr != nil || !w.rebase(t) {
+		if t, rerr := w.refreshTable(ctx); rerr != nil || !w.rebase(t) {
 			return errs.WrapKind("payload.place", errs.Unavailable, err)
 		}
 	case errs.StaleShardEpoch:
 		if b.staleTries++; b.staleTries > staleTriesMax {
 			b.stripeTries++
 		}
-		_, err := w.refreshed(ctx)
+		_, err := w.refreshTable(ctx)
 		return err
 	case errs.StorageFull: // the next group is one without that volume
 	default:

@@ -52,13 +52,13 @@ func (t *table) version(id object.BlobID) (sum uint64) {
 
 func (t *table) epoch() uint64 { return t.l.GetCluster().GetEpoch() }
 
-// several says that blobs may have more than one replica, now or while the write lasts.
-func (t *table) several() bool { return t.pool.Replication > 1 || len(t.l.Volumes) > 1 }
+// multiVolume says that blobs may have more than one replica, now or while the write lasts.
+func (t *table) multiVolume() bool { return t.pool.Replication > 1 || len(t.l.Volumes) > 1 }
 
-// written says whether the volumes that have a blob are a write quorum of its shard: a majority of
-// the members, and during a move of those that stay or join. The row says how many those are, not
-// the pool, whose replication shards follow one by one.
-func (t *table) written(row *metapb.ShardRow, has func(volume uint32) bool) bool {
+// hasQuorum says whether the volumes that have a blob are a write quorum of its shard: a majority
+// of the members, and during a move of those that stay or join. The row says how many those are,
+// not the pool, whose replication shards follow one by one.
+func (t *table) hasQuorum(row *metapb.ShardRow, has func(volume uint32) bool) bool {
 	now, then, stay := 0, 0, 0
 	for _, v := range row.Members {
 		stays := !contains(row.Leaving, v)

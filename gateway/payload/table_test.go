@@ -8,8 +8,8 @@ import (
 	"minikv/proto/metapb"
 )
 
-// TestQuorumIsOfTheShardsMembers, whatever the pool is to have, and of those that will be members.
-func TestQuorumIsOfTheShardsMembers(t *testing.T) {
+// TestQuorumDependsOnShardMembers, whatever the pool is to have, and of those that will be members.
+func TestQuorumDependsOnShardMembers(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		row         *metapb.ShardRow
@@ -25,7 +25,7 @@ func TestQuorumIsOfTheShardsMembers(t *testing.T) {
 			tb := table{pool: &metapb.PoolRow{Replication: replication}}
 			for want, sets := range map[bool][][]uint32{true: c.enough, false: c.few} {
 				for _, set := range sets {
-					got := tb.written(c.row, func(v uint32) bool { return contains(set, v) })
+					got := tb.hasQuorum(c.row, func(v uint32) bool { return contains(set, v) })
 					require.Equal(t, want, got, "%s, %v, replication %d", c.name, set, replication)
 				}
 			}

@@ -42,25 +42,25 @@ type WriteOptions struct {
 type Write struct {
 	Sums digest.Sums // of the whole body
 
-	s         *Store
-	t         table // as the write began
-	base      object.RunBase
-	blobBytes int
-	size      uint64 // of the blobs before encryption: the body, or its frames
-	code      object.Code
-	frames    *framer // nil: the body is not compressed
-	inline    []byte  // the whole body, when it goes into no volume
-	cipher    *seal.Cipher
-	sealed    *metapb.Cipher // how; nil: the body is stored as it is
-	scratch   [1]byte        // to read the end of the body
-	account   string
-	interrupt func()
-	many      bool // of WriteMany: one small blob, so no lane is ever dropped for its lag
+	s            *Store
+	t            table // as the write began
+	base         object.RunBase
+	blobBytes    int
+	size         uint64 // of the blobs before encryption: the body, or its frames
+	code         object.Code
+	frames       *framer // nil: the body is not compressed
+	inline       []byte  // the whole body, when it goes into no volume
+	cipher       *seal.Cipher
+	cipherParams *metapb.Cipher // how; nil: the body is stored as it is
+	scratch      [1]byte        // to read the end of the body
+	account      string
+	interrupt    func()
+	batched      bool // of WriteMany: one small blob, so no lane is ever dropped for its lag
 
-	ctx    context.Context // of calls to volumes
-	cancel context.CancelFunc
-	slots  chan struct{}  // blobs in flight
-	places sync.WaitGroup // blobs that look for a quorum, or are being hashed
+	ctx      context.Context // of calls to volumes
+	cancel   context.CancelFunc
+	slots    chan struct{}  // blobs in flight
+	inFlight sync.WaitGroup // blobs that look for a quorum, or are being hashed
 
 	mu          sync.Mutex
 	lanes       []*lane
@@ -70,14 +70,14 @@ type Write struct {
 	outstanding int        // prepares that have not returned
 	idle        chan struct{}
 	err         error // the first that ends the write
-	end         ending
+	outcome     outcome
 }
 
-// ending is what became of a write.
-type ending uint8
+// outcome is what became of a write.
+type outcome uint8
 
 const (
-	undecided ending = iota
+	undecided outcome = iota
 	committed
 	aborted
 )
@@ -88,7 +88,7 @@ type lane struct {
 	volume  Volume
 	ctx     context.Context
 	cancel  context.CancelFunc
-	bad     error // dropped, and why
+	err     error // dropped, and why
 	lag     int64 // bytes behind the quorum
 	pending int
 }
@@ -99,7 +99,7 @@ type lane struct {
 // caller calls Commit, or Abort, or neither when it does not know (P3).
 func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Write, error) {
 	const op = "payload.Write"
-	t, err := tableOf(s.place.Layout())
+	t, err := tableOf(s.placement.Layout())
 	if err != nil {
 		return nil, errs.Wrap(op, err)
 	}
@@ -108,23 +108,23 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 		ctx: ctx, cancel: func() {}, account: opt.Account, interrupt: opt.Interrupt,
 	}
 	if opt.Key != nil {
-		if w.sealed, w.cipher, err = opt.Key.New(); err != nil {
+		if w.cipherParams, w.cipher, err = opt.Key.New(); err != nil {
 			return nil, errs.Wrap(op, err)
 		}
 		w.blobBytes = int(object.SealableLen(uint64(w.blobBytes)))
 	}
 	if opt.Code.Valid() && layout.Pool(t.l, uint32(opt.Code)) != nil {
 		w.code = opt.Code
-		s.writes.widen(2 * (int64(t.pool.BlobSize) + 2*chunkSmall)) // a blob and its parity, each rounded up
+		s.writes.growReserve(2 * (int64(t.pool.BlobSize) + 2*chunkSmall)) // a blob and its parity, each rounded up
 	}
-	if inline := opt.Size >= 0 && opt.Size <= int64(min(opt.InlineMax, w.blobBytes)); t.several() && !inline {
+	if inline := opt.Size >= 0 && opt.Size <= int64(min(opt.InlineMax, w.blobBytes)); t.multiVolume() && !inline {
 		w.ctx, w.cancel = context.WithCancel(ctx)
 		defer w.cancel() // of those still late: they are not listed, and they hold memory
 	}
 	h := digest.NewHasher(opt.Digests)
 	defer h.Release()
 	h.ShareMD5(s.md5)
-	f := &filler{r: r, h: h, size: opt.Size, sizeMax: opt.SizeMax, inlineMax: opt.InlineMax, tags: w.cipher != nil}
+	f := &bodyReader{r: r, h: h, size: opt.Size, sizeMax: opt.SizeMax, inlineMax: opt.InlineMax, encrypted: w.cipher != nil}
 	var z *framer
 	if err = f.peek(); err == nil && opt.Compress {
 		z, err = w.compress(ctx, f)
@@ -136,7 +136,7 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 		err = w.stream(ctx, f)
 	}
 	z.release()
-	w.places.Wait()
+	w.inFlight.Wait()
 	if err == nil {
 		err = w.failure()
 	}
@@ -145,16 +145,16 @@ func (s *Store) Write(ctx context.Context, r io.Reader, opt WriteOptions) (*Writ
 		w.Abort()
 		return nil, errs.Wrap(op, err)
 	}
-	w.linger(ctx)
+	w.awaitStragglers(ctx)
 	w.Sums = h.Sums()
-	w.count(z != nil)
+	w.updateCounts(z != nil)
 	return w, nil
 }
 
 // stream fills blobs one after the other and sends each on its way. What is still to be hashed of
 // one is hashed meanwhile, also while the next ones fill.
-func (w *Write) stream(ctx context.Context, f *filler) error {
-	var before *blob
+func (w *Write) stream(ctx context.Context, f *bodyReader) error {
+	var prev *blob
 	for index := 0; !f.ended; index++ {
 		b, err := w.fill(ctx, f)
 		if err == nil && b.size > 0 {
@@ -170,13 +170,13 @@ func (w *Write) stream(ctx context.Context, f *filler) error {
 			b.unref()
 			b.endHashing()
 		case index == 0 && f.ended && b.size <= f.inlineMax:
-			w.seal(b)
-			w.keep(b)
+			w.encrypt(b)
+			w.keepInline(b)
 			b.unref()
 			b.endHashing()
 		default:
-			b.index, b.before, b.settled = index, before, make(chan struct{})
-			before = b
+			b.index, b.prev, b.settled = index, prev, make(chan struct{})
+			prev = b
 			err = w.send(ctx, b, f.ended && index == 0)
 		}
 		if last || err != nil {
@@ -186,8 +186,8 @@ func (w *Write) stream(ctx context.Context, f *filler) error {
 	return nil
 }
 
-// keep makes a small body the write's own: the decision may outlive the buffers.
-func (w *Write) keep(b *blob) {
+// keepInline makes a small body the write's own: the decision may outlive the buffers.
+func (w *Write) keepInline(b *blob) {
 	w.size = uint64(b.size)
 	w.inline = make([]byte, 0, b.stored)
 	for _, p := range b.data {
@@ -195,9 +195,9 @@ func (w *Write) keep(b *blob) {
 	}
 }
 
-// seal encrypts a blob where it is, if the body is sealed. Nothing reads its bytes any more but
+// encrypt encrypts a blob where it is, if the body is sealed. Nothing reads its bytes any more but
 // volumes.
-func (w *Write) seal(b *blob) {
+func (w *Write) encrypt(b *blob) {
 	if w.cipher == nil {
 		return
 	}
@@ -231,8 +231,8 @@ func (w *Write) send(ctx context.Context, b *blob, only bool) error {
 
 // start picks the blob's first counter, in the order of the body, and places it, here or beside the
 // filling of the next.
-func (w *Write) start(ctx context.Context, b *blob, beside bool) {
-	t, err := tableOf(w.s.place.Layout()) // newer than w.t in a long upload; the cluster's epoch stays the first
+func (w *Write) start(ctx context.Context, b *blob, async bool) {
+	t, err := tableOf(w.s.placement.Layout()) // newer than w.t in a long upload; the cluster's epoch stays the first
 	var a *attempt
 	if err == nil {
 		a, err = w.choose(t, b)
@@ -243,10 +243,10 @@ func (w *Write) start(ctx context.Context, b *blob, beside bool) {
 		close(b.settled)
 		b.unref()
 		b.endHashing()
-	case !beside:
+	case !async:
 		w.placeAndHash(ctx, a)
 	default:
-		w.places.Go(func() {
+		w.inFlight.Go(func() {
 			w.placeAndHash(ctx, a)
 			<-w.slots
 		})
@@ -268,9 +268,9 @@ func (w *Write) fail(err error) {
 	w.mu.Unlock()
 }
 
-// linger gives the last replicas a moment after the quorum, so that a healthy cluster
+// awaitStragglers gives the last replicas a moment after the quorum, so that a healthy cluster
 // makes no missing rows.
-func (w *Write) linger(ctx context.Context) {
+func (w *Write) awaitStragglers(ctx context.Context) {
 	w.mu.Lock()
 	worth := false
 	for _, l := range w.lanes {
@@ -310,7 +310,7 @@ func (w *Write) moving() bool {
 // Size is the body's length in bytes.
 func (w *Write) Size() uint64 {
 	if w.frames != nil {
-		return w.frames.body.got
+		return w.frames.body.bytesRead
 	}
 	return w.size
 }
@@ -325,13 +325,13 @@ func (w *Write) Commit() { w.decide(committed) }
 // or takes effect (P3).
 func (w *Write) Abort() { w.decide(aborted) }
 
-func (w *Write) decide(e ending) {
+func (w *Write) decide(e outcome) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.end != undecided {
+	if w.outcome != undecided {
 		return
 	}
-	w.end = e
+	w.outcome = e
 	for _, a := range w.attempts {
 		if a == nil {
 			continue

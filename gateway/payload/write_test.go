@@ -24,7 +24,7 @@ import (
 	"minikv/proto/metapb"
 )
 
-func TestBodiesOfAnySizeComeBack(t *testing.T) {
+func TestBodiesOfAnySizeRoundTrip(t *testing.T) {
 	const blob = 1 << 20
 	for _, rf := range []int{1, 3} {
 		for _, n := range []int{0, 1, 4095, 4096, 65536, 65537, blob - 1, blob, blob + 1, 5*blob + 12345} {
@@ -32,7 +32,7 @@ func TestBodiesOfAnySizeComeBack(t *testing.T) {
 			s := newStore(t, c, Options{})
 			want := body(n)
 			for _, size := range []int64{int64(n), -1} {
-				w, err := s.Write(context.Background(), &dribble{bytes.Clone(want), 30011}, WriteOptions{Size: size, Digests: md5Only})
+				w, err := s.Write(context.Background(), &steppedReader{bytes.Clone(want), 30011}, WriteOptions{Size: size, Digests: md5Only})
 				require.NoError(t, err)
 				require.Equal(t, md5.Sum(want), w.Sums.MD5)
 				require.Equal(t, uint64(n), w.Size())
@@ -52,9 +52,9 @@ func TestBodiesOfAnySizeComeBack(t *testing.T) {
 	}
 }
 
-// TestDigestsAreOfWhatCame: a buffer is not used again before it was hashed, though large ones are
-// hashed beside the reading and the placing.
-func TestDigestsAreOfWhatCame(t *testing.T) {
+// TestBuffersAreNotReusedBeforeHashing: a buffer is not used again before it was hashed, though
+// large ones are hashed beside the reading and the placing.
+func TestBuffersAreNotReusedBeforeHashing(t *testing.T) {
 	s := newStore(t, newCluster(1, 1, 4, 1<<20), Options{})
 	stop := make(chan struct{})
 	var others sync.WaitGroup
@@ -83,8 +83,8 @@ func TestDigestsAreOfWhatCame(t *testing.T) {
 	others.Wait()
 }
 
-// TestRunBasesAreNew (I6).
-func TestRunBasesAreNew(t *testing.T) {
+// TestEachWriteGetsNewRunBase (I6).
+func TestEachWriteGetsNewRunBase(t *testing.T) {
 	s := newStore(t, newCluster(1, 1, 4, 1<<20), Options{})
 	seen := map[object.RunBase]bool{}
 	for range 600 { // more than one draw of random bits
@@ -146,12 +146,12 @@ func TestQuorum(t *testing.T) {
 func TestIntervalCountsUnsyncedVolumes(t *testing.T) {
 	c := newCluster(3, 3, 4, 1<<20)
 	c.Layout().Cluster.Fsync = "interval"
-	c.everyone(func(_ uint32, v *fakeVolume) { v.unsynced = true })
+	c.forEachVolume(func(_ uint32, v *fakeVolume) { v.unsynced = true })
 	_, written := mustWrite(t, newStore(t, c, Options{}), body(100))
 	require.Len(t, written.Shards[0].Confirmations[0].Volumes, 3)
 }
 
-func TestUnreachableVolumesAreNoQuorum(t *testing.T) {
+func TestUnreachableVolumesDoNotCountTowardQuorum(t *testing.T) {
 	c := newCluster(3, 3, 4, 1<<20)
 	s := newStore(t, c, Options{})
 	delete(c.volumes, 1)
@@ -191,7 +191,7 @@ func TestLaggingReplicaIsDropped(t *testing.T) {
 			}
 		}})
 		c.fakes[3].prepare = hanging
-		r := &peak{r: bytes.NewReader(body(40 << 20)), s: s}
+		r := &peakMemoryReader{r: bytes.NewReader(body(40 << 20)), s: s}
 		w, err := s.Write(context.Background(), r, WriteOptions{Size: 40 << 20, Digests: md5Only})
 		require.NoError(t, err)
 		written, err := w.Written(context.Background())
@@ -215,7 +215,7 @@ func TestHangingReplicaDoesNotStarveUploads(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 16 {
 			wg.Go(func() {
-				_, err := s.Write(context.Background(), &pausing{n: 6 << 20}, WriteOptions{Size: 6 << 20, Digests: md5Only})
+				_, err := s.Write(context.Background(), &pausingReader{n: 6 << 20}, WriteOptions{Size: 6 << 20, Digests: md5Only})
 				require.NoError(t, err)
 			})
 		}
@@ -225,14 +225,14 @@ func TestHangingReplicaDoesNotStarveUploads(t *testing.T) {
 	})
 }
 
-// peak watches the memory of writes while a body is read.
-type peak struct {
+// peakMemoryReader watches the memory of writes while a body is read.
+type peakMemoryReader struct {
 	r    io.Reader
 	s    *Store
 	most int64
 }
 
-func (p *peak) Read(b []byte) (int, error) {
+func (p *peakMemoryReader) Read(b []byte) (int, error) {
 	if n := p.s.Memory().Writes; n > p.most {
 		p.most = n
 	}
@@ -279,7 +279,7 @@ func TestRandomFailures(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		const blob = 4096
 		c := newCluster(5, 3, 16, blob)
-		s := patientStore(c, Options{})
+		s := storeAwaitingStragglers(c, Options{})
 		rate := rapid.IntRange(0, 12).Draw(rt, "one in")
 		kind := rapid.SampledFrom([]errs.Kind{errs.Other, errs.StorageFull, errs.StaleShardEpoch}).Draw(rt, "kind")
 		var calls atomic.Int32
@@ -306,7 +306,7 @@ func TestRandomFailures(t *testing.T) {
 			w.Commit()
 		}
 		s.Close()
-		c.everyone(func(n uint32, v *fakeVolume) {
+		c.forEachVolume(func(n uint32, v *fakeVolume) {
 			for id := range v.blobs {
 				if w == nil || !v.committed[id] {
 					rt.Fatalf("volume %d keeps %v, which nobody references", n, id)
@@ -342,7 +342,7 @@ func TestStaleShardEpochRetriesTheSameBlob(t *testing.T) {
 	require.Equal(t, ids[0], ids[1])
 }
 
-func TestStaleShardEpochForEverIsUnavailable(t *testing.T) {
+func TestPersistentStaleShardEpochIsUnavailable(t *testing.T) {
 	c := newCluster(1, 1, 1, 1<<20)
 	c.fakes[1].prepare = failing(errs.StaleShardEpoch)
 	_, err := newStore(t, c, Options{}).Write(context.Background(), bytes.NewReader(body(1)), WriteOptions{Size: 1})
@@ -354,7 +354,7 @@ func TestStaleShardEpochForEverIsUnavailable(t *testing.T) {
 // anew in the newer epoch.
 func TestStaleEpoch(t *testing.T) {
 	horizon := func(c *cluster) {
-		c.everyone(func(_ uint32, v *fakeVolume) {
+		c.forEachVolume(func(_ uint32, v *fakeVolume) {
 			v.prepare = func(_ context.Context, _ object.BlobID, ep object.Epochs) error {
 				if ep.Cluster < 9 {
 					return errs.E("fake", errs.StaleEpoch, "below the horizon")
@@ -450,7 +450,7 @@ func TestBadBodiesAreAborted(t *testing.T) {
 		{"short", bytes.NewReader(body(99999)), 100000, 0, nil, errs.Invalid},
 		{"long", bytes.NewReader(body(100001)), 100000, 0, nil, errs.Invalid},
 		{"empty, not declared so", bytes.NewReader(nil), 1, 0, nil, errs.Invalid},
-		{"stuck", stuck{}, -1, 0, io.ErrNoProgress, errs.Other},
+		{"stuck", emptyReader{}, -1, 0, io.ErrNoProgress, errs.Other},
 		{"declared too large", bytes.NewReader(nil), 100001, 100000, nil, errs.EntityTooLarge},
 		{"too large by one", bytes.NewReader(body(10001)), -1, 10000, nil, errs.EntityTooLarge},
 		{"grows too large", bytes.NewReader(body(300000)), -1, 100000, nil, errs.EntityTooLarge},
@@ -467,20 +467,20 @@ func TestBadBodiesAreAborted(t *testing.T) {
 			s.Close()
 			m := s.Memory().Writes
 			require.Zero(t, m)
-			cl.everyone(func(n uint32, v *fakeVolume) { require.Empty(t, v.blobs, "volume %d", n) })
+			cl.forEachVolume(func(n uint32, v *fakeVolume) { require.Empty(t, v.blobs, "volume %d", n) })
 		})
 	}
 }
 
-type stuck struct{}
+type emptyReader struct{}
 
-func (stuck) Read([]byte) (int, error) { return 0, nil }
+func (emptyReader) Read([]byte) (int, error) { return 0, nil }
 
 func TestCanceledWriteEnds(t *testing.T) {
 	c := newCluster(3, 3, 8, 16<<10)
 	s := newStore(t, c, Options{})
 	ctx, cancel := context.WithCancel(context.Background())
-	c.everyone(func(_ uint32, v *fakeVolume) {
+	c.forEachVolume(func(_ uint32, v *fakeVolume) {
 		v.prepare = func(vctx context.Context, id object.BlobID, ep object.Epochs) error {
 			cancel()
 			return hanging(vctx, id, ep)
@@ -521,7 +521,7 @@ func TestHints(t *testing.T) {
 
 func TestHintsAreBounded(t *testing.T) {
 	block := make(chan struct{})
-	h := newHinter(func(uint32) (Volume, bool) { <-block; return nil, false }, time.Second)
+	h := newHintSender(func(uint32) (Volume, bool) { <-block; return nil, false }, time.Second)
 	for i := range 2*hintsMax + 10 {
 		h.add(1, object.RunBase{}.Blob(uint32(i)), false)
 	}

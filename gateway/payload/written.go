@@ -24,8 +24,8 @@ func (w *Write) Written(ctx context.Context) (*metapb.Written, error) {
 		return nil, nil
 	}
 	if w.inline != nil {
-		row := &metapb.InlineRow{Crc: crc32c.Checksum(w.inline), Cipher: w.sealed}
-		if w.sealed != nil {
+		row := &metapb.InlineRow{Crc: crc32c.Checksum(w.inline), Cipher: w.cipherParams}
+		if w.cipherParams != nil {
 			row.Sealed = w.inline
 		} else {
 			row.Data = w.inline
@@ -33,7 +33,7 @@ func (w *Write) Written(ctx context.Context) (*metapb.Written, error) {
 		return &metapb.Written{Inline: row}, nil
 	}
 	for f := (follower{w: w}); ; {
-		t, err := tableOf(w.s.place.Layout())
+		t, err := tableOf(w.s.placement.Layout())
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +57,7 @@ func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 	defer w.mu.Unlock()
 	out = &metapb.Written{
 		LowestEpoch: w.epoch,
-		Run:         &metapb.Run{Base: w.base[:], BlobSize: uint32(w.blobBytes), Length: w.size, Ranges: w.ranges(), Cipher: w.sealed},
+		Run:         &metapb.Run{Base: w.base[:], BlobSize: uint32(w.blobBytes), Length: w.size, Ranges: w.ranges(), Cipher: w.cipherParams},
 	}
 	if w.frames != nil {
 		out.Run.Frames = &metapb.Frames{Length: w.size, BlobSize: uint32(w.blobBytes)}
@@ -69,8 +69,8 @@ func (w *Write) writtenBy(t table) (out *metapb.Written, moved []*attempt) {
 	}
 	for a := range w.each {
 		row := t.shard(a.id)
-		volumes := a.listed(row)
-		if !t.written(row, func(v uint32) bool { return contains(volumes, v) }) {
+		volumes := a.confirmedMembers(row)
+		if !t.hasQuorum(row, func(v uint32) bool { return contains(volumes, v) }) {
 			moved = append(moved, a)
 			continue
 		}
@@ -112,8 +112,9 @@ func (w *Write) ranges() []*metapb.CounterRange {
 	return out
 }
 
-// listed is who confirmed and still belongs to the shard, ascending. The caller holds w.mu.
-func (a *attempt) listed(row *metapb.ShardRow) []uint32 {
+// confirmedMembers is who confirmed and still belongs to the shard, ascending. The caller holds
+// w.mu.
+func (a *attempt) confirmedMembers(row *metapb.ShardRow) []uint32 {
 	out := make([]uint32, 0, len(a.confirmed))
 	for _, v := range a.confirmed {
 		if contains(row.Members, v) || contains(row.Joining, v) {

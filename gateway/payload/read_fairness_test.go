@@ -15,9 +15,9 @@ import (
 	"minikv/proto/metapb"
 )
 
-// taker is a client that takes n bytes and then nothing, until it is interrupted. The system holds
-// what it was given: it seems to take rate bytes a second of that.
-type taker struct {
+// stallingClient is a client that takes n bytes and then nothing, until it is interrupted. The
+// system holds what it was given: it seems to take rate bytes a second of that.
+type stallingClient struct {
 	n, rate   int64
 	given     atomic.Int64
 	began     time.Time
@@ -26,13 +26,13 @@ type taker struct {
 	interrupt func()
 }
 
-func newTaker(n, rate int64) *taker {
-	k := &taker{n: n, rate: rate, began: time.Now(), ended: make(chan struct{})}
+func newStallingClient(n, rate int64) *stallingClient {
+	k := &stallingClient{n: n, rate: rate, began: time.Now(), ended: make(chan struct{})}
 	k.interrupt = func() { k.once.Do(func() { close(k.ended) }) }
 	return k
 }
 
-func (k *taker) Write(p []byte) (int, error) {
+func (k *stallingClient) Write(p []byte) (int, error) {
 	if k.given.Load()+int64(len(p)) <= k.n {
 		k.given.Add(int64(len(p)))
 		return len(p), nil
@@ -41,9 +41,11 @@ func (k *taker) Write(p []byte) (int, error) {
 	return 0, errs.E("test", errs.Timeout, "interrupted")
 }
 
-func (k *taker) unsent() int64 { return k.given.Load() - k.rate*int64(time.Since(k.began)/time.Second) }
+func (k *stallingClient) unsent() int64 {
+	return k.given.Load() - k.rate*int64(time.Since(k.began)/time.Second)
+}
 
-func (k *taker) read(t *testing.T, s *Store, w *metapb.Written, n uint64, account string) error {
+func (k *stallingClient) read(t *testing.T, s *Store, w *metapb.Written, n uint64, account string) error {
 	r, err := s.NewReader(t.Context(), OneSlice(w.Run, 0, n), n, ReadOptions{Account: account, Interrupt: k.interrupt, Unsent: k.unsent})
 	if err != nil {
 		return err
@@ -55,7 +57,7 @@ func (k *taker) read(t *testing.T, s *Store, w *metapb.Written, n uint64, accoun
 
 // P6: many clients that take nothing more, and what becomes of those who come then; who takes
 // slowly what the system holds is left alone.
-func TestStalledReadersMakeRoom(t *testing.T) {
+func TestStalledReadersAreInterruptedToFreeMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(1, 1, 8, 4<<20)
 		s := NewStore(c, Options{BudgetBytes: 8 << 20})
@@ -63,16 +65,16 @@ func TestStalledReadersMakeRoom(t *testing.T) {
 		_, wl := mustWrite(t, s, large)
 		_, ws := mustWrite(t, s, small)
 		var crowd sync.WaitGroup
-		slow := newTaker(2<<20, 20<<10)
+		slow := newStallingClient(2<<20, 20<<10)
 		var alive atomic.Bool
 		alive.Store(true)
 		crowd.Go(func() { require.Error(t, slow.read(t, s, wl, 8<<20, "crowd")); alive.Store(false) })
 		synctest.Wait()
-		var takers []*taker
+		var takers []*stallingClient
 		told := map[errs.Kind]int{}
 		var mu sync.Mutex
 		for range 100 {
-			k := newTaker(2<<20, 1)
+			k := newStallingClient(2<<20, 1)
 			takers = append(takers, k)
 			crowd.Go(func() {
 				err := k.read(t, s, wl, 8<<20, "crowd")
@@ -128,7 +130,7 @@ func TestReadersShrinkWhenMemoryIsShort(t *testing.T) {
 	}
 	take(8 << 20)
 	require.EqualValues(t, 2*chunkLarge, s.reads.Used())
-	crowd := give(t, s.reads, &holder{account: "b"}, 12<<20)
+	crowd := mustAcquire(t, s.reads, &holder{account: "b"}, 12<<20)
 	take(8 << 20)
 	require.EqualValues(t, 12<<20+chunkSmall, s.reads.Used(), "one small buffer")
 	crowd[0].release()

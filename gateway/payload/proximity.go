@@ -8,39 +8,39 @@ import (
 	"minikv/proto/metapb"
 )
 
-// nearLead is how many reads more than another replica a nearer one may have from this
+// readImbalanceMax is how many reads more than another replica a nearer one may have from this
 // gateway before the other is asked first: a volume that is slow, or has more to do than its
 // disk can, gives some away.
-const nearLead = 16
+const readImbalanceMax = 16
 
-// near knows how far away volumes are, and how many reads of this gateway each has.
-type near struct {
+// proximity knows how far away volumes are, and how many reads of this gateway each has.
+type proximity struct {
 	distance func(*metapb.VolumeRow) int // nil: all are alike
-	table    atomic.Pointer[nearTable]
+	table    atomic.Pointer[proximityTable]
 	unknown  atomic.Int64 // reads of volumes that are in no table
 }
 
-// nearTable is of one layout.
-type nearTable struct {
+// proximityTable is of one layout.
+type proximityTable struct {
 	layout  *metapb.Layout
-	volumes map[uint32]*nearVolume
+	volumes map[uint32]*volumeProximity
 }
 
-type nearVolume struct {
+type volumeProximity struct {
 	distance int
 	reads    *atomic.Int64 // running; the same in all tables
 }
 
-// of is the table of a layout.
-func (n *near) of(l *metapb.Layout) *nearTable {
+// tableFor is the table of a layout.
+func (n *proximity) tableFor(l *metapb.Layout) *proximityTable {
 	for {
 		old := n.table.Load()
 		if old != nil && old.layout == l {
 			return old
 		}
-		next := &nearTable{layout: l, volumes: make(map[uint32]*nearVolume, len(l.GetVolumes()))}
+		next := &proximityTable{layout: l, volumes: make(map[uint32]*volumeProximity, len(l.GetVolumes()))}
 		for _, row := range l.GetVolumes() {
-			v := &nearVolume{distance: n.distance(row)}
+			v := &volumeProximity{distance: n.distance(row)}
 			if old != nil && old.volumes[row.Number] != nil {
 				v.reads = old.volumes[row.Number].reads
 			} else {
@@ -55,11 +55,11 @@ func (n *near) of(l *metapb.Layout) *nearTable {
 }
 
 // sort puts near volumes first and keeps the order of those that are equally far.
-func (n *near) sort(l *metapb.Layout, volumes []uint32) {
+func (n *proximity) sort(l *metapb.Layout, volumes []uint32) {
 	if n.distance == nil || len(volumes) < 2 {
 		return
 	}
-	t := n.of(l)
+	t := n.tableFor(l)
 	least := int64(1 << 62)
 	for _, v := range volumes {
 		if at := t.volumes[v]; at != nil {
@@ -68,7 +68,7 @@ func (n *near) sort(l *metapb.Layout, volumes []uint32) {
 	}
 	far := func(v uint32) int {
 		at := t.volumes[v]
-		if at == nil || at.reads.Load() > least+nearLead {
+		if at == nil || at.reads.Load() > least+readImbalanceMax {
 			return 1 << 30
 		}
 		return at.distance
@@ -76,8 +76,8 @@ func (n *near) sort(l *metapb.Layout, volumes []uint32) {
 	slices.SortStableFunc(volumes, func(a, b uint32) int { return cmp.Compare(far(a), far(b)) })
 }
 
-// reading is the count of the running reads of a volume.
-func (n *near) reading(volume uint32) *atomic.Int64 {
+// readCount is the count of the running reads of a volume.
+func (n *proximity) readCount(volume uint32) *atomic.Int64 {
 	if t := n.table.Load(); t != nil && t.volumes[volume] != nil {
 		return t.volumes[volume].reads
 	}

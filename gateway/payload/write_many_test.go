@@ -54,7 +54,7 @@ func TestWriteMany(t *testing.T) { // P1, P3
 	} {
 		t.Run(name, func(t *testing.T) {
 			cl := newCluster(c.volumes, c.replicas, 10, 64<<10)
-			cl.everyone(func(n uint32, v *fakeVolume) {
+			cl.forEachVolume(func(n uint32, v *fakeVolume) {
 				v.unsynced, cl.volumes[n] = c.unsynced, (&fakeManyVolume{fakeVolume: v})
 				if int(n) <= len(c.hooks) {
 					v.prepare = c.hooks[n-1]
@@ -84,7 +84,7 @@ func TestWriteMany(t *testing.T) { // P1, P3
 				named[object.RunBase(written.Run.Base).Blob(written.Run.Ranges[0].First)] = true
 			}
 			s.Close()
-			cl.everyone(func(n uint32, v *fakeVolume) {
+			cl.forEachVolume(func(n uint32, v *fakeVolume) {
 				require.EqualValues(t, 1, cl.volumes[n].(*fakeManyVolume).shared.Load())
 				for id := range v.blobs {
 					require.True(t, named[id], "volume %d keeps a blob of no run", n)

@@ -14,18 +14,19 @@ import (
 	"minikv/proto/metapb"
 )
 
-// aloneMax is how many blobs of a WriteMany are written side by side, each with calls of its own.
-const aloneMax = 64
+// individualWritesMax is how many blobs of a WriteMany are written side by side, each with calls of
+// its own.
+const individualWritesMax = 64
 
-// manyVolume is a Volume that can prepare many blobs of at most 64 KiB in one call. An error says
+// batchVolume is a Volume that can prepare many blobs of at most 64 KiB in one call. An error says
 // nothing about any of them.
-type manyVolume interface {
+type batchVolume interface {
 	PrepareMany(ctx context.Context, ids []object.BlobID, epochs []object.Epochs, data [][]byte) (durable bool, err error)
 }
 
 // SmallMax is the size of the largest body for Small: encrypted, it is one blob of at most 64 KiB.
 func (s *Store) SmallMax() int {
-	t, err := tableOf(s.place.Layout())
+	t, err := tableOf(s.placement.Layout())
 	if err != nil {
 		return 0
 	}
@@ -45,7 +46,7 @@ func (s *Store) Small(body []byte, opt WriteOptions) (*Write, error) {
 		return w, nil
 	}
 	var err error
-	if w.sealed, w.cipher, err = opt.Key.New(); err != nil {
+	if w.cipherParams, w.cipher, err = opt.Key.New(); err != nil {
 		return nil, errs.Wrap("payload.Small", err)
 	}
 	w.inline = make([]byte, object.SealedLen(w.size))
@@ -57,12 +58,12 @@ func (s *Store) Small(body []byte, opt WriteOptions) (*Write, error) {
 // Stored is Small for bytes from the metadata. Encrypted bytes stay as they are, so no key is
 // needed. errs.Corrupt: they are damaged.
 func (s *Store) Stored(row *metapb.InlineRow) (*Write, error) {
-	w := &Write{s: s, inline: object.InlineBytes(row), sealed: row.GetCipher()}
+	w := &Write{s: s, inline: object.InlineBytes(row), cipherParams: row.GetCipher()}
 	if len(w.inline) == 0 || crc32c.Checksum(w.inline) != row.Crc {
 		return nil, errs.E("payload.Stored", errs.Corrupt, "the inline bytes are damaged")
 	}
 	w.size = uint64(len(w.inline))
-	if w.sealed != nil {
+	if w.cipherParams != nil {
 		w.size = object.SealableLen(w.size)
 	}
 	return w, nil
@@ -82,15 +83,15 @@ func (s *Store) WriteMany(ctx context.Context, writes []*Write) error {
 	if len(writes) == 0 {
 		return nil
 	}
-	t, err := tableOf(s.place.Layout())
+	t, err := tableOf(s.placement.Layout())
 	if err != nil {
 		return errs.Wrap(op, err)
 	}
-	calling, cancel := context.WithCancel(ctx)
+	callCtx, cancel := context.WithCancel(ctx)
 	defer cancel() // of the volumes that are still late
 	attempts, calls := make([]*attempt, 0, len(writes)), map[uint32]*volumeCall{}
 	for _, w := range writes {
-		a, err := w.firstAttempt(calling, t)
+		a, err := w.firstAttempt(callCtx, t)
 		if err != nil {
 			return errs.Wrap(op, err) // nothing was sent
 		}
@@ -110,7 +111,7 @@ func (s *Store) WriteMany(ctx context.Context, writes []*Write) error {
 		answered[number] = done
 		s.wg.Go(func() {
 			defer close(done)
-			s.prepareMany(calling, c)
+			s.prepareMany(callCtx, c)
 		})
 	}
 	if err := settleMany(ctx, attempts); err != nil {
@@ -119,17 +120,17 @@ func (s *Store) WriteMany(ctx context.Context, writes []*Write) error {
 		}
 		return errs.Wrap(op, err)
 	}
-	s.lingerMany(ctx, answered)
+	s.awaitStragglersMany(ctx, answered)
 	return nil
 }
 
 // firstAttempt turns an inline body into a blob and chooses its place.
 func (w *Write) firstAttempt(ctx context.Context, t table) (*attempt, error) {
 	w.t, w.base, w.epoch, w.blobBytes = t, w.s.bases.next(poolNumber), t.epoch(), int(t.pool.BlobSize)
-	if w.sealed != nil {
+	if w.cipherParams != nil {
 		w.blobBytes = int(object.SealableLen(uint64(w.blobBytes)))
 	}
-	w.ctx, w.many = ctx, true
+	w.ctx, w.batched = ctx, true
 	b := &blob{size: int(w.size), stored: len(w.inline), refs: 1}
 	b.w, b.data = w, append(b.oneData[:0], w.inline)
 	w.inline = nil
@@ -139,10 +140,10 @@ func (w *Write) firstAttempt(ctx context.Context, t table) (*attempt, error) {
 // prepareMany makes the call to one volume, and gives each attempt the answer.
 func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 	first, l := c.attempts[0], c.lanes[0]
-	v, ok := l.volume.(manyVolume)
+	v, ok := l.volume.(batchVolume)
 	if !ok {
 		var wg sync.WaitGroup
-		slots := make(chan struct{}, aloneMax)
+		slots := make(chan struct{}, individualWritesMax)
 		for i, a := range c.attempts {
 			slots <- struct{}{}
 			wg.Go(func() { a.prepare(c.lanes[i]); <-slots })
@@ -156,10 +157,10 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 		ids[i], epochs[i], data[i] = a.id, object.Epochs{Cluster: a.epoch, Shard: a.row.Epoch}, a.b.data[0]
 		bytes += len(data[i])
 	}
-	limited, cancel := context.WithTimeout(ctx, s.opt.VolumeTimeout)
-	limited, span := tracing.StartBlob(limited, "blob.write", first.id, l.number, bytes)
-	_, err := await(limited, func() error {
-		durable, err := v.PrepareMany(limited, ids, epochs, data)
+	callCtx, cancel := context.WithTimeout(ctx, s.opt.VolumeTimeout)
+	callCtx, span := tracing.StartBlob(callCtx, "blob.write", first.id, l.number, bytes)
+	_, err := callOrAbandon(callCtx, func() error {
+		durable, err := v.PrepareMany(callCtx, ids, epochs, data)
 		if err == nil && first.t.durable && !durable && !s.opt.Unsynced {
 			err = errs.E("payload.place", errs.Unavailable, "volume %d did not sync", l.number)
 		}
@@ -182,34 +183,34 @@ func (s *Store) prepareMany(ctx context.Context, c *volumeCall) {
 
 // settleMany waits for the verdicts. Blobs without a quorum are retried under another id.
 func settleMany(ctx context.Context, attempts []*attempt) error {
-	alone, failed := errgroup.WithContext(ctx)
-	alone.SetLimit(aloneMax)
+	retries, retryCtx := errgroup.WithContext(ctx)
+	retries.SetLimit(individualWritesMax)
 	for _, a := range attempts {
 		select {
 		case err := <-a.verdict:
 			if err == nil {
 				continue
 			}
-		case <-failed.Done():
-			if err := alone.Wait(); err != nil {
+		case <-retryCtx.Done():
+			if err := retries.Wait(); err != nil {
 				return err
 			}
 			return ctx.Err()
 		}
 		a.abandon()
-		alone.Go(func() error {
-			_, err := a.w.settle(failed, a.b, a)
+		retries.Go(func() error {
+			_, err := a.w.settle(retryCtx, a.b, a)
 			if err == nil {
-				a.w.linger(failed)
+				a.w.awaitStragglers(retryCtx)
 			}
 			return err
 		})
 	}
-	return alone.Wait()
+	return retries.Wait()
 }
 
-// lingerMany is Write.linger for the calls of a WriteMany.
-func (s *Store) lingerMany(ctx context.Context, answered map[uint32]chan struct{}) {
+// awaitStragglersMany is Write.linger for the calls of a WriteMany.
+func (s *Store) awaitStragglersMany(ctx context.Context, answered map[uint32]chan struct{}) {
 	wait, cancel := context.WithTimeout(ctx, s.stragglers)
 	defer cancel()
 	for number, done := range answered {

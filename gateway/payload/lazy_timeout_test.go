@@ -9,13 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLimited: whether somebody waits for its end or only asks, it ends as
-// context.WithTimeout's does.
-func TestLimited(t *testing.T) {
+// TestLazyTimeoutBehavesLikeWithTimeout: whether somebody waits for its end or only asks, it ends
+// as context.WithTimeout's does.
+func TestLazyTimeoutBehavesLikeWithTimeout(t *testing.T) {
 	for _, waits := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			begin := func(ctx context.Context) (*limited, context.Context) {
-				l := limit(ctx, time.Minute)
+			begin := func(ctx context.Context) (*lazyTimeoutContext, context.Context) {
+				l := withLazyTimeout(ctx, time.Minute)
 				if !waits {
 					return l, l
 				}

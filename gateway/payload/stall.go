@@ -20,31 +20,31 @@ const (
 // holder is who holds memory of a Budget until a client has brought or taken bytes: a blob that is
 // being filled, or a reader.
 type holder struct {
-	w         *Write // of a blob; nil: a reader
-	memory    *Budget
-	account   string       // who pays; "": nobody in particular
-	interrupt func()       // ends the wait for the client; nil: it is left alone
-	got       atomic.Int64 // bytes that the client brought or took
-	unsent    func() int64 // bytes counted in got that are on their way to the client yet; nil: none
-	away      atomic.Bool  // it does not wait for its client now
-	watched                // guarded by the Budget's mu
+	w           *Write // of a blob; nil: a reader
+	budget      *Budget
+	account     string       // who pays; "": nobody in particular
+	interrupt   func()       // ends the wait for the client; nil: it is left alone
+	transferred atomic.Int64 // bytes that the client brought or took
+	unsent      func() int64 // bytes counted in got that are on their way to the client yet; nil: none
+	busy        atomic.Bool  // it does not wait for its client now
+	watchState               // guarded by the Budget's mu
 }
 
-// watched is what a Budget knows of a holder.
-type watched struct {
-	prev, next *holder // in the Budget's list
-	in         *list
-	held       int64 // bytes of memory
-	waits      bool  // for memory, so that it can't bring bytes
-	seen       int64 // bytes brought or taken, when the clock began
-	since      time.Time
-	told       bool // to end
+// watchState is what a Budget knows of a holder.
+type watchState struct {
+	prev, next     *holder // in the Budget's list
+	in             *holderList
+	held           int64 // bytes of memory
+	awaitsMemory   bool  // for memory, so that it can't bring bytes
+	baseline       int64 // bytes brought or taken, when the clock began
+	since          time.Time
+	wasInterrupted bool // to end
 }
 
-// list is holders, oldest first.
-type list struct{ first, last *holder }
+// holderList is holders, oldest first.
+type holderList struct{ first, last *holder }
 
-func (l *list) add(b *holder) {
+func (l *holderList) add(b *holder) {
 	if b.in != nil {
 		return
 	}
@@ -57,7 +57,7 @@ func (l *list) add(b *holder) {
 	l.last = b
 }
 
-func (l *list) remove(b *holder) {
+func (l *holderList) remove(b *holder) {
 	if b.in != l {
 		return
 	}
@@ -79,13 +79,13 @@ func (l *list) remove(b *holder) {
 func (b *Budget) sweep(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if now.Sub(b.swept) < sweepEvery/2 {
+	if now.Sub(b.lastSweep) < sweepEvery/2 {
 		return // another waiter did
 	}
-	unwatched := now.Sub(b.swept) > sweepLate
-	b.swept = now
+	unwatched := now.Sub(b.lastSweep) > sweepLate
+	b.lastSweep = now
 	var wanted int64
-	for _, sh := range b.turn {
+	for _, sh := range b.queue {
 		for _, w := range sh.waiting {
 			wanted += w.n
 		}
@@ -98,8 +98,8 @@ func (b *Budget) sweep(now time.Time) {
 		}
 		// Under mu, so that it is being filled still: later its connection may serve another request.
 		who.interrupt()
-		if !who.told {
-			who.told = true
+		if !who.wasInterrupted {
+			who.wasInterrupted = true
 			b.stalls.Add(1)
 		}
 		wanted -= who.held
@@ -110,14 +110,14 @@ func (b *Budget) sweep(now time.Time) {
 // what passed unwatched counts for nobody: no one waited, or this process stood still itself.
 // The caller holds mu.
 func (b *Budget) stalled(now time.Time, unwatched bool) (idle []*holder) {
-	for who := b.filling.first; who != nil; who = who.next {
-		got := who.got.Load()
-		if who.unsent != nil && !who.away.Load() {
+	for who := b.holders.first; who != nil; who = who.next {
+		got := who.transferred.Load()
+		if who.unsent != nil && !who.busy.Load() {
 			got -= who.unsent()
 		}
 		switch {
-		case unwatched || who.since.IsZero() || who.waits || who.away.Load() || got-who.seen >= stallBytes:
-			who.seen, who.since = got, now
+		case unwatched || who.since.IsZero() || who.awaitsMemory || who.busy.Load() || got-who.baseline >= stallBytes:
+			who.baseline, who.since = got, now
 		case now.Sub(who.since) >= stallAfter && who.interrupt != nil:
 			idle = append(idle, who)
 		}
@@ -125,9 +125,9 @@ func (b *Budget) stalled(now time.Time, unwatched bool) (idle []*holder) {
 	return idle
 }
 
-// ended says that a holder was told to end.
-func (b *Budget) ended(who *holder) bool {
+// interrupted says that a holder was told to end.
+func (b *Budget) interrupted(who *holder) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return who.told
+	return who.wasInterrupted
 }

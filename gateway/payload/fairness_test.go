@@ -15,19 +15,19 @@ import (
 	"minikv/internal/errs"
 )
 
-func fillerOf(account string) *holder { return &holder{account: account} }
+func holderOf(account string) *holder { return &holder{account: account} }
 
 // P6: one account never has it all, and those that wait are served in turn.
 func TestBudgetIsFairBetweenAccounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(100, 0, time.Minute)
 		ctx, cancel := context.WithCancel(context.Background())
-		crowd := give(t, b, fillerOf("a"), 25, 25, 25)
+		crowd := mustAcquire(t, b, holderOf("a"), 25, 25, 25)
 		var order []string
 		var mu sync.Mutex
 		ask := func(account, name string) {
 			go func() {
-				if _, err := b.acquire(ctx, fillerOf(account), 25); err != nil {
+				if _, err := b.acquire(ctx, holderOf(account), 25); err != nil {
 					return
 				}
 				mu.Lock()
@@ -52,7 +52,7 @@ func TestBudgetIsFairBetweenAccounts(t *testing.T) {
 		require.Len(t, b.shares["a"].waiting, 2)
 		cancel()
 		synctest.Wait()
-		require.Empty(t, b.turn)
+		require.Empty(t, b.queue)
 	})
 }
 
@@ -78,7 +78,7 @@ func (s *stallingBody) Read(p []byte) (int, error) {
 func (s *stallingBody) interrupt() { s.once.Do(func() { close(s.ended) }) }
 
 // P6: hundreds of uploads that stand still, and what becomes of those who come then.
-func TestStalledUploadsMakeRoom(t *testing.T) {
+func TestStalledUploadsAreInterruptedToFreeMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(1, 1, 8, 4<<20)
 		s := NewStore(c, Options{BudgetBytes: 64 << 20})
@@ -124,7 +124,7 @@ func TestStalledUploadsMakeRoom(t *testing.T) {
 }
 
 // Slow uploads are legal while nobody waits for their memory, and also then if they bring enough.
-func TestSlowUploadsLive(t *testing.T) {
+func TestSlowUploadsAreNotInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(1, 1, 8, 1<<20)
 		s := NewStore(c, Options{BudgetBytes: 4 << 20, BudgetWait: time.Hour})
@@ -147,17 +147,17 @@ func TestSlowUploadsLive(t *testing.T) {
 type slowBody struct {
 	n, step int
 	pause   time.Duration
-	stop    flag
+	stop    syncFlag
 }
 
-// flag is a bool for two goroutines.
-type flag struct {
+// syncFlag is a bool for two goroutines.
+type syncFlag struct {
 	mu sync.Mutex
 	on bool
 }
 
-func (f *flag) Store(on bool) { f.mu.Lock(); f.on = on; f.mu.Unlock() }
-func (f *flag) Load() bool    { f.mu.Lock(); defer f.mu.Unlock(); return f.on }
+func (f *syncFlag) Store(on bool) { f.mu.Lock(); f.on = on; f.mu.Unlock() }
+func (f *syncFlag) Load() bool    { f.mu.Lock(); defer f.mu.Unlock(); return f.on }
 
 func (s *slowBody) Read(p []byte) (int, error) {
 	if s.stop.Load() {
@@ -174,14 +174,14 @@ func (s *slowBody) Read(p []byte) (int, error) {
 
 // A process that stood still itself does not blame the clients for it: they have their time from
 // then on.
-func TestAPauseOfOurOwnIsNoStall(t *testing.T) {
+func TestProcessPauseDoesNotCountAsClientStall(t *testing.T) {
 	b := NewBudget(100, 0, time.Minute)
 	var ended int
 	h := &holder{account: "a", interrupt: func() { ended++ }}
-	give(t, b, h, 100)
+	mustAcquire(t, b, h, 100)
 	sh := b.shareOf(nil)
 	sh.waiting = []*waiter{{n: 10, share: sh, ready: make(chan struct{})}}
-	b.turn = append(b.turn, sh)
+	b.queue = append(b.queue, sh)
 	now := time.Now()
 	sweeps := func(n int) {
 		for range n {

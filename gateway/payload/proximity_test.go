@@ -57,7 +57,7 @@ func TestReadsBeginAtTheNearestReplica(t *testing.T) {
 		fail, held = false, make(chan struct{})
 		asked[3].Store(0)
 		var wg sync.WaitGroup
-		for range 4 * nearLead {
+		for range 4 * readImbalanceMax {
 			wg.Go(func() {
 				_, err := readAll(s, w.Run, 0, 1000)
 				require.NoError(t, err)

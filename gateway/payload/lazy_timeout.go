@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// limited is a context that ends after a while, like that of context.WithTimeout, but has a timer
-// only once somebody waits for its end. A volume of this process never does, and the timer and its
-// ties to the parent are a tenth of what a small read takes.
-type limited struct {
+// lazyTimeoutContext is a context that ends after a while, like that of context.WithTimeout, but
+// has a timer only once somebody waits for its end. A volume of this process never does, and the
+// timer and its ties to the parent are a tenth of what a small read takes.
+type lazyTimeoutContext struct {
 	context.Context // the parent
 	until           time.Time
 
@@ -19,12 +19,12 @@ type limited struct {
 	ended  bool
 }
 
-func limit(parent context.Context, d time.Duration) *limited {
-	return &limited{Context: parent, until: time.Now().Add(d)}
+func withLazyTimeout(parent context.Context, d time.Duration) *lazyTimeoutContext {
+	return &lazyTimeoutContext{Context: parent, until: time.Now().Add(d)}
 }
 
 // Deadline implements context.Context.
-func (l *limited) Deadline() (time.Time, bool) {
+func (l *lazyTimeoutContext) Deadline() (time.Time, bool) {
 	if d, ok := l.Context.Deadline(); ok && d.Before(l.until) {
 		return d, true
 	}
@@ -32,7 +32,7 @@ func (l *limited) Deadline() (time.Time, bool) {
 }
 
 // Done implements context.Context.
-func (l *limited) Done() <-chan struct{} {
+func (l *lazyTimeoutContext) Done() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.timed == nil {
@@ -45,7 +45,7 @@ func (l *limited) Done() <-chan struct{} {
 }
 
 // Err implements context.Context.
-func (l *limited) Err() error {
+func (l *lazyTimeoutContext) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -63,7 +63,7 @@ func (l *limited) Err() error {
 
 // Value implements context.Context. Contexts that are made of this one find the timed one by it, so
 // that they need no goroutine to hear of its end.
-func (l *limited) Value(key any) any {
+func (l *lazyTimeoutContext) Value(key any) any {
 	l.mu.Lock()
 	timed := l.timed
 	l.mu.Unlock()
@@ -74,7 +74,7 @@ func (l *limited) Value(key any) any {
 }
 
 // end is for when nobody needs the context any more.
-func (l *limited) end() {
+func (l *lazyTimeoutContext) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ended = true
